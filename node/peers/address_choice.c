@@ -83,7 +83,7 @@ void address_named(struct peers *p, const char *addr) {
  * While no majority is reachable, returns the next address at which any member might be: a seed, an address from a seed
  * domain, or another member's listed or announced address. Otherwise returns NULL.
  */
-static const char *stray(struct peer *peer) {
+static const char *next_stray_address(struct peer *peer) {
     const struct peers *p = peer->peers;
     size_t given = PEERS_ADDRS + PEERS_NAMED;
     size_t count = given + 2 * members_count(p->members);
@@ -127,7 +127,7 @@ bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
         } else if (other < count) {
             addr = list->addrs[other];
         } else {
-            addr = stray(peer);
+            addr = next_stray_address(peer);
         }
         if (addr && strcmp(addr, MEMBER_ADDR_NONE) != 0 && !is_taken(peer, addr)) {
             memcpy(out, addr, strlen(addr) + 1);

@@ -31,7 +31,7 @@ struct address_proof {
     char addr[MEMBER_ADDR_SIZE];
 };
 
-static void prove(const struct peers *p, const struct peer_address *address, struct address_proof *out) {
+static void fill_proof(const struct peers *p, const struct peer_address *address, struct address_proof *out) {
     memcpy(out->context, ADDRESS_CONTEXT, sizeof(out->context));
     memcpy(out->swarm, p->swarm, sizeof(out->swarm));
     put_u64(out->life, address->life);
@@ -46,7 +46,7 @@ static void sign(struct peers *p) {
     p->own.node = p->self;
     p->own.life = p->claim.life.number;
     p->own.count++;
-    prove(p, &p->own, &proof);
+    fill_proof(p, &p->own, &proof);
     identity_sign(p->params.identity, &proof, sizeof(proof), p->own.signature);
 }
 
@@ -82,16 +82,17 @@ static void close_dialled_links(struct peer *peer) {
 }
 
 static void announce(struct peers *p, const char *addr, bool moved) {
-    struct peer *peer;
     CHECK(p->known && strlen(addr) < sizeof(p->own.addr));
     if (strcmp(p->own.addr, addr) == 0) {
         return;
     }
+
     memset(p->own.addr, 0, sizeof(p->own.addr));
     memcpy(p->own.addr, addr, strlen(addr));
     p->own.life = 0;
     p->reached = p->reached_from_nat = false;
-    for (peer = p->peers; peer; peer = peer->hh.next) {
+
+    for (struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         struct link *link = peer->out[LANE_CONTROL];
         if (moved) {
             close_dialled_links(peer);
@@ -103,7 +104,8 @@ static void announce(struct peers *p, const char *addr, bool moved) {
 
 void peers_set_addr(struct peers *p, const char *addr) {
     p->concealed[0] = '\0';
-    announce(p, addr, p->reached || (address_unlisted(p) && !address_none(p)));
+    const bool moved = p->reached || (address_unlisted(p) && !address_none(p));
+    announce(p, addr, moved);
 }
 
 void address_conceal(struct peers *p, bool conceal) {
@@ -158,6 +160,7 @@ bool peers_reached(const struct peers *p) {
             all_behind_nat = false;
         }
     }
+
     bool neighbours_count = all_behind_nat || !address_unlisted(p);
     bool has_no_address = address_none(p) && p->concealed[0] == '\0';
     return p->reached || (p->reached_from_nat && neighbours_count) || alone || has_no_address;
@@ -225,9 +228,11 @@ void address_listed(struct peer *peer, const char *addr) {
     if (strcmp(peer->addr, addr) == 0) {
         return;
     }
+
     memcpy(peer->addr, addr, strlen(addr) + 1);
     peer->search.mistaken = false;
     peer->redial[LANE_CONTROL].backoff_ms = PEERS_REDIAL_MIN_MS;
+
     if (address_list_find(list, addr) < PEERS_ADDRS) {
         return;
     }
@@ -262,20 +267,20 @@ static bool is_newer(const struct peer_address *address, const struct peer_addre
  * Redials a peer that has moved, since its direct connections are dead. A session on another path does not depend on
  * the peer's address, and is replaced when a probe finds the peer at the new one (path.c).
  */
-static void follow(struct peer *peer) {
+static void redial_moved(struct peer *peer) {
     struct peers *p = peer->peers;
     peer->search.tries = 0;
     peer->search.mistaken = false;
     peer->path.probe_pause_ms = 0;
     for (int lane = 0; lane < LANES; lane++) {
-        struct redial *rd = &peer->redial[lane];
+        struct redial *redial = &peer->redial[lane];
         struct link *link = peer->out[lane];
         bool stays = link && link->path != PATH_DIRECT && versions_allow_relays(p);
-        if (link && !stays && strcmp(rd->addr, peer->at->is.addrs[0]) != 0) {
-            rd->backoff_ms = PEERS_REDIAL_MIN_MS;
+        if (link && !stays && strcmp(redial->addr, peer->at->is.addrs[0]) != 0) {
+            redial->backoff_ms = PEERS_REDIAL_MIN_MS;
             link_close(link, NULL);
-        } else if (!link && rd->timer.slot) {
-            timer_start(p->params.timers, &rd->timer, clock_now_ms(p->params.clock));
+        } else if (!link && redial->timer.slot) {
+            timer_start(p->params.timers, &redial->timer, clock_now_ms(p->params.clock));
         }
     }
 }
@@ -296,7 +301,7 @@ static bool is_back(const struct peer *peer, const struct peer_address *address)
            strcmp(address->addr, MEMBER_ADDR_NONE) != 0;
 }
 
-static void take(struct peer *peer, const struct peer_address *address) {
+static void take_announcement(struct peer *peer, const struct peer_address *address) {
     struct located *at = peer->at;
     const char *expected = at->is.announced.life != 0 ? at->is.announced.addr : peer->addr;
     bool elsewhere = strcmp(address->addr, expected) != 0 || is_findable(peer, address);
@@ -308,9 +313,10 @@ static void take(struct peer *peer, const struct peer_address *address) {
             peer->peers->located_news = true;
         }
     }
+
     if (elsewhere || is_back(peer, address)) {
         put_first(peer->peers, at, address->addr);
-        follow(peer);
+        redial_moved(peer);
     }
 }
 
@@ -322,7 +328,8 @@ static bool exceeds_announce_rate(struct peer *peer) {
         at->second_ms = now;
         at->announced = 0;
     }
-    return ++at->announced > ADDRESS_ANNOUNCEMENTS_MAX;
+    at->announced++;
+    return at->announced > ADDRESS_ANNOUNCEMENTS_MAX;
 }
 
 enum announcement_use { ANNOUNCEMENT_IGNORED, ANNOUNCEMENT_TAKEN, ANNOUNCEMENT_OF_CLONE };
@@ -371,23 +378,26 @@ int address_receive(struct peers *p, const struct link *link, const uint8_t *fra
     if (!peer || peer->gone || !row) {
         return 0; /* this node itself, a removed member, or one that is not known yet */
     }
+
     bool itself = link && address.node == link->node;
     const enum announcement_use use = use_of(peer, &address, itself ? link : NULL);
     if (use == ANNOUNCEMENT_IGNORED) {
         return 0;
     }
-    if (itself && exceeds_announce_rate(peer)) {
-        return ERR_PROTOCOL;
+    if (itself) {
+        if (exceeds_announce_rate(peer)) {
+            return ERR_PROTOCOL;
+        }
     }
 
-    prove(p, &address, &proof);
+    fill_proof(p, &address, &proof);
     if (!identity_verify(row->id, &proof, sizeof(proof), address.signature)) {
         return ERR_PROTOCOL;
     }
     if (use == ANNOUNCEMENT_OF_CLONE) {
         peer->search.clone = address;
     } else {
-        take(peer, &address);
+        take_announcement(peer, &address);
     }
     return 0;
 }

@@ -35,8 +35,8 @@ static void offer_closed(struct link *link, int status) {
 
 static const struct link_events offer_events = {.opened = offer_opened, .closed = offer_closed};
 
-static void offer(struct peer *peer, enum lane lane, const char *addr) {
-    struct offer *o = &peer->offers[lane];
+static void dial_offer(struct peer *peer, enum lane lane, const char *addr) {
+    struct offer *offer = &peer->offers[lane];
     struct link *link;
     if (link_dial(peer->peers, addr, &offer_events, &link)) {
         return;
@@ -46,7 +46,7 @@ static void offer(struct peer *peer, enum lane lane, const char *addr) {
     link->role = LINK_OFFERED;
     link->path = PATH_CALLBACK;
     link->lane = lane;
-    o->link = link;
+    offer->link = link;
 }
 
 /*
@@ -68,10 +68,12 @@ static const char *clone_address(const struct peer *peer, int lane) {
     if (lane != LANE_CONTROL || !peer->alive) {
         return NULL;
     }
-    if (peer->search.clone.life >= incarnation_accepted(peer) &&
-        strcmp(peer->search.clone.addr, list->announced.addr) != 0) {
-        return peer->search.clone.addr;
+
+    const struct peer_address *clone = &peer->search.clone;
+    if (clone->life >= incarnation_accepted(peer) && strcmp(clone->addr, list->announced.addr) != 0) {
+        return clone->addr;
     }
+
     bool listed = row && list->announced.life != 0 && strcmp(row->addr, list->announced.addr) != 0;
     if (!listed || strcmp(row->addr, list->addrs[0]) != 0) {
         return NULL;
@@ -80,13 +82,13 @@ static const char *clone_address(const struct peer *peer, int lane) {
 }
 
 static void offer_to_clone(struct peer *peer, enum lane lane, uint64_t now) {
-    struct offer *o = &peer->offers[lane];
-    const char *place = clone_address(peer, lane);
-    if (place && !o->link && now >= o->clone_next_ms) {
-        o->again = !o->again;
-        o->clone_next_ms = now + (o->again ? CLONE_AGAIN_MS : CLONE_PAUSE_MS);
-        o->to_clone = true;
-        offer(peer, lane, place);
+    struct offer *offer = &peer->offers[lane];
+    const char *addr = clone_address(peer, lane);
+    if (addr && !offer->link && now >= offer->clone_next_ms) {
+        offer->again = !offer->again;
+        offer->clone_next_ms = now + (offer->again ? CLONE_AGAIN_MS : CLONE_PAUSE_MS);
+        offer->to_clone = true;
+        dial_offer(peer, lane, addr);
     }
 }
 
@@ -142,6 +144,31 @@ static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
     return versions_allow_relays(p) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
 }
 
+static void offer_on_lane(struct peer *peer, enum lane lane, uint64_t now) {
+    struct offer *offer = &peer->offers[lane];
+    struct link *in = peer->in[lane];
+    if (in && is_stale(peer, in, now)) {
+        link_close(in, NULL);
+        return;
+    }
+    if (in && in->path != PATH_RELAYED) {
+        offer->pause_ms = PEERS_REDIAL_MIN_MS;
+        offer_to_clone(peer, lane, now);
+        return;
+    }
+    if (offer->link && offer->to_clone) {
+        link_close(offer->link, NULL); /* it goes to a suspected clone, but the peer itself needs one now */
+        return;
+    }
+
+    if (!peer->gone && !offer->link && now >= offer->next_ms) {
+        offer->to_clone = false;
+        offer->pause_ms = MIN(offer->pause_ms * 2, PEERS_REDIAL_MAX_MS);
+        offer->next_ms = now + offer->pause_ms;
+        dial_offer(peer, lane, peer->at->is.addrs[0]);
+    }
+}
+
 /*
  * Offers go to the peer's most likely address. They also go to a peer that refuses this node for lost writes, because
  * this node needs incoming messages to recover.
@@ -155,20 +182,7 @@ void callback_offer(struct peer *peer) {
     }
 
     for (int lane = 0; lane < LANES; lane++) {
-        struct offer *o = &peer->offers[lane];
-        if (peer->in[lane] && is_stale(peer, peer->in[lane], now)) {
-            link_close(peer->in[lane], NULL);
-        } else if (peer->in[lane] && peer->in[lane]->path != PATH_RELAYED) {
-            o->pause_ms = PEERS_REDIAL_MIN_MS;
-            offer_to_clone(peer, (enum lane)lane, now);
-        } else if (o->link && o->to_clone) {
-            link_close(o->link, NULL); /* it goes to a suspected clone, but the peer itself needs one now */
-        } else if (!peer->gone && !o->link && now >= o->next_ms) {
-            o->to_clone = false;
-            o->pause_ms = MIN(o->pause_ms * 2, PEERS_REDIAL_MAX_MS);
-            o->next_ms = now + o->pause_ms;
-            offer(peer, (enum lane)lane, peer->at->is.addrs[0]);
-        }
+        offer_on_lane(peer, (enum lane)lane, now);
     }
 }
 
@@ -197,11 +211,13 @@ int callback_take(struct link *link, struct peer *peer, enum lane lane) {
     if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out) || is_futile_dial(peer, out))) {
         link_close(peer->out[lane], NULL); /* the peer's next offer takes its place */
     }
+
     bool relays = versions_allow_relays(link->peers);
     if (out || (relays && peer->path.direct_works)) {
         link_close(link, NULL);
         return ERR_CLOSED;
     }
+
     link->path = PATH_CALLBACK;
     link->node = peer->node;
     link->lane = lane;

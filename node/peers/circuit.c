@@ -87,7 +87,9 @@ static uint32_t responses_pending(const struct peer *relay) {
     uint32_t count = 0;
     const struct link *link;
     TAILQ_FOREACH(link, &relay->peers->links, link) {
-        if (link->relay == relay->node && link->circuit != 0 && !(link->role == LINK_MEMBER && link->opened)) {
+        const bool is_response = link->relay == relay->node && link->circuit != 0;
+        const bool is_authenticated = link->role == LINK_MEMBER && link->opened;
+        if (is_response && !is_authenticated) {
             count++;
         }
     }

@@ -5,8 +5,8 @@
 #include "crypto/minmax.h"
 #include "node/peers/internal.h"
 
-#define CLOCK_STEP_MS 1000  /* a step of the local clock above this forces a recomputation */
-#define CLOCK_DOUBT_MS 5000 /* delay before logging a change; a stalled node first reads old pings */
+#define CLOCK_STEP_MS 1000      /* a step of the local clock above this forces a recomputation */
+#define CLOCK_LOG_DELAY_MS 5000 /* delay before logging a change; a stalled node first reads old pings */
 
 int64_t clock_monitor_own_ms(const struct peers *p) {
     uint64_t wall = clock_wall_ms(p->params.clock);
@@ -36,6 +36,7 @@ static bool observed_clock(const struct peers *p, int64_t *ret_ms) {
     if (p->observes) {
         return false;
     }
+
     unsigned reachable = observers_reachable(p, observers);
     unsigned count = 0;
     for (unsigned i = 0; i < reachable; i++) {
@@ -63,12 +64,14 @@ static void recompute(struct peers *p) {
         p->clock_list = larger;
         p->clock_capacity = needed;
     }
+
     p->clock_list[count++] = clock_monitor_own_ms(p);
     HASH_ITER(hh, p->peers, peer, next) {
         if (peer->alive && (observed || !peer->presumed) && clock_counts(p, members_find(p->members, peer->node))) {
             p->clock_list[count++] = peer->presumed ? observed_ms : peer->clock_ms;
         }
     }
+
     p->clocks_ms = clock_now_ms(p->params.clock);
     clocks_update(&p->clocks, clock_monitor_own_ms(p), p->clock_list, count, count_members(p));
 }
@@ -148,7 +151,7 @@ static enum clock_state clock_state_of(const struct clocks *clocks) {
     return CLOCK_FINE;
 }
 
-static void report(struct peers *p, const struct clocks *clocks, enum clock_state reported) {
+static void log_clock_state(struct peers *p, const struct clocks *clocks, enum clock_state reported) {
     char span[TIME_SPAN_SIZE];
     int64_t ahead_ms = clocks->own_ms - clocks->agreed_ms;
     switch (reported) {
@@ -180,13 +183,14 @@ void clock_monitor_tick(struct peers *p) {
         return;
     }
     p->clocks_checked_ms = now;
+
     const struct clocks *clocks = peers_clocks(p);
     enum clock_state reported = clock_state_of(clocks);
     if (reported == p->clock_state) {
         p->clock_fine_ms = now;
-    } else if (now >= p->clock_fine_ms + CLOCK_DOUBT_MS) {
+    } else if (now >= p->clock_fine_ms + CLOCK_LOG_DELAY_MS) {
         p->clock_state = reported;
         p->clock_fine_ms = now;
-        report(p, clocks, reported);
+        log_clock_state(p, clocks, reported);
     }
 }

@@ -4,14 +4,14 @@
 #include "node/peers/internal.h"
 
 void dial_later(struct peer *peer, enum lane lane) {
-    struct redial *rd = &peer->redial[lane];
+    struct redial *redial = &peer->redial[lane];
     struct peers *p = peer->peers;
-    uint64_t jitter = random_u64(p->params.random) % (rd->backoff_ms + 1);
-    if (peer->gone || peer->distant || peer->out[lane] || rd->timer.slot) {
+    uint64_t jitter = random_u64(p->params.random) % (redial->backoff_ms + 1);
+    if (peer->gone || peer->distant || peer->out[lane] || redial->timer.slot) {
         return;
     }
-    timer_start(p->params.timers, &rd->timer, clock_now_ms(p->params.clock) + rd->backoff_ms / 2 + jitter);
-    rd->backoff_ms = MIN(rd->backoff_ms * 2, PEERS_REDIAL_MAX_MS);
+    timer_start(p->params.timers, &redial->timer, clock_now_ms(p->params.clock) + redial->backoff_ms / 2 + jitter);
+    redial->backoff_ms = MIN(redial->backoff_ms * 2, PEERS_REDIAL_MAX_MS);
 }
 
 void dial(struct peer *peer, enum lane lane) {
@@ -29,9 +29,9 @@ void dial(struct peer *peer, enum lane lane) {
 }
 
 void redial_fire(struct timer *timer) {
-    struct redial *rd = CONTAINER(timer, struct redial, timer);
-    if (rd->lane == LANE_CONTROL || !TAILQ_EMPTY(&rd->peer->requests)) {
-        dial(rd->peer, rd->lane);
+    struct redial *redial = CONTAINER(timer, struct redial, timer);
+    if (redial->lane == LANE_CONTROL || !TAILQ_EMPTY(&redial->peer->requests)) {
+        dial(redial->peer, redial->lane);
     }
 }
 

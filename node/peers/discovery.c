@@ -2,11 +2,11 @@
  * Discovery on the local network. After a power cut, the router may have given new addresses to all nodes.
  *
  * While a node reaches no majority, it periodically announces its address to the local network in a CALL datagram. A
- * member that receives one sends its own address in an ANSWER and dials the sender; the other addresses follow in the
+ * member that receives one sends its own address in a RESPONSE and dials the sender; the other addresses follow in the
  * session. Only nodes that know the swarm id can decrypt a datagram (crypto/datagram.h). A replayed one is ignored,
  * because it is not newer than the known announcement.
  *
- *   datagram: CALL or ANSWER (1 byte), then a PEER_ADDRESS frame
+ *   datagram: CALL or RESPONSE (1 byte), then a PEER_ADDRESS frame
  *
  * In the same situation, the node also looks up the domains among its seeds.
  */
@@ -28,25 +28,28 @@ static bool is_loopback(const char *addr) {
 static void send_datagram(struct peers *p, uint8_t kind) {
     uint8_t nonce[DATAGRAM_NONCE_SIZE], datagram[DATAGRAM_SIZE], message[DATAGRAM_MESSAGE_MAX] = {kind};
     uint64_t now = clock_now_ms(p->params.clock);
-    struct buf b;
-    if (now < p->discovery_ms + ANNOUNCE_EVERY_MS || is_loopback(p->own.addr) || address_none(p)) {
+    struct buf frame;
+    if (now < p->discovery_ms + ANNOUNCE_EVERY_MS) {
+        return;
+    }
+    if (is_loopback(p->own.addr) || address_none(p)) {
         return;
     }
 
     p->discovery_ms = now;
-    buf_init(&b, FRAME_UNAUTHENTICATED_MAX);
-    if (!address_own(p, &b) || b.error) {
+    buf_init(&frame, FRAME_UNAUTHENTICATED_MAX);
+    if (!address_own(p, &frame) || frame.error) {
         goto done;
     }
-    size_t size = b.size - FRAME_PREFIX_SIZE;
+    size_t size = frame.size - FRAME_PREFIX_SIZE;
     if (size > 0 && size < sizeof(message)) {
-        memcpy(message + 1, b.bytes + FRAME_PREFIX_SIZE, size);
+        memcpy(message + 1, frame.bytes + FRAME_PREFIX_SIZE, size);
         random_fill(p->params.random, nonce, sizeof(nonce));
         datagram_seal(p->discovery_key, nonce, message, 1 + size, datagram);
         net_discovery_send(p->params.net, datagram, sizeof(datagram));
     }
 done:
-    buf_release(&b);
+    buf_release(&frame);
 }
 
 static void discovery_received(void *ctx, const uint8_t *bytes, size_t size) {
@@ -62,11 +65,15 @@ static void discovery_received(void *ctx, const uint8_t *bytes, size_t size) {
     if (p->stopped || p->discovery_received >= DATAGRAMS_PER_SECOND_MAX) {
         return;
     }
+
     if (datagram_open(p->discovery_key, bytes, size, message, &message_size) || message_size < 2) {
         return;
     }
-    if (peer_address_decode(message + 1, message_size - 1, &address) || address.node == p->self) {
+    if (peer_address_decode(message + 1, message_size - 1, &address)) {
         return;
+    }
+    if (address.node == p->self) {
+        return; /* this node's own datagram */
     }
 
     p->discovery_received++;
@@ -81,7 +88,7 @@ void discovery_start(struct peers *p) {
     net_discovery_listen(p->params.net, discovery_received, p);
 }
 
-static void found(void *ctx, const char *addr) {
+static void lookup_found(void *ctx, const char *addr) {
     struct peers *p = ctx;
     if (!p->stopped && strlen(addr) < MEMBER_ADDR_SIZE) {
         address_named(p, addr);
@@ -105,7 +112,7 @@ static void look_up_domains(struct peers *p) {
     }
     p->requested_ms = now;
     for (size_t i = 0; (domain = address_domain(p, &i)) != NULL;) {
-        net_find(p->params.net, domain, found, lookup_failed, p);
+        net_find(p->params.net, domain, lookup_found, lookup_failed, p);
     }
 }
 

@@ -110,6 +110,7 @@ bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim
         known->behind = lost_state;
         return true;
     }
+
     bool follows = claim_is_complete(&known->mark, claim);
     bool clone = is_reachable_now(peer) && incarnation_may_be_clone(peer, claim);
     known->behind = lost_state || (!follows && !clone);
@@ -120,6 +121,7 @@ bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim
         }
         return false;
     }
+
     begin_incarnation(peer, known, claim);
     return true;
 }
@@ -152,6 +154,7 @@ int record_frame(struct link *link, const uint8_t *frame, size_t size) {
         peer->known = incarnation_of(link->peers, link->node);
     }
     struct known_incarnation *known = peer->known;
+
     struct peer_record newest;
     if (peer_record_decode(frame, size, &newest)) {
         return ERR_PROTOCOL;

@@ -38,6 +38,7 @@ static int join_opened(struct link *link, const struct hello *hello, const uint8
 
     link_open_as(link, LINK_JOINING, FRAME_MAX);
     timer_stop(p->params.timers, &link->timer);
+
     j->prove(j->ctx, session_hash(link->session), &req);
     buf_init(&body, PEER_BODY_MAX);
     join_request_encode(&req, &body);
@@ -54,7 +55,10 @@ static int join_frame(struct link *link, enum peer_kind kind, const uint8_t *fra
     struct peers *p = link->peers;
     struct joining *j = &p->joining;
     struct peer_reply reply;
-    if (kind != PEER_REPLY || peer_reply_decode(frame, size, &reply) || reply.id != j->id) {
+    if (kind != PEER_REPLY) {
+        return ERR_PROTOCOL;
+    }
+    if (peer_reply_decode(frame, size, &reply) || reply.id != j->id) {
         return ERR_PROTOCOL;
     }
     timer_stop(p->params.timers, &j->timer);
@@ -111,6 +115,7 @@ void peers_join(struct peers *p, const uint8_t swarm[32], const char *addr, cons
     j->cb = cb;
     j->ctx = ctx;
     j->timer.fire = join_fire;
+
     memcpy(j->swarm, swarm, sizeof(j->swarm));
     memcpy(p->swarm, swarm, sizeof(p->swarm)); /* the inviter probes this node's address before admitting it */
     link_knock_key(swarm, p->params.identity->dh_public, p->knock_key);

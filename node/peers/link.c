@@ -77,9 +77,10 @@ void link_free(struct link *l) {
     if (l->out_queued) {
         TAILQ_REMOVE(&p->dirty, l, out_link);
     }
-    if (counter_of(l)) {
-        CHECK(*counter_of(l) > 0);
-        --*counter_of(l);
+    uint32_t *counter = counter_of(l);
+    if (counter) {
+        CHECK(*counter > 0);
+        --*counter;
     }
     TAILQ_REMOVE(&p->links, l, link);
     session_free(l->session);
@@ -149,6 +150,7 @@ struct buf *peers_control(struct peers *p, uint32_t node) {
         link_close(l, NULL);
         return NULL;
     }
+
     /* The journal counter precedes the caller's messages, so that the peer can later detect lost writes (I9). */
     if (l->record_sent < p->record) {
         l->record_sent = p->record;
@@ -163,9 +165,9 @@ void peers_broadcast(struct peers *p, const struct buf *frames) {
         return;
     }
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        struct buf *b = peers_control(p, peer->node);
-        if (b) {
-            buf_append(b, frames->bytes, frames->size);
+        struct buf *buffer = peers_control(p, peer->node);
+        if (buffer) {
+            buf_append(buffer, frames->bytes, frames->size);
         }
     }
 }
@@ -269,7 +271,7 @@ static int new_session(struct link *l) {
     struct peers *p = l->peers;
     const struct prologue prologue = prologue_of(swarm_of(l));
     struct hello hello = {.role = hello_role_of(l), .lane = l->lane};
-    struct buf b;
+    struct buf buffer;
     memcpy(hello.id, p->params.identity->public_key, sizeof(hello.id));
     if (hello.role == HELLO_MEMBER) {
         hello.claim = p->claim;
@@ -279,22 +281,23 @@ static int new_session(struct link *l) {
     }
 
     versions_fill_hello(l, &hello);
-    buf_init(&b, SESSION_HELLO_MAX);
-    hello_encode(&hello, &b);
-    struct session_params sp = {.initiator = l->dialled,
-                                .aesgcm = p->params.aesgcm,
-                                .self = p->params.identity,
-                                .prologue = prologue.bytes,
-                                .prologue_size = sizeof(prologue.bytes),
-                                .hello = b.bytes,
-                                .hello_size = b.size};
-    random_fill(p->params.random, sp.ephemeral_secret, sizeof(sp.ephemeral_secret));
-    int rc = b.error;
+    buf_init(&buffer, SESSION_HELLO_MAX);
+    hello_encode(&hello, &buffer);
+
+    struct session_params params = {.initiator = l->dialled,
+                                    .aesgcm = p->params.aesgcm,
+                                    .self = p->params.identity,
+                                    .prologue = prologue.bytes,
+                                    .prologue_size = sizeof(prologue.bytes),
+                                    .hello = buffer.bytes,
+                                    .hello_size = buffer.size};
+    random_fill(p->params.random, params.ephemeral_secret, sizeof(params.ephemeral_secret));
+    int rc = buffer.error;
     if (rc == 0) {
-        rc = session_new(&sp, &l->session);
+        rc = session_new(&params, &l->session);
     }
-    explicit_bzero(sp.ephemeral_secret, sizeof(sp.ephemeral_secret));
-    buf_release(&b);
+    explicit_bzero(params.ephemeral_secret, sizeof(params.ephemeral_secret));
+    buf_release(&buffer);
     return rc;
 }
 
@@ -372,7 +375,7 @@ int link_dial_again(struct link *l, const struct link_events *events) {
 }
 
 /* Swaps the dialling and accepting ends. It frees the session, so it must not run inside a session callback. */
-static int turn(struct link *l) {
+static int swap_ends(struct link *l) {
     struct peers *p = l->peers;
     set_role(l, LINK_MEMBER); /* leaves the counters of unauthenticated links before `dialled` changes */
     l->turns = false;
@@ -380,11 +383,13 @@ static int turn(struct link *l) {
     l->first_size = 0;
     session_free(l->session);
     l->session = NULL;
+
     uint64_t timeout_ms = PEERS_HANDSHAKE_MS;
     if (l->path == PATH_RELAYED) {
         timeout_ms = PEERS_CIRCUIT_SETUP_MS;
     }
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + timeout_ms);
+
     if (l->dialled) {
         return dial_session(l);
     }
@@ -463,6 +468,7 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
     if (l->first_size < sizeof(l->first)) {
         return 0;
     }
+
     if (!knock_verify(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first) && !knocks_for_any(l)) {
         return ERR_AUTH;
     }
@@ -471,6 +477,7 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
             return ERR_BUSY;
         }
     }
+
     set_role(l, LINK_KNOCKED);
     TRY(new_session(l));
     TRY(session_start(l->session, link_reserve, l));
@@ -505,6 +512,7 @@ static void note_bulk_received(struct link *l, size_t size) {
     if (!peer) {
         return;
     }
+
     peer->bulk_received += size;
     if (l->frame_began_ms == 0) {
         l->frame_began_ms = now_ms;
@@ -538,6 +546,27 @@ static const char *reason_to_log(const struct link *l, int error) {
     return "it belongs to another swarm, or expected a different node at this address";
 }
 
+/* Returns true if another protocol on this port has recognized the knock, and now owns the connection. */
+static bool hand_over_connection(const struct link *l, struct net_conn *conn) {
+    const struct peers_events *ev = &l->peers->params.events;
+    if (!ev->other_knock) {
+        return false;
+    }
+    return ev->other_knock(ev->ctx, conn, l->first);
+}
+
+/* Completes link_go_raw and link_turn, which run inside a callback of the session and so cannot free it. */
+static int complete_switch(struct link *l) {
+    if (l->state == LINK_RAW) {
+        session_free(l->session);
+        l->session = NULL;
+    }
+    if (l->turns) {
+        return swap_ends(l);
+    }
+    return 0;
+}
+
 static void link_received(void *owner, struct net_conn *conn, const uint8_t *bytes, size_t size) {
     struct link *l = owner;
     CHECK(l->magic == LINK_MAGIC);
@@ -564,10 +593,9 @@ static void link_received(void *owner, struct net_conn *conn, const uint8_t *byt
         rc = receive_knock(l, bytes, size, &taken);
     }
 
-    const struct peers_events *ev = &l->peers->params.events;
     const bool only_wrong_knock = rc == ERR_AUTH && !l->session && taken == size;
-    if (only_wrong_knock && ev->other_knock) {
-        if (ev->other_knock(ev->ctx, conn, l->first)) {
+    if (only_wrong_knock) {
+        if (hand_over_connection(l, conn)) {
             link_free(l);
             return;
         }
@@ -575,15 +603,11 @@ static void link_received(void *owner, struct net_conn *conn, const uint8_t *byt
     if (!rc && l->session && taken < size) {
         rc = session_receive(l->session, bytes + taken, size - taken, &cb);
     }
-    if (l->state == LINK_RAW) {
-        session_free(l->session);
-        l->session = NULL;
-    }
-    if (l->turns) { /* even after an error, because the link already has its new owner */
-        int turned = turn(l);
-        if (rc == 0) {
-            rc = turned;
-        }
+
+    /* This runs even after an error, because the link already has its new owner. */
+    const int switch_rc = complete_switch(l);
+    if (rc == 0) {
+        rc = switch_rc;
     }
     if (rc) {
         link_close(l, reason_to_log(l, rc));
@@ -627,6 +651,7 @@ void peers_accepted(struct peers *p, struct net_conn *conn) {
     if (p->unauthenticated >= most) {
         (void)evict_oldest(p, LINK_UNAUTHENTICATED);
     }
+
     /* An evicted link is counted until it has closed, so the hard limits are twice the number of slots. */
     bool fits = p->unauthenticated < 2 * most && p->unauthenticated + p->knocked < 2 * slots;
     bool has_swarm = p->known || p->joining.active;

@@ -143,6 +143,7 @@ int path_dial(struct peer *peer, enum lane lane, struct link **ret_link) {
     if (!is_open(control, PATH_CALLBACK) && !direct_is_given_up(peer)) {
         return dial_direct(peer, lane, ret_link);
     }
+
     bool will_call = is_open(control, PATH_CALLBACK) || is_open(peer->in[LANE_CONTROL], PATH_DIRECT);
     if (will_call) {
         return ERR_UNREACHABLE;
@@ -162,6 +163,7 @@ void path_opened(struct peer *peer, const struct link *link) {
         peer->path.failing_since_ms = 0;
         peer->path.probe_pause_ms = 0;
     }
+
     if (link->relay != 0 && link->relay != peer->path.logged_relay) {
         log_event(log, LOG_RELAY, LOG_FIELDS({"node", peer->node}, {"relay", link->relay}),
                   "node %" PRIu32 " cannot be reached directly; relaying through node %" PRIu32, peer->node,
@@ -198,10 +200,10 @@ static bool has_outlived_route(const struct peer *peer) {
 /* ---- looking for a direct path ----------------------------------------------------------------------------------- */
 
 static void redial_now(struct peer *peer) {
-    struct redial *rd = &peer->redial[LANE_CONTROL];
-    rd->backoff_ms = PEERS_REDIAL_MIN_MS;
-    if (rd->timer.slot) {
-        timer_start(peer->peers->params.timers, &rd->timer, clock_now_ms(peer->peers->params.clock));
+    struct redial *redial = &peer->redial[LANE_CONTROL];
+    redial->backoff_ms = PEERS_REDIAL_MIN_MS;
+    if (redial->timer.slot) {
+        timer_start(peer->peers->params.timers, &redial->timer, clock_now_ms(peer->peers->params.clock));
     }
 }
 
@@ -216,6 +218,7 @@ static int direct_probe_opened(struct link *link, const struct hello *hello, con
     if (!direct_is_given_up(peer)) {
         return 0;
     }
+
     peer->path.direct_works = true;
     address_found(peer, peer->path.probe_addr);
     for (int lane = 0; lane < LANES; lane++) {
@@ -237,17 +240,18 @@ static const struct link_events direct_probe_events = {.opened = direct_probe_op
 /* Without a majority, the search is as urgent as redialling. */
 static void probe_direct(struct peer *peer, uint64_t now) {
     struct peer_path *path = &peer->path;
-    uint32_t most_ms = PROBE_PAUSE_MIN_MS;
+    uint32_t pause_max_ms = PROBE_PAUSE_MIN_MS;
     if (address_majority(peer->peers)) {
-        most_ms = PROBE_PAUSE_MAX_MS;
+        pause_max_ms = PROBE_PAUSE_MAX_MS;
     }
-    path->probe_pause_ms = MIN(path->probe_pause_ms, most_ms);
+    path->probe_pause_ms = MIN(path->probe_pause_ms, pause_max_ms);
     if (path->probe || now < path->probed_ms + path->probe_pause_ms) {
         return;
     }
     if (!address_guess(peer, path->probe_addr)) {
         return;
     }
+
     path->probed_ms = now;
     path->probe_pause_ms = 2 * path->probe_pause_ms + PROBE_PAUSE_MIN_MS;
     if (link_dial(peer->peers, path->probe_addr, &direct_probe_events, &path->probe) == 0) {
@@ -263,8 +267,10 @@ void path_tick(struct peer *peer) {
     if (has_outlived_route(peer)) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
-    if (peer->gone || peer->distant || is_open(peer->out[LANE_CONTROL], PATH_DIRECT) ||
-        !versions_allow_relays(peer->peers)) {
+    if (peer->gone || peer->distant) {
+        return;
+    }
+    if (is_open(peer->out[LANE_CONTROL], PATH_DIRECT) || !versions_allow_relays(peer->peers)) {
         return;
     }
 

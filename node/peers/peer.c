@@ -43,14 +43,14 @@ bool peer_has_share(size_t own, size_t all, size_t more, size_t most) {
     return own + more <= most - all;
 }
 
-static void suspect(struct peer *peer, bool stayed) {
+static void suspect(struct peer *peer, bool only_timed_out) {
     struct peers *p = peer->peers;
-    /* after a mere timeout, listeners still wait for it */
-    bool news = peer->alive || (peer->liveness.stayed && !stayed);
-    peer->liveness.stayed = stayed;
+    /* After a mere timeout the listeners still wait for the peer, so a definite failure is reported again. */
+    bool must_report = peer->alive || (peer->liveness.stayed && !only_timed_out);
+    peer->liveness.stayed = only_timed_out;
     peer->distant = false;
     timer_stop(p->params.timers, &peer->liveness.timer);
-    if (news) {
+    if (must_report) {
         peer->alive = false;
         peers_note_activity(p);
         p->params.events.suspected(p->params.events.ctx, peer->node, peer->liveness.contact_ms);
@@ -162,6 +162,7 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
         /* The peer's own clock measures the pause, which excludes network delay. */
         peer_note_pause(&peer->liveness.late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
     }
+
     peer->ping = *ping;
     peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->liveness.contact_ms;
     if (!peer->alive) {
@@ -180,15 +181,16 @@ void peer_timeout_fire(struct timer *timer) {
     struct peer *peer = CONTAINER(timer, struct peer, liveness.timer);
     struct peers *p = peer->peers;
     uint64_t now = clock_now_ms(p->params.clock);
-    bool held_up = now >= peer->liveness.timer.at_ms + LATE_MS;
+    bool was_stalled = now >= peer->liveness.timer.at_ms + LATE_MS;
     uint64_t next = peer->liveness.contact_ms + peer_timeout_ms(peer);
     if (peer->distant) {
         return; /* a last ping arrived after the two had disconnected */
     }
-    if (now >= next && !held_up) {
+    if (now >= next && !was_stalled) {
         suspect(peer, true);
         return;
     }
+
     if (next <= now) {
         next = now + LATE_MS / 2;
     }

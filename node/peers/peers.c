@@ -13,7 +13,7 @@
  * Closes the dialled control session if the peer has sent nothing, or has reported this node as unreachable, for
  * PEERS_STALE_MS. The kernel cannot detect a dead connection when a proxy acknowledges in the peer's place.
  */
-static void renew_dead(struct peer *peer) {
+static void close_dead_session(struct peer *peer) {
     struct link *link = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(peer->peers->params.clock);
     if (!reach_one_way(peer)) {
@@ -21,15 +21,18 @@ static void renew_dead(struct peer *peer) {
     } else if (peer->liveness.deaf_ms == 0) {
         peer->liveness.deaf_ms = now;
     }
+
     uint64_t since_ms = peer->liveness.deaf_ms ? peer->liveness.deaf_ms : peer->liveness.contact_ms;
-    if (link && link->state == LINK_OPEN && now >= since_ms + PEERS_STALE_MS &&
-        now >= link->opened_ms + PEERS_STALE_MS) {
+    if (!link || link->state != LINK_OPEN) {
+        return;
+    }
+    if (now >= since_ms + PEERS_STALE_MS && now >= link->opened_ms + PEERS_STALE_MS) {
         link_close(link, NULL);
     }
 }
 
 /* Forwards new address announcements to a random subset of the peers. */
-static void pass_on(struct peers *p) {
+static void forward_addresses(struct peers *p) {
     const struct peer_address *news;
     while ((news = address_next_to_forward(p)) != NULL) {
         uint32_t count = 0;
@@ -46,15 +49,15 @@ static void pass_on(struct peers *p) {
             if (!chosen || peer->node == news->node) {
                 continue;
             }
-            struct buf *b = peers_control(p, peer->node);
-            if (b) {
-                peer_address_frame(news, b);
+            struct buf *out = peers_control(p, peer->node);
+            if (out) {
+                peer_address_frame(news, out);
             }
         }
     }
 }
 
-static void pass_on_usage(struct peers *p) {
+static void forward_usage(struct peers *p) {
     struct buf frames;
     buf_init(&frames, PEER_BODY_MAX);
     observers_collect_usage(p, &frames);
@@ -73,17 +76,18 @@ static void send_ping(struct peer *peer, struct ping_round *round) {
     struct peers *p = peer->peers;
     bool idle = round->spares_idle && p->pinged_ms >= peer->active_ms + PEERS_IDLE_MS;
     bool has_news = round->is_urgent || (round->has_new_figures && (p->observes || observers_include(p, peer->node)));
-    bool can_wait = idle && !has_news && peer->pruning.apart == peer->pruning.apart_sent &&
-                    p->pinged_ms + p->pause_ms <= peer->ping_due_ms + PING_SLACK_MS;
-    if (can_wait) {
+    bool apart_changed = peer->pruning.apart != peer->pruning.apart_sent;
+    bool is_due = p->pinged_ms + p->pause_ms > peer->ping_due_ms + PING_SLACK_MS; /* before the next round */
+    if (idle && !has_news && !apart_changed && !is_due) {
         return;
     }
-    struct buf *b = peers_control(p, peer->node);
-    if (b) {
+
+    struct buf *out = peers_control(p, peer->node);
+    if (out) {
         round->ping.pause_ms = idle ? PEERS_IDLE_PING_MS : p->pause_ms;
         round->ping.apart = peer->pruning.apart_sent = peer->pruning.apart;
         peer->ping_due_ms = p->pinged_ms + round->ping.pause_ms;
-        peer_ping_frame(&round->ping, b);
+        peer_ping_frame(&round->ping, out);
     }
 }
 
@@ -93,10 +97,12 @@ static void ping_fire(struct timer *timer) {
     struct peer *peer, *next;
     uint64_t now = clock_now_ms(p->params.clock);
     uint32_t usual_ms = p->pause_ms;
+
     observers_apply(p);
     bool majority = address_majority(p);
     bool idle = now >= p->used_ms + PEERS_IDLE_MS && majority;
     p->pause_ms = idle ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
+
     bool fit = clock_monitor_ping(p, &round.ping);
     round.spares_idle = majority && peers_has_feature(p, FEATURE_NEIGHBOURS);
     round.is_urgent = p->unfit_ms == p->pinged_ms || round.ping.disk != p->last_ping.disk ||
@@ -119,7 +125,7 @@ static void ping_fire(struct timer *timer) {
         if (fit) {
             send_ping(peer, &round);
         }
-        renew_dead(peer);
+        close_dead_session(peer);
         path_tick(peer);
         callback_offer(peer);
         if (peer->alive) {
@@ -128,8 +134,8 @@ static void ping_fire(struct timer *timer) {
         }
     }
 
-    pass_on_usage(p);
-    pass_on(p);
+    forward_usage(p);
+    forward_addresses(p);
     relay_tick(p);
     discovery_tick(p);
     clock_monitor_tick(p);
@@ -164,7 +170,7 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
     p->flush.fire = link_flush_fire;
     p->pinging.fire = ping_fire;
     p->next_serial = 1;
-    /* so that responses to an earlier incarnation match no request */
+    /* With a random start, responses to an earlier incarnation match no request. */
     p->next_request = random_u64(params->random) >> 16;
     *ret_peers = p;
     return 0;
@@ -323,22 +329,22 @@ bool peers_can_serve_committed(const struct peers *p, uint32_t node) {
 }
 
 void peers_measure(struct peers *p) {
-    struct metrics *m = p->params.metrics;
-    m->peer_requests_waiting = HASH_COUNT(p->requests);
-    m->peer_calls_waiting = p->call_count;
+    struct metrics *metrics = p->params.metrics;
+    metrics->peer_requests_waiting = HASH_COUNT(p->requests);
+    metrics->peer_calls_waiting = p->call_count;
     relay_measure(p);
-    m->members = m->members_heard = p->known;
-    m->members_relayed = 0;
+    metrics->members = metrics->members_heard = p->known ? 1 : 0; /* this node */
+    metrics->members_relayed = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct link *link = peer->out[LANE_CONTROL];
         if (link && link->state == LINK_OPEN && link->path == PATH_RELAYED) {
-            m->members_relayed++;
+            metrics->members_relayed++;
         }
         if (!peer->gone) {
-            m->members++;
+            metrics->members++;
         }
         if (!peer->gone && peers_alive(p, peer->node)) {
-            m->members_heard++;
+            metrics->members_heard++;
         }
     }
 }

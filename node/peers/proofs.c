@@ -52,9 +52,12 @@ static uint64_t note_unlisted(struct peers *p) {
 }
 
 bool peers_unlisted(const struct peers *p) {
-    return p->members && p->unlisted.epoch == members_epoch(p->members) &&
-           p->unlisted.last_ms >= p->unlisted.since_ms + PEERS_UNLISTED_MS &&
-           clock_now_ms(p->params.clock) < p->unlisted.last_ms + PEERS_UNLISTED_MS;
+    if (!p->members || p->unlisted.epoch != members_epoch(p->members)) {
+        return false;
+    }
+    const bool has_lasted = p->unlisted.last_ms >= p->unlisted.since_ms + PEERS_UNLISTED_MS;
+    const bool is_recent = clock_now_ms(p->params.clock) < p->unlisted.last_ms + PEERS_UNLISTED_MS;
+    return has_lasted && is_recent;
 }
 
 bool peers_majority(const struct peers *p) {
@@ -102,6 +105,7 @@ int proofs_accept_unlisted(struct link *link, const struct hello *hello) {
     uint64_t now = clock_now_ms(p->params.clock);
     uint64_t lasted_ms = note_unlisted(p);
     uint32_t version = feature_version(FEATURE_TABLE_PROOFS);
+
     /* This node may have missed the end of an upgrade, so the dialler's version counts. */
     bool supported = hello->protocol_active >= version && p->params.protocol_newest >= version;
     bool is_due = lasted_ms >= PROOF_DELAY_MS && now >= p->proofs.accept_ms;
@@ -110,6 +114,7 @@ int proofs_accept_unlisted(struct link *link, const struct hello *hello) {
         link->events = &client_events;
         return send_request(link);
     }
+
     if (lasted_ms >= PEERS_UNLISTED_MS) {
         link_close(link, "it connected as a member, but its key is not in the member table");
     } else {
@@ -202,6 +207,7 @@ int proofs_request_frame(struct link *link, const uint8_t *frame, size_t size) {
         reply.body = body.bytes;
         reply.body_size = body.size;
     }
+
     peer_reply_frame(&reply, &link->out);
     link_queue(link);
     buf_release(&body);

@@ -50,11 +50,12 @@ void pruning_begin_round(struct peers *p, bool fit) {
             p->round.undiallable = true;
         }
     }
+
+    const bool has_observers = peers_has_feature(p, FEATURE_NEIGHBOURS);
+    const uint64_t now = clock_now_ms(p->params.clock);
     p->round.fair = fit && (needed == 0 || 2 * reachable > needed);
-    p->round.observed =
-        peers_has_feature(p, FEATURE_NEIGHBOURS) && clock_now_ms(p->params.clock) < p->observed_ms + UNOBSERVED_MS;
-    p->round.lacks_time = peers_has_feature(p, FEATURE_NEIGHBOURS) && !p->clocks.was_sure &&
-                          clock_now_ms(p->params.clock) >= p->majority_ms + UNOBSERVED_MS;
+    p->round.observed = has_observers && now < p->observed_ms + UNOBSERVED_MS;
+    p->round.lacks_time = has_observers && !p->clocks.was_sure && now >= p->majority_ms + UNOBSERVED_MS;
     p->round.dials_left = ROUND_DIALS_MAX;
 }
 
@@ -66,8 +67,9 @@ bool pruning_figures_differ(const struct peer_ping *now, const struct peer_ping 
 }
 
 static bool has_news(const struct peer *peer, const struct peer_ping *own) {
-    int64_t set_ms = clock_monitor_own_ms(peer->peers) - peer->pruning.last_clock_ms;
-    return pruning_figures_differ(own, &peer->pruning.last_ping) || set_ms > NEWS_CLOCK_MS || set_ms < -NEWS_CLOCK_MS;
+    int64_t stepped_ms = clock_monitor_own_ms(peer->peers) - peer->pruning.last_clock_ms;
+    return pruning_figures_differ(own, &peer->pruning.last_ping) || stepped_ms > NEWS_CLOCK_MS ||
+           stepped_ms < -NEWS_CLOCK_MS;
 }
 
 static bool is_busy(const struct peer *peer) {
@@ -90,8 +92,10 @@ static bool is_wanted(const struct peer *peer) {
     }
     if (!peers_has_feature(p, FEATURE_NEIGHBOURS)) {
         const struct member *row = members_find(p->members, peer->node);
-        return !p->round.fair || !peer->confirmed || !row || (row->state != MEMBER_UP && row->state != MEMBER_DRAINING);
+        const bool is_active = row && (row->state == MEMBER_UP || row->state == MEMBER_DRAINING);
+        return !p->round.fair || !peer->confirmed || !is_active;
     }
+
     bool meets_all = (p->claim.flags & INCARNATION_COPY) != 0 || p->round.undiallable;
     return (meets_all && !peer->confirmed) || (p->claim.flags & INCARNATION_LOST_WRITES) != 0;
 }
@@ -133,6 +137,7 @@ static void review_distant(struct peer *peer, const struct peer_ping *own) {
     if (p->round.lacks_time && peer->alive && p->round.dials_left > 0) {
         in_doubt = true;
     }
+
     if (in_doubt || peer->sought || is_wanted(peer)) {
         if (in_doubt && !old_rules) {
             p->round.dials_left--;
@@ -159,11 +164,15 @@ void pruning_tick(struct peer *peer, const struct peer_ping *own) {
         review_distant(peer, own);
         return;
     }
+
     bool quiet = now >= peer->used_ms + p->params.unused_ms && now >= peer->pruning.met_ms + PEERS_SETTLED_MS;
-    bool spare = !peer->gone && quiet && !is_busy(peer) && (p->round.observed || p->round.fair) && !is_wanted(peer);
+    bool may_prune = p->round.observed || p->round.fair;
+    bool spare = may_prune && !peer->gone && quiet && !is_busy(peer) && !is_wanted(peer);
     bool notified = peer->pruning.apart && peer->pruning.apart_sent;
     peer->pruning.apart = spare && peer->alive;
-    if ((peer->pruning.apart && notified && peer->ping.apart) || (spare && may_abandon(peer))) {
+
+    const bool both_agree = peer->pruning.apart && notified && peer->ping.apart;
+    if (both_agree || (spare && may_abandon(peer))) {
         make_distant(peer);
     }
 }

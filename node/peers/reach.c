@@ -12,7 +12,7 @@
 
 #include "node/peers/internal.h"
 
-#define DEAF_MS 1000 /* time for a peer to receive this node's first ping and to reflect that in its own */
+#define ONE_WAY_DELAY_MS 1000 /* time for a peer to receive this node's first ping and to reflect that in its own */
 
 static bool is_out(const struct peers *p, uint32_t node) {
     const struct member *row = members_find(p->members, node);
@@ -26,9 +26,9 @@ static bool is_full(const struct peers *p, const struct peer_ping *ping) {
     return ping->unheard_count >= PEER_UNREACHABLE_OLD_MAX;
 }
 
-static void list_unreachable(const struct peers *p, bool out_too, struct peer_ping *out) {
+static void list_unreachable(const struct peers *p, bool lists_out, struct peer_ping *out) {
     for (const struct peer *peer = p->peers; peer && !is_full(p, out); peer = peer->hh.next) {
-        if (!peer->alive && !peer->gone && is_out(p, peer->node) == out_too) {
+        if (!peer->alive && !peer->gone && is_out(p, peer->node) == lists_out) {
             out->unheard[out->unheard_count++] = peer->node;
         }
     }
@@ -75,14 +75,14 @@ bool reach_one_way(const struct peer *peer) {
     if (!link || link->state != LINK_OPEN || !peer->confirmed) {
         return false;
     }
-    if (now < link->opened_ms + DEAF_MS || now < p->unfit_ms + DEAF_MS) {
+    if (now < link->opened_ms + ONE_WAY_DELAY_MS || now < p->unfit_ms + ONE_WAY_DELAY_MS) {
         return false;
     }
     return !reaches(peer, p->self) && !is_full(p, &peer->ping);
 }
 
 /* The peer was distant a moment ago, and the session is being dialled. */
-static bool is_met(const struct peer *peer) {
+static bool is_reconnecting(const struct peer *peer) {
     return peer->pruning.met_ms != 0 &&
            clock_now_ms(peer->peers->params.clock) < peer->pruning.met_ms + PEERS_SETTLED_MS;
 }
@@ -95,7 +95,7 @@ bool peers_alive(const struct peers *p, uint32_t node) {
     if (!peer || !peer->alive) {
         return false;
     }
-    if (peer->distant || is_met(peer)) {
+    if (peer->distant || is_reconnecting(peer)) {
         return true;
     }
     return peer_open_link(peer, LANE_CONTROL) && !reach_one_way(peer);
@@ -110,7 +110,8 @@ bool reach_missed(const struct peers *p, uint32_t node) {
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct peer_ping *ping = &peer->ping;
         bool full = is_full(p, ping) && !is_out(p, ping->unheard[ping->unheard_count - 1]);
-        if (peer->node != node && peer->alive && !peer->distant && (full || lists_unreachable(ping, node))) {
+        bool is_witness = peer->node != node && peer->alive && !peer->distant;
+        if (is_witness && (full || lists_unreachable(ping, node))) {
             return true;
         }
     }
@@ -121,7 +122,7 @@ static bool has_current_list(const struct peer *peer, uint32_t node) {
     return peer->node != node && !peer->presumed && peers_alive(peer->peers, peer->node);
 }
 
-static bool passes_on(const struct peer *peer, uint32_t node) {
+static bool can_forward(const struct peer *peer, uint32_t node) {
     return has_current_list(peer, node) && reaches(peer, node);
 }
 
@@ -130,16 +131,16 @@ static bool passes_on(const struct peer *peer, uint32_t node) {
  * for a member that is down.
  */
 static bool majority_reaches(const struct peers *p, uint32_t node) {
-    uint32_t requested = 0, reaching = 0;
+    uint32_t reporting = 0, reaching = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         if (has_current_list(peer, node)) {
-            requested++;
+            reporting++;
         }
-        if (passes_on(peer, node)) {
+        if (can_forward(peer, node)) {
             reaching++;
         }
     }
-    return 2 * reaching > requested;
+    return 2 * reaching > reporting;
 }
 
 bool peers_reaches(const struct peers *p, uint32_t node) {
@@ -162,7 +163,7 @@ uint32_t reach_through(const struct peers *p, uint32_t node) {
         return 0;
     }
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        if (!passes_on(peer, node)) {
+        if (!can_forward(peer, node)) {
             continue;
         }
         count++;

@@ -74,6 +74,7 @@ static void meter(struct circuit *c, struct circuit_end *to) {
     size_t queued = net_unsent(to->link->conn);
     bool may_borrow = to->borrows || peer_has_share(to->peer->relay_loans, p->relay_loans, 1, LOANS_MAX);
     set_borrows(to, queued >= PEERS_RELAY_BUFFER_MIN && may_borrow);
+
     size_t capacity = to->borrows ? PEERS_RELAY_BUFFER_MAX : PEERS_RELAY_BUFFER_MIN;
     if (!from->link || from->link->state != LINK_RAW) {
         return;
@@ -176,6 +177,7 @@ static bool has_slot(const struct peer *caller, enum lane lane) {
     if (count < most && peer_has_share(caller->circuit_count, count, 1, most)) {
         return true;
     }
+
     p->params.metrics->relay_circuits_refused++;
     log_event(p->params.log, LOG_LIMIT, LOG_FIELDS({"node", caller->node}),
               "refused to relay for node %" PRIu32 ", which has %" PRIu32 " of this node's %zu circuits (limit %d); "
@@ -227,6 +229,7 @@ static int accept_callee(struct link *link, const struct peer *callee, uint64_t 
     if (!c || c->spliced || c->ends[CALLEE].peer != callee) {
         return ERR_NOT_FOUND;
     }
+
     TRY(net_send(c->ends[CALLER].link->conn, &ready, sizeof(ready)));
     attach(c, CALLEE, link);
     c->spliced = true;
@@ -263,20 +266,21 @@ void relay_tick(struct peers *p) {
         const struct peer *callee = c->ends[CALLEE].peer;
         const struct link *out = callee->out[LANE_CONTROL];
         bool invitation_lost = !c->spliced && (!out || out->serial != c->invitation_serial);
-        if ((invitation_lost && !invites_between_refusals(callee)) || c->ends[CALLER].peer->gone || callee->gone) {
+        bool end_is_gone = c->ends[CALLER].peer->gone || callee->gone;
+        if (end_is_gone || (invitation_lost && !invites_between_refusals(callee))) {
             circuit_close(c);
         }
     }
 }
 
 void relay_measure(const struct peers *p) {
-    struct metrics *m = p->params.metrics;
-    m->relay_circuits = HASH_COUNT(p->circuits);
-    m->relay_buffered_bytes = 0;
+    struct metrics *metrics = p->params.metrics;
+    metrics->relay_circuits = HASH_COUNT(p->circuits);
+    metrics->relay_buffered_bytes = 0;
     for (const struct circuit *c = p->circuits; c; c = c->hh.next) {
         for (int i = 0; i < ENDS; i++) {
             if (c->ends[i].link) {
-                m->relay_buffered_bytes += net_unsent(c->ends[i].link->conn);
+                metrics->relay_buffered_bytes += net_unsent(c->ends[i].link->conn);
             }
         }
     }

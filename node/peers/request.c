@@ -30,10 +30,14 @@ static void request_finish(struct request *r, int status, const uint8_t *body, s
 }
 
 /* Completes the request from a timer, for results that are known while the caller is still on the stack. */
-static void request_later(struct request *r, int status) {
+static void request_finish_later(struct request *r, int status) {
     r->state = REQUEST_DONE;
     r->status = status;
     timer_start(r->peers->params.timers, &r->timer, clock_now_ms(r->peers->params.clock));
+}
+
+static size_t unsent_bytes(const struct link *link) {
+    return net_unsent(link->conn) + link->out.size;
 }
 
 static int send_on(struct link *link, struct request *r, const struct buf *body) {
@@ -41,12 +45,13 @@ static int send_on(struct link *link, struct request *r, const struct buf *body)
     size_t mark = link->out.size;
     struct peer_request req = {.id = r->id, .op = r->op, .body = body->bytes, .body_size = apart ? 0 : body->size};
     CHECK(link->dialled && link->node == r->node && link->lane == r->lane);
-    if (link->lane == LANE_BULK && net_unsent(link->conn) + link->out.size > PEERS_BULK_UNSENT_MAX) {
+    if (link->lane == LANE_BULK && unsent_bytes(link) > PEERS_BULK_UNSENT_MAX) {
         return ERR_BUSY;
     }
-    if (link->lane == LANE_CONTROL && net_unsent(link->conn) + link->out.size > PEERS_CONTROL_UNSENT_MAX) {
+    if (link->lane == LANE_CONTROL && unsent_bytes(link) > PEERS_CONTROL_UNSENT_MAX) {
         return ERR_BUSY;
     }
+
     peer_request_frame(&req, &link->out);
     if (apart) {
         link_send_body(link, mark, body->bytes, body->size);
@@ -95,6 +100,7 @@ static void deliver_loop(struct request *r) {
         request_finish(r, ERR_BUSY, NULL, 0);
         return;
     }
+
     struct buf body = r->body;
     enum peer_op op = r->op;
     buf_init(&r->body, PEER_BODY_MAX);
@@ -111,15 +117,17 @@ static bool waits_for_link(struct request *r) {
     if (r->lane != LANE_BULK || !link) {
         return false;
     }
+
     const bool was_undelivered = r->was_undelivered;
     r->was_undelivered = link->queued_bytes < r->ends_at + net_undelivered(link->conn);
     if (r->was_undelivered || was_undelivered) {
         r->received_before = r->peer->bulk_received;
         return true;
     }
+
     const struct link *in = r->peer->in[LANE_BULK];
-    return in && clock_now_ms(r->peers->params.clock) < in->slow_until_ms &&
-           r->peer->bulk_received - r->received_before < PEERS_BULK_UNSENT_MAX;
+    const bool receives_slowly = in && clock_now_ms(r->peers->params.clock) < in->slow_until_ms;
+    return receives_slowly && r->peer->bulk_received - r->received_before < PEERS_BULK_UNSENT_MAX;
 }
 
 bool peers_is_delayed(const struct peers *p, uint64_t id) {
@@ -169,15 +177,16 @@ static void request_route(struct request *r, struct peer *peer, const struct buf
     if (link && link->state == LINK_OPEN) {
         int rc = send_on(link, r, body);
         if (rc) {
-            request_later(r, rc);
+            request_finish_later(r, rc);
             return;
         }
         r->state = REQUEST_WAITING;
         return;
     }
+
     buf_append(&r->body, body->bytes, body->size);
     if (r->body.error) {
-        request_later(r, r->body.error);
+        request_finish_later(r, r->body.error);
         return;
     }
     r->state = REQUEST_QUEUED;
@@ -190,28 +199,30 @@ static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, en
     struct peer *peer = peer_find(p, node);
     uint64_t now = clock_now_ms(p->params.clock);
     CHECK(r && p->known);
-    *r = (struct request){
-        .id = p->next_request++, .peers = p, .node = node, .lane = lane, .op = op, .cb = cb, .ctx = ctx};
+    const uint64_t id = p->next_request++;
+    *r = (struct request){.id = id, .peers = p, .node = node, .lane = lane, .op = op, .cb = cb, .ctx = ctx};
     r->timeout_ms = timeout_ms;
     r->began_ms = now;
     r->timer.fire = request_fire;
     buf_init(&r->body, PEER_BODY_MAX);
+
     bool full = HASH_COUNT(p->requests) >= PEERS_REQUESTS_MAX;
     HASH_ADD(hh, p->requests, id, sizeof(r->id), r);
     if (peer) {
         r->peer = peer;
         TAILQ_INSERT_TAIL(&peer->requests, r, link);
     }
+
     if (body->error) {
-        request_later(r, body->error);
+        request_finish_later(r, body->error);
     } else if (full) {
-        request_later(r, ERR_BUSY);
+        request_finish_later(r, ERR_BUSY);
     } else if (node == p->self) {
         buf_append(&r->body, body->bytes, body->size);
         r->state = REQUEST_LOOP;
         timer_start(p->params.timers, &r->timer, now);
     } else if (!peer || peer->gone) {
-        request_later(r, ERR_UNREACHABLE);
+        request_finish_later(r, ERR_UNREACHABLE);
     } else {
         timer_start(p->params.timers, &r->timer, r->began_ms + r->timeout_ms);
         request_route(r, peer, body);
@@ -228,6 +239,7 @@ uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer
     if (through == 0 || body->error) {
         return request_begin(p, node, lane, op, body, timeout_ms, cb, ctx);
     }
+
     const struct relay_request relay = {.to = node,
                                         .op = op,
                                         .timeout_ms = (uint32_t)MIN(timeout_ms, UINT32_MAX),
@@ -258,7 +270,7 @@ void requests_opened(struct peer *peer, enum lane lane) {
             int rc = send_on(peer->out[lane], r, &r->body);
             buf_release(&r->body);
             if (rc) {
-                request_later(r, rc);
+                request_finish_later(r, rc);
             } else {
                 r->state = REQUEST_WAITING;
             }
@@ -271,7 +283,7 @@ void requests_lost(struct peer *peer, enum lane lane, int status) {
     TAILQ_FOREACH(r, &peer->requests, link) {
         if (r->lane == lane && (r->state == REQUEST_WAITING || r->state == REQUEST_QUEUED)) {
             buf_release(&r->body);
-            request_later(r, status);
+            request_finish_later(r, status);
         }
     }
 }
@@ -361,7 +373,7 @@ static struct link *reply_link(struct peers *p, const struct incoming_request *i
 
 /* If too much is unsent, sends ERR_BUSY instead of the response. Beyond a further FRAME_MAX, sends nothing. */
 static void send_reply(struct link *link, uint64_t id, int status, const void *body, size_t size) {
-    bool has_space = net_unsent(link->conn) + link->out.size <= PEERS_BULK_UNSENT_MAX;
+    bool has_space = unsent_bytes(link) <= PEERS_BULK_UNSENT_MAX;
     struct peer_reply reply = {.id = id, .status = status, .body = body, .body_size = size};
     if (!has_space) {
         reply = (struct peer_reply){.id = id, .status = ERR_BUSY};
@@ -370,7 +382,7 @@ static void send_reply(struct link *link, uint64_t id, int status, const void *b
         size_t mark = link->out.size;
         peer_reply_frame(&(const struct peer_reply){.id = id}, &link->out);
         link_send_body(link, mark, body, size);
-    } else if (net_unsent(link->conn) + link->out.size <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
+    } else if (unsent_bytes(link) <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
         peer_reply_frame(&reply, &link->out);
         link_queue(link);
     }
@@ -385,7 +397,7 @@ static void reply_loop(struct peers *p, const struct incoming_request *incoming,
         if (r->body.error) {
             status = r->body.error;
         }
-        request_later(r, status);
+        request_finish_later(r, status);
     }
 }
 
@@ -402,6 +414,7 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
             send_reply(link, incoming->id, status, body, size);
         }
     }
+
     TAILQ_REMOVE(&p->calls, incoming, link);
     CHECK(p->call_count > 0 && (!incoming->peer || incoming->peer->call_count > 0));
     p->call_count--;
@@ -415,7 +428,7 @@ struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t si
     return frame_reader_keep(((struct incoming_request *)call)->frames, bytes, size);
 }
 
-static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
+static void forward_response(void *ctx, int status, const uint8_t *body, size_t size) {
     const struct incoming_request *incoming = ctx;
     CHECK(incoming->relayed <= incoming->peer->relayed && incoming->peer->relayed <= incoming->pub.peers->relayed);
     incoming->pub.peers->relayed -= incoming->relayed;
@@ -424,7 +437,7 @@ static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
 }
 
 /* Forwards a request. The destination sees this node as its sender. */
-static void relay(struct peers *p, struct incoming_request *incoming, const uint8_t *body, size_t size) {
+static void forward_request(struct peers *p, struct incoming_request *incoming, const uint8_t *body, size_t size) {
     struct peers_call *call = &incoming->pub;
     struct relay_request relay;
     if (relay_decode(body, size, &relay) || !reach_may_pass(relay.op)) {
@@ -444,11 +457,12 @@ static void relay(struct peers *p, struct incoming_request *incoming, const uint
     incoming->relayed = size_held;
     p->relayed += size_held;
     incoming->peer->relayed += size_held;
+
     struct buf copy;
     buf_init(&copy, PEER_BODY_MAX);
     buf_append(&copy, relay.body, relay.body_size);
     uint64_t timeout_ms = MIN(relay.timeout_ms, RELAY_MS_MAX);
-    (void)request_begin(p, relay.to, call->lane, relay.op, &copy, timeout_ms, relayed, call);
+    (void)request_begin(p, relay.to, call->lane, relay.op, &copy, timeout_ms, forward_response, call);
     buf_release(&copy);
 }
 
@@ -491,7 +505,7 @@ int request_frame(struct link *link, const uint8_t *frame, size_t size) {
 
     incoming->frames = &link->frames;
     if (req.op == OP_RELAY) {
-        relay(p, incoming, req.body, req.body_size);
+        forward_request(p, incoming, req.body, req.body_size);
     } else {
         ev->request(ev->ctx, &incoming->pub, req.op, req.body, req.body_size);
     }

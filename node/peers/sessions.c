@@ -106,6 +106,32 @@ static int accept_trial(struct link *link) {
     return ERR_CLOSED;
 }
 
+/* Sends this node's address and a ping at once, without waiting for the next round. */
+static void control_opened(struct peer *peer, struct link *link) {
+    struct peers *p = link->peers;
+    path_opened(peer, link);
+    if (link->path == PATH_DIRECT) {
+        struct peer_met met = {0};
+        memcpy(met.addr, peer->redial[LANE_CONTROL].addr, strlen(peer->redial[LANE_CONTROL].addr));
+        peer_met_frame(&met, &link->out);
+        address_reached(peer);
+    }
+
+    address_announce(link);
+    addresses_forward(peer);
+    relay_session_opened(peer);
+    observers_send_usage(p, &link->out);
+
+    struct peer_ping ping = {0};
+    peer->ping_due_ms = 0;
+    peer->pruning.apart_sent = false;
+    if (clock_monitor_ping(p, &ping)) {
+        peer_ping_frame(&ping, &link->out);
+        link_queue(link);
+    }
+    p->params.events.opened(p->params.events.ctx, peer->node);
+}
+
 /* The other end of a dialled session must hold the peer's key. */
 static int dialled_opened(struct link *link, const uint8_t *key) {
     struct peers *p = link->peers;
@@ -120,26 +146,7 @@ static int dialled_opened(struct link *link, const uint8_t *key) {
     link_open_as(link, LINK_MEMBER, FRAME_UNAUTHENTICATED_MAX);
     peer->search.mistaken = false;
     if (link->lane == LANE_CONTROL) {
-        /* Send this node's address and a ping at once, without waiting for the next round. */
-        struct peer_ping ping = {0};
-        struct peer_met met = {0};
-        path_opened(peer, link);
-        if (link->path == PATH_DIRECT) {
-            memcpy(met.addr, peer->redial[LANE_CONTROL].addr, strlen(peer->redial[LANE_CONTROL].addr));
-            peer_met_frame(&met, &link->out);
-            address_reached(peer);
-        }
-        address_announce(link);
-        addresses_forward(peer);
-        relay_session_opened(peer);
-        observers_send_usage(p, &link->out);
-        peer->ping_due_ms = 0;
-        peer->pruning.apart_sent = false;
-        if (clock_monitor_ping(p, &ping)) {
-            peer_ping_frame(&ping, &link->out);
-            link_queue(link);
-        }
-        p->params.events.opened(p->params.events.ctx, peer->node);
+        control_opened(peer, link);
     }
 
     requests_opened(peer, link->lane);
@@ -326,24 +333,17 @@ static int session_frame(struct link *link, enum peer_kind kind, const uint8_t *
 
 /* ---- closed ----------------------------------------------------------------------------------------------------- */
 
-static void session_closed(struct link *link, int status) {
-    if (link->node == 0) {
+static void accepted_closed(struct peer *peer, const struct link *link) {
+    if (peer->in[link->lane] != link) {
         return;
     }
-    struct peer *peer = peer_find(link->peers, link->node);
-    if (!peer) {
-        return;
+    peer->in[link->lane] = NULL;
+    if (link->lane == LANE_CONTROL) {
+        pruning_session_closed(peer);
     }
-    if (!link->dialled) {
-        if (peer->in[link->lane] == link) {
-            peer->in[link->lane] = NULL;
-            if (link->lane == LANE_CONTROL) {
-                pruning_session_closed(peer);
-            }
-        }
-        return;
-    }
+}
 
+static void dialled_closed(struct peer *peer, const struct link *link, int status) {
     CHECK(peer->out[link->lane] == link);
     peer->out[link->lane] = NULL;
     if (link->session && !link->opened && link->path == PATH_DIRECT) {
@@ -359,6 +359,7 @@ static void session_closed(struct link *link, int status) {
          */
         peer->redial[link->lane].backoff_ms = PEERS_REDIAL_MIN_MS;
     }
+
     if (link->lane == LANE_BULK) {
         path_bulk_closed(peer, link, status);
     }
@@ -375,6 +376,21 @@ static void session_closed(struct link *link, int status) {
             link_close(peer->out[LANE_BULK], NULL);
         }
         dial_later(peer, link->lane);
+    }
+}
+
+static void session_closed(struct link *link, int status) {
+    if (link->node == 0) {
+        return;
+    }
+    struct peer *peer = peer_find(link->peers, link->node);
+    if (!peer) {
+        return;
+    }
+    if (link->dialled) {
+        dialled_closed(peer, link, status);
+    } else {
+        accepted_closed(peer, link);
     }
 }
 

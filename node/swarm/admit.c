@@ -33,7 +33,7 @@ struct admission {
 };
 
 /* The log limits the rate of these events and counts the rest, so that unauthenticated nodes cannot flood it. */
-static void refused(const struct roster *r, int status) {
+static void log_refusal(const struct roster *r, int status) {
     if (status == ERR_VERSION) {
         log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
                   "refused a join request: that node's program is older than the swarm's protocol version; install "
@@ -92,6 +92,7 @@ static void admission_table(void *ctx, int status, const struct raft_config *con
                                .protocol_active = protocol_to_field(r->upgrade.own.active)};
     join_reply_encode(&reply, &body);
     gossip_from_root(r, table);
+
     if (rows.error) {
         admission_fail(a, rows.error);
     } else if (body.error) {
@@ -112,13 +113,14 @@ static void admission_response(void *ctx, int status, const struct raft_config *
     if (status == ERR_REFUSED && !members_find_id(a->roster->members, a->command.u.join.row.id)) {
         status = ERR_FULL; /* The root group reports a full table as it does a removed identity. */
     }
+
     bool omitted_version = a->command.u.join.protocol_newest == 0 && a->joiner_newest > PROTOCOL_BASE;
     if (status == ERR_VERSION && omitted_version) {
         /* The refusal proves that the swarm was upgraded meanwhile, so the command may carry the version. */
         a->command.u.join.protocol_newest = a->joiner_newest;
         groups_command(a->roster->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
     } else if (status != 0) {
-        refused(a->roster, status);
+        log_refusal(a->roster, status);
         admission_fail(a, status);
     } else {
         char id[HEX_SIZE(TICKET_ID_SIZE)];
@@ -129,7 +131,7 @@ static void admission_response(void *ctx, int status, const struct raft_config *
     }
 }
 
-static void admission_met(struct peers_probe *probe, int status) {
+static void admission_probed(struct peers_probe *probe, int status) {
     struct admission *a = CONTAINER(probe, struct admission, probe);
     struct roster *r = a->roster;
     if (status == 0 && r->state == ROSTER_RUNNING) {
@@ -147,7 +149,7 @@ static void admission_reach(struct admission *a) {
     const struct roster *r = a->roster;
     const struct member *row = &a->command.u.join.row;
     if (!member_behind_nat(row)) {
-        peers_probe(r->params.peers, &a->probe, row, admission_met);
+        peers_probe(r->params.peers, &a->probe, row, admission_probed);
     } else if (nat_conflict(r, row->id) == 0) {
         groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
     } else {
@@ -187,7 +189,7 @@ static void admission_ticket(void *ctx, int status, const struct raft_config *co
         status = ERR_AUTH;
     }
     if (status != 0) {
-        refused(a->roster, status);
+        log_refusal(a->roster, status);
         admission_fail(a, status);
         return;
     }
@@ -208,12 +210,13 @@ static int read_request(const struct roster *r, const struct peers_call *call, c
 
 void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
     struct join_request req;
-    struct query q = {.kind = QUERY_TICKET};
+    struct query query = {.kind = QUERY_TICKET};
     int rc = read_request(r, call, body, size, &req);
     if (rc != 0) {
         peers_reply(call, rc, NULL, 0);
         return;
     }
+
     struct admission *a = calloc(1, sizeof(*a));
     if (!a) {
         peers_reply(call, ERR_NOMEM, NULL, 0);
@@ -223,6 +226,7 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     a->call = call;
     a->waiter.free = admission_free;
     LIST_INSERT_HEAD(&r->waiters, &a->waiter, link);
+
     a->command.kind = COMMAND_MEMBER_JOIN;
     memcpy(a->command.u.join.ticket, req.ticket, sizeof(req.ticket));
     memcpy(a->command.u.join.handshake, call->handshake, sizeof(a->command.u.join.handshake));
@@ -232,6 +236,7 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     if (groups_has_feature(r->params.groups, FEATURE_VERSION_CHECKS)) {
         a->command.u.join.protocol_newest = protocol_to_field(a->joiner_newest);
     }
-    memcpy(q.ticket, req.ticket, sizeof(q.ticket));
-    groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, admission_ticket, a);
+
+    memcpy(query.ticket, req.ticket, sizeof(query.ticket));
+    groups_query(r->params.groups, GROUPS_ROOT, &query, ROSTER_ROOT_MS, admission_ticket, a);
 }

@@ -45,7 +45,7 @@ static bool may_hold(struct roster *r, uint32_t group, struct member_domain abou
     return route->count == 0;
 }
 
-static void list(struct census_sum *sum, uint32_t group) {
+static void list_group(struct census_sum *sum, uint32_t group) {
     if (sum->listed < CENSUS_LISTED_MAX) {
         sum->groups[sum->listed++] = group;
     }
@@ -60,7 +60,7 @@ static void count_unled(struct census_round *c) {
         c->sum.unled++;
         if (may_hold(c->roster, group, c->about)) {
             c->sum.stranded++;
-            list(&c->sum, group);
+            list_group(&c->sum, group);
         }
     }
 }
@@ -86,6 +86,7 @@ static void take_response(struct census_round *c, uint32_t from, const struct ce
     if (response->led_size != (size_t)groups / 8 + 1) {
         return; /* treated as no response */
     }
+
     for (size_t i = 0; i < response->led_size; i++) {
         c->led[i] |= response->led[i];
     }
@@ -98,7 +99,7 @@ static void take_response(struct census_round *c, uint32_t from, const struct ce
     sum->halting += response->halting;
     for (uint32_t i = 0; i < response->listed; i++) {
         if (response->groups[i] < groups) {
-            list(sum, response->groups[i]);
+            list_group(sum, response->groups[i]);
         }
     }
 }
@@ -111,7 +112,8 @@ static void round_response(void *ctx, int status, const uint8_t *body, size_t si
     if (status == 0 && census_decode(body, size, &response) == 0) {
         take_response(c, request->node, &response);
     }
-    if (--c->waiting == 0 && c->roster->state != ROSTER_STOPPED) {
+    c->waiting--;
+    if (c->waiting == 0 && c->roster->state != ROSTER_STOPPED) {
         timer_start(c->roster->params.timers, &c->timer, clock_now_ms(c->roster->params.clock));
     }
 }
@@ -140,15 +142,17 @@ void census_take(struct roster *r, struct member_domain about, census_cb *done, 
     c->sum.epoch = members_epoch(r->members);
     c->waiter.free = round_free;
     LIST_INSERT_HEAD(&r->waiters, &c->waiter, link);
+
     buf_init(&body, PEER_BODY_MAX);
     census_request_encode(&(const struct census_request){about.node, (uint8_t)about.kind}, &body);
     for (size_t i = 0; i < members; i++) {
-        const struct member *m = members_at(r->members, i);
-        if (m->state != MEMBER_GONE && peers_alive(r->params.peers, m->node)) {
-            round_request(c, m->node, &body);
+        const struct member *member = members_at(r->members, i);
+        if (member->state != MEMBER_GONE && peers_alive(r->params.peers, member->node)) {
+            round_request(c, member->node, &body);
         }
     }
     buf_release(&body);
+
     if (c->waiting == 0) {
         timer_start(r->params.timers, &c->timer, clock_now_ms(r->params.clock));
     }
@@ -157,16 +161,17 @@ void census_take(struct roster *r, struct member_domain about, census_cb *done, 
 void census_stop_remedy(const struct roster *r, struct member_domain about, char *out, size_t size) {
     uint32_t members = 0, unreachable = 0, replicas = table_replicas(r).count;
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING) {
+        const struct member *member = members_at(r->members, i);
+        if (member->state != MEMBER_GONE && member->state != MEMBER_JOINING) {
             members++;
-            bool is_down = !members_in_domain(r->members, about, m->node) && m->node != r->swarm.self &&
-                           !peers_alive(r->params.peers, m->node);
-            if (is_down && (unreachable == 0 || m->state != MEMBER_OUT)) {
-                unreachable = m->node;
+            bool is_down = !members_in_domain(r->members, about, member->node) && member->node != r->swarm.self &&
+                           !peers_alive(r->params.peers, member->node);
+            if (is_down && (unreachable == 0 || member->state != MEMBER_OUT)) {
+                unreachable = member->node;
             }
         }
     }
+
     if (members < TOLERANT_REPLICAS) {
         (void)snprintf(out, size, "a swarm of %s cannot lose one: add %s with 'shoal invite'%s, or accept the outage",
                        members == 1 ? "one node" : "two nodes", members == 1 ? "two nodes" : "a third node",
@@ -196,7 +201,9 @@ static uint32_t count_unreachable_shared(struct roster *r, struct member_domain 
     }
     uint32_t count = 0;
     for (uint32_t group = 0; group < groups_count(r->params.groups); group++) {
-        count += may_hold(r, group, (struct member_domain){.node = r->swarm.self}) && may_hold(r, group, about);
+        if (may_hold(r, group, (struct member_domain){.node = r->swarm.self}) && may_hold(r, group, about)) {
+            count++;
+        }
     }
     return count;
 }
@@ -210,6 +217,7 @@ void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body
         peers_reply(call, rc, NULL, 0);
         return;
     }
+
     buf_init(&space, PEER_BODY_MAX);
     buf_init(&out, PEER_BODY_MAX);
     const struct member_domain about = {request.node, (enum domain_kind)request.domain};

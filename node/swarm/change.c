@@ -23,6 +23,8 @@
 #define CHANGE_CENSUS_PAUSE_MS 1000
 #define CHANGE_WAITS_MAX 30 /* waits for the local table to reach the root group's epoch */
 #define CHANGE_WAIT_MS 100  /* the length of each wait */
+#define GROUP_NAMES_SIZE 256
+#define VERB_PREFIX_MAX 64 /* the part of a message that is reserved for the command's name */
 #define MIB (UINT64_C(1) << 20)
 
 struct change {
@@ -103,7 +105,7 @@ static void reply(struct change *c, int status, const char *line) {
 }
 
 static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int status, const char *format, ...) {
-    char line[CLIENT_MESSAGE_MAX] = "", reason[CLIENT_MESSAGE_MAX - 64];
+    char line[CLIENT_MESSAGE_MAX] = "", reason[CLIENT_MESSAGE_MAX - VERB_PREFIX_MAX];
     va_list args;
     if (status != 0) {
         va_start(args, format);
@@ -128,9 +130,9 @@ static void finish_plain(struct change *c, int status) {
 /* ---- preconditions ----------------------------------------------------------------------------------------------- */
 
 static bool others_up(const struct change *c) {
-    const struct members *m = c->roster->members;
-    for (size_t i = 0; i < members_count(m); i++) {
-        const struct member *row = members_at(m, i);
+    const struct members *table = c->roster->members;
+    for (size_t i = 0; i < members_count(table); i++) {
+        const struct member *row = members_at(table, i);
         if (row->state == MEMBER_UP && row->node != c->target) {
             return true;
         }
@@ -168,7 +170,7 @@ static void refuse_alive(struct change *c) {
 }
 
 /* Finishes the change if the data would not fit on the nodes other than `leaving`. */
-static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
+static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
     int rc = forecast_space(c->roster, leaving, replicas, out);
     if (rc != 0) {
         finish_plain(c, rc);
@@ -177,6 +179,7 @@ static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, str
     if (out->too_small == 0) {
         return true;
     }
+
     if (out->decodes) {
         finish(c, ERR_NO_SPACE,
                "coded files must first be decoded, and node %" PRIu32 " would then hold about %" PRIu64
@@ -194,7 +197,7 @@ static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, str
 }
 
 /* Checks that the member may change to the requested state. If not, finishes the change and returns false. */
-static bool may_step(struct change *c) {
+static bool check_step(struct change *c) {
     enum member_state to = goals[c->action];
     uint32_t node = c->row.node;
     const bool cancels_no_drain =
@@ -207,9 +210,9 @@ static bool may_step(struct change *c) {
         finish(c, ERR_REFUSED, "no other node is up to keep the data; start or add a node first");
         return false;
     }
-    struct forecast forecast;
-    if (to == MEMBER_DRAINING && !data_fits(c, node, table_replicas(c->roster).count, &forecast)) {
-        return false;
+    if (to == MEMBER_DRAINING) {
+        struct forecast forecast;
+        return check_space(c, node, table_replicas(c->roster).count, &forecast);
     }
     if (to == MEMBER_GONE && !c->force && peers_alive_first_hand(c->roster->params.peers, node)) {
         refuse_alive(c);
@@ -222,7 +225,8 @@ static bool may_step(struct change *c) {
 
 static void read_table(struct change *c);
 
-static void proposed(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void proposal_done(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
     struct change *c = ctx;
     (void)config;
     (void)result;
@@ -250,7 +254,7 @@ static void propose(struct change *c) {
     }
     struct command step = upkeep_step(&c->row, goals[c->action]);
     step.u.state.revokes = c->revokes;
-    groups_command(c->roster->params.groups, GROUPS_ROOT, &step, ROSTER_ROOT_MS, proposed, c);
+    groups_command(c->roster->params.groups, GROUPS_ROOT, &step, ROSTER_ROOT_MS, proposal_done, c);
 }
 
 static void propose_settings(struct change *c) {
@@ -260,7 +264,7 @@ static void propose_settings(struct change *c) {
     if (c->row.state == MEMBER_GONE || (leaves && c->row.state != MEMBER_UP)) {
         refuse_step(c);
     } else {
-        groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposed, c);
+        groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposal_done, c);
     }
 }
 
@@ -282,18 +286,21 @@ static const char *group_names(const struct census_sum *sum, char *out, size_t s
     return out;
 }
 
-static void counted(void *ctx, const struct census_sum *sum);
+static void census_done(void *ctx, const struct census_sum *sum);
 
-static void count_fire(struct timer *timer) {
-    struct change *c = CONTAINER(timer, struct change, timer);
+static void census_begin(struct change *c) {
     if (c->roster->state == ROSTER_RUNNING) {
         c->censuses++;
-        census_take(c->roster, domain_of(c), counted, c);
+        census_take(c->roster, domain_of(c), census_done, c);
     }
 }
 
-static void count_later(struct change *c) {
-    c->timer.fire = count_fire;
+static void census_fire(struct timer *timer) {
+    census_begin(CONTAINER(timer, struct change, timer));
+}
+
+static void census_later(struct change *c) {
+    c->timer.fire = census_fire;
     timer_start(c->roster->params.timers, &c->timer, clock_now_ms(c->roster->params.clock) + CHANGE_CENSUS_PAUSE_MS);
 }
 
@@ -307,63 +314,87 @@ static void refuse_unreadable(struct change *c, uint32_t arcs) {
            c->subject, arcs, arcs == 1 ? "arc" : "arcs", remedy);
 }
 
-static void counted(void *ctx, const struct census_sum *sum) {
-    struct change *c = ctx;
-    char names[256];
-    bool is_query = c->action == CLIENT_MAY_STOP;
-    if (sum->heard && !is_query) {
-        refuse_alive(c); /* another member reaches it */
-        return;
-    }
-    if (c->domain != DOMAIN_NODE && sum->epoch < members_epoch(c->roster->members) &&
-        c->censuses < CHANGE_CENSUSES_MAX) {
-        count_later(c); /* an older table may have other members in the domain */
-        return;
-    }
-    if (sum->stranded == 0 && sum->unreadable > 0) {
-        refuse_unreadable(c, sum->unreadable);
-        return;
-    }
-    if (sum->stranded == 0 && is_query && sum->unled == 0 && sum->halting == 0) {
-        finish_plain(c, 0);
-        return;
-    }
-    if (sum->stranded == 0 && !is_query) {
-        propose(c);
-        return;
-    }
-    if (c->censuses < CHANGE_CENSUSES_MAX && (sum->unled > 0 || !is_query)) {
-        count_later(c);
-        return;
-    }
-    if (sum->stranded == 0) {
-        /* Both a leader and a follower may have counted an arc. */
-        const uint32_t arcs = groups_count(c->roster->params.groups) - 1, halting = sum->halting + sum->unled;
-        finish(c, ERR_REFUSED,
-               "without %s, %" PRIu32
-               " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
-               c->subject, MIN(halting, arcs));
-        return;
-    }
+static void refuse_no_quorum(struct change *c, const struct census_sum *sum) {
+    char names[GROUP_NAMES_SIZE];
     char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
-    if (is_query) {
+    if (c->action == CLIENT_MAY_STOP) {
         census_stop_remedy(c->roster, domain_of(c), remedy, sizeof(remedy));
     }
     finish(c, ERR_REFUSED, "without %s, there would be no quorum for %s%s; %s", c->subject,
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);
 }
 
+static void refuse_halting(struct change *c, const struct census_sum *sum) {
+    const uint32_t arcs = groups_count(c->roster->params.groups) - 1;
+    const uint32_t halting = sum->halting + sum->unled; /* Both a leader and a follower may have counted an arc. */
+    finish(c, ERR_REFUSED,
+           "without %s, %" PRIu32
+           " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
+           c->subject, MIN(halting, arcs));
+}
+
+/* A member may be removed if no node reaches it, and every group keeps its quorum and its data. */
+static void judge_removal(struct change *c, const struct census_sum *sum) {
+    CHECK(c->action == CLIENT_DISMISS && c->domain == DOMAIN_NODE);
+    if (sum->heard) {
+        refuse_alive(c);
+    } else if (sum->stranded > 0 && c->censuses < CHANGE_CENSUSES_MAX) {
+        census_later(c);
+    } else if (sum->stranded > 0) {
+        refuse_no_quorum(c, sum);
+    } else if (sum->unreadable > 0) {
+        refuse_unreadable(c, sum->unreadable);
+    } else {
+        propose(c);
+    }
+}
+
+/* The members of a domain may stop if every group continues to serve all its data without a pause. */
+static void judge_stop(struct change *c, const struct census_sum *sum) {
+    const bool may_repeat = c->censuses < CHANGE_CENSUSES_MAX;
+
+    /* An older table may have other members in the domain. */
+    const bool is_outdated = c->domain != DOMAIN_NODE && sum->epoch < members_epoch(c->roster->members);
+    if (is_outdated && may_repeat) {
+        census_later(c);
+        return;
+    }
+
+    if (sum->stranded == 0 && sum->unreadable > 0) {
+        refuse_unreadable(c, sum->unreadable);
+    } else if (sum->unled > 0 && may_repeat) {
+        census_later(c);
+    } else if (sum->stranded > 0) {
+        refuse_no_quorum(c, sum);
+    } else if (sum->unled > 0 || sum->halting > 0) {
+        refuse_halting(c, sum);
+    } else {
+        finish_plain(c, 0);
+    }
+}
+
+static void census_done(void *ctx, const struct census_sum *sum) {
+    struct change *c = ctx;
+    if (c->action == CLIENT_MAY_STOP) {
+        judge_stop(c, sum);
+    } else {
+        judge_removal(c, sum);
+    }
+}
+
 static uint32_t count_serving(const struct members *table) {
     uint32_t count = 0;
     for (size_t i = 0; i < members_count(table); i++) {
-        count += member_serves(members_at(table, i));
+        if (member_serves(members_at(table, i))) {
+            count++;
+        }
     }
     return count;
 }
 
 /* Finishes the change if the swarm cannot hold the new replicas. A lower count is the way out of a full swarm, so it is
  * refused only if coded chunks would grow. */
-static bool may_set_replicas(struct change *c, uint32_t before, struct forecast *out) {
+static bool check_replicas(struct change *c, uint32_t before, struct forecast *out) {
     uint32_t count = c->replicas.count, serving = count_serving(c->roster->members);
     if (count <= before) {
         int rc = forecast_space(c->roster, 0, count, out);
@@ -374,8 +405,9 @@ static bool may_set_replicas(struct change *c, uint32_t before, struct forecast 
         if (count == before || !out->decodes) {
             return true;
         }
-        return data_fits(c, 0, count, out);
+        return check_space(c, 0, count, out);
     }
+
     if (count > serving) {
         finish(c, ERR_REFUSED,
                "%" PRIu32 " replicas need %" PRIu32 " nodes, but only %" PRIu32
@@ -383,7 +415,7 @@ static bool may_set_replicas(struct change *c, uint32_t before, struct forecast 
                count, count, serving, serving == 1 ? "is" : "are");
         return false;
     }
-    if (!data_fits(c, 0, count, out)) {
+    if (!check_space(c, 0, count, out)) {
         return false;
     }
     if (out->full != 0) {
@@ -399,9 +431,10 @@ static void decide_replicas(struct change *c) {
                                 .u.replicas = {.node = c->target, .count = c->replicas.count}};
     uint32_t before = table_replicas(c->roster).count;
     struct forecast forecast;
-    if (!may_set_replicas(c, before, &forecast)) {
+    if (!check_replicas(c, before, &forecast)) {
         return;
     }
+
     c->replicas.forecast = (struct client_replicas_forecast){.count_before = before,
                                                              .host_limit = forecast.host_limit,
                                                              .bytes_before = forecast.bytes_before,
@@ -410,24 +443,40 @@ static void decide_replicas(struct change *c) {
     if (c->replicas.dry_run || (before == c->replicas.count && c->current)) {
         finish_plain(c, 0);
     } else {
-        groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposed, c);
+        groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposal_done, c);
     }
 }
 
-/* Finishes the change if it would take away the only relay. */
-static bool refuse_only_relay(struct change *c) {
-    bool takes_away = c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
+/* Returns the number of nodes behind NAT whose only relay the change would take away. */
+static uint32_t count_relay_dependants(const struct change *c) {
+    const bool takes_away = c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
     if (!takes_away) {
-        return false;
+        return 0;
     }
-    uint32_t dependants = nat_dependants(c->roster, domain_of(c));
-    if (dependants > 0) {
-        finish(c, ERR_REFUSED,
-               "%s is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
-               "it; start or add another reachable node first",
-               c->subject, dependants);
+    if (c->domain == DOMAIN_NODE && c->row.state != MEMBER_UP) {
+        return 0;
     }
-    return dependants > 0;
+    return nat_dependants(c->roster, domain_of(c));
+}
+
+/* Decides on a change of the member's state. Repeating a completed change succeeds. */
+static void decide_step(struct change *c) {
+    const bool is_drained = c->action == CLIENT_DRAIN && c->row.state == MEMBER_GONE;
+    if (c->row.state == goals[c->action] || is_drained) {
+        finish_plain(c, 0);
+        return;
+    }
+    if (!check_step(c)) {
+        return;
+    }
+
+    if (c->action == CLIENT_DISMISS && !c->force) {
+        census_begin(c);
+    } else if (c->action == CLIENT_MAY_DRAIN) {
+        finish_plain(c, 0);
+    } else {
+        propose(c);
+    }
 }
 
 static void decide(struct change *c) {
@@ -438,26 +487,24 @@ static void decide(struct change *c) {
     }
     c->row = *row;
     name_subject(c);
-    if ((row->state == MEMBER_UP || c->domain != DOMAIN_NODE) && refuse_only_relay(c)) {
+
+    const uint32_t dependants = count_relay_dependants(c);
+    if (dependants > 0) {
+        finish(c, ERR_REFUSED,
+               "%s is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
+               "it; start or add another reachable node first",
+               c->subject, dependants);
         return;
     }
-    bool drained = c->action == CLIENT_DRAIN && row->state == MEMBER_GONE;
+
     if (c->replicas.count > 0) {
         decide_replicas(c);
     } else if (c->action == CLIENT_SET) {
         propose_settings(c);
     } else if (c->action == CLIENT_MAY_STOP && row->state != MEMBER_GONE) {
-        count_fire(&c->timer);
-    } else if (row->state == goals[c->action] || drained) {
-        finish_plain(c, 0);
-    } else if (may_step(c)) {
-        if (c->action == CLIENT_DISMISS && !c->force) {
-            count_fire(&c->timer);
-        } else if (c->action == CLIENT_MAY_DRAIN) {
-            finish_plain(c, 0);
-        } else {
-            propose(c);
-        }
+        census_begin(c);
+    } else {
+        decide_step(c);
     }
 }
 
@@ -482,6 +529,7 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
         epoch = members_epoch(table);
         gossip_from_root(r, table);
     }
+
     if (status != 0 && !c->decided) {
         finish_plain(c, status);
     } else if (members_epoch(r->members) < epoch && c->waits < CHANGE_WAITS_MAX) {

@@ -42,7 +42,10 @@ static void call_finish(struct records_call *c, int status) {
 static int decode_page(const uint8_t *result, size_t size, struct client_records *out) {
     struct page_reader page;
     TRY(page_open(result, size, &page));
-    if (page_number_next(&page, &out->revision) != 0 || page.left > ACCESS_PAGE_MAX) {
+    if (page_number_next(&page, &out->revision) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (page.left > ACCESS_PAGE_MAX) {
         return ERR_PROTOCOL;
     }
     out->more = page.more;
@@ -50,6 +53,7 @@ static int decode_page(const uint8_t *result, size_t size, struct client_records
     if (!out->records) {
         return ERR_NOMEM;
     }
+
     int rc;
     while ((rc = page_access_next(&page, &out->records[out->count])) == 0) {
         out->count++;
@@ -74,30 +78,30 @@ static void records_read(void *ctx, int status, const struct raft_config *config
 
 void roster_find_client(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], uint64_t timeout_ms,
                         roster_records_cb *done, void *ctx) {
-    struct query q = {.kind = QUERY_CLIENT};
+    struct query query = {.kind = QUERY_CLIENT};
     struct records_call *c = call_new(r, ctx);
     c->read = done;
-    memcpy(q.client, key, sizeof(q.client));
-    groups_query(r->params.groups, GROUPS_ROOT, &q, timeout_ms, records_read, c);
+    memcpy(query.client, key, sizeof(query.client));
+    groups_query(r->params.groups, GROUPS_ROOT, &query, timeout_ms, records_read, c);
 }
 
 void roster_find_client_locally(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], roster_records_cb *done,
                                 void *ctx) {
-    struct query q = {.kind = QUERY_CLIENT};
+    struct query query = {.kind = QUERY_CLIENT};
     struct records_call *c = call_new(r, ctx);
     c->read = done;
-    memcpy(q.client, key, sizeof(q.client));
-    groups_query_local(r->params.groups, GROUPS_ROOT, &q, records_read, c);
+    memcpy(query.client, key, sizeof(query.client));
+    groups_query_local(r->params.groups, GROUPS_ROOT, &query, records_read, c);
 }
 
 void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_cb *done, void *ctx) {
-    struct query q = {.kind = QUERY_CLIENTS, .from_start = after == NULL};
+    struct query query = {.kind = QUERY_CLIENTS, .from_start = after == NULL};
     struct records_call *c = call_new(r, ctx);
     c->read = done;
     if (after) {
-        memcpy(q.client, after, sizeof(q.client));
+        memcpy(query.client, after, sizeof(query.client));
     }
-    groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, records_read, c);
+    groups_query(r->params.groups, GROUPS_ROOT, &query, ROSTER_ROOT_MS, records_read, c);
 }
 
 /* ---- login ------------------------------------------------------------------------------------------------------ */
@@ -139,12 +143,12 @@ static void login_ticket_read(void *ctx, int status, const struct raft_config *c
 }
 
 void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx) {
-    struct query q = {.kind = QUERY_TICKET};
+    struct query query = {.kind = QUERY_TICKET};
     struct records_call *c = call_new(r, ctx);
     c->changed = done;
     c->command = (struct command){.kind = COMMAND_CLIENT_LOGIN, .u.login = *hello};
-    memcpy(q.ticket, hello->ticket, sizeof(q.ticket));
-    groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, login_ticket_read, c);
+    memcpy(query.ticket, hello->ticket, sizeof(query.ticket));
+    groups_query(r->params.groups, GROUPS_ROOT, &query, ROSTER_ROOT_MS, login_ticket_read, c);
 }
 
 /* ---- revocation and changes ------------------------------------------------------------------------------------- */
@@ -211,6 +215,19 @@ static void add_node(const uint8_t id[IDENTITY_PUBLIC_SIZE], const char *addr, s
     }
 }
 
+/* Adds the other members that are reachable, or those that are not, beginning at row `first`. */
+static void add_members(const struct roster *r, size_t first, bool reachable, struct access_node *out,
+                        uint32_t *count) {
+    const size_t members = members_count(r->members);
+    for (size_t i = 0; i < members && *count < ACCESS_NODES_MAX; i++) {
+        const struct member *row = members_at(r->members, (first + i) % members);
+        bool listed = row->node != r->swarm.self && row->state != MEMBER_GONE && row->state != MEMBER_JOINING;
+        if (listed && peers_alive(r->params.peers, row->node) == reachable) {
+            add_node(row->id, row->addr, out, count);
+        }
+    }
+}
+
 /* Reachable members come first. In a large swarm, the random start spreads the clients over all members. */
 uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NODES_MAX]) {
     size_t members = members_count(r->members);
@@ -218,15 +235,11 @@ uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NOD
     if (members > ACCESS_NODES_MAX) {
         first = random_u64(r->params.random) % members;
     }
+
     uint32_t count = 0;
     add_node(r->own.id, r->own.addr, out, &count);
-    for (size_t i = 0; members > 0 && i < 2 * members && count < ACCESS_NODES_MAX; i++) {
-        const struct member *m = members_at(r->members, (first + i) % members);
-        bool listed = m->node != r->swarm.self && m->state != MEMBER_GONE && m->state != MEMBER_JOINING;
-        if (listed && peers_alive(r->params.peers, m->node) == (i < members)) {
-            add_node(m->id, m->addr, out, &count);
-        }
-    }
+    add_members(r, first, true, out, &count);
+    add_members(r, first, false, out, &count);
     return count;
 }
 

@@ -111,6 +111,7 @@ static int add_record(struct endorsements *e, const uint8_t *record) {
         }
         value = row->id;
     }
+
     struct signatures *s = signatures_of(e, subject);
     if (!needs_signer(s, signer->node)) {
         return 0;
@@ -133,8 +134,11 @@ static uint32_t last_member(const struct roster *r) {
 
 /* Member numbers index the signatures, and a table from a faulty peer may have any. */
 static bool may_sign(const struct roster *r) {
-    return r->state == ROSTER_RUNNING && !r->gone && members_epoch(r->members) > 0 && last_member(r) <= MEMBERS_MAX &&
-           peers_has_feature(r->params.peers, FEATURE_TABLE_PROOFS);
+    if (r->state != ROSTER_RUNNING || r->gone) {
+        return false;
+    }
+    const bool has_valid_table = members_epoch(r->members) > 0 && last_member(r) <= MEMBERS_MAX;
+    return has_valid_table && peers_has_feature(r->params.peers, FEATURE_TABLE_PROOFS);
 }
 
 static void encode_table(const struct roster *r, struct buf *out) {
@@ -152,12 +156,15 @@ static void sign_table(struct endorsements *e) {
     encode_table(r, &table);
     digest_of(table.bytes, table.size, &e->digest);
     buf_release(&table);
+
+    /* The signatures of the previous table are void. After a start, the stored ones are verified and kept. */
     const struct signatures stored = *signatures_of(e, 0);
     *signatures_of(e, 0) = (struct signatures){0};
     for (uint32_t i = 0; e->epoch == 0 && i < stored.count; i++) {
         (void)add_record(e, stored.records[i]); /* the disk may hold those of an older table */
     }
     signatures_of(e, 0)->unsaved = false;
+
     e->epoch = members_epoch(r->members);
     sign(e, 0, e->digest.bytes);
     for (size_t i = 0; i < members_count(r->members); i++) {
@@ -223,11 +230,14 @@ static void save_done(struct disk_op *op, int status) {
 static bool save(struct endorsements *e) {
     size_t count = 0;
     for (uint32_t i = 0; i < e->subject_count; i++) {
-        count += e->subjects[i].unsaved;
+        if (e->subjects[i].unsaved) {
+            count++;
+        }
     }
     if (count == 0) {
         return false;
     }
+
     struct signatures_save *s = calloc(1, sizeof(*s) + count * sizeof(s->rows[0]));
     CHECK(s);
     s->op = (struct disk_op){.run = save_run, .done = save_done};
@@ -257,6 +267,7 @@ int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struc
     }
     TRY(proof_request_decode(body, size, &request));
     sign_table(r->endorsements);
+
     const uint32_t last = last_member(r);
     const uint32_t after = MIN(request.after, last);
     struct table_proof proof = {.epoch = members_epoch(r->members), .through = after + MIN(last - after, page)};
@@ -267,12 +278,14 @@ int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struc
     append_records(r->endorsements, 0, &records);
     proof.signatures = records.bytes;
     proof.signatures_size = records.size;
+
     buf_init(&table, PEER_BODY_MAX);
     if (proof.epoch > request.epoch) {
         encode_table(r, &table);
         proof.table = table.bytes;
         proof.table_size = table.size;
     }
+
     table_proof_encode(&proof, out);
     int rc = out->error;
     if (records.error) {
@@ -304,6 +317,7 @@ void endorsements_take(struct endorsements *e, const struct table_proof *proof) 
     if (!may_sign(e->roster)) {
         return;
     }
+
     sign_table(e);
     for (size_t at = 0; at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
         const uint8_t *record = proof->signatures + at;
@@ -365,9 +379,11 @@ static uint32_t first_incomplete(struct endorsements *e) {
 static uint32_t next_peer(struct endorsements *e) {
     const struct roster *r = e->roster;
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, e->turn++ % members_count(r->members));
-        struct peers_connection way;
-        if (is_reachable_peer(r, row) && peers_connection_to(r->params.peers, row->node, &way) && !way.apart) {
+        const struct member *row = members_at(r->members, e->turn % members_count(r->members));
+        e->turn++;
+        struct peers_connection connection;
+        if (is_reachable_peer(r, row) && peers_connection_to(r->params.peers, row->node, &connection) &&
+            !connection.apart) {
             return row->node;
         }
     }
@@ -385,6 +401,7 @@ static void fetch_fire(struct timer *timer) {
         fetch_after(e, FETCH_IDLE_MS);
         return;
     }
+
     sign_table(e);
     uint32_t last = last_member(r), incomplete = first_incomplete(e);
     bool wanted = e->fetched < last || incomplete != 0 || signatures_of(e, 0)->count < PROOF_SIGNERS;
@@ -397,11 +414,13 @@ static void fetch_fire(struct timer *timer) {
         fetch_after(e, PEERS_PING_MS);
         return;
     }
+
     uint32_t after = last - MIN(last, FETCH_RECENT);
     if (incomplete != 0 && incomplete <= after) {
         after = incomplete - 1;
     }
     after = MIN(e->fetched, after);
+
     buf_init(&body, FRAME_UNAUTHENTICATED_MAX);
     proof_request_encode(&(const struct proof_request){.epoch = UINT64_MAX /* no table */, .after = after}, &body);
     e->fetching = true;

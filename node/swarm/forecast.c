@@ -13,7 +13,7 @@ struct node_load {
     uint32_t before, after; /* arcs */
 };
 
-static uint64_t times(uint64_t bytes, uint64_t count) {
+static uint64_t multiply_saturating(uint64_t bytes, uint64_t count) {
     if (count > 0 && bytes > UINT64_MAX / count) {
         return UINT64_MAX;
     }
@@ -80,22 +80,23 @@ static bool is_full(const struct roster *r, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
-static void compare(const struct roster *r, const struct node_load *loads, const struct coded_forecast *coded,
-                    struct forecast *out) {
+static void compare_loads(const struct roster *r, const struct node_load *loads, const struct coded_forecast *coded,
+                          struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
     uint64_t uncoded = bytes - MIN(coded->bytes_now, bytes);
     out->decodes = coded->bytes_peak > coded->bytes_now;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
         const struct node_load *load = &loads[load_index(row->node)];
-        uint64_t needed = times(uncoded + coded->bytes_peak, load->after);
+        uint64_t needed = multiply_saturating(uncoded + coded->bytes_peak, load->after);
         before += load->before;
         after += load->after;
         const bool grows = load->after > load->before || (out->decodes && load->after > 0);
         if (!grows) {
             continue;
         }
-        if (needed > row->capacity - row->capacity / FORECAST_SPARE_PARTS && out->too_small == 0) {
+        const uint64_t usable = row->capacity - row->capacity / FORECAST_SPARE_PARTS;
+        if (needed > usable && out->too_small == 0) {
             out->too_small = row->node;
             out->needed_bytes = needed;
         }
@@ -103,8 +104,9 @@ static void compare(const struct roster *r, const struct node_load *loads, const
             out->full = row->node;
         }
     }
-    out->bytes_before = times(bytes, before);
-    out->bytes_after = times(uncoded + coded->bytes_after, after);
+
+    out->bytes_before = multiply_saturating(bytes, before);
+    out->bytes_after = multiply_saturating(uncoded + coded->bytes_after, after);
 }
 
 static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
@@ -145,13 +147,14 @@ static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas,
     if (rc != 0) {
         goto done;
     }
+
     const uint32_t *nodes = NULL;
     struct coded_forecast coded;
     groups_coded_forecast(r->params.groups, placement_of(placement, 0, &nodes), &coded);
     *out = (struct forecast){.host_limit = placement_host_limit(placement)};
     count_before(r, loads);
     count_after(r, placement, loads);
-    compare(r, loads, &coded, out);
+    compare_loads(r, loads, &coded, out);
 done:
     placement_free(placement);
     free(loads);
@@ -170,9 +173,9 @@ int forecast_hosts(const struct roster *r, const struct facts *hosts, struct for
 static uint64_t arc_growth(const struct facts *facts, const struct fact *own, const struct node_load *loads) {
     uint64_t sharing = 0, bytes = own->value / loads[own->node].after;
     for (uint32_t i = 0; own->text[0] != '\0' && i < facts->count; i++) {
-        const struct fact *f = &facts->items[i];
-        if (f->kind == FACT_USABLE && f->node <= MEMBERS_MAX && strcmp(f->text, own->text) == 0) {
-            sharing += loads[f->node].after;
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind == FACT_USABLE && fact->node <= MEMBERS_MAX && strcmp(fact->text, own->text) == 0) {
+            sharing += loads[fact->node].after;
         }
     }
     if (sharing > 0 && own->other / sharing < bytes) {
@@ -190,16 +193,18 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
     if (!loads) {
         return;
     }
+
     count_after(r, r->placement, loads);
     for (uint32_t i = 0; i < facts->count; i++) {
-        const struct fact *f = &facts->items[i];
-        if (f->kind != FACT_USABLE || f->node > MEMBERS_MAX || loads[f->node].after == 0) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind != FACT_USABLE || fact->node > MEMBERS_MAX || loads[fact->node].after == 0) {
             continue;
         }
-        const uint64_t bytes = times(arc_growth(facts, f, loads), UINT64_C(1) << r->swarm.settings.bits);
+        const uint64_t bytes =
+            multiply_saturating(arc_growth(facts, fact, loads), UINT64_C(1) << r->swarm.settings.bits);
         if (fit.other == 0 || bytes < fit.value) {
             fit.value = bytes;
-            fit.other = f->node;
+            fit.other = fact->node;
         }
     }
     free(loads);
@@ -218,7 +223,9 @@ static bool needs_zone(const struct roster *r, uint32_t arc, const char *zone) {
     const uint32_t *nodes = NULL;
     unsigned count = placement_of(r->placement, arc, &nodes), inside = 0;
     for (unsigned k = 0; k < count; k++) {
-        inside += strcmp(zone_of(r, nodes[k]), zone) == 0;
+        if (strcmp(zone_of(r, nodes[k]), zone) == 0) {
+            inside++;
+        }
     }
     return count >= 3 && 2 * inside >= count;
 }
@@ -252,6 +259,7 @@ void forecast_add_zone_loss(const struct roster *r, struct facts *out) {
     if (!r->placement || !has_several_zones(r)) {
         return;
     }
+
     const uint32_t arcs = UINT32_C(1) << r->swarm.settings.bits;
     for (uint32_t first = 0; first < arcs && out->dropped == 0; first++) {
         const uint32_t *nodes = NULL;
@@ -262,7 +270,9 @@ void forecast_add_zone_loss(const struct roster *r, struct facts *out) {
             }
             struct fact fact = {.kind = FACT_FEW_ZONES};
             for (uint32_t arc = first; arc < arcs; arc++) {
-                fact.value += needs_zone(r, arc, zone);
+                if (needs_zone(r, arc, zone)) {
+                    fact.value++;
+                }
             }
             fact_set_text(&fact, zone);
             facts_add(out, &fact);

@@ -1,5 +1,5 @@
 /*
- * The peers' reports ("words") about the member table.
+ * The peers' reports about the member table.
  *
  * The table determines this node's peers, the placement of all data, and whether this node is a member at all. A table
  * that does not come from the local root replica is therefore adopted only when two members report identical changes,
@@ -30,7 +30,7 @@
 
 /* ---- fetching ---------------------------------------------------------------------------------------------------- */
 
-static void pulled(void *ctx, int status, const uint8_t *body, size_t size);
+static void pull_response(void *ctx, int status, const uint8_t *body, size_t size);
 
 static void pull_from(struct roster *r, uint32_t from) {
     struct table_pull *pull = NULL;
@@ -46,10 +46,11 @@ static void pull_from(struct roster *r, uint32_t from) {
     if (!pull) {
         return;
     }
+
     *pull = (struct table_pull){.roster = r, .from = from};
     buf_init(&body, PEER_BODY_MAX);
     members_request_encode(&(const struct members_request){members_epoch(r->members)}, &body);
-    peers_request(r->params.peers, from, LANE_CONTROL, OP_MEMBERS, &body, GOSSIP_PULL_MS, pulled, pull);
+    peers_request(r->params.peers, from, LANE_CONTROL, OP_MEMBERS, &body, GOSSIP_PULL_MS, pull_response, pull);
     buf_release(&body);
 }
 
@@ -58,8 +59,10 @@ static void pull_from(struct roster *r, uint32_t from) {
 static uint32_t other_members(const struct roster *r) {
     uint32_t others = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        others += m->node != r->swarm.self && m->state != MEMBER_GONE;
+        const struct member *member = members_at(r->members, i);
+        if (member->node != r->swarm.self && member->state != MEMBER_GONE) {
+            others++;
+        }
     }
     return others;
 }
@@ -101,9 +104,10 @@ static bool is_alone_in(const struct raft_config *config, uint32_t node) {
     uint32_t voters = 0;
     bool votes = false;
     for (uint32_t i = 0; i < config->count; i++) {
-        bool voter = (config->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
-        voters += voter;
-        votes = votes || (voter && config->replicas[i].node == node);
+        if (config->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
+            voters++;
+            votes = votes || config->replicas[i].node == node;
+        }
     }
     return votes && voters == 1;
 }
@@ -126,8 +130,10 @@ static void sole_response(void *ctx, int status, const uint8_t *body, size_t siz
         fits = status == ERR_MOVED || (valid && response.config.count == 0);
     }
     s->alone = s->alone && fits;
+
     CHECK(s->waiting > 0);
-    if (--s->waiting == 0 && sole_known(r, s->node) && r->state != ROSTER_STOPPED) {
+    s->waiting--;
+    if (sole_known(r, s->node) && r->state != ROSTER_STOPPED) {
         pull_from(r, s->node); /* its report alone suffices now */
     }
 }
@@ -140,24 +146,31 @@ static void query_sole_voter(struct roster *r, uint32_t node) {
     uint32_t count = 0;
     struct groups_info info;
     groups_info(r->params.groups, GROUPS_ROOT, &info);
-    if (s->waiting > 0 || info.config.count > 0 || r->state != ROSTER_RUNNING ||
-        other_members(r) > TABLE_SOLE_REQUESTED || peers_view_is_partial(r->params.peers)) {
+    if (s->waiting > 0 || r->state != ROSTER_RUNNING) {
+        return;
+    }
+    if (info.config.count > 0) {
+        return; /* The local root replica knows the voters. */
+    }
+    if (other_members(r) > TABLE_SOLE_REQUESTED || peers_view_is_partial(r->params.peers)) {
         return;
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        if (m->node == r->swarm.self || m->state == MEMBER_GONE) {
+        const struct member *member = members_at(r->members, i);
+        if (member->node == r->swarm.self || member->state == MEMBER_GONE) {
             continue;
         }
-        if (!peers_alive(r->params.peers, m->node)) {
+        if (!peers_alive(r->params.peers, member->node)) {
             return;
         }
-        s->requested[count++] = (struct sole_requested){.owner = r, .node = m->node};
+        s->requested[count++] = (struct sole_requested){.owner = r, .node = member->node};
     }
+
     s->node = node;
     s->epoch = members_epoch(r->members);
     s->alone = true;
     s->waiting = count;
+
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     replica_request_encode(&req, &body);
@@ -170,21 +183,21 @@ static void query_sole_voter(struct roster *r, uint32_t node) {
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-static int digest_of_news(const struct roster *r, const struct members *table, struct digest *out) {
+static int digest_of_changes(const struct roster *r, const struct members *table, struct digest *out) {
     uint64_t since = members_epoch(r->members);
-    struct buf b;
-    buf_init(&b, PEER_BODY_MAX);
+    struct buf rows;
+    buf_init(&rows, PEER_BODY_MAX);
     for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
         if (row->changed > since) {
-            member_row_encode(row, &b);
+            member_row_encode(row, &rows);
         }
     }
-    if (!b.error) {
-        digest_of(b.bytes, b.size, out);
+    if (!rows.error) {
+        digest_of(rows.bytes, rows.size, out);
     }
-    int rc = b.error;
-    buf_release(&b);
+    int rc = rows.error;
+    buf_release(&rows);
     return rc;
 }
 
@@ -195,12 +208,16 @@ static uint32_t count_reports(struct table_reports *reports, const struct table_
         const struct table_report *other = &reports->gossip[i];
         bool same = other->node != 0 && other->since == reported->since && other->epoch == reported->epoch &&
                     digest_equal(&other->news, &reported->news);
-        count += same && other->node != reported->node;
         if (other->node == reported->node) {
-            slot = i;
+            slot = i; /* A node's report replaces its earlier one. */
+        } else if (same) {
+            count++;
         }
     }
-    reports->next += slot == reports->next % TABLE_REPORTS;
+
+    if (slot == reports->next % TABLE_REPORTS) {
+        reports->next++;
+    }
     reports->gossip[slot] = *reported;
     return count;
 }
@@ -243,7 +260,8 @@ static int take_report(struct roster *r, uint32_t from, struct members *table) {
     if (reported.epoch <= reported.since || r->state < ROSTER_STARTING || from == r->swarm.self) {
         return table_adopt(r, table);
     }
-    int rc = digest_of_news(r, table, &reported.news);
+
+    int rc = digest_of_changes(r, table, &reported.news);
     if (rc == 0 && reported.epoch > GOSSIP_EPOCH_MAX) {
         rc = ERR_INVALID;
     }
@@ -251,10 +269,12 @@ static int take_report(struct roster *r, uint32_t from, struct members *table) {
         members_free(table);
         return rc;
     }
+
     const uint32_t reports = count_reports(&r->gossip.table, &reported);
     if (reports >= gossip_reports_needed(r) || alone_with_root(r, from) || sole_known(r, from)) {
         return table_adopt(r, table);
     }
+
     const struct member *self = members_find(table, r->swarm.self);
     bool gone = self && self->state == MEMBER_GONE;
     if (gone || reported.epoch - reported.since > GOSSIP_EPOCH_STEP) {
@@ -304,6 +324,7 @@ int gossip_decode_table(const struct roster *r, const uint8_t *bytes, size_t siz
     if (delta.epoch <= members_epoch(r->members)) {
         return 0;
     }
+
     TRY(members_new(&table));
     int rc = apply_delta(&rows, delta.epoch, table);
     if (rc == ERR_NOT_FOUND) {
@@ -326,7 +347,7 @@ int gossip_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, siz
     return take_report(r, from, table);
 }
 
-static void pulled(void *ctx, int status, const uint8_t *body, size_t size) {
+static void pull_response(void *ctx, int status, const uint8_t *body, size_t size) {
     struct table_pull *pull = ctx;
     struct roster *r = pull->roster;
     uint32_t from = pull->from;
@@ -372,12 +393,16 @@ static bool removal_confirmed(struct roster *r, uint32_t from, uint64_t changed)
 void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row) {
     struct members *table = NULL;
     uint64_t since = members_epoch(r->members);
-    if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED || r->gone || row->changed <= since) {
+    if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED || r->gone) {
+        return;
+    }
+    if (row->changed <= since) {
         return;
     }
     if (!removal_confirmed(r, from, row->changed)) {
         return;
     }
+
     if (members_new(&table) != 0) {
         return;
     }

@@ -13,10 +13,10 @@
 /* Before FEATURE_NEIGHBOURS, a distant member is not queried, and counts as a host of its own. */
 static bool all_responded(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        struct peers_connection way;
-        bool is_apart = peers_connection_to(r->params.peers, m->node, &way) && way.apart;
-        if (member_serves(m) && !is_apart && !facts_find(facts, FACT_UNPUBLISHED_HOST, m->node)) {
+        const struct member *member = members_at(r->members, i);
+        struct peers_connection connection;
+        bool is_apart = peers_connection_to(r->params.peers, member->node, &connection) && connection.apart;
+        if (member_serves(member) && !is_apart && !facts_find(facts, FACT_UNPUBLISHED_HOST, member->node)) {
             return false;
         }
     }
@@ -28,12 +28,16 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
     struct forecast forecast;
     CHECK(r->host_check.polling);
     r->host_check.polling = false;
-    if (r->state != ROSTER_RUNNING || !host_check_pending(r) || !all_responded(r, facts)) {
+    if (r->state != ROSTER_RUNNING || !host_check_pending(r)) {
+        return;
+    }
+    if (!all_responded(r, facts)) {
         return;
     }
     if (forecast_hosts(r, facts, &forecast) != 0) {
         return;
     }
+
     uint32_t node = forecast.too_small != 0 ? forecast.too_small : forecast.full;
     if (node == 0) {
         r->host_check.fits = true;
@@ -50,12 +54,16 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
 void host_check_run(struct roster *r) {
     uint64_t now_ms = clock_now_ms(r->params.clock);
     bool has_host = r->params.host && r->params.host[0] != '\0';
-    if (!has_host || r->host_check.polling || now_ms < r->host_check.next_ms || !host_check_pending(r)) {
+    if (!has_host || !host_check_pending(r)) {
+        return;
+    }
+    if (r->host_check.polling || now_ms < r->host_check.next_ms) {
         return;
     }
     if (peers_view_is_partial(r->params.peers)) {
         return; /* a node of the root group can poll without dialling */
     }
+
     r->host_check.polling = true;
     r->host_check.next_ms = now_ms + CHECK_PAUSE_MS + CHECK_PAUSE_PER_MEMBER_MS * members_count(r->members);
     roster_facts(r, hosts_gathered, r);

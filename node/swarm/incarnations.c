@@ -34,19 +34,19 @@
 #include "node/store/store_report.h"
 
 #define INCARNATIONS_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
-/* time for a connection of the previous incarnation to break, lest it pass for a clone */
+/* Time for a connection of the previous incarnation to break, so that it is not mistaken for a clone. */
 #define CLONE_TIMEOUT_MS 3000
-#define CLONE_REPORT_EXPIRY_MS \
-    10000                         /* a peer that reaches a clone reports it at every dial, within PEERS_REDIAL_MAX_MS */
-#define INCARNATIONS_WARN_MS 5000 /* after being passive for this long, log the awaited peers */
+/* A peer that reaches a clone reports it at every dial, within PEERS_REDIAL_MAX_MS. */
+#define CLONE_REPORT_EXPIRY_MS 10000
+#define INCARNATIONS_WARN_MS 5000    /* after being passive for this long, log the awaited peers */
 #define INCARNATIONS_REPEAT_MS 60000 /* interval between repetitions of that message */
 /*
  * The most by which a peer's record of this node may exceed the local one. A single member's report is enough here, so
  * without a limit it could exhaust the counters.
  */
 #define INCARNATIONS_STARTS_MAX (1u << 24) /* one start a minute for 30 years */
-#define JOURNAL_COUNTER_LEAD_MAX \
-    (1ull << 48) /* 1,000 records a second for as long, plus thousands of clean incarnations */
+/* 1,000 records a second for as long, plus thousands of clean incarnations. */
+#define JOURNAL_COUNTER_LEAD_MAX (1ull << 48)
 /*
  * A clean incarnation starts this far above the highest reported values. A peer that is down now may know higher ones,
  * and must not take it for an older incarnation.
@@ -56,7 +56,8 @@
 #define OWN_ROW_SIZE 16
 #define INCARNATION_ROW_SIZE 24
 #define INCARNATION_KEY_SIZE 5
-#define WAITS_SIZE 200
+#define AWAITED_TEXT_SIZE 200
+#define AWAITED_ITEM_MAX (sizeof(", 4294967295") - 1)
 #define INCARNATIONS_AWAITED_LISTED 8
 
 /*
@@ -74,33 +75,43 @@ enum rebuild_state {
 struct incarnations {
     struct roster *roster;
     struct incarnation_claim claim;
-    uint8_t home[DISK_FINGERPRINT_SIZE];
-    bool has_home, homing;
-    uint64_t highest, most;       /* the highest incarnation number and journal counter reported for this node */
-    struct incarnation_row *rows; /* as loaded, until they are handed to node/peers */
-    size_t row_count, row_capacity;
     bool started;
+    struct timer tick, wait_warning;
+
+    /* The home directory. */
+    uint8_t home[DISK_FINGERPRINT_SIZE];
+    bool has_home;
+    bool became_home; /* this copy has replaced the home directory since the start */
+
+    /* The peers' incarnations as loaded, until they are handed to node/peers. */
+    struct incarnation_row *rows;
+    size_t row_count, row_capacity;
+
+    /* The peers' refusals of this node. */
+    struct peer_incarnation refusal; /* the latest one */
+    uint64_t number_max;             /* the highest incarnation number reported */
+    uint64_t record_max;             /* the highest journal counter reported */
+    bool implausible_logged;
     enum rebuild_state rebuild;
-    uint64_t waited_ms;      /* time spent in REBUILD_WAITING, excluding pauses of this process */
-    bool implausible;        /* an implausible report has been logged */
-    uint32_t clone_reporter; /* the node that reports a clone of this node, or 0 */
-    uint64_t doubted_ms;     /* time since its first report, excluding pauses of this process */
-    uint64_t doubt_ms;       /* time of the latest such report from any node */
-    struct peer_incarnation why;
-    struct timer save, complain;
+    uint64_t waited_ms; /* time spent in REBUILD_WAITING, excluding pauses of this process */
+
+    /* Reports of a clone of this node. */
+    uint32_t clone_reporter;    /* the node that reports one, or 0 */
+    uint64_t clone_age_ms;      /* time since its first report, excluding pauses of this process */
+    uint64_t clone_reported_ms; /* time of the latest report from any node */
 };
 
 static const struct slice HOME_KEY = {.bytes = (const uint8_t *)"home", .size = 4};
 static const struct slice INCARNATION_KEY = {.bytes = (const uint8_t *)"life", .size = 4};
 
-static void rebuild_move(struct incarnations *l, enum rebuild_state to) {
+static void rebuild_move(struct incarnations *inc, enum rebuild_state to) {
     static const unsigned allowed[] = {
         [REBUILD_NONE] = 1u << REBUILD_WAITING | 1u << REBUILD_RETIRING,
         [REBUILD_WAITING] = 1u << REBUILD_WAITING | 1u << REBUILD_RETIRING,
         [REBUILD_RETIRING] = 1u << REBUILD_NONE,
     };
-    CHECK(allowed[l->rebuild] & (1u << to));
-    l->rebuild = to;
+    CHECK(allowed[inc->rebuild] & (1u << to));
+    inc->rebuild = to;
 }
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
@@ -176,35 +187,37 @@ int incarnation_row_decode(struct slice key, struct slice value, struct incarnat
     return 0;
 }
 
-static void add_row(struct incarnations *l, const struct incarnation_row *row) {
-    if (l->row_count == l->row_capacity) {
-        l->row_capacity = l->row_capacity ? 2 * l->row_capacity : 16;
-        l->rows = realloc(l->rows, l->row_capacity * sizeof(*l->rows));
-        CHECK(l->rows); /* bounded by MEMBERS_MAX */
+static void add_row(struct incarnations *inc, const struct incarnation_row *row) {
+    if (inc->row_count == inc->row_capacity) {
+        inc->row_capacity = inc->row_capacity ? 2 * inc->row_capacity : 16;
+        inc->rows = realloc(inc->rows, inc->row_capacity * sizeof(*inc->rows));
+        CHECK(inc->rows); /* bounded by MEMBERS_MAX */
     }
-    l->rows[l->row_count++] = *row;
+    inc->rows[inc->row_count++] = *row;
 }
 
-int incarnations_load(struct txn *txn, struct incarnations *l) {
+int incarnations_load(struct txn *txn, struct incarnations *inc) {
     uint8_t key[INCARNATION_KEY_SIZE];
-    struct slice k = {0}, v;
-    TRY(incarnation_get(txn, &l->claim.from.life));
-    TRY(groups_record_get(txn, &l->claim.from.record));
-    TRY(home_get(txn, l->home, &l->has_home));
+    struct slice found = {0}, value;
+    TRY(incarnation_get(txn, &inc->claim.from.life));
+    TRY(groups_record_get(txn, &inc->claim.from.record));
+    TRY(home_get(txn, inc->home, &inc->has_home));
+
     incarnation_row_key(key, 0);
-    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while ((rc == 0 || rc == ERR_DAMAGED) && k.size > 0 && k.bytes[0] == 'l') {
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &found, &value);
+    while ((rc == 0 || rc == ERR_DAMAGED) && found.size > 0 && found.bytes[0] == 'l') {
         uint8_t at[TXN_KEY_MAX];
-        size_t size = k.size;
-        memcpy(at, k.bytes, size);
+        size_t size = found.size;
+        memcpy(at, found.bytes, size);
         if (size == INCARNATION_KEY_SIZE && rc == 0) {
             struct incarnation_row row;
-            if (incarnation_row_decode(k, v, &row) || l->row_count == MEMBERS_MAX) {
+            TRY(incarnation_row_decode(found, value, &row));
+            if (inc->row_count == MEMBERS_MAX) {
                 return ERR_CORRUPT;
             }
-            add_row(l, &row);
+            add_row(inc, &row);
         }
-        rc = txn_next(txn, TABLE_LOCAL, (struct slice){at, size}, &k, &v);
+        rc = txn_next(txn, TABLE_LOCAL, (struct slice){at, size}, &found, &value);
     }
     if (!is_absent(rc)) {
         return rc;
@@ -220,71 +233,79 @@ struct begin_op {
     struct incarnation life;
     uint64_t record; /* the journal counter from which the incarnation continues */
     uint8_t home[DISK_FINGERPRINT_SIZE];
-    bool homes; /* also record this directory as the home directory */
-    void (*begun)(struct incarnations *l);
+    bool sets_home; /* also record this directory as the home directory */
+    void (*begun)(struct incarnations *inc);
 };
 
 static int begin_run(struct txn *txn, struct disk_op *op) {
-    const struct begin_op *b = (struct begin_op *)op;
-    if (b->homes) {
-        TRY(home_put(txn, b->home));
+    const struct begin_op *begin = (struct begin_op *)op;
+    if (begin->sets_home) {
+        TRY(home_put(txn, begin->home));
     }
-    TRY(groups_record_put(txn, b->record));
-    return incarnation_put(txn, &b->life);
+    TRY(groups_record_put(txn, begin->record));
+    return incarnation_put(txn, &begin->life);
 }
 
 static void begin_done(struct disk_op *op, int status) {
-    struct begin_op *b = (struct begin_op *)op;
-    struct begin_op done = *b;
+    struct begin_op *begin = (struct begin_op *)op;
+    struct begin_op done = *begin;
     CHECK(status == 0);
-    free(b);
+    free(begin);
     if (done.incarnations->roster->state != ROSTER_STOPPED) {
         peers_set_claim(done.incarnations->roster->params.peers, &done.incarnations->claim);
         done.begun(done.incarnations);
     }
 }
 
-static void begin_incarnation(struct incarnations *l, uint64_t number, void (*begun)(struct incarnations *l)) {
-    struct roster *r = l->roster;
-    struct begin_op *b = calloc(1, sizeof(*b));
-    CHECK(b && number > 0);
-    l->claim.life = (struct incarnation){.number = number, .nonce = random_u64(r->params.random)};
-    *b = (struct begin_op){.op = {.run = begin_run, .done = begin_done},
-                           .incarnations = l,
-                           .life = l->claim.life,
-                           .record = l->claim.from.record,
-                           .homes = !l->has_home || (l->claim.flags & INCARNATION_CLEAN),
-                           .begun = begun};
-    disk_fingerprint(r->params.disk, b->home);
-    disk_write(r->params.disk, DISK_LOG, &b->op);
+static void begin_incarnation(struct incarnations *inc, uint64_t number, void (*begun)(struct incarnations *inc)) {
+    struct roster *r = inc->roster;
+    struct begin_op *begin = calloc(1, sizeof(*begin));
+    CHECK(begin && number > 0);
+    inc->claim.life = (struct incarnation){.number = number, .nonce = random_u64(r->params.random)};
+    *begin = (struct begin_op){.op = {.run = begin_run, .done = begin_done},
+                               .incarnations = inc,
+                               .life = inc->claim.life,
+                               .record = inc->claim.from.record,
+                               .sets_home = !inc->has_home || (inc->claim.flags & INCARNATION_CLEAN),
+                               .begun = begun};
+    disk_fingerprint(r->params.disk, begin->home);
+    disk_write(r->params.disk, DISK_LOG, &begin->op);
 }
 
-static void first_begun(struct incarnations *l) {
-    struct roster *r = l->roster;
+static void first_incarnation_durable(struct incarnations *inc) {
+    struct roster *r = inc->roster;
     uint64_t now = clock_now_ms(r->params.clock);
-    for (size_t i = 0; i < l->row_count; i++) {
-        peers_set_incarnation_mark(r->params.peers, l->rows[i].node, &l->rows[i].mark);
+    for (size_t i = 0; i < inc->row_count; i++) {
+        peers_set_incarnation_mark(r->params.peers, inc->rows[i].node, &inc->rows[i].mark);
     }
-    free(l->rows);
-    l->rows = NULL;
-    l->row_count = l->row_capacity = 0;
-    timer_start(r->params.timers, &l->save, now + INCARNATIONS_SAVE_MS);
-    timer_start(r->params.timers, &l->complain, now + INCARNATIONS_WARN_MS);
+    free(inc->rows);
+    inc->rows = NULL;
+    inc->row_count = inc->row_capacity = 0;
+
+    timer_start(r->params.timers, &inc->tick, now + INCARNATIONS_SAVE_MS);
+    timer_start(r->params.timers, &inc->wait_warning, now + INCARNATIONS_WARN_MS);
     r->params.begun(r->params.ctx);
 }
 
+/* A directory without a fingerprint cannot be recognized as a copy. */
+static bool runs_on_copy(const struct incarnations *inc) {
+    const uint8_t unknown[DISK_FINGERPRINT_SIZE] = {0};
+    uint8_t here[DISK_FINGERPRINT_SIZE];
+    disk_fingerprint(inc->roster->params.disk, here);
+    const bool has_fingerprint = memcmp(here, unknown, sizeof(here)) != 0;
+    return inc->has_home && has_fingerprint && memcmp(here, inc->home, sizeof(here)) != 0;
+}
+
 void roster_begin(struct roster *r) {
-    struct incarnations *l = r->incarnations;
-    uint8_t here[DISK_FINGERPRINT_SIZE], unknown[DISK_FINGERPRINT_SIZE] = {0};
-    disk_fingerprint(l->roster->params.disk, here);
-    if (l->has_home && memcmp(here, unknown, sizeof(here)) != 0 && memcmp(here, l->home, sizeof(here)) != 0) {
-        l->claim.flags |= INCARNATION_COPY;
-        groups_begin_copy(l->roster->params.groups);
-        log_event(l->roster->params.log, LOG_IDENTITY, NULL,
+    struct incarnations *inc = r->incarnations;
+    if (runs_on_copy(inc)) {
+        inc->claim.flags |= INCARNATION_COPY;
+        groups_begin_copy(inc->roster->params.groups);
+        log_event(inc->roster->params.log, LOG_IDENTITY, NULL,
                   "this data directory was copied or moved: its replicas wait until the other members confirm that no "
                   "other node runs with this identity");
     }
-    begin_incarnation(l, l->claim.from.life.number + 1, first_begun);
+    begin_incarnation(inc, inc->claim.from.life.number + 1, first_incarnation_durable);
 }
 
 /* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
@@ -315,16 +336,20 @@ static void save_done(struct disk_op *op, int status) {
     free(s);
 }
 
-static void save(struct incarnations *l) {
-    struct roster *r = l->roster;
-    size_t most = members_count(r->members);
-    struct incarnations_save *s = calloc(1, sizeof(*s) + most * sizeof(s->rows[0]));
+static void save_peer_rows(struct incarnations *inc) {
+    struct roster *r = inc->roster;
+    size_t capacity = members_count(r->members);
+    struct incarnations_save *s = calloc(1, sizeof(*s) + capacity * sizeof(s->rows[0]));
     CHECK(s);
     s->op.run = save_run;
     s->op.done = save_done;
     s->roster = r;
-    while (s->count < most &&
-           peers_take_incarnation_mark(r->params.peers, &s->rows[s->count].node, &s->rows[s->count].mark)) {
+
+    while (s->count < capacity) {
+        struct incarnation_row *row = &s->rows[s->count];
+        if (!peers_take_incarnation_mark(r->params.peers, &row->node, &row->mark)) {
+            break;
+        }
         s->count++;
     }
     if (s->count == 0) {
@@ -334,38 +359,40 @@ static void save(struct incarnations *l) {
     disk_write(r->params.disk, DISK_LOG, &s->op);
 }
 
-static void retire(struct incarnations *l);
+static void retire(struct incarnations *inc);
 
-static void clear_clone_report(struct incarnations *l) {
-    l->clone_reporter = 0;
-    groups_set_passive(l->roster->params.groups, l->rebuild == REBUILD_WAITING);
+static void clear_clone_report(struct incarnations *inc) {
+    inc->clone_reporter = 0;
+    groups_set_passive(inc->roster->params.groups, inc->rebuild == REBUILD_WAITING);
 }
 
 /* The periodic tick. It also expires a report of a clone, because the reporter may have failed and never retract it. */
-static void save_fire(struct timer *timer) {
-    struct incarnations *l = CONTAINER(timer, struct incarnations, save);
-    uint64_t now = clock_now_ms(l->roster->params.clock);
-    if (l->clone_reporter != 0 && l->rebuild != REBUILD_RETIRING && now >= l->doubt_ms + CLONE_REPORT_EXPIRY_MS) {
-        clear_clone_report(l);
+static void tick_fire(struct timer *timer) {
+    struct incarnations *inc = CONTAINER(timer, struct incarnations, tick);
+    uint64_t now = clock_now_ms(inc->roster->params.clock);
+    const bool report_expired = inc->clone_reporter != 0 && now >= inc->clone_reported_ms + CLONE_REPORT_EXPIRY_MS;
+    if (report_expired && inc->rebuild != REBUILD_RETIRING) {
+        clear_clone_report(inc);
     }
-    l->doubted_ms += INCARNATIONS_SAVE_MS;
-    if (l->rebuild == REBUILD_WAITING) {
-        l->waited_ms += INCARNATIONS_SAVE_MS;
-        retire(l);
+    inc->clone_age_ms += INCARNATIONS_SAVE_MS;
+    if (inc->rebuild == REBUILD_WAITING) {
+        inc->waited_ms += INCARNATIONS_SAVE_MS;
+        retire(inc);
     }
-    save(l);
-    timer_start(l->roster->params.timers, &l->save, now + INCARNATIONS_SAVE_MS);
+
+    save_peer_rows(inc);
+    timer_start(inc->roster->params.timers, &inc->tick, now + INCARNATIONS_SAVE_MS);
 }
 
 void roster_peer_restarted(struct roster *r) {
-    save(r->incarnations);
+    save_peer_rows(r->incarnations);
 }
 
 /* ---- the home directory ------------------------------------------------------------------------------------------ */
 
 static int home_run(struct txn *txn, struct disk_op *op) {
-    const struct begin_op *b = (struct begin_op *)op;
-    return home_put(txn, b->home);
+    const struct begin_op *begin = (struct begin_op *)op;
+    return home_put(txn, begin->home);
 }
 
 static void home_done(struct disk_op *op, int status) {
@@ -373,46 +400,50 @@ static void home_done(struct disk_op *op, int status) {
     free(op);
 }
 
-static void make_home(struct incarnations *l) {
-    struct roster *r = l->roster;
-    struct begin_op *b = calloc(1, sizeof(*b));
-    CHECK(b);
-    b->op = (struct disk_op){.run = home_run, .done = home_done};
-    disk_fingerprint(r->params.disk, b->home);
-    l->homing = true;
-    disk_write(r->params.disk, DISK_LOG, &b->op);
+static bool is_unconfirmed_copy(const struct incarnations *inc) {
+    return (inc->claim.flags & INCARNATION_COPY) && !inc->became_home;
+}
+
+static void make_home(struct incarnations *inc) {
+    struct roster *r = inc->roster;
+    struct begin_op *begin = calloc(1, sizeof(*begin));
+    CHECK(begin);
+    begin->op = (struct disk_op){.run = home_run, .done = home_done};
+    disk_fingerprint(r->params.disk, begin->home);
+    inc->became_home = true;
+    disk_write(r->params.disk, DISK_LOG, &begin->op);
 }
 
 /*
  * Makes a copy the home directory once every member has confirmed it, and therefore refuses the original. Until then,
  * each start must check for a clone again.
  */
-static void settle_home(struct incarnations *l) {
-    struct roster *r = l->roster;
-    if (!(l->claim.flags & INCARNATION_COPY) || l->homing || !l->started) {
+static void settle_home(struct incarnations *inc) {
+    struct roster *r = inc->roster;
+    if (!is_unconfirmed_copy(inc) || !inc->started) {
         return;
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        if (m->state != MEMBER_GONE && !peers_confirmed(r->params.peers, m->node)) {
+        const struct member *member = members_at(r->members, i);
+        if (member->state != MEMBER_GONE && !peers_confirmed(r->params.peers, member->node)) {
             return;
         }
     }
-    make_home(l);
+    make_home(inc);
     log_event_as(r->params.log, LOG_IDENTITY, LOG_INFO, NULL,
                  "no other node runs with this identity: this copy of the data directory is now the active one");
 }
 
 int roster_vouch(struct roster *r) {
-    struct incarnations *l = r->incarnations;
-    if (l->rebuild == REBUILD_WAITING) {
+    struct incarnations *inc = r->incarnations;
+    if (inc->rebuild == REBUILD_WAITING) {
         return ERR_STALE;
     }
-    if (l->clone_reporter != 0) {
+    if (inc->clone_reporter != 0) {
         return ERR_IN_USE;
     }
-    if ((l->claim.flags & INCARNATION_COPY) && !l->homing) {
-        make_home(l);
+    if (is_unconfirmed_copy(inc)) {
+        make_home(inc);
         groups_end_copy(r->params.groups);
         log_event(r->params.log, LOG_IDENTITY, NULL,
                   "an operator vouched that no other node runs with this identity: this copy of the data directory is "
@@ -421,31 +452,37 @@ int roster_vouch(struct roster *r) {
     return 0;
 }
 
-bool incarnations_await_rebuild(const struct incarnations *l) {
-    return l->rebuild == REBUILD_WAITING;
+bool incarnations_await_rebuild(const struct incarnations *inc) {
+    return inc->rebuild == REBUILD_WAITING;
 }
 
 void incarnations_add_facts(const struct roster *r, struct facts *out) {
-    const struct incarnations *l = r->incarnations;
-    uint32_t all, alone, idle = groups_count_passive(r->params.groups, &all, &alone), listed = 0;
-    if (l->rebuild == REBUILD_WAITING) {
+    const struct incarnations *inc = r->incarnations;
+    uint32_t all, sole_voter;
+    const uint32_t passive = groups_count_passive(r->params.groups, &all, &sole_voter);
+    if (inc->rebuild == REBUILD_WAITING) {
         facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = r->swarm.self});
         return;
     }
-    if (!(l->claim.flags & INCARNATION_COPY) || l->homing || idle == 0) {
+    if (!is_unconfirmed_copy(inc) || passive == 0) {
         return;
     }
+
+    uint32_t listed = 0;
     for (size_t i = 0; i < members_count(r->members) && listed < INCARNATIONS_AWAITED_LISTED; i++) {
-        const struct member *m = members_at(r->members, i);
-        if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !peers_confirmed(r->params.peers, m->node)) {
+        const struct member *member = members_at(r->members, i);
+        if (member->state != MEMBER_GONE && member->state != MEMBER_JOINING &&
+            !peers_confirmed(r->params.peers, member->node)) {
             facts_add(out,
-                      &(struct fact){.kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = idle, .other = m->node});
+                      &(struct fact){
+                          .kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = passive, .other = member->node});
             listed++;
         }
     }
     if (listed == 0) {
         return;
     }
+
     uint32_t blocked = groups_blocked(r->params.groups);
     if (blocked > 0) {
         facts_add(out, &(struct fact){.kind = FACT_NO_QUORUM, .node = r->swarm.self, .value = blocked});
@@ -455,20 +492,20 @@ void incarnations_add_facts(const struct roster *r, struct facts *out) {
 /* ---- confirmation and refusal of this node ----------------------------------------------------------------------- */
 
 void roster_confirmed(struct roster *r, uint32_t node) {
-    struct incarnations *l = r->incarnations;
-    if (l->clone_reporter == node && l->rebuild != REBUILD_RETIRING) {
-        clear_clone_report(l); /* the supposed clone was a connection of the previous incarnation */
+    struct incarnations *inc = r->incarnations;
+    if (inc->clone_reporter == node && inc->rebuild != REBUILD_RETIRING) {
+        clear_clone_report(inc); /* the supposed clone was a connection of the previous incarnation */
     }
-    groups_incarnation_confirmed(l->roster->params.groups);
-    settle_home(l);
+    groups_incarnation_confirmed(inc->roster->params.groups);
+    settle_home(inc);
 }
 
-static void retired(struct incarnations *l) {
-    rebuild_move(l, REBUILD_NONE);
-    disk_settle(l->roster->params.disk, DISK_LOG);
-    disk_settle(l->roster->params.disk, DISK_META);
-    l->clone_reporter = 0;
-    groups_set_passive(l->roster->params.groups, false);
+static void clean_incarnation_durable(struct incarnations *inc) {
+    rebuild_move(inc, REBUILD_NONE);
+    disk_settle(inc->roster->params.disk, DISK_LOG);
+    disk_settle(inc->roster->params.disk, DISK_META);
+    inc->clone_reporter = 0;
+    groups_set_passive(inc->roster->params.groups, false);
 }
 
 /*
@@ -484,30 +521,31 @@ static bool state_lost(const struct roster *r) {
     return state->emptied || state->range_count > 0 || state->more;
 }
 
-static void log_lost_writes(const struct incarnations *l) {
-    log_event(l->roster->params.log, LOG_IDENTITY, NULL,
+static void log_lost_writes(const struct incarnations *inc) {
+    log_event(inc->roster->params.log, LOG_IDENTITY, NULL,
               "this node has lost acknowledged writes: peers saw record %" PRIu64 " of incarnation %" PRIu64
               ", but this directory ends at record %" PRIu64 " of incarnation %" PRIu64
               " (it is an old copy, or the disk lost synced writes)",
-              l->why.heard.record, l->why.heard.life.number, l->claim.from.record, l->claim.from.life.number);
+              inc->refusal.heard.record, inc->refusal.heard.life.number, inc->claim.from.record,
+              inc->claim.from.life.number);
 }
 
 /*
  * Announces to the peers that they cannot rely on this node's replicas. Otherwise two nodes could retire their replicas
  * of a group at once, each relying on the other, and the data would be lost.
  */
-static void announce_lost_writes(struct incarnations *l) {
-    if (!(l->claim.flags & INCARNATION_LOST_WRITES)) {
-        l->claim.flags |= INCARNATION_LOST_WRITES;
-        peers_set_claim(l->roster->params.peers, &l->claim);
+static void announce_lost_writes(struct incarnations *inc) {
+    if (!(inc->claim.flags & INCARNATION_LOST_WRITES)) {
+        inc->claim.flags |= INCARNATION_LOST_WRITES;
+        peers_set_claim(inc->roster->params.peers, &inc->claim);
     }
 }
 
 /*
  * Returns true while other nodes may still need this node's replicas. Until then it stays passive and keeps its data.
  */
-static bool must_wait(struct incarnations *l) {
-    const struct roster *r = l->roster;
+static bool must_wait(struct incarnations *inc) {
+    const struct roster *r = inc->roster;
     uint64_t out_after_ms = r->params.tuning.out_after_ms;
     uint64_t epoch;
     if (r->table_corrupt) {
@@ -515,26 +553,28 @@ static bool must_wait(struct incarnations *l) {
     } else {
         epoch = members_epoch(r->members);
     }
-    return !groups_dispensable(r->params.groups, epoch, l->waited_ms > CLONE_TIMEOUT_MS,
-                               out_after_ms > 0 && l->waited_ms > out_after_ms);
+    const bool peers_had_time = inc->waited_ms > CLONE_TIMEOUT_MS;
+    const bool grace_over = out_after_ms > 0 && inc->waited_ms > out_after_ms;
+    return !groups_dispensable(r->params.groups, epoch, peers_had_time, grace_over);
 }
 
 /*
  * Retires the replicas and starts a clean incarnation, unless must_wait. The tombstones are queued on the journal's
  * writer before the new incarnation, so they are durable when it is.
  */
-static void retire(struct incarnations *l) {
-    struct roster *r = l->roster;
+static void retire(struct incarnations *inc) {
+    struct roster *r = inc->roster;
     uint32_t kept;
-    if (l->rebuild == REBUILD_RETIRING) {
+    if (inc->rebuild == REBUILD_RETIRING) {
         return;
     }
-    if (!l->started || must_wait(l)) {
-        rebuild_move(l, REBUILD_WAITING);
+    if (!inc->started || must_wait(inc)) {
+        rebuild_move(inc, REBUILD_WAITING);
         return;
     }
-    l->waited_ms = 0;
-    rebuild_move(l, REBUILD_RETIRING);
+
+    inc->waited_ms = 0;
+    rebuild_move(inc, REBUILD_RETIRING);
     uint32_t count = groups_retire(r->params.groups, &kept);
     if (journal_lost(r)) {
         log_event(r->params.log, LOG_IDENTITY, NULL,
@@ -542,7 +582,7 @@ static void retire(struct incarnations *l) {
     } else if (state_lost(r)) {
         log_event(r->params.log, LOG_IDENTITY, NULL, "this node has lost an unknown set of rows from its state");
     } else {
-        log_lost_writes(l);
+        log_lost_writes(inc);
     }
     log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", count}),
               "%" PRIu32 " replicas of this node are retired and will be rebuilt from other nodes; no action is needed",
@@ -551,11 +591,13 @@ static void retire(struct incarnations *l) {
         log_event_as(r->params.log, LOG_IDENTITY, LOG_ERROR, LOG_FIELDS({"arcs", kept}),
                      "%" PRIu32 " arcs have no other replica: their missing data is lost", kept);
     }
-    l->most = MAX(l->claim.from.record, l->most);
-    l->claim.from = (struct incarnation_mark){.life = l->why.heard.life, .record = l->most + JOURNAL_COUNTER_STEP};
-    groups_record_raise(r->params.groups, l->claim.from.record);
-    l->claim.flags = (l->claim.flags | INCARNATION_CLEAN) & ~(unsigned)INCARNATION_LOST_WRITES;
-    begin_incarnation(l, l->highest + INCARNATIONS_STARTS_STEP, retired);
+
+    inc->record_max = MAX(inc->claim.from.record, inc->record_max);
+    inc->claim.from =
+        (struct incarnation_mark){.life = inc->refusal.heard.life, .record = inc->record_max + JOURNAL_COUNTER_STEP};
+    groups_record_raise(r->params.groups, inc->claim.from.record);
+    inc->claim.flags = (inc->claim.flags | INCARNATION_CLEAN) & ~(unsigned)INCARNATION_LOST_WRITES;
+    begin_incarnation(inc, inc->number_max + INCARNATIONS_STARTS_STEP, clean_incarnation_durable);
 }
 
 static bool reaches_no_peer(const struct roster *r) {
@@ -578,106 +620,124 @@ static bool reaches_no_peer(const struct roster *r) {
  * In either case it exits if it reaches no peer and is the sole voter of no group. Some replicas may seem confirmed
  * only because they count removed members, and a node that every peer refuses never learns of those removals.
  */
-static bool gives_way(const struct incarnations *l) {
-    uint32_t all, alone, idle = groups_count_passive(l->roster->params.groups, &all, &alone);
-    bool unreachable = alone == 0 && reaches_no_peer(l->roster);
-    if (l->why.verdict != INCARNATION_DUPLICATE_IS_COPY) {
+static bool gives_way(const struct incarnations *inc) {
+    uint32_t all, sole_voter;
+    const uint32_t passive = groups_count_passive(inc->roster->params.groups, &all, &sole_voter);
+    bool unreachable = sole_voter == 0 && reaches_no_peer(inc->roster);
+    if (inc->refusal.verdict != INCARNATION_DUPLICATE_IS_COPY) {
         return true;
     }
-    return unreachable || (idle == all && l->rebuild != REBUILD_WAITING);
+    return unreachable || (passive == all && inc->rebuild != REBUILD_WAITING);
 }
 
 /* Returns true if the reported incarnation or counter is beyond what any node can reach. */
-static bool is_implausible(struct incarnations *l, uint32_t node, const struct incarnation_mark *mark) {
-    const struct incarnation_claim *own = &l->claim;
-    if (mark->life.number < own->life.number + INCARNATIONS_STARTS_MAX &&
-        mark->record < own->from.record + JOURNAL_COUNTER_LEAD_MAX) {
-        return false;
-    }
-    if (!l->implausible) {
-        l->implausible = true;
-        log_event(l->roster->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
-                  "ignored an implausible claim: node %" PRIu32 " reports record %" PRIu64
-                  " of this node's incarnation %" PRIu64 ", but the current incarnation is %" PRIu64,
-                  node, mark->record, mark->life.number, own->life.number);
-    }
-    return true;
+static bool is_implausible(const struct incarnation_claim *own, const struct incarnation_mark *mark) {
+    return mark->life.number >= own->life.number + INCARNATIONS_STARTS_MAX ||
+           mark->record >= own->from.record + JOURNAL_COUNTER_LEAD_MAX;
 }
 
-void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnation *why) {
-    struct incarnations *l = r->incarnations;
-    uint64_t now = clock_now_ms(r->params.clock);
-    if (is_implausible(l, node, &why->heard)) {
-        return;
+static void log_implausible_once(struct incarnations *inc, uint32_t node, const struct incarnation_mark *mark) {
+    if (!inc->implausible_logged) {
+        inc->implausible_logged = true;
+        log_event(inc->roster->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
+                  "ignored an implausible claim: node %" PRIu32 " reports record %" PRIu64
+                  " of this node's incarnation %" PRIu64 ", but the current incarnation is %" PRIu64,
+                  node, mark->record, mark->life.number, inc->claim.life.number);
     }
-    l->highest = MAX(why->heard.life.number, l->highest);
-    l->highest = MAX(l->claim.life.number, l->highest);
-    l->most = MAX(why->heard.record, l->most);
-    if (l->rebuild == REBUILD_RETIRING) {
-        return;
+}
+
+static void handle_lost_writes(struct incarnations *inc, uint32_t node) {
+    if (inc->clone_reporter == node) {
+        inc->clone_reporter = 0; /* it no longer reports a clone */
     }
-    l->why = *why;
-    if (why->verdict == INCARNATION_BEHIND) {
-        if (l->clone_reporter == node) {
-            l->clone_reporter = 0; /* it no longer reports a clone */
-        }
-        groups_set_passive(r->params.groups, true);
-        announce_lost_writes(l);
-        retire(l);
-        return;
-    }
-    l->doubt_ms = now;
+    groups_set_passive(inc->roster->params.groups, true);
+    announce_lost_writes(inc);
+    retire(inc);
+}
+
+/* The first report only starts the timeout, because it may be about a connection of the previous incarnation. */
+static void handle_clone_report(struct incarnations *inc, uint32_t node, const struct peer_incarnation *why) {
+    struct roster *r = inc->roster;
+    inc->clone_reported_ms = clock_now_ms(r->params.clock);
     if (why->verdict == INCARNATION_DUPLICATE_IS_COPY) {
         groups_confirmation_lost(r->params.groups);
     } else {
         groups_set_passive(r->params.groups, true);
     }
-    if (l->clone_reporter == 0) {
-        l->clone_reporter = node;
-        l->doubted_ms = 0;
+
+    if (inc->clone_reporter == 0) {
+        inc->clone_reporter = node;
+        inc->clone_age_ms = 0;
         log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"node", node}),
                   "node %" PRIu32 " is in contact with another node that has this identity (incarnation %" PRIu64
                   "; this one is incarnation %" PRIu64 ")",
-                  node, why->heard.life.number, l->claim.life.number);
-    } else if (l->doubted_ms > CLONE_TIMEOUT_MS && gives_way(l)) {
+                  node, why->heard.life.number, inc->claim.life.number);
+    } else if (inc->clone_age_ms > CLONE_TIMEOUT_MS && gives_way(inc)) {
         report_failed(r->params.report, ERR_IN_USE,
                       "another node runs with this identity: node %" PRIu32 " is in contact with incarnation %" PRIu64
                       ", and this is incarnation %" PRIu64
                       ". One data directory is a copy of the other; check that the other node is running, and then "
                       "remove this directory%s",
-                      node, why->heard.life.number, l->claim.life.number,
-                      l->rebuild == REBUILD_WAITING ? " once 'shoal status' reports all arcs healthy" : "");
+                      node, why->heard.life.number, inc->claim.life.number,
+                      inc->rebuild == REBUILD_WAITING ? " once 'shoal status' reports all arcs healthy" : "");
+    }
+}
+
+void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnation *why) {
+    struct incarnations *inc = r->incarnations;
+    if (is_implausible(&inc->claim, &why->heard)) {
+        log_implausible_once(inc, node, &why->heard);
+        return;
+    }
+
+    inc->number_max = MAX(why->heard.life.number, inc->number_max);
+    inc->number_max = MAX(inc->claim.life.number, inc->number_max);
+    inc->record_max = MAX(why->heard.record, inc->record_max);
+    if (inc->rebuild == REBUILD_RETIRING) {
+        return;
+    }
+
+    inc->refusal = *why;
+    if (why->verdict == INCARNATION_BEHIND) {
+        handle_lost_writes(inc, node);
+    } else {
+        handle_clone_report(inc, node, why);
     }
 }
 
 /* ---- logging the wait -------------------------------------------------------------------------------------------- */
 
-static void complain_fire(struct timer *timer) {
-    struct incarnations *l = CONTAINER(timer, struct incarnations, complain);
-    struct roster *r = l->roster;
-    uint32_t all, alone, idle = groups_count_passive(r->params.groups, &all, &alone);
-    char waits[WAITS_SIZE] = "";
+static void wait_warning_fire(struct timer *timer) {
+    struct incarnations *inc = CONTAINER(timer, struct incarnations, wait_warning);
+    struct roster *r = inc->roster;
+    uint32_t all, sole_voter;
+    const uint32_t passive = groups_count_passive(r->params.groups, &all, &sole_voter);
+
+    char awaited[AWAITED_TEXT_SIZE] = "";
     size_t used = 0;
-    for (size_t i = 0; i < members_count(r->members) && used < sizeof(waits) - 12; i++) {
-        const struct member *m = members_at(r->members, i);
-        if (m->state != MEMBER_GONE && !peers_confirmed(r->params.peers, m->node)) {
-            used += (size_t)snprintf(waits + used, sizeof(waits) - used, "%s%" PRIu32, used ? ", " : "", m->node);
+    for (size_t i = 0; i < members_count(r->members) && used < sizeof(awaited) - AWAITED_ITEM_MAX; i++) {
+        const struct member *member = members_at(r->members, i);
+        if (member->state != MEMBER_GONE && !peers_confirmed(r->params.peers, member->node)) {
+            used +=
+                (size_t)snprintf(awaited + used, sizeof(awaited) - used, "%s%" PRIu32, used ? ", " : "", member->node);
         }
     }
-    if (l->rebuild == REBUILD_WAITING) {
+
+    if (inc->rebuild == REBUILD_WAITING) {
         log_event(r->params.log, LOG_IDENTITY, NULL,
                   "this node has lost acknowledged writes, and some arcs have no leader without it because other "
                   "replicas are down or have lost writes too; it keeps its data and stays passive until those arcs "
                   "have a leader. Start the nodes that are down; see 'shoal rescue --help' if they are lost");
-    } else if (idle > 0 && used > 0) {
+    } else if (passive > 0 && used > 0) {
         log_event(
-            r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", idle}),
+            r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", passive}),
             "%" PRIu32
             " replicas of this node are waiting for node %s to confirm that this node has lost no acknowledged writes",
-            idle, waits);
+            passive, awaited);
     }
-    uint64_t pause = idle > 0 ? INCARNATIONS_REPEAT_MS : INCARNATIONS_WARN_MS;
-    timer_start(r->params.timers, &l->complain, clock_now_ms(r->params.clock) + pause);
+
+    uint64_t pause_ms = passive > 0 ? INCARNATIONS_REPEAT_MS : INCARNATIONS_WARN_MS;
+    timer_start(r->params.timers, &inc->wait_warning, clock_now_ms(r->params.clock) + pause_ms);
 }
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
@@ -686,8 +746,8 @@ static void complain_fire(struct timer *timer) {
  * If the stored table is lost, the local root replica may be the only source of the members, and must be read before it
  * is retired. Without that replica or a ticket, the node fails.
  */
-static bool knows_others(const struct incarnations *l) {
-    struct roster *r = l->roster;
+static bool check_members_known(const struct incarnations *inc) {
+    struct roster *r = inc->roster;
     struct groups_info root;
     groups_info(r->params.groups, GROUPS_ROOT, &root);
     if (!r->table_corrupt || members_count(r->members) > 1) {
@@ -702,42 +762,44 @@ static bool knows_others(const struct incarnations *l) {
     return false;
 }
 
-void incarnations_table(struct incarnations *l) {
-    if (l->rebuild == REBUILD_WAITING && l->started) {
-        retire(l);
+void incarnations_table(struct incarnations *inc) {
+    if (inc->rebuild == REBUILD_WAITING && inc->started) {
+        retire(inc);
     }
 }
 
-void incarnations_started(struct incarnations *l) {
-    l->started = true;
-    if ((journal_lost(l->roster) || state_lost(l->roster)) && l->rebuild != REBUILD_WAITING) {
-        groups_set_passive(l->roster->params.groups, true);
-        l->why.heard = l->claim.from;
-        announce_lost_writes(l);
-        l->highest = MAX(l->claim.life.number, l->highest);
-        rebuild_move(l, REBUILD_WAITING);
+void incarnations_started(struct incarnations *inc) {
+    inc->started = true;
+    if ((journal_lost(inc->roster) || state_lost(inc->roster)) && inc->rebuild != REBUILD_WAITING) {
+        groups_set_passive(inc->roster->params.groups, true);
+        inc->refusal.heard = inc->claim.from;
+        announce_lost_writes(inc);
+        inc->number_max = MAX(inc->claim.life.number, inc->number_max);
+        rebuild_move(inc, REBUILD_WAITING);
     }
-    if (l->rebuild == REBUILD_WAITING && knows_others(l)) {
-        retire(l);
+    if (inc->rebuild == REBUILD_WAITING) {
+        if (check_members_known(inc)) {
+            retire(inc);
+        }
     }
-    settle_home(l);
+    settle_home(inc);
 }
 
 int incarnations_new(struct roster *r, struct incarnations **ret_incarnations) {
-    struct incarnations *l = calloc(1, sizeof(*l));
-    if (!l) {
+    struct incarnations *inc = calloc(1, sizeof(*inc));
+    if (!inc) {
         return ERR_NOMEM;
     }
-    l->roster = r;
-    l->save.fire = save_fire;
-    l->complain.fire = complain_fire;
-    *ret_incarnations = l;
+    inc->roster = r;
+    inc->tick.fire = tick_fire;
+    inc->wait_warning.fire = wait_warning_fire;
+    *ret_incarnations = inc;
     return 0;
 }
 
-void incarnations_free(struct incarnations *l) {
-    if (l) {
-        free(l->rows);
-        free(l);
+void incarnations_free(struct incarnations *inc) {
+    if (inc) {
+        free(inc->rows);
+        free(inc);
     }
 }

@@ -141,7 +141,7 @@ struct roster {
         bool behind_nat;  /* no host could dial this node, which now joins without an address */
     } joining;
     struct {
-        struct place_row *rows; /* the peers' addresses from disk, until they are handed to node/peers */
+        struct address_row *rows; /* the peers' addresses from disk, until they are handed to node/peers */
         size_t count, capacity;
         struct timer timer; /* starts the next write */
         bool saving;
@@ -331,12 +331,12 @@ void upkeep_start(struct upkeep *u);
 void upkeep_table(struct upkeep *u); /* the member table changed */
 void upkeep_free(struct upkeep *u);
 /*
- * For an unreachable member at index `place` of the table, returns how long it has been unreachable, and the least time
+ * For an unreachable member at index `index` of the table, returns how long it has been unreachable, and the least time
  * until it is marked out. The latter is CLIENT_NEVER if being unreachable will not cause that.
  */
-void upkeep_downtime(const struct upkeep *u, size_t place, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms);
+void upkeep_downtime(const struct upkeep *u, size_t index, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms);
 /* Returns the remaining time of a member's maintenance, or 0 if it is not in maintenance. */
-uint64_t upkeep_away_ms(const struct upkeep *u, size_t place);
+uint64_t upkeep_away_ms(const struct upkeep *u, size_t index);
 /* How long ago every arc had a leader. It is 0 during a handover between reachable nodes, when the old leader has
  * stopped counting an arc and the ping of the new one has not arrived. */
 uint64_t upkeep_leaderless_ms(const struct upkeep *u);
@@ -358,12 +358,12 @@ int home_get(struct txn *txn, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_foun
 int incarnation_row_put(struct txn *txn, const struct incarnation_row *row);
 int incarnation_row_decode(struct slice key, struct slice value, struct incarnation_row *out);
 int incarnations_new(struct roster *r, struct incarnations **ret_incarnations);
-void incarnations_free(struct incarnations *l);
-bool incarnations_await_rebuild(
-    const struct incarnations *l); /* this node has lost writes, and its replicas are passive */
+void incarnations_free(struct incarnations *inc);
+/* Returns true if this node has lost writes, and its replicas are passive. */
+bool incarnations_await_rebuild(const struct incarnations *inc);
 void incarnations_add_facts(const struct roster *r, struct facts *out);
-int incarnations_load(struct txn *txn, struct incarnations *l); /* runs on the journal's reader thread */
-void incarnations_started(struct incarnations *l);              /* the groups are loaded */
-void incarnations_table(struct incarnations *l);                /* a newer member table was adopted */
+int incarnations_load(struct txn *txn, struct incarnations *inc); /* runs on the journal's reader thread */
+void incarnations_started(struct incarnations *inc);              /* the groups are loaded */
+void incarnations_table(struct incarnations *inc);                /* a newer member table was adopted */
 
 #endif

@@ -36,10 +36,10 @@ static struct ticket_call *call_new(struct roster *r, void *ctx) {
     return c;
 }
 
-static void report(const struct ticket_call *c, const char *reason) {
+static void log_ticket(const struct ticket_call *c, const char *action) {
     char id[HEX_SIZE(TICKET_ID_SIZE)];
     hex_encode(c->ticket.id, sizeof(c->ticket.id), id);
-    log_event(c->roster->params.log, LOG_TICKET, NULL, "ticket %s was %s at this node", id, reason);
+    log_event(c->roster->params.log, LOG_TICKET, NULL, "ticket %s was %s at this node", id, action);
 }
 
 /* ---- creating ---------------------------------------------------------------------------------------------------- */
@@ -57,7 +57,7 @@ static void ticket_made(void *ctx, int status, const struct raft_config *config,
         status = ticket_encode(&c->ticket, text, sizeof(text));
     }
     if (status == 0) {
-        report(c, "created");
+        log_ticket(c, "created");
         c->made(c->ctx, 0, text);
     } else {
         c->made(c->ctx, status, "");
@@ -81,14 +81,15 @@ static void add_hosts(struct roster *r, struct ticket *ticket) {
     if (count > 0) {
         first = random_u64(r->params.random) % count;
     }
+
     const struct member *own = members_find(r->members, r->swarm.self);
     if (!own || !member_behind_nat(own)) {
         add_host(ticket, r->own.id, r->own.addr);
     }
     for (size_t i = 0; i < count; i++) {
-        const struct member *m = members_at(r->members, (first + i) % count);
-        if (m->node != r->swarm.self && m->state == MEMBER_UP && peers_alive(r->params.peers, m->node)) {
-            add_host(ticket, m->id, m->addr);
+        const struct member *member = members_at(r->members, (first + i) % count);
+        if (member->node != r->swarm.self && member->state == MEMBER_UP && peers_alive(r->params.peers, member->node)) {
+            add_host(ticket, member->id, member->addr);
         }
     }
 }
@@ -96,30 +97,33 @@ static void add_hosts(struct roster *r, struct ticket *ticket) {
 void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *done_ctx) {
     struct command command = {.kind = COMMAND_TICKET_ADD};
     struct ticket_call *c = call_new(r, done_ctx);
-    struct ticket *t = &c->ticket;
+    struct ticket *ticket = &c->ticket;
     bool sure = false;
     c->made = done;
-    memcpy(t->swarm, r->swarm.settings.swarm, sizeof(t->swarm));
-    random_fill(r->params.random, t->id, sizeof(t->id));
-    random_fill(r->params.random, t->secret, sizeof(t->secret));
-    add_hosts(r, t);
-    if (t->host_count == 0) {
+
+    memcpy(ticket->swarm, r->swarm.settings.swarm, sizeof(ticket->swarm));
+    random_fill(r->params.random, ticket->id, sizeof(ticket->id));
+    random_fill(r->params.random, ticket->secret, sizeof(ticket->secret));
+    add_hosts(r, ticket);
+    if (ticket->host_count == 0) {
         done(done_ctx, ERR_NOT_THERE, "");
         call_free(&c->waiter);
         return;
     }
-    memcpy(command.u.ticket.id, t->id, sizeof(command.u.ticket.id));
-    ticket_key(t->secret, command.u.ticket.key);
+
+    memcpy(command.u.ticket.id, ticket->id, sizeof(command.u.ticket.id));
+    ticket_key(ticket->secret, command.u.ticket.key);
     command.u.ticket.by = r->swarm.self;
     command.u.ticket.lasts_ms = MIN(invitation->lasts_ms, INVITE_LASTS_MAX_MS);
     command.u.ticket.uses = MIN(invitation->uses, INVITE_USES_MAX);
     memcpy(command.u.ticket.creator, invitation->creator, sizeof(command.u.ticket.creator));
     if (invitation->grant) {
-        t->for_client = command.u.ticket.for_client = true;
+        ticket->for_client = command.u.ticket.for_client = true;
         command.u.ticket.grant = *invitation->grant;
     }
-    /* by the agreed time; the root group decides on expiry */
-    t->expires_ms = peers_wall_ms(r->params.peers, &sure) + command.u.ticket.lasts_ms;
+
+    /* The ticket shows its expiry in the agreed time, but the root group decides on it. */
+    ticket->expires_ms = peers_wall_ms(r->params.peers, &sure) + command.u.ticket.lasts_ms;
     groups_command(r->params.groups, GROUPS_ROOT, &command, ROSTER_ROOT_MS, ticket_made, c);
 }
 
@@ -136,9 +140,9 @@ static int read_tickets(struct roster *r, struct page_reader *page, struct clien
         struct client_ticket *out = &rows[(*ret_count)++];
         uint64_t left = UINT64_MAX - row.value.made_ms;
         *out = (struct client_ticket){.by = row.value.by, .made_ms = row.value.made_ms, .uses = row.value.uses};
-        const struct member *maker = members_find(r->members, row.value.by);
-        if (maker) {
-            memcpy(out->by_name, maker->name, sizeof(out->by_name));
+        const struct member *creator = members_find(r->members, row.value.by);
+        if (creator) {
+            memcpy(out->by_name, creator->name, sizeof(out->by_name));
         }
         memcpy(out->id, row.id, sizeof(out->id));
         out->for_client = row.value.for_client;
@@ -177,11 +181,11 @@ done:
 }
 
 void roster_tickets(struct roster *r, const struct client_message *message, roster_tickets_cb *done, void *done_ctx) {
-    struct query q = {.kind = QUERY_TICKETS, .limit = CLIENT_LIST_MAX, .from_start = message->u.tickets.from_start};
+    struct query query = {.kind = QUERY_TICKETS, .limit = CLIENT_LIST_MAX, .from_start = message->u.tickets.from_start};
     struct ticket_call *c = call_new(r, done_ctx);
     c->listed = done;
-    memcpy(q.ticket, message->u.tickets.id, sizeof(q.ticket));
-    groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, tickets_read, c);
+    memcpy(query.ticket, message->u.tickets.id, sizeof(query.ticket));
+    groups_query(r->params.groups, GROUPS_ROOT, &query, ROSTER_ROOT_MS, tickets_read, c);
 }
 
 static void ticket_revoked(void *ctx, int status, const struct raft_config *config,
@@ -190,7 +194,7 @@ static void ticket_revoked(void *ctx, int status, const struct raft_config *conf
     (void)config;
     (void)result;
     if (status == 0) {
-        report(c, "revoked");
+        log_ticket(c, "revoked");
     }
     c->revoked(c->ctx, status,
                status == ERR_NOT_FOUND ? "invite: no ticket has this id; see 'shoal invite --list'" : "");

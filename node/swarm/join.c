@@ -5,7 +5,7 @@
 
 #define JOIN_RESPONSE_MS 20000
 
-static void prove(void *ctx, const uint8_t handshake[32], struct join_request *out) {
+static void prove_ticket(void *ctx, const uint8_t handshake[32], struct join_request *out) {
     struct roster *r = ctx;
     r->joining.walk.proved = true;
     memcpy(out->ticket, r->joining.ticket->id, sizeof(out->ticket));
@@ -70,15 +70,15 @@ static void join_expired(struct roster *r) {
                   join_remedy(ERR_EXPIRED), span);
 }
 
-static bool is_away(int status) {
+static bool is_unreachable(int status) {
     return status == ERR_UNREACHABLE || status == ERR_TIMEOUT || status == ERR_CLOSED;
 }
 
 /*
  * Returns true if another host might succeed: one that runs, has a quorum, still has its address, or reaches this node.
  */
-static bool may_differ(int status) {
-    return is_away(status) || status == ERR_AUTH || status == ERR_UNAVAILABLE || status == ERR_BUSY ||
+static bool is_host_specific(int status) {
+    return is_unreachable(status) || status == ERR_AUTH || status == ERR_UNAVAILABLE || status == ERR_BUSY ||
            status == ERR_NOT_THERE;
 }
 
@@ -127,59 +127,72 @@ static void join_unreachable(struct roster *r) {
     }
 }
 
-static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
+/* Reports the failure of the last attempt. A node that no member can reach may start again as one behind NAT. */
+static void join_failed(struct roster *r, int status) {
+    if (status == ERR_EXPIRED) {
+        join_expired(r);
+    } else if (status == ERR_NOT_THERE) {
+        join_unreachable(r);
+    } else {
+        report_failed(r->joining.report, status, "cannot join through %s: %s", r->joining.status_address,
+                      join_remedy(status));
+    }
+}
+
+/* Moves on to the next host, and keeps the most informative error in case all of them fail. */
+static void host_failed(struct roster *r, const char *address, int status) {
+    const bool explains_more = !is_unreachable(status) && (r->joining.walk.proved || is_unreachable(r->joining.status));
+    if (r->joining.status == 0 || explains_more) {
+        r->joining.status = status;
+        r->joining.status_address = address;
+    }
+
+    (void)ticket_walk_advance(r->joining.ticket, &r->joining.walk, status);
+    if (ticket_walk_address(r, r->joining.ticket, &r->joining.walk)) {
+        join_next(r);
+    } else {
+        join_failed(r, r->joining.status);
+    }
+}
+
+static void join_response(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = ctx;
     struct join_reply reply = {0};
     if (r->state == ROSTER_STOPPED) {
         return;
     }
+
     r->joining.base_format = status == ERR_PROTOCOL && !r->joining.base_format;
     if (r->joining.base_format) {
         join_next(r); /* retry the same host without the version */
         return;
     }
+
     const char *address = ticket_walk_address(r, r->joining.ticket, &r->joining.walk);
     int rc = status;
     if (rc == 0) {
         rc = join_reply_decode(body, size, &reply);
     }
-    if (may_differ(rc)) {
-        const bool explains_more = !is_away(rc) && (r->joining.walk.proved || is_away(r->joining.status));
-        if (r->joining.status == 0 || explains_more) {
-            r->joining.status = rc;
-            r->joining.status_address = address;
-        }
-        (void)ticket_walk_advance(r->joining.ticket, &r->joining.walk, rc);
-        if (ticket_walk_address(r, r->joining.ticket, &r->joining.walk)) {
-            join_next(r);
-            return;
-        }
-        rc = r->joining.status;
-    } else {
-        r->joining.status_address = address;
+    if (is_host_specific(rc)) {
+        host_failed(r, address, rc);
+        return;
     }
+
+    r->joining.status_address = address;
     if (rc == 0) {
         rc = take_reply(r, &reply);
     }
-    if (rc == ERR_EXPIRED) {
-        join_expired(r);
-        return;
-    }
-    if (rc == ERR_NOT_THERE) {
-        join_unreachable(r);
-        return;
-    }
     if (rc != 0) {
-        report_failed(r->joining.report, rc, "cannot join through %s: %s", r->joining.status_address, join_remedy(rc));
+        join_failed(r, rc);
         return;
     }
     r->params.admitted(r->params.ctx, &r->swarm);
 }
 
 static void join_next(struct roster *r) {
-    const struct ticket *t = r->joining.ticket;
-    peers_join(r->params.peers, t->swarm, ticket_walk_address(r, t, &r->joining.walk),
-               ticket_walk_key(t, &r->joining.walk), prove, JOIN_RESPONSE_MS, joined, r);
+    const struct ticket *ticket = r->joining.ticket;
+    peers_join(r->params.peers, ticket->swarm, ticket_walk_address(r, ticket, &r->joining.walk),
+               ticket_walk_key(ticket, &r->joining.walk), prove_ticket, JOIN_RESPONSE_MS, join_response, r);
 }
 
 void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat,

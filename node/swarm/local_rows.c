@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 
 #define SWARM_ROW_MAX 256
+#define SWARM_ROW_FIELDS 5
 /* The swarm row is an array of five in every release, and begins with this number or with the protocol version that the
  * directory requires. That makes every older program, including 361ed56, refuse the directory. */
 #define BASE_FORMAT 1
@@ -19,38 +20,43 @@ int local_row_put(struct txn *txn, struct slice key, const struct buf *value) {
 }
 
 int swarm_row_put(struct txn *txn, const struct swarm_row *row) {
-    struct buf b;
-    buf_init(&b, SWARM_ROW_MAX);
-    cbor_put_array(&b, 5);
-    cbor_put_uint(&b, row->settings.protocol != 0 ? row->settings.protocol : BASE_FORMAT);
-    cbor_put_bytes(&b, row->settings.swarm, sizeof(row->settings.swarm));
-    cbor_put_uint(&b, row->settings.bits);
-    cbor_put_uint(&b, row->settings.replicas);
-    cbor_put_uint(&b, row->self);
-    int rc = local_row_put(txn, SWARM_KEY, &b);
-    buf_release(&b);
+    struct buf value;
+    buf_init(&value, SWARM_ROW_MAX);
+    cbor_put_array(&value, SWARM_ROW_FIELDS);
+    cbor_put_uint(&value, row->settings.protocol != 0 ? row->settings.protocol : BASE_FORMAT);
+    cbor_put_bytes(&value, row->settings.swarm, sizeof(row->settings.swarm));
+    cbor_put_uint(&value, row->settings.bits);
+    cbor_put_uint(&value, row->settings.replicas);
+    cbor_put_uint(&value, row->self);
+    int rc = local_row_put(txn, SWARM_KEY, &value);
+    buf_release(&value);
     return rc;
 }
 
 int swarm_row_get(struct txn *txn, struct swarm_row *out) {
     struct slice value;
-    struct cbor_reader r;
+    struct cbor_reader reader;
     TRY(txn_get(txn, TABLE_LOCAL, SWARM_KEY, &value));
-    cbor_reader_init(&r, value.bytes, value.size);
-    cbor_expect_array(&r, 5);
-    uint32_t format = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
+    cbor_reader_init(&reader, value.bytes, value.size);
+    cbor_expect_array(&reader, SWARM_ROW_FIELDS);
+
+    uint32_t format = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
     out->settings.protocol = format == BASE_FORMAT ? 0 : format;
-    if (r.error || (format != BASE_FORMAT && format <= PROTOCOL_BASE)) {
+    if (reader.error || (format != BASE_FORMAT && format <= PROTOCOL_BASE)) {
         return ERR_CORRUPT;
     }
     if (format > PROTOCOL_NEWEST) {
         return ERR_VERSION;
     }
-    cbor_get_fixed(&r, out->settings.swarm, sizeof(out->settings.swarm));
-    out->settings.bits = (uint32_t)cbor_get_uint(&r, RING_BITS_MAX);
-    out->settings.replicas = (uint32_t)cbor_get_uint(&r, PLACEMENT_REPLICAS_MAX);
-    out->self = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    if (cbor_finish(&r) || out->self == 0 || out->settings.replicas == 0) {
+
+    cbor_get_fixed(&reader, out->settings.swarm, sizeof(out->settings.swarm));
+    out->settings.bits = (uint32_t)cbor_get_uint(&reader, RING_BITS_MAX);
+    out->settings.replicas = (uint32_t)cbor_get_uint(&reader, PLACEMENT_REPLICAS_MAX);
+    out->self = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+    if (cbor_finish(&reader) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (out->self == 0 || out->settings.replicas == 0) {
         return ERR_CORRUPT;
     }
     return 0;
@@ -62,11 +68,11 @@ static const struct field upgrade_fields[] = {F_RANGE(struct upgrade_row, active
 static const struct schema upgrade_schema = {SCHEMA(struct upgrade_row, upgrade_fields)};
 
 int upgrade_row_put(struct txn *txn, const struct upgrade_row *row) {
-    struct buf b;
-    buf_init(&b, SWARM_ROW_MAX);
-    schema_encode(&upgrade_schema, row, &b);
-    int rc = local_row_put(txn, UPGRADE_KEY, &b);
-    buf_release(&b);
+    struct buf value;
+    buf_init(&value, SWARM_ROW_MAX);
+    schema_encode(&upgrade_schema, row, &value);
+    int rc = local_row_put(txn, UPGRADE_KEY, &value);
+    buf_release(&value);
     return rc;
 }
 

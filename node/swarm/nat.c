@@ -41,7 +41,9 @@ uint32_t nat_dependants(const struct roster *r, struct member_domain about) {
         if (members_in_domain(r->members, about, row->node)) {
             serves = serves || (!member_behind_nat(row) && peers_alive(r->params.peers, row->node));
         } else if (member_behind_nat(row)) {
-            behind_nat += row->state != MEMBER_GONE;
+            if (row->state != MEMBER_GONE) {
+                behind_nat++;
+            }
         } else if (row->state == MEMBER_UP && peers_alive(r->params.peers, row->node)) {
             return 0;
         }

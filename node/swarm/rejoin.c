@@ -51,15 +51,20 @@ static int verify_record(struct verification *v, const uint8_t *record) {
         v->subject = subject;
         v->signers = v->last_signer = 0;
     }
-    if (!signer || signer->node == v->last_signer || v->signers >= v->needed ||
-        (subject != 0 && (!row || subject > MEMBERS_MAX))) {
+
+    if (!signer || signer->node == v->last_signer || v->signers >= v->needed) {
+        return 0;
+    }
+    if (subject != 0 && (!row || subject > MEMBERS_MAX)) {
         return 0;
     }
     if (!endorsement_valid(v->roster, record, signer->id, row ? row->id : v->digest.bytes)) {
         return ERR_AUTH;
     }
+
     v->last_signer = signer->node;
-    if (++v->signers == v->needed) {
+    v->signers++;
+    if (v->signers == v->needed) {
         v->endorsed[subject] = true;
     }
     return 0;
@@ -74,6 +79,7 @@ static bool proves(const struct roster *r, const struct table_proof *proof, cons
     if (!v.endorsed) {
         return false;
     }
+
     digest_of(proof->table, proof->table_size, &v.digest);
     for (size_t at = 0; at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
         if (verify_record(&v, proof->signatures + at) != 0) {
@@ -99,6 +105,7 @@ void roster_table_proof(struct roster *r, const struct table_proof *proof) {
         members_free(table);
         return;
     }
+
     log_event_as(r->params.log, LOG_TABLE, LOG_INFO, LOG_FIELDS({"epoch", members_epoch(table)}),
                  "verified the signatures of the member table of epoch %" PRIu64 " (local epoch %" PRIu64
                  "); connecting to its members",
@@ -123,7 +130,8 @@ static void request_proof(struct roster *r) {
     const struct members *table = r->members;
     size_t count = members_count(table);
     for (size_t i = 0; i < count && !r->rejoin.requesting; i++) {
-        uint32_t node = members_at(table, r->rejoin.turn++ % count)->node;
+        uint32_t node = members_at(table, r->rejoin.turn % count)->node;
+        r->rejoin.turn++;
         if (node == r->swarm.self) {
             continue;
         }
@@ -176,6 +184,7 @@ static int adopt_reply(struct roster *r, const uint8_t *body, size_t size) {
     if (!table) {
         return 0;
     }
+
     log_event_as(r->params.log, LOG_TABLE, LOG_INFO, LOG_FIELDS({"epoch", members_epoch(table)}),
                  "received the member table of epoch %" PRIu64 " through the ticket (local epoch %" PRIu64
                  "); connecting to its members",
@@ -185,18 +194,20 @@ static int adopt_reply(struct roster *r, const uint8_t *body, size_t size) {
 
 static void ticket_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = ctx;
-    struct rejoin *j = &r->rejoin;
-    j->joining = false;
+    struct rejoin *rejoin = &r->rejoin;
+    rejoin->joining = false;
     if (r->state != ROSTER_RUNNING) {
         return;
     }
-    j->base_format = status == ERR_PROTOCOL && !j->base_format;
+
+    rejoin->base_format = status == ERR_PROTOCOL && !rejoin->base_format;
     /* A host probes the address in the request, but leaves the row of a known member unchanged. */
     if (status == ERR_NOT_THERE) {
-        j->omits_address = !j->omits_address;
+        rejoin->omits_address = !rejoin->omits_address;
     }
-    const char *address = ticket_walk_address(r, &j->ticket, &j->walk);
-    const unsigned bit = 1u << j->walk.address;
+
+    const char *address = ticket_walk_address(r, &rejoin->ticket, &rejoin->walk);
+    const unsigned bit = 1u << rejoin->walk.address;
     int rc = status;
     if (rc == 0) {
         rc = adopt_reply(r, body, size);
@@ -212,33 +223,34 @@ static void ticket_responded(void *ctx, int status, const uint8_t *body, size_t 
         table_leave(r);
         return;
     }
-    if (j->base_format) {
+    if (rejoin->base_format) {
         return; /* The same host is retried without the version. */
     }
-    const bool address_failed = ticket_walk_advance(&j->ticket, &j->walk, rc);
-    if (address_failed && !(j->failures_logged & bit)) {
-        j->failures_logged |= bit;
+
+    const bool address_failed = ticket_walk_advance(&rejoin->ticket, &rejoin->walk, rc);
+    if (address_failed && !(rejoin->failures_logged & bit)) {
+        rejoin->failures_logged |= bit;
         log_event(r->params.log, LOG_TABLE, NULL, "cannot fetch the member table from %s with the ticket: %s", address,
                   join_remedy(rc));
     }
 }
 
 static void use_ticket(struct roster *r) {
-    struct rejoin *j = &r->rejoin;
-    for (uint32_t i = 0; i < j->ticket.host_count && !j->joining; i++) {
-        if (!ticket_walk_address(r, &j->ticket, &j->walk)) {
-            j->walk = (struct ticket_walk){0};
+    struct rejoin *rejoin = &r->rejoin;
+    for (uint32_t i = 0; i < rejoin->ticket.host_count && !rejoin->joining; i++) {
+        if (!ticket_walk_address(r, &rejoin->ticket, &rejoin->walk)) {
+            rejoin->walk = (struct ticket_walk){0};
         }
-        const uint8_t *key = ticket_walk_key(&j->ticket, &j->walk);
+        const uint8_t *key = ticket_walk_key(&rejoin->ticket, &rejoin->walk);
         const struct member *known = members_find_id(r->members, key);
-        j->walk.proved = false;
+        rejoin->walk.proved = false;
         if (known && (known->node == r->swarm.self || known->state == MEMBER_GONE)) {
-            (void)ticket_walk_advance(&j->ticket, &j->walk, ERR_AUTH);
+            (void)ticket_walk_advance(&rejoin->ticket, &rejoin->walk, ERR_AUTH);
             continue;
         }
-        j->joining = true;
-        peers_join(r->params.peers, j->ticket.swarm, ticket_walk_address(r, &j->ticket, &j->walk), key, prove_ticket,
-                   REJOIN_REQUEST_MS, ticket_responded, r);
+        rejoin->joining = true;
+        peers_join(r->params.peers, rejoin->ticket.swarm, ticket_walk_address(r, &rejoin->ticket, &rejoin->walk), key,
+                   prove_ticket, REJOIN_REQUEST_MS, ticket_responded, r);
     }
 }
 
@@ -271,42 +283,44 @@ static const char *stranded_cause(const struct roster *r, bool outdated) {
     return NULL;
 }
 
-static void advise(struct roster *r, bool outdated) {
-    struct rejoin *j = &r->rejoin;
+static void log_remedy(struct roster *r, bool outdated) {
+    struct rejoin *rejoin = &r->rejoin;
     uint64_t now = clock_now_ms(r->params.clock);
     const char *cause = stranded_cause(r, outdated);
-    if (cause && now >= j->advise_ms && j->ticket.host_count == 0) {
-        j->advise_ms = now + REJOIN_LOG_AGAIN_MS;
+    if (cause && now >= rejoin->advise_ms && rejoin->ticket.host_count == 0) {
+        rejoin->advise_ms = now + REJOIN_LOG_AGAIN_MS;
         log_event(r->params.log, LOG_TABLE, NULL,
                   "%s; to rejoin and keep this node's data, restart it with 'shoal node --join TICKET', using a new "
                   "ticket from 'shoal invite' on a current member%s",
-                  cause, j->ticket_expired ? " (the given ticket has expired)" : "");
+                  cause, rejoin->ticket_expired ? " (the given ticket has expired)" : "");
     }
 }
 
 static void check_fire(struct timer *timer) {
     struct roster *r = CONTAINER(timer, struct roster, rejoin.timer);
-    struct rejoin *j = &r->rejoin;
+    struct rejoin *rejoin = &r->rejoin;
     if (r->state != ROSTER_RUNNING || r->gone) {
         return;
     }
+
     bool outdated = peers_ahead(r->params.peers, members_epoch(r->members), PEERS_STALE_MS) > 0;
     bool stranded = outdated || table_lost(r) || !peers_majority(r->params.peers);
-    j->checks = stranded ? j->checks + 1 : 0;
-    if (!stranded && !j->joining) {
+    rejoin->checks = stranded ? rejoin->checks + 1 : 0;
+    if (!stranded && !rejoin->joining) {
         drop_ticket(r);
     }
-    if (j->checks >= REJOIN_CHECKS_BEFORE_ACTION) {
+
+    if (rejoin->checks >= REJOIN_CHECKS_BEFORE_ACTION) {
         use_ticket(r);
         peers_seek_proof(r->params.peers);
         if (outdated && peers_has_feature(r->params.peers, FEATURE_TABLE_PROOFS)) {
             request_proof(r);
         }
     }
-    if (j->checks >= REJOIN_CHECKS_BEFORE_ADVICE) {
-        advise(r, outdated);
+    if (rejoin->checks >= REJOIN_CHECKS_BEFORE_ADVICE) {
+        log_remedy(r, outdated);
     }
-    timer_start(r->params.timers, &j->timer, clock_now_ms(r->params.clock) + REJOIN_CHECK_MS);
+    timer_start(r->params.timers, &rejoin->timer, clock_now_ms(r->params.clock) + REJOIN_CHECK_MS);
 }
 
 void rejoin_table(struct roster *r) {

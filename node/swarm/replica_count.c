@@ -10,8 +10,11 @@ static uint32_t count_changing(const struct roster *r, uint32_t *ret_unknown) {
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
         const uint32_t *nodes = NULL;
         uint32_t voters = groups_route(r->params.groups, group)->count;
-        *ret_unknown += voters == 0;
-        changing += voters > 0 && voters != groups_placed(r->params.groups, group, &nodes);
+        if (voters == 0) {
+            (*ret_unknown)++;
+        } else if (voters != groups_placed(r->params.groups, group, &nodes)) {
+            changing++;
+        }
     }
     return changing;
 }

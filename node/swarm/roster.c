@@ -13,7 +13,7 @@
 
 /* ---- announcing this node ---------------------------------------------------------------------------------------- */
 
-static bool announced(const struct roster *r, const struct member *want) {
+static bool is_announced(const struct roster *r, const struct member *want) {
     const struct member *row = members_find(r->members, r->swarm.self);
     return row && member_fields_equal(row, want);
 }
@@ -50,32 +50,34 @@ static void change_response(void *ctx, int status, const struct raft_config *con
 /* Proposes this node's row until the table matches it. The founder of a swarm proposes the initial table instead. */
 static void announce_fire(struct timer *timer) {
     struct roster *r = CONTAINER(timer, struct roster, announce);
-    struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = settings_wanted(r)};
+    struct command command = {.kind = COMMAND_MEMBER_SET, .u.member = settings_wanted(r)};
     if (r->state != ROSTER_RUNNING || r->gone || r->announcing) {
         return;
     }
     if (!nat_check_own(r)) {
         return;
     }
-    if (settings_change_due(r, &c)) {
+
+    if (settings_change_due(r, &command)) {
         r->announcing = true;
-        groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, change_response, r);
+        groups_command(r->params.groups, GROUPS_ROOT, &command, ROSTER_ROOT_MS, change_response, r);
         return;
     }
-    if (announced(r, &c.u.member)) {
-        if (strcmp(c.u.member.addr, r->own.addr) != 0) {
+    if (is_announced(r, &command.u.member)) {
+        if (strcmp(command.u.member.addr, r->own.addr) != 0) {
             announce_again(r); /* a peer may still verify the new address */
         }
         return;
     }
+
     if (members_epoch(r->members) == 0 && r->swarm.self == 1) {
-        c.kind = COMMAND_ROOT_INIT;
-        c.u.init.settings = r->swarm.settings;
-        c.u.init.settings.protocol = protocol_to_field(r->upgrade.own.active);
-        c.u.init.founder = settings_wanted(r);
+        command.kind = COMMAND_ROOT_INIT;
+        command.u.init.settings = r->swarm.settings;
+        command.u.init.settings.protocol = protocol_to_field(r->upgrade.own.active);
+        command.u.init.founder = settings_wanted(r);
     }
     r->announcing = true;
-    groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, announce_response, r);
+    groups_command(r->params.groups, GROUPS_ROOT, &command, ROSTER_ROOT_MS, announce_response, r);
 }
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
@@ -103,20 +105,21 @@ void roster_reply(struct peers_call *call, int status, const struct buf *body) {
     peers_reply(call, status, body->bytes, status == 0 ? body->size : 0);
 }
 
+typedef void op_handler(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
+
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
-    static void (*const served[PEER_OPS])(struct roster *, struct peers_call *, const uint8_t *,
-                                          size_t) = {[OP_JOIN] = admit_serve,
-                                                     [OP_MEMBERS] = table_serve,
-                                                     [OP_CENSUS] = census_serve,
-                                                     [OP_FACTS] = status_facts_serve,
-                                                     [OP_TABLE_PROOF] = endorsements_serve};
+    static op_handler *const handlers[PEER_OPS] = {[OP_JOIN] = admit_serve,
+                                                   [OP_MEMBERS] = table_serve,
+                                                   [OP_CENSUS] = census_serve,
+                                                   [OP_FACTS] = status_facts_serve,
+                                                   [OP_TABLE_PROOF] = endorsements_serve};
     if (op == OP_QUERY) {
         return upgrade_serve(r, call, body, size);
     }
-    if (served[op]) {
-        served[op](r, call, body, size);
+    if (handlers[op]) {
+        handlers[op](r, call, body, size);
     }
-    return served[op] != NULL;
+    return handlers[op] != NULL;
 }
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
@@ -146,6 +149,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     r->swarm = *swarm;
     r->own = *own;
     r->own.node = swarm->self;
+
     placement_free(r->placement); /* built from the table in the join response */
     r->placement = NULL;
     if (r->table_corrupt > 0 && !members_find(r->members, swarm->self)) {
@@ -153,11 +157,13 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
         TRY(members_apply(r->members, &r->own, members_epoch(r->members)));
     }
     TRY(placement_new(r->members, swarm->settings.bits, table_replicas(r).count, &r->placement));
+
     r->state = ROSTER_STARTING;
     upgrade_start(r);
     if (!nat_check_own(r)) {
         return ERR_REFUSED;
     }
+
     peers_set_swarm(r->params.peers, swarm->settings.swarm, swarm->self);
     peers_set_addr(r->params.peers, r->own.addr);
     peer_addresses_hand_over(r);

@@ -20,6 +20,7 @@ static bool selects_tight_bounds(const struct roster *r) {
 struct member settings_wanted(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     struct member want = r->own;
+
     bool publishes = groups_has_feature(r->params.groups, FEATURE_HOSTS);
     const char *host = row ? row->host : NULL;
     if (publishes && host_check_passed(r)) {
@@ -32,6 +33,7 @@ struct member settings_wanted(const struct roster *r) {
     if (!row) {
         return want;
     }
+
     if (!peers_reached(r->params.peers)) {
         memcpy(want.addr, row->addr, sizeof(want.addr)); /* publish only an address that a peer has verified (I12) */
     }
@@ -42,6 +44,7 @@ struct member settings_wanted(const struct roster *r) {
     if (want.allowed > 0 && want.capacity > want.allowed) {
         want.capacity = want.allowed;
     }
+
     memcpy(want.zone, row->zone, sizeof(want.zone));
     want.away_for_ms = row->away_for_ms;
     want.away_until_ms = row->away_until_ms;

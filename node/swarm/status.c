@@ -7,9 +7,9 @@
 #include "node/swarm/internal.h"
 
 void roster_describe(const struct roster *r, struct peer_ping *out) {
-    struct chunks_scrub s;
+    struct chunks_scrub scrub;
     struct corruption_tally corruption = corruption_total(r->params.corruption);
-    chunks_scrub_info(r->params.chunks, &s);
+    chunks_scrub_info(r->params.chunks, &scrub);
     out->epoch = members_epoch(r->members);
     out->used = disk_used_bytes(r->params.disk);
     out->disk = groups_disk_state(r->params.groups);
@@ -20,37 +20,38 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     }
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
-    out->scrub = (struct scrubbed){.ended_ms = s.ended_ms,
-                                   .rows = s.last_rows,
-                                   .chunks = s.last_chunks,
-                                   .found = s.found,
+    out->scrub = (struct scrubbed){.ended_ms = scrub.ended_ms,
+                                   .rows = scrub.last_rows,
+                                   .chunks = scrub.last_chunks,
+                                   .found = scrub.found,
                                    .permille = SCRUBBED_WHOLE};
-    if (s.running) {
-        out->scrub.rows = s.rows;
-        out->scrub.chunks = s.chunks;
-        out->scrub.permille = s.done_permille;
+    if (scrub.running) {
+        out->scrub.rows = scrub.rows;
+        out->scrub.chunks = scrub.chunks;
+        out->scrub.permille = scrub.done_permille;
     }
 }
 
 /* `ping` is the member's latest ping, or NULL if it is unreachable. */
-static void fill_row(const struct roster *r, size_t place, const struct peer_ping *ping, struct client_member *row) {
-    const struct member *m = members_at(r->members, place);
+static void fill_row(const struct roster *r, size_t index, const struct peer_ping *ping, struct client_member *row) {
+    const struct member *member = members_at(r->members, index);
     *row = (struct client_member){
-        .node = m->node, .state = (uint8_t)m->state, .capacity = m->capacity, .out_ms = CLIENT_NEVER};
-    if (m->node == r->swarm.self && r->gone) {
+        .node = member->node, .state = (uint8_t)member->state, .capacity = member->capacity, .out_ms = CLIENT_NEVER};
+    if (member->node == r->swarm.self && r->gone) {
         row->state = MEMBER_GONE; /* the removal notice may be all that this node got of that epoch */
     }
-    memcpy(row->name, m->name, sizeof(row->name));
-    memcpy(row->id, m->id, sizeof(row->id));
-    memcpy(row->addr, m->addr, sizeof(row->addr));
-    memcpy(row->zone, m->zone, sizeof(row->zone));
-    row->away_ms = upkeep_away_ms(r->upkeep, place);
+    memcpy(row->name, member->name, sizeof(row->name));
+    memcpy(row->id, member->id, sizeof(row->id));
+    memcpy(row->addr, member->addr, sizeof(row->addr));
+    memcpy(row->zone, member->zone, sizeof(row->zone));
+    row->away_ms = upkeep_away_ms(r->upkeep, index);
     if (!ping) {
-        upkeep_downtime(r->upkeep, place, &row->silent_ms, &row->out_ms);
+        upkeep_downtime(r->upkeep, index, &row->silent_ms, &row->out_ms);
         return;
     }
-    row->clock_off = peers_clock_off(r->params.peers, m->node);
-    (void)peers_clock_ahead(r->params.peers, m->node, &row->clock_ms);
+
+    row->clock_off = peers_clock_off(r->params.peers, member->node);
+    (void)peers_clock_ahead(r->params.peers, member->node, &row->clock_ms);
     row->alive = true;
     row->used = ping->used;
     row->disk = ping->disk;
@@ -120,6 +121,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
     if (!nodes) {
         return ERR_NOMEM;
     }
+
     fill_head(r, out);
     roster_describe(r, &own);
     groups_health(r->params.groups, &own.led, &own.healthy, &own.under);
@@ -128,6 +130,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
         const struct peer_ping *ping = last_ping(r, node, &own);
         if (ping) {
             led += ping->led;
+            /* A leader with an older placement has counted against the wrong replicas. */
             under += ping->epoch < r->placed_epoch ? ping->led : ping->under;
         }
         if (node <= MEMBERS_MAX) {
@@ -139,6 +142,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
             fill_row(r, i, ping, &rows[count++]);
         }
     }
+
     fill_arcs(r, led, under, out);
     groups_count_copies(r->params.groups, nodes, MEMBERS_MAX + 1, out->u.status_reply.copies,
                         out->u.status_reply.replicas);
@@ -170,6 +174,7 @@ int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_
             nodes[node].readable = is_readable(last_ping(r, node, &own));
         }
     }
+
     *ret_more = left > TELEMETRY_ARCS_MAX;
     *ret_count = MIN(left, TELEMETRY_ARCS_MAX);
     for (uint32_t i = 0; i < *ret_count; i++) {
@@ -183,30 +188,32 @@ uint32_t roster_self(const struct roster *r) {
     return r->swarm.self;
 }
 
-static void fill_peer_row(const struct member *member, const struct peers_connection *way, struct client_peer *row) {
+static void fill_peer_row(const struct member *member, const struct peers_connection *connection,
+                          struct client_peer *row) {
     static const uint8_t paths[] = {[PATH_DIRECT] = CLIENT_PATH_DIRECT,
                                     [PATH_CALLBACK] = CLIENT_PATH_CALLBACK,
                                     [PATH_RELAYED] = CLIENT_PATH_RELAYED};
     *row = (struct client_peer){.node = member->node,
                                 .way = CLIENT_AWAY,
                                 .path = CLIENT_PATH_NONE,
-                                .heard = way->heard,
-                                .silent_ms = way->silent_ms};
-    if (way->open) {
+                                .heard = connection->heard,
+                                .silent_ms = connection->silent_ms};
+    if (connection->open) {
         row->way = CLIENT_CONNECTED;
-        row->path = paths[way->path];
-        row->relay = way->relay;
-    } else if (way->dialling) {
+        row->path = paths[connection->path];
+        row->relay = connection->relay;
+    } else if (connection->dialling) {
         row->way = CLIENT_DIALLED;
-    } else if (way->apart) {
+    } else if (connection->apart) {
         row->way = CLIENT_APART;
     }
+
     memcpy(row->name, member->name, sizeof(row->name));
-    memcpy(row->tried, way->tried, strlen(way->tried));
+    memcpy(row->tried, connection->tried, strlen(connection->tried));
     memcpy(row->listed, member->addr, strlen(member->addr));
-    memcpy(row->said, way->is->announced.addr, strlen(way->is->announced.addr));
-    _Static_assert(sizeof(row->known) == sizeof(way->is->addrs), "all that are known");
-    memcpy(row->known, way->is->addrs, sizeof(row->known));
+    memcpy(row->said, connection->is->announced.addr, strlen(connection->is->announced.addr));
+    _Static_assert(sizeof(row->known) == sizeof(connection->is->addrs), "all that are known");
+    memcpy(row->known, connection->is->addrs, sizeof(row->known));
 }
 
 void roster_peers(const struct roster *r, uint32_t after, struct client_peer *rows, uint32_t max, uint32_t *ret_count,
@@ -214,16 +221,17 @@ void roster_peers(const struct roster *r, uint32_t after, struct client_peer *ro
     uint32_t count = 0;
     *ret_more = false;
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        struct peers_connection way;
-        if (m->node <= after || m->state == MEMBER_GONE || !peers_connection_to(r->params.peers, m->node, &way)) {
+        const struct member *member = members_at(r->members, i);
+        struct peers_connection connection;
+        if (member->node <= after || member->state == MEMBER_GONE ||
+            !peers_connection_to(r->params.peers, member->node, &connection)) {
             continue;
         }
         if (count == max) {
             *ret_more = true;
             break;
         }
-        fill_peer_row(m, &way, &rows[count++]);
+        fill_peer_row(member, &connection, &rows[count++]);
     }
     *ret_count = count;
 }

@@ -23,16 +23,21 @@ static void add_contact(const struct roster *r, struct facts *out) {
     const struct member *own = members_find(r->members, r->swarm.self);
     uint32_t others = 0, contacted = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        struct peers_connection way;
-        if (m->state != MEMBER_GONE && m != own && peers_connection_to(r->params.peers, m->node, &way)) {
+        const struct member *member = members_at(r->members, i);
+        struct peers_connection connection;
+        if (member->state != MEMBER_GONE && member != own &&
+            peers_connection_to(r->params.peers, member->node, &connection)) {
             others++;
-            contacted += way.open || way.silent_ms != UINT64_MAX || peers_lost_writes(r->params.peers, m->node);
+            if (connection.open || connection.silent_ms != UINT64_MAX ||
+                peers_lost_writes(r->params.peers, member->node)) {
+                contacted++;
+            }
         }
     }
     if (others > 0 && contacted == 0) {
         facts_add(out, &(struct fact){.kind = FACT_NO_CONTACT, .node = r->swarm.self});
     }
+
     if (own && strcmp(own->addr, r->own.addr) != 0) {
         struct fact fact = {.kind = FACT_NEW_ADDRESS, .node = r->swarm.self};
         fact_set_text(&fact, r->own.addr);
@@ -43,11 +48,13 @@ static void add_contact(const struct roster *r, struct facts *out) {
 /* Such a member is refused, so it cannot report this itself. */
 static void add_refused_peers(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        struct peers_connection way;
-        if (m->state != MEMBER_GONE && peers_lost_writes(r->params.peers, m->node) &&
-            peers_connection_to(r->params.peers, m->node, &way) && (way.open || way.heard)) {
-            facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = m->node});
+        const struct member *member = members_at(r->members, i);
+        struct peers_connection connection;
+        if (member->state == MEMBER_GONE || !peers_lost_writes(r->params.peers, member->node)) {
+            continue;
+        }
+        if (peers_connection_to(r->params.peers, member->node, &connection) && (connection.open || connection.heard)) {
+            facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = member->node});
         }
     }
 }
@@ -57,10 +64,10 @@ static void add_hosts(const struct roster *r, struct facts *out) {
         facts_add(out, &(struct fact){.kind = FACT_FEW_HOSTS, .value = placement_host_limit(r->placement)});
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        struct fact fact = {.kind = FACT_HOST, .node = m->node};
-        if (m->state != MEMBER_GONE && m->host[0] != '\0') {
-            fact_set_text(&fact, m->host);
+        const struct member *member = members_at(r->members, i);
+        struct fact fact = {.kind = FACT_HOST, .node = member->node};
+        if (member->state != MEMBER_GONE && member->host[0] != '\0') {
+            fact_set_text(&fact, member->host);
             facts_add(out, &fact);
         }
     }
@@ -72,10 +79,11 @@ static void add_refusing_peers(const struct roster *r, struct facts *out) {
         return;
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *m = members_at(r->members, i);
-        struct peers_connection way;
-        if (m->state != MEMBER_GONE && peers_connection_to(r->params.peers, m->node, &way) && way.heard && !way.open) {
-            facts_add(out, &(struct fact){.kind = FACT_REFUSES, .node = m->node});
+        const struct member *member = members_at(r->members, i);
+        struct peers_connection connection;
+        if (member->state != MEMBER_GONE && peers_connection_to(r->params.peers, member->node, &connection) &&
+            connection.heard && !connection.open) {
+            facts_add(out, &(struct fact){.kind = FACT_REFUSES, .node = member->node});
         }
     }
 }
@@ -218,11 +226,16 @@ static void poll_response(void *ctx, int status, const uint8_t *body, size_t siz
 }
 
 static bool is_polled(const struct roster *r, const struct member *member) {
-    struct peers_connection way;
+    struct peers_connection connection;
+    if (member->state == MEMBER_GONE || member->node == r->swarm.self) {
+        return false;
+    }
+    if (!peers_connection_to(r->params.peers, member->node, &connection)) {
+        return false;
+    }
     bool may_dial =
         groups_has_feature(r->params.groups, FEATURE_NEIGHBOURS) && peers_alive(r->params.peers, member->node);
-    return member->state != MEMBER_GONE && member->node != r->swarm.self &&
-           peers_connection_to(r->params.peers, member->node, &way) && (may_dial || (way.open && way.heard));
+    return may_dial || (connection.open && connection.heard);
 }
 
 void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
@@ -233,18 +246,20 @@ void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
     *p = (struct facts_poll){
         .waiter.free = poll_free, .roster = r, .timer.fire = poll_complete, .done = done, .ctx = ctx};
     LIST_INSERT_HEAD(&r->waiters, &p->waiter, link);
+
     add_own(r, &p->facts);
     for (size_t i = 0; i < sizeof(view_sources) / sizeof(view_sources[0]); i++) {
         view_sources[i](r, &p->facts);
     }
+
     buf_init(&empty, PEER_BODY_MAX);
     for (size_t i = 0; i < members && groups_has_feature(r->params.groups, FEATURE_STATUS_FACTS); i++) {
-        const struct member *m = members_at(r->members, i);
-        if (is_polled(r, m)) {
-            p->requests[i] = (struct facts_request){.poll = p, .node = m->node};
+        const struct member *member = members_at(r->members, i);
+        if (is_polled(r, member)) {
+            p->requests[i] = (struct facts_request){.poll = p, .node = member->node};
             p->pending++;
-            peers_request(r->params.peers, m->node, LANE_CONTROL, OP_FACTS, &empty, FACTS_TIMEOUT_MS, poll_response,
-                          &p->requests[i]);
+            peers_request(r->params.peers, member->node, LANE_CONTROL, OP_FACTS, &empty, FACTS_TIMEOUT_MS,
+                          poll_response, &p->requests[i]);
         }
     }
     poll_advance(p);

@@ -30,10 +30,10 @@ void table_leave(struct roster *r) {
     r->gone = true;
     r->leave.fire = leave_fire;
     timer_start(r->params.timers, &r->leave, clock_now_ms(r->params.clock) + TABLE_LEAVE_MS);
-    struct waiter *w;
-    LIST_FOREACH(w, &r->waiters, link) {
-        if (w->node_left) {
-            w->node_left(w);
+    struct waiter *waiter;
+    LIST_FOREACH(waiter, &r->waiters, link) {
+        if (waiter->node_left) {
+            waiter->node_left(waiter);
         }
     }
 }
@@ -108,6 +108,7 @@ static void log_changes(const struct roster *r, const struct members *old) {
     if (since == 0) {
         return;
     }
+
     uint32_t replicas = table_replicas(r).count, before = members_replicas(old, r->swarm.settings.replicas).count;
     if (replicas != before) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"replicas", replicas}),
@@ -135,12 +136,14 @@ int table_adopt(struct roster *r, struct members *table) {
         members_free(table);
         return 0;
     }
+
     uint32_t replicas = members_replicas(table, r->swarm.settings.replicas).count;
     int rc = placement_new(table, r->swarm.settings.bits, replicas, &placed);
     if (rc != 0) {
         members_free(table);
         return rc;
     }
+
     r->members = table;
     r->placement = placed;
     if (!before || !placement_same(before, placed)) {
@@ -153,11 +156,13 @@ int table_adopt(struct roster *r, struct members *table) {
     log_changes(r, old);
     members_free(old);
     placement_free(before);
+
     table_save(r, table, since);
     if (r->table_corrupt) {
         r->table_corrupt = 0;
         corruption_repaired(r->params.corruption, CORRUPTION_LOCAL, "the local member table is repaired");
     }
+
     const struct member *self = members_find(table, r->swarm.self);
     if (self && self->state == MEMBER_GONE) {
         table_leave(r);
@@ -215,6 +220,7 @@ static void root_read(void *ctx, int status, const struct raft_config *config, c
     if (r->state == ROSTER_STOPPED) {
         return;
     }
+
     if (status == 0 && table_take_root(result, size, &table) == 0) {
         upgrade_read_root(r, result, size);
         /*
@@ -230,6 +236,7 @@ static void root_read(void *ctx, int status, const struct raft_config *config, c
             (void)table_adopt(r, table);
         }
     }
+
     if (r->root_stale) {
         roster_root_changed(r);
     }

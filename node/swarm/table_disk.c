@@ -49,17 +49,17 @@ static int load_row(struct slice value, struct members *into, uint64_t epoch, ui
 static int load_rows(struct txn *txn, struct members *into, uint64_t epoch, uint32_t *ret_corrupt,
                      uint64_t *ret_newest) {
     uint8_t key[TABLE_KEY_SIZE];
-    struct slice k, v;
+    struct slice found, value;
     table_key(key, 0);
-    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while (at_member_row(rc, &k)) {
-        memcpy(key, k.bytes, sizeof(key));
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &found, &value);
+    while (at_member_row(rc, &found)) {
+        memcpy(key, found.bytes, sizeof(key));
         if (rc != 0) {
             (*ret_corrupt)++;
         } else {
-            TRY(load_row(v, into, epoch, ret_newest));
+            TRY(load_row(value, into, epoch, ret_newest));
         }
-        rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+        rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &found, &value);
     }
     /* a corrupt row of another kind is left to its own reader */
     if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
@@ -75,18 +75,19 @@ static int load_rows(struct txn *txn, struct members *into, uint64_t epoch, uint
  */
 int table_load(struct txn *txn, struct roster *r) {
     struct members *again;
-    struct slice v;
+    struct slice value;
     uint32_t corrupt = 0;
     bool lost = !r->table_trusted && disk_report(r->params.disk, DISK_LOG)->last_record > 0;
-    int rc = txn_get(txn, TABLE_LOCAL, EPOCH_KEY, &v);
-    if (rc == 0 && v.size != 8) {
+    int rc = txn_get(txn, TABLE_LOCAL, EPOCH_KEY, &value);
+    if (rc == 0 && value.size != sizeof(uint64_t)) {
         return ERR_CORRUPT;
     }
     if (rc != 0) {
         r->table_epoch = 0;
     } else {
-        r->table_epoch = get_u64(v.bytes);
+        r->table_epoch = get_u64(value.bytes);
     }
+
     if (lost || rc == ERR_DAMAGED) {
         r->table_corrupt = 1;
         return load_rows(txn, r->members, 0, &r->table_corrupt, &r->table_epoch);
@@ -101,6 +102,8 @@ int table_load(struct txn *txn, struct roster *r) {
     if (r->table_corrupt == 0) {
         return 0;
     }
+
+    /* Some rows were corrupt, so load the others again with epoch 0. */
     TRY(members_new(&again));
     members_free(r->members);
     r->members = again;
@@ -118,6 +121,7 @@ int roster_load_spare(struct txn *txn, struct roster *r) {
     if (r->table_corrupt == 0) {
         return 0;
     }
+
     TRY(members_new(&spare));
     int rc = load_rows(txn, spare, 0, &corrupt, &newest);
     if (rc != 0) {
@@ -140,21 +144,22 @@ done:
 
 int table_put_rows(struct txn *txn, uint64_t epoch, const struct member *rows, size_t count) {
     uint8_t value[8], key[TABLE_KEY_SIZE];
-    struct buf b;
+    struct buf encoded;
     put_u64(value, epoch);
     TRY(txn_put(txn, TABLE_LOCAL, EPOCH_KEY, (struct slice){value, sizeof(value)}));
+
     int rc = 0;
-    buf_init(&b, MEMBER_ROW_MAX);
+    buf_init(&encoded, MEMBER_ROW_MAX);
     for (size_t i = 0; i < count; i++) {
-        buf_clear(&b);
-        member_row_encode(&rows[i], &b);
+        buf_clear(&encoded);
+        member_row_encode(&rows[i], &encoded);
         table_key(key, rows[i].node);
-        rc = local_row_put(txn, (struct slice){key, sizeof(key)}, &b);
+        rc = local_row_put(txn, (struct slice){key, sizeof(key)}, &encoded);
         if (rc != 0) {
             break;
         }
     }
-    buf_release(&b);
+    buf_release(&encoded);
     return rc;
 }
 
@@ -180,14 +185,14 @@ struct table_save {
 
 static int delete_rows(struct txn *txn) {
     uint8_t key[TABLE_KEY_SIZE];
-    struct slice k = {0}, v;
+    struct slice found = {0}, value;
     table_key(key, 0);
-    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while (at_member_row(rc, &k)) {
-        memcpy(key, k.bytes, sizeof(key));
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &found, &value);
+    while (at_member_row(rc, &found)) {
+        memcpy(key, found.bytes, sizeof(key));
         rc = txn_del(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)});
         if (rc == 0) {
-            rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+            rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &found, &value);
         }
     }
     if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
@@ -219,6 +224,7 @@ static void save_to(struct roster *r, enum disk_env env, const struct members *t
             s->rows[count++] = *row;
         }
     }
+
     s->op.run = save_run;
     s->op.done = save_done;
     s->epoch = members_epoch(table);

@@ -67,7 +67,10 @@ static bool next_row(struct txn *txn, bool is_first, struct unreadable_file *fil
     const struct slice file_key = {file->key, KEY_SIZE};
     for (struct slice after = is_first ? PREFIX_KEY : file_key;; after = file_key) {
         int rc = txn_next(txn, TABLE_LOCAL, after, &key, &value);
-        if ((rc != 0 && rc != ERR_DAMAGED) || key.size != KEY_SIZE || memcmp(key.bytes, PREFIX, PREFIX_SIZE) != 0) {
+        if (rc != 0 && rc != ERR_DAMAGED) {
+            return false;
+        }
+        if (key.size != KEY_SIZE || memcmp(key.bytes, PREFIX, PREFIX_SIZE) != 0) {
             return false;
         }
         memcpy(file->key, key.bytes, KEY_SIZE);
@@ -97,45 +100,49 @@ static void scan_names(struct txn *txn, struct unreadable_scan *scan) {
     scan->is_counted = true;
 }
 
+/* Deletes the resolved rows of the page, and reads the next page. After a partial page, the scan starts over. */
 static int scan_run(struct txn *txn, struct disk_op *op) {
-    struct unreadable_scan *s = CONTAINER(op, struct unreadable, op)->scan;
-    struct unreadable_file file = s->page[PAGE_ROWS - 1];
-    bool is_first = s->page_count < PAGE_ROWS;
-    for (uint32_t i = 0; i < s->page_count; i++) {
-        if (!s->page[i].is_resolved) {
+    struct unreadable_scan *scan = CONTAINER(op, struct unreadable, op)->scan;
+    struct unreadable_file file = scan->page[PAGE_ROWS - 1];
+    bool is_first = scan->page_count < PAGE_ROWS;
+    for (uint32_t i = 0; i < scan->page_count; i++) {
+        if (!scan->page[i].is_resolved) {
             continue;
         }
-        int rc = txn_del(txn, TABLE_LOCAL, (struct slice){s->page[i].key, KEY_SIZE});
+        int rc = txn_del(txn, TABLE_LOCAL, (struct slice){scan->page[i].key, KEY_SIZE});
         if (rc != 0 && rc != ERR_NOT_FOUND) {
             return rc;
         }
-        if (s->count > 0) {
-            s->count--;
+        if (scan->count > 0) {
+            scan->count--;
         }
     }
-    s->page_count = 0;
-    while (s->page_count < PAGE_ROWS && next_row(txn, is_first, &file)) {
+
+    scan->page_count = 0;
+    while (scan->page_count < PAGE_ROWS && next_row(txn, is_first, &file)) {
         is_first = false;
         file.is_resolved = false;
-        s->page[s->page_count++] = file;
+        scan->page[scan->page_count++] = file;
     }
-    scan_names(txn, s);
+    scan_names(txn, scan);
     return 0;
 }
 
 /* ---- checking ---------------------------------------------------------------------------------------------------- */
 
 static void schedule(struct unreadable *u) {
-    const struct roster_params *p = &u->roster->params;
+    const struct roster_params *params = &u->roster->params;
     if (u->pending == 0 && u->roster->state != ROSTER_STOPPED) {
-        timer_start(p->timers, &u->timer, clock_now_ms(p->clock) + (u->resolved > 0 ? 0 : PAUSE_MS));
+        timer_start(params->timers, &u->timer, clock_now_ms(params->clock) + (u->resolved > 0 ? 0 : PAUSE_MS));
     }
 }
 
 static void file_checked(const struct unreadable_file *file) {
     struct unreadable *u = file->owner;
     CHECK(u->pending > 0);
-    u->resolved += file->is_resolved;
+    if (file->is_resolved) {
+        u->resolved++;
+    }
     u->pending--;
     schedule(u);
 }
@@ -172,30 +179,32 @@ static void name_read(void *ctx, int status, const struct raft_config *config, c
 static void page_loaded(struct disk_op *op, int status) {
     struct unreadable *u = CONTAINER(op, struct unreadable, op);
     struct groups *groups = u->roster->params.groups;
-    struct unreadable_scan *s = u->scan;
+    struct unreadable_scan *scan = u->scan;
     if (u->roster->state == ROSTER_STOPPED) {
         return;
     }
-    u->name_count = status == 0 ? s->name_count : 0;
-    u->count = u->name_count > 0 ? s->count : 0;
-    memcpy(u->names, s->names, sizeof(u->names));
+
+    u->name_count = status == 0 ? scan->name_count : 0;
+    u->count = u->name_count > 0 ? scan->count : 0;
+    memcpy(u->names, scan->names, sizeof(u->names));
     if (u->count == 0) {
         free(u->scan);
         u->scan = NULL;
         return;
     }
+
     u->resolved = 0;
-    u->pending = s->page_count;
-    for (uint32_t i = 0; i < s->page_count; i++) {
-        const struct salvage_label label = label_of(&s->page[i]);
+    u->pending = scan->page_count;
+    for (uint32_t i = 0; i < scan->page_count; i++) {
+        const struct salvage_label label = label_of(&scan->page[i]);
         struct query query;
         const bool is_block = salvage_label_query(&label, &query);
         if (!is_block) {
             query = (struct query){.kind = QUERY_NAME, .name = label.name};
         }
-        s->page[i].owner = u;
+        scan->page[i].owner = u;
         groups_query(groups, groups_of(groups, name_position(&query.name)), &query, QUERY_TIMEOUT_MS,
-                     is_block ? block_read : name_read, &s->page[i]);
+                     is_block ? block_read : name_read, &scan->page[i]);
     }
     schedule(u);
 }
@@ -209,6 +218,7 @@ static void load_page(struct timer *timer) {
         schedule(u);
         return;
     }
+
     u->op = (struct disk_op){.run = scan_run, .done = page_loaded};
     if (u->resolved > 0) {
         disk_write(u->roster->params.disk, DISK_META, &u->op);

@@ -147,9 +147,11 @@ void upgrade_read_root(struct roster *r, const uint8_t *response, size_t size) {
  * exchange it with their versions. The higher serial wins, and a hold wins a tie. */
 static void merge_hold(struct roster *r, uint64_t serial, bool held) {
     struct node_versions *own = &r->upgrade.own;
-    if (serial < own->hold_serial || (serial == own->hold_serial && (own->held || !held))) {
+    const bool wins_tie = serial == own->hold_serial && held && !own->held;
+    if (serial <= own->hold_serial && !wins_tie) {
         return;
     }
+
     if (held && !own->held) {
         log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, NULL,
                      "upgrades are on hold until 'shoal upgrade finalize' or 'shoal upgrade resume'");
@@ -224,15 +226,17 @@ static void advance(struct roster *r, const struct version_summary *summary) {
     if (!u->supported_ms) {
         u->supported_ms = now_ms;
     }
+
     bool begun = summary->required_max >= summary->newest_min;
     if (!u->own.held && (begun || now_ms >= u->supported_ms + r->params.tuning.finalize_after_ms)) {
         upgrade_require(r, summary->newest_min);
     }
+
     if (summary->required_min > u->own.active && !u->proposing) {
-        const struct command c = {.kind = COMMAND_ROOT_UPGRADE,
-                                  .u.upgrade = {.protocol = summary->required_min, .epoch = u->last.epoch}};
+        const struct command command = {.kind = COMMAND_ROOT_UPGRADE,
+                                        .u.upgrade = {.protocol = summary->required_min, .epoch = u->last.epoch}};
         u->proposing = true;
-        groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, proposed_read_root, r);
+        groups_command(r->params.groups, GROUPS_ROOT, &command, ROSTER_ROOT_MS, proposed_read_root, r);
     }
 }
 
@@ -254,6 +258,7 @@ static void poll_advance(struct roster *r, const struct version_poll *poll) {
     u->last = *poll;
     CHECK(u->polling);
     u->polling = false;
+
     for (uint32_t i = 0; i < poll->count; i++) {
         take_hold(r, &poll->members[i].versions);
     }
@@ -267,6 +272,7 @@ static void poll_advance(struct roster *r, const struct version_poll *poll) {
     advance(r, &s);
     check_invariant(u);
     upgrade_requests_advance(r);
+
     if (u->poll_again) {
         upgrade_poll_soon(r);
     }
@@ -284,9 +290,11 @@ static void poll_fire(struct timer *timer) {
         poll_again_later(r);
         return;
     }
+
     u->polling = true;
     u->poll_again = false;
-    version_poll_begin(r, ++u->polls_begun, poll_advance);
+    u->polls_begun++;
+    version_poll_begin(r, u->polls_begun, poll_advance);
 }
 
 /* Whether the peer has come further than this node, or than the last poll showed. */
@@ -310,12 +318,14 @@ bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *bod
     if (group_request_decode(body, size, &request) != 0 || request.group != PEER_GROUP_VERSIONS) {
         return false;
     }
+
     if (node_versions_decode(request.bytes, request.size, &peer) == 0) {
         take_hold(r, &peer);
         if (own->active < own->newest && is_news(&r->upgrade, call->from, &peer)) {
             upgrade_poll_soon(r);
         }
     }
+
     buf_init(&out, PEER_BODY_MAX);
     node_versions_encode(own, &out);
     roster_reply(call, out.error, &out);

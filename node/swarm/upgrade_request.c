@@ -33,17 +33,18 @@ static void respond(struct roster *r, struct upgrade_request *request, int statu
     free(request);
 }
 
-static int finalize(struct roster *r, struct upgrade_request *request, char why[CLIENT_MESSAGE_MAX]) {
+static int finalize(struct roster *r, struct upgrade_request *request, char message[CLIENT_MESSAGE_MAX]) {
     struct upgrade *u = &r->upgrade;
-    const struct version_summary s = version_poll_summarize(&u->last);
-    uint32_t target = MAX(s.newest_max, u->own.newest);
+    const struct version_summary summary = version_poll_summarize(&u->last);
+    uint32_t target = MAX(summary.newest_max, u->own.newest);
     char remedy[REMEDY_SIZE];
     if (target > u->own.active && version_poll_blockers(&u->last, target, remedy, sizeof(remedy))) {
-        (void)snprintf(why, CLIENT_MESSAGE_MAX,
+        (void)snprintf(message, CLIENT_MESSAGE_MAX,
                        "cannot finalize protocol version %" PRIu32 " until every member supports it: %s", target,
                        remedy);
         return ERR_PRECONDITION;
     }
+
     u->hold_at_start = false;
     upgrade_set_hold(r, false);
     upgrade_require(r, target);
@@ -56,15 +57,16 @@ static bool is_late_hold(const struct upgrade *u, const struct upgrade_request *
            (u->requiring > u->own.active || version_poll_summarize(&u->last).required_max > u->own.active);
 }
 
-static int act(struct roster *r, struct upgrade_request *request, char why[CLIENT_MESSAGE_MAX]) {
+static int apply_action(struct roster *r, struct upgrade_request *request, char message[CLIENT_MESSAGE_MAX]) {
     struct upgrade *u = &r->upgrade;
     if (request->action == CLIENT_UPGRADE_FINALIZE) {
-        return finalize(r, request, why);
+        return finalize(r, request, message);
     }
     if (is_late_hold(u, request)) {
-        (void)snprintf(why, CLIENT_MESSAGE_MAX, "%s", LATE_HOLD);
+        (void)snprintf(message, CLIENT_MESSAGE_MAX, "%s", LATE_HOLD);
         return ERR_PRECONDITION;
     }
+
     u->hold_at_start = false;
     upgrade_set_hold(r, request->action == CLIENT_UPGRADE_HOLD);
     return 0;
@@ -82,17 +84,17 @@ static bool has_taken_effect(const struct upgrade *u, const struct upgrade_reque
 
 static void request_advance(struct roster *r, struct upgrade_request *request) {
     const struct upgrade *u = &r->upgrade;
-    char why[CLIENT_MESSAGE_MAX];
+    char message[CLIENT_MESSAGE_MAX];
     if (request->acted && is_late_hold(u, request)) {
         respond(r, request, ERR_PRECONDITION, LATE_HOLD);
     } else if (request->action == CLIENT_UPGRADE_SHOW || (request->acted && has_taken_effect(u, request))) {
         respond(r, request, 0, "");
     } else if (!request->acted) {
-        int rc = act(r, request, why);
+        int rc = apply_action(r, request, message);
         request->acted = true;
         request->after_poll = u->polls_begun;
         if (rc != 0) {
-            respond(r, request, rc, why);
+            respond(r, request, rc, message);
         }
     } else if (clock_now_ms(r->params.clock) >= request->deadline_ms) {
         respond(r, request, ERR_UNSURE,
@@ -103,12 +105,12 @@ static void request_advance(struct roster *r, struct upgrade_request *request) {
 
 void upgrade_requests_advance(struct roster *r) {
     struct upgrade_request *next;
-    for (struct upgrade_request *q = LIST_FIRST(&r->upgrade.requests); q; q = next) {
-        next = LIST_NEXT(q, link);
-        if (r->upgrade.last.number > q->after_poll) {
-            request_advance(r, q);
-        } else if (!q->acted && clock_now_ms(r->params.clock) >= q->deadline_ms) {
-            respond(r, q, ERR_UNAVAILABLE, "this node is not a member of its swarm yet; retry when it is ready");
+    for (struct upgrade_request *request = LIST_FIRST(&r->upgrade.requests); request; request = next) {
+        next = LIST_NEXT(request, link);
+        if (r->upgrade.last.number > request->after_poll) {
+            request_advance(r, request);
+        } else if (!request->acted && clock_now_ms(r->params.clock) >= request->deadline_ms) {
+            respond(r, request, ERR_UNAVAILABLE, "this node is not a member of its swarm yet; retry when it is ready");
         }
     }
     if (!LIST_EMPTY(&r->upgrade.requests)) {
@@ -118,22 +120,22 @@ void upgrade_requests_advance(struct roster *r) {
 
 void upgrade_requests_free(struct roster *r) {
     struct upgrade_request *next;
-    for (struct upgrade_request *q = LIST_FIRST(&r->upgrade.requests); q; q = next) {
-        next = LIST_NEXT(q, link);
-        free(q);
+    for (struct upgrade_request *request = LIST_FIRST(&r->upgrade.requests); request; request = next) {
+        next = LIST_NEXT(request, link);
+        free(request);
     }
     LIST_INIT(&r->upgrade.requests);
 }
 
 void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx) {
-    struct upgrade_request *q = calloc(1, sizeof(*q));
-    CHECK(q && action < CLIENT_UPGRADE_ACTIONS);
-    *q = (struct upgrade_request){.action = action,
-                                  .after_poll = r->upgrade.polls_begun,
-                                  .deadline_ms = clock_now_ms(r->params.clock) + REQUEST_TIMEOUT_MS,
-                                  .done = done,
-                                  .ctx = ctx};
-    LIST_INSERT_HEAD(&r->upgrade.requests, q, link);
+    struct upgrade_request *request = calloc(1, sizeof(*request));
+    CHECK(request && action < CLIENT_UPGRADE_ACTIONS);
+    *request = (struct upgrade_request){.action = action,
+                                        .after_poll = r->upgrade.polls_begun,
+                                        .deadline_ms = clock_now_ms(r->params.clock) + REQUEST_TIMEOUT_MS,
+                                        .done = done,
+                                        .ctx = ctx};
+    LIST_INSERT_HEAD(&r->upgrade.requests, request, link);
     upgrade_poll_soon(r);
 }
 

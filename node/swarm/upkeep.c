@@ -24,11 +24,11 @@
 #include "node/swarm/internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
-#define UPKEEP_LED_LOOKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
+#define UPKEEP_LED_TICKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
 
 struct member_contact {
     uint32_t node;
-    uint32_t led[UPKEEP_LED_LOOKS]; /* arcs that it led at the most recent ticks */
+    uint32_t led[UPKEEP_LED_TICKS]; /* arcs that it led at the most recent ticks */
     uint64_t ms;                    /* when it was last reachable, or when tracking began */
     uint64_t excused_ms;            /* when it was last in maintenance; 0: not since tracking began */
     uint64_t away_until_ms;         /* the end of its maintenance as in its row, by the root group's time */
@@ -41,7 +41,7 @@ struct upkeep {
     struct timer timer;
     struct member_contact *contacts; /* parallel to the table's rows, which only grow */
     size_t count;
-    uint64_t looked_ms;
+    uint64_t tick_ms;
     uint64_t led_ms;    /* when every arc last had a leader, or when tracking began */
     uint64_t out_ms;    /* when a member was last marked out, or when tracking began */
     uint32_t out_count; /* members that are out */
@@ -50,12 +50,12 @@ struct upkeep {
 };
 
 /* The action for one member: a command, which `judge` may first have to approve from a census. */
-struct care {
+struct member_action {
     struct leader_task_item item; /* must be the first field */
     struct upkeep *upkeep;
-    enum { CARE_POLLING, CARE_DECIDED, CARE_OVER } state;
+    enum { ACTION_POLLING, ACTION_DECIDED, ACTION_OVER } state;
     uint32_t about; /* the subject of the census */
-    bool (*judge)(struct care *c, const struct census_sum *sum);
+    bool (*judge)(struct member_action *action, const struct census_sum *sum);
     struct command command;
 };
 
@@ -72,8 +72,9 @@ static uint32_t note_led(const struct roster *r, struct member_contact *contact)
     } else {
         contact->led[0] = 0;
     }
+
     uint32_t most = 0;
-    for (size_t i = 0; i < UPKEEP_LED_LOOKS; i++) {
+    for (size_t i = 0; i < UPKEEP_LED_TICKS; i++) {
         most = MAX(contact->led[i], most);
     }
     return most;
@@ -83,19 +84,20 @@ static uint32_t note_led(const struct roster *r, struct member_contact *contact)
 static void note_alive(struct upkeep *u) {
     struct roster *r = u->roster;
     uint64_t now = clock_now_ms(r->params.clock), led = 0;
-    bool away = now > u->looked_ms + r->params.tuning.look_every_ms + PEERS_DEAD_MS;
-    u->looked_ms = now;
+    bool was_paused = now > u->tick_ms + r->params.tuning.look_every_ms + PEERS_DEAD_MS;
+    u->tick_ms = now;
     for (size_t i = 0; i < u->count; i++) {
         led += note_led(r, &u->contacts[i]);
-        if (away || peers_alive(r->params.peers, u->contacts[i].node)) {
+        if (was_paused || peers_alive(r->params.peers, u->contacts[i].node)) {
             u->contacts[i].ms = now;
         }
         if (u->contacts[i].away_until_ms > 0) {
             u->contacts[i].excused_ms = now;
         }
     }
+
     u->all_led = led >= groups_count(r->params.groups) - 1;
-    if (away || u->all_led) {
+    if (was_paused || u->all_led) {
         u->led_ms = now;
     }
 }
@@ -115,6 +117,7 @@ void upkeep_table(struct upkeep *u) {
         CHECK(larger); /* bounded by MEMBERS_MAX */
         u->contacts = larger;
     }
+
     for (size_t i = 0; i < count; i++) {
         const struct member *row = members_at(r->members, i);
         if (i >= u->count || u->contacts[i].node != row->node) {
@@ -124,8 +127,11 @@ void upkeep_table(struct upkeep *u) {
             u->contacts[i].away_until_ms = row->away_until_ms;
             u->contacts[i].away_end_ms = now + row->away_for_ms;
         }
-        out += row->state == MEMBER_OUT;
+        if (row->state == MEMBER_OUT) {
+            out++;
+        }
     }
+
     u->count = count;
     if (out > u->out_count) {
         u->out_ms = now;
@@ -143,7 +149,7 @@ static struct member_contact *contact_of(struct upkeep *u, uint32_t node) {
 }
 
 /* Returns the start of the member's grace period. */
-static uint64_t missed_ms(const struct member_contact *contact) {
+static uint64_t grace_start_ms(const struct member_contact *contact) {
     return MAX(contact->ms, contact->excused_ms);
 }
 
@@ -159,29 +165,29 @@ struct command upkeep_step(const struct member *row, enum member_state to) {
  * configuration includes the member. Its data is then complete elsewhere, because a joint configuration is left only at
  * that point.
  */
-static bool drained(struct care *care, const struct census_sum *sum) {
-    return sum->named == 0 && sum->unled == 0 && sum->epoch >= care->command.u.state.seen;
+static bool judge_drained(struct member_action *action, const struct census_sum *sum) {
+    return sum->named == 0 && sum->unled == 0 && sum->epoch >= action->command.u.state.seen;
 }
 
-static bool look_at_draining(struct upkeep *u, size_t place, struct care *out) {
-    const struct member *row = members_at(u->roster->members, place);
-    *out = (struct care){.about = row->node, .judge = drained, .command = upkeep_step(row, MEMBER_GONE)};
+static bool check_draining(struct upkeep *u, size_t index, struct member_action *out) {
+    const struct member *row = members_at(u->roster->members, index);
+    *out = (struct member_action){.about = row->node, .judge = judge_drained, .command = upkeep_step(row, MEMBER_GONE)};
     return true;
 }
 
 /* ---- out and back ----------------------------------------------------------------------------------------------- */
 
-static bool look_at_out(struct upkeep *u, size_t place, struct care *out) {
-    const struct member *row = members_at(u->roster->members, place);
-    *out = (struct care){.state = CARE_DECIDED, .command = upkeep_step(row, MEMBER_UP)};
+static bool check_out(struct upkeep *u, size_t index, struct member_action *out) {
+    const struct member *row = members_at(u->roster->members, index);
+    *out = (struct member_action){.state = ACTION_DECIDED, .command = upkeep_step(row, MEMBER_UP)};
     return peers_alive(u->roster->params.peers, row->node);
 }
 
 /* A member that any other node reaches counts as reachable, because it may still serve that node. */
-static bool unreachable(struct care *care, const struct census_sum *sum) {
-    struct member_contact *h = contact_of(care->upkeep, care->about);
-    if (sum->heard && h) {
-        h->ms = clock_now_ms(care->upkeep->roster->params.clock);
+static bool judge_unreachable(struct member_action *action, const struct census_sum *sum) {
+    struct member_contact *contact = contact_of(action->upkeep, action->about);
+    if (sum->heard && contact) {
+        contact->ms = clock_now_ms(action->upkeep->roster->params.clock);
     }
     return !sum->heard;
 }
@@ -190,10 +196,10 @@ static bool unreachable(struct care *care, const struct census_sum *sum) {
  * Notes when all movable data has left a member that is out, and proposes nothing. Groups that wait for another dead
  * member are excluded: they cannot recover until that one is marked out too.
  */
-static bool moved_away(struct care *care, const struct census_sum *sum) {
-    struct member_contact *h = contact_of(care->upkeep, care->about);
-    if (h && sum->named == sum->stuck && sum->epoch >= care->command.u.state.seen) {
-        h->moved_away = sum->epoch;
+static bool note_moved_away(struct member_action *action, const struct census_sum *sum) {
+    struct member_contact *contact = contact_of(action->upkeep, action->about);
+    if (contact && sum->named == sum->stuck && sum->epoch >= action->command.u.state.seen) {
+        contact->moved_away = sum->epoch;
     }
     return false;
 }
@@ -203,7 +209,7 @@ static bool moved_away(struct care *care, const struct census_sum *sum) {
  * The members of one domain, such as a rack that lost power, can therefore be marked out without waiting for each
  * other.
  */
-static bool is_apart(const struct upkeep *u, const struct member *x, const struct member *y) {
+static bool in_different_domains(const struct upkeep *u, const struct member *x, const struct member *y) {
     if (members_share_host(x, y) && placement_host_limit(u->roster->placement) == 1) {
         return false;
     }
@@ -211,10 +217,10 @@ static bool is_apart(const struct upkeep *u, const struct member *x, const struc
 }
 
 /* Returns a member of another failure domain that is out, and whose data may not have been fully re-replicated yet. */
-static const struct member *unhealed(const struct upkeep *u, const struct member *next) {
+static const struct member *find_unrepaired(const struct upkeep *u, const struct member *next) {
     for (size_t i = 0; i < u->count; i++) {
         const struct member *row = members_at(u->roster->members, i);
-        if (row->state == MEMBER_OUT && is_apart(u, row, next) &&
+        if (row->state == MEMBER_OUT && in_different_domains(u, row, next) &&
             u->contacts[i].moved_away < members_epoch(u->roster->members)) {
             return row;
         }
@@ -227,8 +233,11 @@ static bool majority_stays(const struct roster *r) {
     uint32_t in = 0, out = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
         enum member_state state = members_at(r->members, i)->state;
-        in += state == MEMBER_UP || state == MEMBER_DRAINING;
-        out += state == MEMBER_OUT;
+        if (state == MEMBER_UP || state == MEMBER_DRAINING) {
+            in++;
+        } else if (state == MEMBER_OUT) {
+            out++;
+        }
     }
     return in > 0 && in - 1 > out + 1;
 }
@@ -237,7 +246,7 @@ static bool majority_stays(const struct roster *r) {
 static uint64_t next_out_ms(const struct upkeep *u, const struct member *next) {
     for (size_t i = 0; i < u->count && u->out_count > 0; i++) {
         const struct member *row = members_at(u->roster->members, i);
-        if (row->state == MEMBER_OUT && is_apart(u, row, next)) {
+        if (row->state == MEMBER_OUT && in_different_domains(u, row, next)) {
             return u->out_ms + u->roster->params.tuning.out_after_ms / UPKEEP_PAUSE_PARTS;
         }
     }
@@ -245,64 +254,67 @@ static uint64_t next_out_ms(const struct upkeep *u, const struct member *next) {
 }
 
 /* Maintenance ends by the root group's logical time, which later leaders continue. */
-static bool look_at_away(const struct upkeep *u, const struct member *row, struct care *out) {
-    *out = (struct care){
-        .state = CARE_DECIDED,
+static bool check_maintenance(const struct upkeep *u, const struct member *row, struct member_action *out) {
+    *out = (struct member_action){
+        .state = ACTION_DECIDED,
         .command = {.kind = COMMAND_MEMBER_SETTINGS,
                     .u.settings = {.node = row->node, .seen = row->changed, .change.which = SETTING_AWAY}}};
     return groups_stamp_ms(u->roster->params.groups, GROUPS_ROOT) >= row->away_until_ms;
 }
 
-static bool look_at_up(struct upkeep *u, size_t place, struct care *out) {
+static bool check_up(struct upkeep *u, size_t index, struct member_action *out) {
     const struct roster *r = u->roster;
-    const struct member *absent = members_at(r->members, place);
+    const struct member *absent = members_at(r->members, index);
     uint64_t now = clock_now_ms(r->params.clock), grace = r->params.tuning.out_after_ms;
     if (absent->away_until_ms > 0) {
-        return look_at_away(u, absent, out);
+        return check_maintenance(u, absent, out);
     }
-    if (grace == 0 || now < missed_ms(&u->contacts[place]) + grace) {
+    if (grace == 0 || now < grace_start_ms(&u->contacts[index]) + grace) {
         return false;
     }
     if (!majority_stays(r) || now < next_out_ms(u, absent)) {
         return false;
     }
-    const struct member *before = unhealed(u, absent);
+
+    const struct member *before = find_unrepaired(u, absent);
     if (before) {
-        *out = (struct care){.about = before->node, .judge = moved_away, .command = upkeep_step(before, MEMBER_OUT)};
+        *out = (struct member_action){
+            .about = before->node, .judge = note_moved_away, .command = upkeep_step(before, MEMBER_OUT)};
     } else {
-        *out = (struct care){.about = absent->node, .judge = unreachable, .command = upkeep_step(absent, MEMBER_OUT)};
+        *out = (struct member_action){
+            .about = absent->node, .judge = judge_unreachable, .command = upkeep_step(absent, MEMBER_OUT)};
     }
     return true;
 }
 
-uint64_t upkeep_away_ms(const struct upkeep *u, size_t place) {
+uint64_t upkeep_away_ms(const struct upkeep *u, size_t index) {
     const struct roster *r = u->roster;
-    if (place >= u->count || u->contacts[place].away_until_ms == 0) {
+    if (index >= u->count || u->contacts[index].away_until_ms == 0) {
         return 0;
     }
-    const struct member_contact *h = &u->contacts[place];
-    uint64_t now = clock_now_ms(r->params.clock), end = h->away_end_ms;
+    const struct member_contact *contact = &u->contacts[index];
+    uint64_t now = clock_now_ms(r->params.clock), end = contact->away_end_ms;
     uint64_t stamp = groups_stamp_ms(r->params.groups, GROUPS_ROOT);
     if (stamp > 0) { /* this node has a root replica */
         now = stamp;
-        end = h->away_until_ms;
+        end = contact->away_until_ms;
     }
     return end > now ? end - now : 1; /* about to end */
 }
 
-void upkeep_downtime(const struct upkeep *u, size_t place, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms) {
+void upkeep_downtime(const struct upkeep *u, size_t index, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms) {
     const struct roster *r = u->roster;
     uint64_t now = clock_now_ms(r->params.clock), grace = r->params.tuning.out_after_ms;
     *ret_unreachable_ms = 0;
     *ret_out_ms = CLIENT_NEVER;
-    if (place >= u->count) {
+    if (index >= u->count) {
         return; /* a new member in the table that removed this node, which is not tracked */
     }
-    uint64_t out_ms = missed_ms(&u->contacts[place]) + grace + upkeep_away_ms(u, place),
-             next_ms = next_out_ms(u, members_at(r->members, place));
+    uint64_t out_ms = grace_start_ms(&u->contacts[index]) + grace + upkeep_away_ms(u, index);
+    uint64_t next_ms = next_out_ms(u, members_at(r->members, index));
     out_ms = MAX(out_ms, next_ms);
-    *ret_unreachable_ms = now - u->contacts[place].ms;
-    if (grace && members_at(r->members, place)->state == MEMBER_UP && majority_stays(r)) {
+    *ret_unreachable_ms = now - u->contacts[index].ms;
+    if (grace && members_at(r->members, index)->state == MEMBER_UP && majority_stays(r)) {
         *ret_out_ms = out_ms > now ? out_ms - now : 0;
     }
 }
@@ -331,48 +343,56 @@ uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
  * The state machine decides by the time of admission, regardless of leader changes. This check only avoids futile
  * proposals.
  */
-static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
+static bool check_joining(struct upkeep *u, size_t index, struct member_action *out) {
     uint64_t grace = u->roster->params.tuning.join_after_ms, now = clock_now_ms(u->roster->params.clock);
-    struct member_contact *h = &u->contacts[place];
-    if (grace == 0 || now < h->ms + grace) {
+    struct member_contact *contact = &u->contacts[index];
+    if (grace == 0 || now < contact->ms + grace) {
         return false;
     }
-    h->ms = now; /* if refused, retry after another period */
-    *out = (struct care){.state = CARE_DECIDED,
-                         .command = {.kind = COMMAND_JOIN_EXPIRE, .u.expire = {.node = h->node, .lasts_ms = grace}}};
+    contact->ms = now; /* if refused, retry after another period */
+    *out = (struct member_action){
+        .state = ACTION_DECIDED,
+        .command = {.kind = COMMAND_JOIN_EXPIRE, .u.expire = {.node = contact->node, .lasts_ms = grace}}};
     return true;
 }
 
 /* ---- the leader task --------------------------------------------------------------------------------------------- */
 
+/* Returns true if the member at `index` of the table needs the action in *out. */
+typedef bool state_check(struct upkeep *u, size_t index, struct member_action *out);
+
 static int read_row(void *ctx, struct leader_task_page *page) {
-    static bool (*const looks[])(struct upkeep *, size_t, struct care *) = {[MEMBER_JOINING] = look_at_joining,
-                                                                            [MEMBER_UP] = look_at_up,
-                                                                            [MEMBER_DRAINING] = look_at_draining,
-                                                                            [MEMBER_OUT] = look_at_out,
-                                                                            [MEMBER_GONE] = NULL};
+    static state_check *const checks[] = {[MEMBER_JOINING] = check_joining,
+                                          [MEMBER_UP] = check_up,
+                                          [MEMBER_DRAINING] = check_draining,
+                                          [MEMBER_OUT] = check_out,
+                                          [MEMBER_GONE] = NULL};
     struct upkeep *u = ctx;
-    struct care found;
+    struct member_action found;
     if (page->position >= u->count) {
         return ERR_NOT_FOUND;
     }
-    size_t place = page->position++;
-    enum member_state state = members_at(u->roster->members, place)->state;
-    if (looks[state] && looks[state](u, place, &found)) {
-        struct care *c = malloc(sizeof(*c));
-        CHECK(c);
-        *c = found;
-        c->upkeep = u;
-        TAILQ_INSERT_TAIL(&page->items, &c->item, link);
+
+    size_t index = page->position++;
+    enum member_state state = members_at(u->roster->members, index)->state;
+    if (!checks[state]) {
+        return 0;
+    }
+    if (checks[state](u, index, &found)) {
+        struct member_action *action = malloc(sizeof(*action));
+        CHECK(action);
+        *action = found;
+        action->upkeep = u;
+        TAILQ_INSERT_TAIL(&page->items, &action->item, link);
     }
     return 0;
 }
 
 static void census_taken(void *ctx, const struct census_sum *sum) {
-    struct care *c = ctx;
-    const bool approved = c->judge(c, sum);
-    c->state = approved ? CARE_DECIDED : CARE_OVER;
-    leader_task_resume(&c->item);
+    struct member_action *action = ctx;
+    const bool approved = action->judge(action, sum);
+    action->state = approved ? ACTION_DECIDED : ACTION_OVER;
+    leader_task_resume(&action->item);
 }
 
 /*
@@ -381,14 +401,14 @@ static void census_taken(void *ctx, const struct census_sum *sum) {
  */
 static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     const struct upkeep *u = ctx;
-    struct care *c = (struct care *)item;
-    bool decided = c->state == CARE_DECIDED;
-    if (c->state == CARE_POLLING) {
+    struct member_action *action = (struct member_action *)item;
+    bool decided = action->state == ACTION_DECIDED;
+    if (action->state == ACTION_POLLING) {
         leader_task_wait(item);
-        census_take(u->roster, (struct member_domain){.node = c->about}, census_taken, c);
+        census_take(u->roster, (struct member_domain){.node = action->about}, census_taken, action);
     }
-    c->state = CARE_OVER;
-    *out = c->command;
+    action->state = ACTION_OVER;
+    *out = action->command;
     *group = GROUPS_ROOT;
     return decided;
 }
@@ -416,6 +436,7 @@ int upkeep_new(struct roster *r, struct upkeep **ret_upkeep) {
     u->roster = r;
     u->timer.fire = upkeep_fire;
     *ret_upkeep = u;
+
     const struct leader_task_params params = {.groups = r->params.groups,
                                               .pages_max = 1,
                                               .commands_max = 1,
@@ -430,7 +451,7 @@ int upkeep_new(struct roster *r, struct upkeep **ret_upkeep) {
 void upkeep_start(struct upkeep *u) {
     struct roster *r = u->roster;
     upkeep_table(u);
-    u->looked_ms = u->led_ms = clock_now_ms(r->params.clock);
+    u->tick_ms = u->led_ms = clock_now_ms(r->params.clock);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }
 

@@ -27,7 +27,7 @@ static void finish(struct vacating *v, int status, const char *message) {
     vacating_free(&v->waiter);
 }
 
-static void removed(void *ctx, int status, const char *message) {
+static void removal_done(void *ctx, int status, const char *message) {
     struct vacating *v = ctx;
     char line[CLIENT_MESSAGE_MAX] = "";
     if (status != 0) {
@@ -67,13 +67,14 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
                "its swarm has no quorum; start the other members, or see 'shoal help rescue' if they are lost");
         goto done;
     }
+
     v->node = predecessor(v, table);
     if (v->node == 0) {
         finish(v, 0, "");
         goto done;
     }
     const struct client_message m = {.kind = CLIENT_MEMBER, .u.member = {.action = CLIENT_DISMISS, .node = v->node}};
-    roster_change(v->roster, &m, removed, v);
+    roster_change(v->roster, &m, removal_done, v);
 done:
     members_free(table);
 }

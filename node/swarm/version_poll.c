@@ -51,7 +51,8 @@ static void poll_response(void *ctx, int status, const uint8_t *body, size_t siz
     struct running_poll *p = request->running;
     CHECK(p->waiting > 0);
     take_response(request->member, status, body, size);
-    if (--p->waiting == 0 && p->roster->state != ROSTER_STOPPED) {
+    p->waiting--;
+    if (p->waiting == 0 && p->roster->state != ROSTER_STOPPED) {
         p->done(p->roster, &p->poll);
         p->poll.members = NULL;
         poll_free(&p->waiter);
@@ -69,21 +70,23 @@ void version_poll_begin(struct roster *r, uint64_t number, version_poll_cb *done
         .number = number, .epoch = members_epoch(r->members), .members = calloc(count, sizeof(*p->poll.members))};
     CHECK(p->poll.members);
     LIST_INSERT_HEAD(&r->waiters, &p->waiter, link);
+
     buf_init(&own, PEER_BODY_MAX);
     buf_init(&body, PEER_BODY_MAX);
     node_versions_encode(&r->upgrade.own, &own);
     group_request_encode(&(struct group_request){.group = PEER_GROUP_VERSIONS, .bytes = own.bytes, .size = own.size},
                          &body);
+
     for (size_t i = 0; i < count; i++) {
         const struct member *row = members_at(r->members, i);
         if (row->state == MEMBER_GONE) {
             continue;
         }
-        struct client_member_versions *m = &p->poll.members[p->poll.count++];
-        m->node = row->node;
-        memcpy(m->name, row->name, sizeof(m->name));
+        struct client_member_versions *member = &p->poll.members[p->poll.count++];
+        member->node = row->node;
+        memcpy(member->name, row->name, sizeof(member->name));
         if (peers_reaches(r->params.peers, row->node)) {
-            p->requests[i] = (struct poll_request){.running = p, .member = m};
+            p->requests[i] = (struct poll_request){.running = p, .member = member};
             p->waiting++;
             peers_request(r->params.peers, row->node, LANE_CONTROL, OP_QUERY, &body, POLL_TIMEOUT_MS, poll_response,
                           &p->requests[i]);
@@ -117,16 +120,17 @@ static uint32_t name_blockers(const struct version_poll *poll, uint32_t version,
     char list[BLOCKERS_TEXT_SIZE - sizeof("nodes")] = "";
     uint32_t count = 0;
     for (uint32_t i = 0; i < poll->count; i++) {
-        const struct client_member_versions *m = &poll->members[i];
-        if (m->reachable != reachable || m->versions.newest >= version) {
+        const struct client_member_versions *member = &poll->members[i];
+        if (member->reachable != reachable || member->versions.newest >= version) {
             continue;
         }
         count++;
         if (count <= BLOCKERS_NAMED_MAX) {
             size_t used = strlen(list);
-            (void)snprintf(list + used, sizeof(list) - used, "%s %" PRIu32, count > 1 ? "," : "", m->node);
+            (void)snprintf(list + used, sizeof(list) - used, "%s %" PRIu32, count > 1 ? "," : "", member->node);
         }
     }
+
     if (count > BLOCKERS_NAMED_MAX) {
         size_t used = strlen(list);
         (void)snprintf(list + used, sizeof(list) - used, " and %" PRIu32 " more", count - BLOCKERS_NAMED_MAX);

@@ -52,7 +52,8 @@ static struct comparison *comparison_of(struct disk_op *op) {
 
 static void cache_digest(struct groups *g, uint32_t group, uint64_t replica, uint64_t index, int status,
                          const struct digest *sum) {
-    struct compared *c = &g->compare.cache[g->compare.cache_next++ % COMPARED_MAX];
+    struct compared *c = &g->compare.cache[g->compare.cache_next % COMPARED_MAX];
+    g->compare.cache_next++;
     *c = (struct compared){.group = group, .replica = replica, .index = index, .status = status};
     if (sum) {
         c->digest = *sum;
@@ -74,7 +75,7 @@ static struct replica *replica_of(const struct comparison *c) {
     return r && r->id == c->replica ? r : NULL;
 }
 
-static void comparison_over(struct comparison *c, int status) {
+static void comparison_finish(struct comparison *c, int status) {
     struct groups *g = c->groups;
     struct replica *r = replica_of(c);
     CHECK(g->compare.running_count > 0);
@@ -84,11 +85,12 @@ static void comparison_over(struct comparison *c, int status) {
     if (c->view) {
         disk_view_close(c->view);
     }
-    bool ours = r && r->generation == c->generation;
-    cache_digest(g, c->group, c->replica, c->index, ours ? status : ERR_STALE, &c->sum);
-    if (ours && state_is_corruption(status)) {
+
+    bool same_state = r && r->generation == c->generation;
+    cache_digest(g, c->group, c->replica, c->index, same_state ? status : ERR_STALE, &c->sum);
+    if (same_state && state_is_corruption(status)) {
         (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while computing its digest");
-    } else if (ours && status == 0) {
+    } else if (same_state && status == 0) {
         rebuild_note_intact(r);
     }
     free(c);
@@ -106,7 +108,7 @@ static void slice_done(struct disk_op *op, int status) {
         return;
     }
     if (status || c->cursor.done) {
-        comparison_over(c, status);
+        comparison_finish(c, status);
     } else {
         timer_start(g->params.timers, &c->pause, clock_now_ms(g->params.clock) + SLICE_PAUSE_MS);
     }
@@ -127,9 +129,9 @@ static void durable_done(struct disk_op *op, int status) {
     }
 
     struct replica *r = replica_of(c);
-    bool ours = r && r->generation == c->generation;
-    CHECK(!ours || r->applied == c->index);
-    if (ours) {
+    bool same_state = r && r->generation == c->generation;
+    CHECK(!same_state || r->applied == c->index);
+    if (same_state) {
         c->view = disk_view_open(g->params.disk, DISK_META);
     }
     if (r) {
@@ -139,7 +141,7 @@ static void durable_done(struct disk_op *op, int status) {
         defer_apply(r);
     }
     if (!c->view) {
-        comparison_over(c, ERR_BUSY);
+        comparison_finish(c, ERR_BUSY);
         return;
     }
     c->op = (struct disk_op){.run = slice_run, .done = slice_done};
@@ -173,6 +175,7 @@ void compare_applied(struct replica *r) {
     machine_cursor_init(&c->cursor);
     TAILQ_INSERT_TAIL(&g->compare.running, c, link);
     g->compare.running_count++;
+
     replica_set_apply(r, APPLY_PAUSED);
     c->op = (struct disk_op){.run = durable_run, .done = durable_done};
     disk_write(g->params.disk, DISK_META, &c->op);
@@ -182,7 +185,7 @@ bool compare_is_entry(const struct raft_entry *entry) {
     return entry->kind == RAFT_ENTRY_COMMAND && entry->size == STAMP_SIZE;
 }
 
-static bool under_way(const struct replica *r, uint64_t index) {
+static bool is_pending(const struct replica *r, uint64_t index) {
     const struct comparison *c;
     TAILQ_FOREACH(c, &r->groups->compare.running, link) {
         if (c->group == r->group && c->replica == r->id && c->index == index) {
@@ -199,7 +202,7 @@ static void compare_at_rest(struct replica *r, uint64_t index) {
         earlier->index = 0;
     }
     bool at_rest = index > 0 && r->applied == index && r->apply == APPLY_IDLE && r->install == INSTALL_NONE;
-    if (at_rest && !under_way(r, index)) {
+    if (at_rest && !is_pending(r, index)) {
         compare_applied(r);
     }
 }
@@ -217,7 +220,7 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
     }
     if (!c || c->reported) {
         compare_at_rest(r, req->index);
-        peers_reply(call, under_way(r, req->index) ? ERR_BUSY : ERR_STALE, NULL, 0);
+        peers_reply(call, is_pending(r, req->index) ? ERR_BUSY : ERR_STALE, NULL, 0);
         return;
     }
 
@@ -261,7 +264,7 @@ static struct poll_row *row_of(struct poll *poll, uint64_t id) {
     return NULL;
 }
 
-static void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
+static void digest_response(void *ctx, int status, const uint8_t *body, size_t size) {
     struct replica_query *query = ctx;
     struct poll *poll = &query->groups->compare.poll;
     struct poll_row *row = row_of(poll, query->target);
@@ -295,7 +298,7 @@ static void request_digest(struct replica *r, struct poll_row *row, uint64_t ind
     if (query) {
         query->index = index;
         row->state = POLL_SENT;
-        request(r, row, OP_REPLICA_DIGEST, index, on_response, query);
+        request(r, row, OP_REPLICA_DIGEST, index, digest_response, query);
     }
 }
 
@@ -310,7 +313,7 @@ static uint32_t count_alike(const struct poll *poll, const struct digest *digest
 }
 
 /* Returns the digest to treat as correct, or NULL if that cannot be decided. *ret_sure is set if a majority has it. */
-static const struct digest *decide(const struct replica *r, const struct poll *poll, bool *ret_sure) {
+static const struct digest *choose_digest(const struct replica *r, const struct poll *poll, bool *ret_sure) {
     const struct digest *own = NULL;
     uint32_t responded = 0;
     *ret_sure = true;
@@ -331,29 +334,41 @@ static const struct digest *decide(const struct replica *r, const struct poll *p
     return responded == poll->count ? own : NULL;
 }
 
-static void judge(struct replica *r, struct poll *poll) {
-    struct groups *g = r->groups;
+static void log_difference(const struct replica *r, uint32_t node, uint64_t index, bool by_majority) {
+    struct log *log = r->groups->params.log;
     char name[GROUP_NAME_SIZE];
+    if (by_majority) {
+        log_event(log, LOG_CORRUPTION, LOG_FIELDS({"node", node}, {"index", index}),
+                  "%s: the state on node %" PRIu32 " differs from the majority's at index %" PRIu64
+                  "; rebuilding that replica",
+                  groups_name(r->group, name), node, index);
+    } else {
+        log_event(log, LOG_CORRUPTION, LOG_FIELDS({"node", node}, {"index", index}),
+                  "%s: the state on node %" PRIu32 " differs from the leader's at index %" PRIu64
+                  ", and no majority agrees; keeping the leader's state, which clients have seen",
+                  groups_name(r->group, name), node, index);
+    }
+}
+
+/* Ends the poll, and has each replica with a wrong digest rebuilt. */
+static void poll_finish(struct replica *r, struct poll *poll) {
+    struct groups *g = r->groups;
     bool sure, own_differs = false;
-    const struct digest *right = decide(r, poll, &sure);
+    const struct digest *correct = choose_digest(r, poll, &sure);
     g->compare.led_count++;
-    for (uint32_t i = 0; i < poll->count && right; i++) {
+    for (uint32_t i = 0; i < poll->count && correct; i++) {
         const struct poll_row *row = &poll->rows[i];
-        if (row->state != POLL_RESPONDED || digest_equal(&row->digest, right)) {
+        if (row->state != POLL_RESPONDED || digest_equal(&row->digest, correct)) {
             continue;
         }
-        log_event(g->params.log, LOG_CORRUPTION, LOG_FIELDS({"node", row->node}, {"index", poll->index}),
-                  sure ? "%s: the state on node %" PRIu32 " differs from the majority's at index %" PRIu64
-                         "; rebuilding that replica"
-                       : "%s: the state on node %" PRIu32 " differs from the leader's at index %" PRIu64
-                         ", and no majority agrees; keeping the leader's state, which clients have seen",
-                  groups_name(r->group, name), row->node, poll->index);
+        log_difference(r, row->node, poll->index, sure);
         if (row->id == r->id) {
             own_differs = true;
         } else {
             request(r, row, OP_REPLICA_DIFFERS, poll->index, ignore_response, NULL);
         }
     }
+
     poll->index = 0;
     if (own_differs) {
         (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_REPLICA, "while comparing replicas");
@@ -378,8 +393,8 @@ static void collect_digest(struct replica *r, struct poll_row *row, uint64_t ind
 static bool poll_step(struct groups *g) {
     struct poll *poll = &g->compare.poll;
     struct replica *r = g->replicas[poll->group];
-    if (!r || r->id != poll->replica || !replica_is_leader(r) || r->led_term != poll->term ||
-        r->missing != RAFT_INTACT) {
+    const bool still_leads = r && r->id == poll->replica && replica_is_leader(r) && r->led_term == poll->term;
+    if (!still_leads || r->missing != RAFT_INTACT) {
         poll->index = 0;
         return false;
     }
@@ -398,7 +413,7 @@ static bool poll_step(struct groups *g) {
     if (open && !late) {
         return true;
     }
-    judge(r, poll);
+    poll_finish(r, poll);
     return false;
 }
 
@@ -487,16 +502,17 @@ void compare_fire(struct timer *timer) {
         begin_next(g);
         g->compare.next_ms = now + pace_ms(g);
     }
-    bool goes_on = false;
+
+    bool is_polling = false;
     if (g->compare.poll.index != 0) {
-        goes_on = poll_step(g);
+        is_polling = poll_step(g);
     }
 
     uint64_t next = g->compare.next_ms;
     if (next <= now) {
         next = now + EVERY_MS_MIN;
     }
-    if (goes_on) {
+    if (is_polling) {
         next = MIN(next, now + POLL_MS);
     }
     timer_start(g->params.timers, &g->compare.timer, next);
@@ -509,7 +525,8 @@ void compare_start(struct groups *g) {
         return;
     }
     g->compare.next_group = (uint32_t)(random_u64(g->params.random) % g->count);
-    g->compare.next_ms = clock_now_ms(g->params.clock) + random_u64(g->params.random) % (pace_ms(g) + 1);
+    const uint64_t delay_ms = random_u64(g->params.random) % (pace_ms(g) + 1);
+    g->compare.next_ms = clock_now_ms(g->params.clock) + delay_ms;
     timer_start(g->params.timers, &g->compare.timer, g->compare.next_ms);
 }
 

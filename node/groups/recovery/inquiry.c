@@ -35,15 +35,15 @@
 struct inquiry;
 
 /* One queried node, and its response. */
-struct inquired {
+struct queried_node {
     struct inquiry *inquiry;
     uint32_t node;
     bool querying, responded;
-    bool gone;    /* Its configuration shows that the local replica was removed. */
-    bool holds;   /* Its configuration includes the local replica. */
-    bool votes;   /* The node is a voter in its own configuration. */
-    bool vouches; /* Its configuration includes the unknown replica. */
-    bool without; /* The node has no initialized replica of the group. */
+    bool gone;           /* Its configuration shows that the local replica was removed. */
+    bool holds;          /* Its configuration includes the local replica. */
+    bool votes;          /* The node is a voter in its own configuration. */
+    bool vouches;        /* Its configuration includes the unknown replica. */
+    bool has_no_replica; /* The node has no initialized replica of the group. */
     uint64_t request;
     uint64_t term, index;
     uint32_t voters; /* Number of voters in its configuration. */
@@ -62,7 +62,7 @@ struct inquiry {
     uint64_t pause_ms; /* Pause before the nodes that have not confirmed are queried again. */
     struct timer timer;
     uint32_t count;
-    struct inquired nodes[INQUIRY_NODES_MAX];
+    struct queried_node nodes[INQUIRY_NODES_MAX];
 };
 
 /* ---- nodes to query ---------------------------------------------------------------------------------------------- */
@@ -78,7 +78,7 @@ static void add_node(struct inquiry *q, uint32_t node) {
         }
     }
     if (node != 0 && node != q->replica->groups->self && q->count < INQUIRY_NODES_MAX) {
-        q->nodes[q->count++] = (struct inquired){.inquiry = q, .node = node};
+        q->nodes[q->count++] = (struct queried_node){.inquiry = q, .node = node};
     }
 }
 
@@ -111,7 +111,7 @@ static void add_members(struct inquiry *q) {
 
 /* ---- required evidence ------------------------------------------------------------------------------------------- */
 
-static const struct inquired *find_node(const struct inquiry *q, uint32_t node) {
+static const struct queried_node *find_node(const struct inquiry *q, uint32_t node) {
     for (uint32_t i = 0; i < q->count; i++) {
         if (q->nodes[i].node == node) {
             return &q->nodes[i];
@@ -142,7 +142,7 @@ static bool confirmed_by_last_config(const struct inquiry *q) {
             continue;
         }
         all++;
-        const struct inquired *queried = find_node(q, row->node);
+        const struct queried_node *queried = find_node(q, row->node);
         if (queried && queried->gone) {
             confirmed++;
         }
@@ -170,15 +170,16 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
     }
 
     for (uint32_t i = 0; i < q->count; i++) {
-        const struct inquired *n = &q->nodes[i];
-        if (!n->gone || !n->votes) {
+        const struct queried_node *queried = &q->nodes[i];
+        if (!queried->gone || !queried->votes) {
             continue;
         }
-        const uint32_t majority = n->voters / 2 + 1;
+        const uint32_t majority = queried->voters / 2 + 1;
         uint32_t confirmed = 0;
         for (uint32_t k = 0; k < q->count; k++) {
-            const struct inquired *m = &q->nodes[k];
-            if (m->gone && m->votes && m->index == n->index && digest_equal(&m->config, &n->config)) {
+            const struct queried_node *other = &q->nodes[k];
+            if (other->gone && other->votes && other->index == queried->index &&
+                digest_equal(&other->config, &queried->config)) {
                 confirmed++;
             }
         }
@@ -209,12 +210,12 @@ static bool any_has_config(const struct inquiry *q) {
 
 /* Returns whether `queried` is the group's only voter and no other queried node has a replica, so that no second source
  * exists. */
-static bool alone_there(const struct inquiry *q, const struct inquired *queried) {
+static bool is_sole_source(const struct inquiry *q, const struct queried_node *queried) {
     if (!queried->votes || queried->voters != 1) {
         return false;
     }
     for (uint32_t i = 0; i < q->count; i++) {
-        if (&q->nodes[i] != queried && !q->nodes[i].without) {
+        if (&q->nodes[i] != queried && !q->nodes[i].has_no_replica) {
             return false;
         }
     }
@@ -223,9 +224,12 @@ static bool alone_there(const struct inquiry *q, const struct inquired *queried)
 
 static bool vouched_for(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
-        const struct inquired *queried = &q->nodes[i];
-        if (queried->vouches &&
-            (queried->node != q->from || (replica_is_blank(q->replica) && alone_there(q, queried)))) {
+        const struct queried_node *queried = &q->nodes[i];
+        if (!queried->vouches) {
+            continue;
+        }
+        /* The claimant's own configuration counts only if no second source exists. */
+        if (queried->node != q->from || (replica_is_blank(q->replica) && is_sole_source(q, queried))) {
             return true;
         }
     }
@@ -236,9 +240,9 @@ static bool vouched_for(const struct inquiry *q) {
  * group's single copy has moved to a node of the placement. */
 static bool confirmed_by_sole_voter(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
-        const struct inquired *queried = &q->nodes[i];
+        const struct queried_node *queried = &q->nodes[i];
         bool moved = other_voters(q) > 0 && groups_places(q->replica->groups, q->replica->group, queried->node);
-        if (queried->gone && alone_there(q, queried) && (replica_is_blank(q->replica) || moved)) {
+        if (queried->gone && is_sole_source(q, queried) && (replica_is_blank(q->replica) || moved)) {
             return true;
         }
     }
@@ -260,6 +264,7 @@ static uint64_t term_reached(const struct inquiry *q) {
             best = q->nodes[i].term;
         }
     }
+
     if (needed < INQUIRY_CONFIRMATIONS) {
         return MIN(best, TERM_ALONE_MAX);
     }
@@ -273,7 +278,7 @@ bool inquiry_proves_removal(const struct raft_config *config, uint64_t id) {
 }
 
 /* Frees the inquiry, and cancels its outstanding requests. */
-static void drop(struct inquiry *q) {
+static void inquiry_free(struct inquiry *q) {
     struct groups *g = q->replica->groups;
     CHECK(q->replica->querying);
     LIST_REMOVE(q, link);
@@ -296,7 +301,7 @@ static void conclude(struct inquiry *q, enum inquiry_verdict verdict) {
     struct removal_claim removal = q->removal;
     CHECK(q->about == INQUIRY_BELONGS && removal.judged);
     q->removal.call = NULL;
-    drop(q);
+    inquiry_free(q);
     removal.judged(r, &removal, verdict);
 }
 
@@ -326,7 +331,7 @@ void inquiry_forget(struct replica *r) {
     struct inquiry *q;
     LIST_FOREACH(q, &r->groups->inquiries.running, link) {
         if (q->replica == r) {
-            drop(q);
+            inquiry_free(q);
             break;
         }
     }
@@ -349,13 +354,14 @@ static bool try_conclude(struct inquiry *q) {
         if (vouched_for(q)) {
             facts_of(r)->voter = q->unknown_replica;
             facts_of(r)->voter_node = q->from;
-            drop(q);
+            inquiry_free(q);
             return true;
         }
         return false;
     case INQUIRY_TERM:
         break;
     }
+
     uint64_t reached = term_reached(q);
     struct confirmed_facts *facts = facts_of(r);
     facts->term_reached = MAX(reached, facts->term_reached);
@@ -366,7 +372,7 @@ static bool try_conclude(struct inquiry *q) {
 
 static void query_all(struct inquiry *q);
 
-static void note_config(struct inquiry *q, struct inquired *queried, const struct raft_config *config) {
+static void note_config(struct inquiry *q, struct queried_node *queried, const struct raft_config *config) {
     const struct raft_replica *own = raft_config_find_node(config, queried->node);
     const struct raft_replica *here = raft_config_find(config, q->replica->id);
     const struct raft_replica *unknown_replica = NULL;
@@ -374,11 +380,12 @@ static void note_config(struct inquiry *q, struct inquired *queried, const struc
         unknown_replica = raft_config_find(config, q->unknown_replica);
     }
 
-    struct buf b;
-    buf_init(&b, PEER_BODY_MAX);
-    raft_config_encode(config, &b);
-    digest_of(b.bytes, b.size, &queried->config);
-    buf_release(&b);
+    struct buf encoded;
+    buf_init(&encoded, PEER_BODY_MAX);
+    raft_config_encode(config, &encoded);
+    digest_of(encoded.bytes, encoded.size, &queried->config);
+    buf_release(&encoded);
+
     queried->index = config->index;
     queried->voters = 0;
     for (uint32_t i = 0; i < config->count; i++) {
@@ -386,6 +393,7 @@ static void note_config(struct inquiry *q, struct inquired *queried, const struc
             queried->voters++;
         }
     }
+
     queried->votes = own && votes(own);
     queried->holds = here && here->node == q->replica->groups->self;
     queried->gone = config->index > q->known.index && q->replica->id < config->next_id && !queried->holds;
@@ -393,18 +401,19 @@ static void note_config(struct inquiry *q, struct inquired *queried, const struc
 }
 
 static void inquiry_response(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct inquired *queried = ctx;
+    struct queried_node *queried = ctx;
     struct inquiry *q = queried->inquiry;
     struct replica_response response;
     CHECK(queried->querying); /* Otherwise the request was cancelled. */
     queried->querying = false;
-    queried->without = status == ERR_MOVED;
+    queried->has_no_replica = status == ERR_MOVED;
     bool valid = status == 0 && replica_response_decode(body, size, &response) == 0;
     if (valid) {
         queried->responded = true;
         queried->term = response.term;
         note_config(q, queried, &response.config);
     }
+
     if (try_conclude(q)) {
         return;
     }
@@ -414,7 +423,7 @@ static void inquiry_response(void *ctx, int status, const uint8_t *body, size_t 
     }
 }
 
-static void query_node(struct inquired *queried) {
+static void query_node(struct queried_node *queried) {
     const struct replica *r = queried->inquiry->replica;
     struct replica_request req = {.group = r->group, .replica = r->id, .index = queried->inquiry->known.index};
     queried->querying = true;
@@ -425,9 +434,11 @@ static void query_node(struct inquired *queried) {
 /* Queries the reachable nodes that have not responded yet. */
 static void query_all(struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
-        struct inquired *queried = &q->nodes[i];
-        if (!queried->querying && !queried->responded &&
-            peers_can_serve_committed(q->replica->groups->params.peers, queried->node)) {
+        struct queried_node *queried = &q->nodes[i];
+        if (queried->querying || queried->responded) {
+            continue;
+        }
+        if (peers_can_serve_committed(q->replica->groups->params.peers, queried->node)) {
             query_node(queried);
         }
     }
@@ -451,7 +462,7 @@ static void inquiry_fire(struct timer *timer) {
     uint64_t now = clock_now_ms(g->params.clock);
     if (q->about != INQUIRY_BELONGS) {
         log_unconfirmed(q);
-        drop(q);
+        inquiry_free(q);
         return;
     }
     if (now >= q->deadline_ms) {
@@ -485,7 +496,7 @@ static const struct raft_config *last_known(const struct replica *r) {
     return NULL;
 }
 
-static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32_t from) {
+static struct inquiry *inquiry_new(struct replica *r, enum inquiry_about about, uint32_t from) {
     struct groups *g = r->groups;
     const struct raft_config *known = last_known(r);
     if (r->querying) {
@@ -520,13 +531,14 @@ static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32
 
 void inquiry_belongs(struct replica *r, const struct raft_config *known, const struct removal_claim *removal) {
     struct groups *g = r->groups;
-    struct inquiry *q = begin(r, INQUIRY_BELONGS, removal->from);
+    struct inquiry *q = inquiry_new(r, INQUIRY_BELONGS, removal->from);
     if (!q) {
         if (removal->call) {
             peers_reply(removal->call, ERR_BUSY, NULL, 0);
         }
         return;
     }
+
     q->removal = *removal;
     if (known) {
         q->known = *known;
@@ -539,7 +551,7 @@ void inquiry_belongs(struct replica *r, const struct raft_config *known, const s
 
 static void begin_once(struct replica *r, enum inquiry_about about, uint32_t from, uint64_t unknown_replica) {
     struct groups *g = r->groups;
-    struct inquiry *q = begin(r, about, from);
+    struct inquiry *q = inquiry_new(r, about, from);
     if (q) {
         q->unknown_replica = unknown_replica;
         query_all(q);

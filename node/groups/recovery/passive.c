@@ -14,7 +14,7 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-static bool confirmed(const struct groups *g, uint32_t node) {
+static bool node_confirmed(const struct groups *g, uint32_t node) {
     return node == g->self || peers_confirmed(g->params.peers, node);
 }
 
@@ -24,35 +24,35 @@ struct view {
 };
 
 static bool has_confirmed(void *ctx, uint64_t id) {
-    const struct view *v = ctx;
-    return confirmed(v->groups, raft_config_find(v->config, id)->node);
+    const struct view *view = ctx;
+    return node_confirmed(view->groups, raft_config_find(view->config, id)->node);
 }
 
 static bool may_serve_clone(void *ctx, uint64_t id) {
-    const struct view *v = ctx;
-    uint32_t node = raft_config_find(v->config, id)->node;
-    return node == v->groups->self || !confirmed(v->groups, node);
+    const struct view *view = ctx;
+    uint32_t node = raft_config_find(view->config, id)->node;
+    return node == view->groups->self || !node_confirmed(view->groups, node);
 }
 
 /* Counts the members, and those that have confirmed this incarnation, including this node. It is used only when the
  * configuration cannot decide, because every confirmation triggers a review of all groups. */
-static void count_members(const struct groups *g, uint32_t *ret_noted, uint32_t *ret_all) {
-    *ret_noted = *ret_all = 0;
+static void count_members(const struct groups *g, uint32_t *ret_confirmed, uint32_t *ret_all) {
+    *ret_confirmed = *ret_all = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
         const struct member *member = members_at(g->members, i);
         if (member->state != MEMBER_GONE) {
             (*ret_all)++;
-            if (confirmed(g, member->node)) {
-                (*ret_noted)++;
+            if (node_confirmed(g, member->node)) {
+                (*ret_confirmed)++;
             }
         }
     }
 }
 
 static bool every_member_confirmed(const struct groups *g) {
-    uint32_t noted, all;
-    count_members(g, &noted, &all);
-    return noted == all && g->members;
+    uint32_t confirmed, all;
+    count_members(g, &confirmed, &all);
+    return confirmed == all && g->members;
 }
 
 /* A member that was admitted and never came up holds no replica, and only a leader could remove it. After the grace
@@ -64,7 +64,7 @@ static bool no_clone_left(const struct groups *g) {
         if (member->state == MEMBER_JOINING) {
             is_awaited = g->passive.grace.slot != 0;
         }
-        if (is_awaited && !confirmed(g, member->node)) {
+        if (is_awaited && !node_confirmed(g, member->node)) {
             return false;
         }
     }
@@ -72,32 +72,32 @@ static bool no_clone_left(const struct groups *g) {
 }
 
 static bool quorum_confirmed(const struct groups *g, const struct raft_config *config) {
-    struct view v = {.groups = g, .config = config};
-    return raft_config_quorum(config, has_confirmed, &v);
+    struct view view = {.groups = g, .config = config};
+    return raft_config_quorum(config, has_confirmed, &view);
 }
 
 /* Uses the placement's nodes in place of the voters of a newer configuration, which this replica cannot know. */
 static bool placed_quorum_confirmed(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, group, &nodes);
-    unsigned noted = 0;
+    unsigned confirmed = 0;
     unsigned others = 0;
     for (unsigned i = 0; i < count; i++) {
-        if (confirmed(g, nodes[i])) {
-            noted++;
+        if (node_confirmed(g, nodes[i])) {
+            confirmed++;
         }
-        if (confirmed(g, nodes[i]) && nodes[i] != g->self) {
+        if (node_confirmed(g, nodes[i]) && nodes[i] != g->self) {
             others++;
         }
     }
-    return others > 0 && 2 * noted > count;
+    return others > 0 && 2 * confirmed > count;
 }
 
 /* Every voter that has not confirmed this incarnation is gone according to an intact table, and their successors have
  * confirmed it. */
 static bool successors_confirmed(const struct groups *g, uint32_t group, const struct raft_config *config) {
     for (uint32_t i = 0; i < config->count; i++) {
-        if (!confirmed(g, config->replicas[i].node) && !groups_is_gone(g, config->replicas[i].node)) {
+        if (!node_confirmed(g, config->replicas[i].node) && !groups_is_gone(g, config->replicas[i].node)) {
             return false;
         }
     }
@@ -119,7 +119,7 @@ bool replica_is_sole_voter(const struct replica *r) {
  * peer may be the only one that received a lost vote or acknowledgement. */
 static bool all_confirmed(const struct groups *g, const struct raft_config *config) {
     for (uint32_t i = 0; i < config->count; i++) {
-        if (!confirmed(g, config->replicas[i].node)) {
+        if (!node_confirmed(g, config->replicas[i].node)) {
             return false;
         }
     }
@@ -129,13 +129,13 @@ static bool all_confirmed(const struct groups *g, const struct raft_config *conf
 static bool may_be_active(const struct replica *r) {
     struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
-    struct view v = {.groups = g, .config = config};
-    uint32_t noted, all;
+    struct view view = {.groups = g, .config = config};
+    uint32_t confirmed, all;
     if (g->passive.all) {
         return false;
     }
     if (g->passive.copy) {
-        if (!replica_is_sole_voter(r) && config->count > 0 && !raft_config_quorum(config, may_serve_clone, &v)) {
+        if (!replica_is_sole_voter(r) && config->count > 0 && !raft_config_quorum(config, may_serve_clone, &view)) {
             return true;
         }
         return no_clone_left(g);
@@ -144,11 +144,12 @@ static bool may_be_active(const struct replica *r) {
         return true;
     }
     if (config->count == 0) {
-        count_members(g, &noted, &all);
-        return noted > all / 2; /* It awaits its first snapshot, so the group's members are unknown. */
+        count_members(g, &confirmed, &all);
+        return confirmed > all / 2; /* It awaits its first snapshot, so the group's members are unknown. */
     }
-    bool graceful = g->passive.grace.slot == 0 || all_confirmed(g, config);
-    return graceful && (quorum_confirmed(g, config) || successors_confirmed(g, r->group, config));
+
+    bool wait_over = g->passive.grace.slot == 0 || all_confirmed(g, config);
+    return wait_over && (quorum_confirmed(g, config) || successors_confirmed(g, r->group, config));
 }
 
 /* Makes the replica passive. This node's pings continue, so if the replica leads, the list of led groups is sent at

@@ -59,9 +59,13 @@ static void fail_waiting(struct replica *r) {
 }
 
 bool rebuild_begin(struct replica *r, enum raft_missing missing, enum corruption_kind kind, const char *when) {
-    if (r->role == REPLICA_REMOVED || r->groups->stopped || r->missing >= missing || r->install != INSTALL_NONE) {
-        return true; /* Nothing to do, also if the state is about to be replaced. */
+    if (r->role == REPLICA_REMOVED || r->groups->stopped) {
+        return true;
     }
+    if (r->missing >= missing || r->install != INSTALL_NONE) {
+        return true; /* The state is already out of service, or is about to be replaced. */
+    }
+
     bool alone = missing == RAFT_CORRUPT && r->missing == RAFT_INTACT && rebuild_is_last_copy(r);
     if (r->corrupt == 0) {
         r->corrupt = (uint8_t)(1 + kind);
@@ -70,6 +74,7 @@ bool rebuild_begin(struct replica *r, enum raft_missing missing, enum corruption
     if (alone) {
         return false;
     }
+
     struct raft_event ev = {.kind = RAFT_EV_MISSING, .missing = {.missing = missing}};
     r->missing = missing;
     r->generation++;
@@ -107,6 +112,13 @@ void rebuild_note_intact(struct replica *r) {
 
 /* ---- transferring leadership ------------------------------------------------------------------------------------- */
 
+static bool is_better_successor(const struct raft_progress *a, const struct raft_progress *b) {
+    if (a->missing != b->missing) {
+        return a->missing < b->missing;
+    }
+    return a->match > b->match;
+}
+
 /* Returns the best active voter whose state is less corrupt than this one: the most intact, and then the most up to
  * date. Returns 0 if there is none. */
 static uint64_t successor(const struct replica *r, const struct raft_status *status) {
@@ -117,8 +129,7 @@ static uint64_t successor(const struct replica *r, const struct raft_status *sta
         if (!fit) {
             continue;
         }
-        if (!best || progress->missing < best->missing ||
-            (progress->missing == best->missing && progress->match > best->match)) {
+        if (!best || is_better_successor(progress, best)) {
             best = progress;
         }
     }
@@ -136,6 +147,7 @@ void rebuild_transfer_leadership(struct replica *r) {
         state_resume_corrupt(r);
         return;
     }
+
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = successor(r, &status)};
     if (ev.transfer != 0) {
         (void)replica_step(r, &ev);

@@ -32,6 +32,7 @@ static bool old_state_repays(struct txn *txn, const struct machine_arc *arc, str
     if (sizes->staged_bytes > sizes->old_bytes + BORROWED_MAX) {
         return false;
     }
+
     buf_init(&rows, PEER_BODY_MAX);
     while (!sizes->old.done && sizes->old_bytes < sizes->staged_bytes) {
         buf_clear(&rows);
@@ -63,6 +64,7 @@ static int stage_run(struct txn *txn, struct disk_op *op) {
         s->status = ERR_NO_SPACE;
         return 0;
     }
+
     if (s->first) {
         TRY(machine_stage_clear(txn, s->group));
     }
@@ -147,6 +149,7 @@ static void stage_ran(struct disk_op *op) {
     if (s->is_diff && stable_index(r) != r->in->diff_from) {
         s->status = ERR_STALE;
     }
+
     if (s->status) {
         abandon(r);
     } else if (s->last) {
@@ -191,10 +194,33 @@ static int claim_reserve(struct replica *r, const struct snapshot_piece *piece) 
         }
         return ERR_NO_SPACE;
     }
+
     if (last && last != r && (last->in || last->install != INSTALL_NONE)) {
         return ERR_BUSY;
     }
     g->snapshots.borrower = r->group;
+    return 0;
+}
+
+/* Begins a transfer with its first piece, in place of any unfinished one. */
+static int transfer_begin(struct replica *r, uint32_t node, const struct snapshot_piece *piece) {
+    free(r->in);
+    r->in = calloc(1, sizeof(*r->in));
+    if (!r->in) {
+        return ERR_NOMEM;
+    }
+
+    r->in->from = piece->from;
+    r->in->node = node;
+    r->in->term = piece->term;
+    r->in->index = piece->index;
+    r->in->index_term = piece->index_term;
+    r->in->time = (struct machine_time){piece->stamp_ms, piece->wall_ms};
+    r->in->config = piece->config;
+    if (groups_has_feature(r->groups, FEATURE_STAGED_GAPS) && !disk_checking(r->groups->params.disk)) {
+        r->in->diff_from = stable_index(r);
+    }
+    machine_cursor_init(&r->in->sizes.old);
     return 0;
 }
 
@@ -215,23 +241,7 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
         return ERR_BUSY;
     }
     if (piece->number == 0) {
-        free(r->in);
-        r->in = calloc(1, sizeof(*r->in));
-        if (!r->in) {
-            return ERR_NOMEM;
-        }
-        r->in->from = piece->from;
-        r->in->node = node;
-        r->in->term = piece->term;
-        r->in->index = piece->index;
-        r->in->index_term = piece->index_term;
-        r->in->time = (struct machine_time){piece->stamp_ms, piece->wall_ms};
-        r->in->config = piece->config;
-        if (groups_has_feature(r->groups, FEATURE_STAGED_GAPS) && !disk_checking(r->groups->params.disk)) {
-            r->in->diff_from = stable_index(r);
-        }
-        machine_cursor_init(&r->in->sizes.old);
-        return 0;
+        return transfer_begin(r, node, piece);
     }
 
     bool same =
@@ -245,32 +255,9 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
     return ERR_STALE;
 }
 
-void snapshot_receive(struct groups *g, struct peers_call *call, const struct snapshot_piece *piece) {
-    struct replica *r = groups_replica(g, piece->group);
-    if (!r || r->id != piece->to) {
-        peers_reply(call, ERR_MOVED, NULL, 0);
-        return;
-    }
-    if (piece->from == 0 || piece->from == r->id) {
-        /* A replica never sends to itself, and the core would reply to itself. */
-        peers_reply(call, ERR_INVALID, NULL, 0);
-        return;
-    }
-    if (!sender_is_valid(r, call->from, piece->from, piece->term)) {
-        peers_reply(call, ERR_BUSY, NULL, 0); /* An inquiry may confirm the sender soon. */
-        return;
-    }
-    int rc = accept_piece(r, call->from, piece);
-    if (rc == ERR_EXISTS) {
-        r->in->contact_ms = clock_now_ms(g->params.clock);
-        peers_reply(call, 0, NULL, 0);
-        return;
-    }
-    if (rc) {
-        peers_reply(call, rc, NULL, 0);
-        return;
-    }
-
+/* Writes an accepted piece to the stage. stage_ran sends the response. */
+static void stage_begin(struct replica *r, struct peers_call *call, const struct snapshot_piece *piece) {
+    struct groups *g = r->groups;
     struct stage_op *s = calloc(1, sizeof(*s) + piece->size);
     if (!s) {
         peers_reply(call, ERR_NOMEM, NULL, 0);
@@ -293,9 +280,39 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
     if (piece->size) {
         memcpy(s->bytes, piece->bytes, piece->size);
     }
+
     r->in->staging = true;
     r->in->contact_ms = clock_now_ms(g->params.clock);
     r->ops++;
     g->snapshots.staging_bytes += s->size;
     disk_write_lazy(g->params.disk, DISK_META, &s->op);
+}
+
+void snapshot_receive(struct groups *g, struct peers_call *call, const struct snapshot_piece *piece) {
+    struct replica *r = groups_replica(g, piece->group);
+    if (!r || r->id != piece->to) {
+        peers_reply(call, ERR_MOVED, NULL, 0);
+        return;
+    }
+    if (piece->from == 0 || piece->from == r->id) {
+        /* A replica never sends to itself, and the core would reply to itself. */
+        peers_reply(call, ERR_INVALID, NULL, 0);
+        return;
+    }
+    if (!sender_is_valid(r, call->from, piece->from, piece->term)) {
+        peers_reply(call, ERR_BUSY, NULL, 0); /* An inquiry may confirm the sender soon. */
+        return;
+    }
+
+    int rc = accept_piece(r, call->from, piece);
+    if (rc == ERR_EXISTS) {
+        r->in->contact_ms = clock_now_ms(g->params.clock);
+        peers_reply(call, 0, NULL, 0);
+        return;
+    }
+    if (rc) {
+        peers_reply(call, rc, NULL, 0);
+        return;
+    }
+    stage_begin(r, call, piece);
 }

@@ -67,7 +67,7 @@ static void release_slot(struct snapshot_out *s) {
 static void finish(struct snapshot_out *s, bool ok) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    CHECK(g->snapshots.sending >= s->counted);
+    CHECK(!s->counted || g->snapshots.sending > 0);
     TAILQ_REMOVE(&g->snapshots.running, s, link);
     release_slot(s);
     timer_stop(g->params.timers, &s->again);
@@ -103,7 +103,10 @@ static unsigned receiver_fullness(const struct snapshot_out *s) {
     if (!ping) {
         return 0;
     }
-    return (unsigned)ping->level + (ping->disk == DISK_FULL);
+    if (ping->disk == DISK_FULL) {
+        return (unsigned)ping->level + 1;
+    }
+    return (unsigned)ping->level;
 }
 
 static uint8_t busy_refusals(const struct replica *r) {
@@ -140,8 +143,8 @@ static void pause_after_refusal(struct snapshot_out *s) {
 
 /* Handles a piece that was not accepted. `retry` sends the next attempt. */
 static void piece_failed(struct snapshot_out *s, int status, void (*retry)(struct timer *timer)) {
-    bool passing = status == ERR_CLOSED || status == ERR_UNREACHABLE || status == ERR_BUSY || status == ERR_IN_USE;
-    if (passing && !s->overtaken && now_of(s) < s->acked_ms + GROUPS_SNAPSHOT_MS) {
+    bool is_transient = status == ERR_CLOSED || status == ERR_UNREACHABLE || status == ERR_BUSY || status == ERR_IN_USE;
+    if (is_transient && !s->overtaken && now_of(s) < s->acked_ms + GROUPS_SNAPSHOT_MS) {
         resume_in(s, GROUPS_RESUME_MS, retry);
     } else if (status == ERR_NO_SPACE) {
         pause_after_refusal(s);
@@ -206,7 +209,10 @@ static void backlog_acknowledged(void *ctx, int status, const uint8_t *body, siz
     if (status == 0) {
         status = backlog_reply_decode(body, size, &reply);
     }
-    if ((status == ERR_IN_USE && can_install(s)) || (status == 0 && s->piece_last > 0)) {
+
+    const bool is_installing = status == ERR_IN_USE && can_install(s);
+    const bool took_entries = status == 0 && s->piece_last > 0;
+    if (is_installing || took_entries) {
         s->acked_ms = now_of(s);
     }
     if (!r) {
@@ -241,6 +247,7 @@ static void backlog_send(struct snapshot_out *s) {
         finish(s, r != NULL); /* The receiver may have reached the retained log already. */
         return;
     }
+
     const struct backlog_piece piece = {.group = s->group,
                                         .from = s->from,
                                         .to = s->to,
@@ -264,9 +271,9 @@ static void snapshot_again_fire(struct timer *timer) {
 }
 
 static uint64_t local_free_bytes(const struct snapshot_out *s) {
-    struct metrics m = {0};
-    disk_measure(s->groups->params.disk, &m);
-    return m.disk_free_bytes;
+    struct metrics metrics = {0};
+    disk_measure(s->groups->params.disk, &metrics);
+    return metrics.disk_free_bytes;
 }
 
 static bool has_lost_space(const struct snapshot_out *s, uint64_t share) {
@@ -298,8 +305,9 @@ static void snapshot_ends(struct snapshot_out *s, const struct replica *r) {
     s->groups->params.metrics->snapshots_sent++;
     s->snapshot_sent = true;
     close_view(s);
-    if (r && groups_has_feature(s->groups, FEATURE_BACKLOG) &&
-        (r->base > s->index || s->number >= GROUPS_STEP_PIECES)) {
+
+    const bool must_continue = r && (r->base > s->index || s->number >= GROUPS_STEP_PIECES);
+    if (must_continue && groups_has_feature(s->groups, FEATURE_BACKLOG)) {
         backlog_poll(s);
     } else {
         finish(s, true);
@@ -322,11 +330,12 @@ static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, si
         return;
     }
     s->number++;
+
     /* Do not throttle if the group's clients wait for this snapshot, or would after one more failure. */
-    bool needed = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, (struct member_domain){.node = s->node}) ||
-                  backlog_is_over_budget(r);
+    bool is_urgent = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, (struct member_domain){.node = s->node}) ||
+                     backlog_is_over_budget(r);
     s->resume_ms = 0;
-    if (!needed) {
+    if (!is_urgent) {
         s->resume_ms = now_of(s) + pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
     }
     snapshot_next(s);
@@ -341,7 +350,8 @@ static bool is_wanted(const struct snapshot_out *s, const struct replica *r) {
 static void snapshot_send(struct snapshot_out *s) {
     struct groups *g = s->groups;
     const struct replica *r = sender_of(s);
-    if (s->piece.error || !r || s->row.replica != s->from || !is_wanted(s, r)) {
+    const bool may_send = r && s->row.replica == s->from && is_wanted(s, r);
+    if (s->piece.error || !may_send) {
         finish(s, false);
         return;
     }
@@ -420,11 +430,13 @@ static void snapshot_begin(struct snapshot_out *s) {
         finish(s, false);
         return;
     }
+
     s->view = disk_view_open(s->groups->params.disk, DISK_META);
     if (!s->view) {
         finish(s, false);
         return;
     }
+
     s->index = r->saved; /* The view is at least as new. */
     s->free_bytes = local_free_bytes(s);
     s->acked_ms = now_of(s);

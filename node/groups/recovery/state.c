@@ -30,7 +30,7 @@ static void report_missing(struct replica *r, enum raft_missing missing) {
 }
 
 /* Records that the state now comes from a snapshot. */
-static void rebuilt(struct replica *r, uint32_t node) {
+static void note_rebuilt(struct replica *r, uint32_t node) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
     if (r->corrupt != 0) {
@@ -55,7 +55,7 @@ static void install_done(const struct state_job *job) {
     if (job->failed) {
         report_missing(r, RAFT_EMPTY);
     } else {
-        rebuilt(r, job->source);
+        note_rebuilt(r, job->source);
     }
 }
 
@@ -68,7 +68,7 @@ void state_report_replaced(struct replica *r) {
     }
 }
 
-static void restored(struct replica *r) {
+static void resume_serving(struct replica *r) {
     struct raft_event ev = {.kind = RAFT_EV_APPLIED, .index = r->saved};
     (void)replica_step(r, &ev);
     state_report_replaced(r);
@@ -82,6 +82,7 @@ static void restore_done(const struct state_job *job) {
     if (!op_ends(r)) {
         return;
     }
+
     CHECK(r->install == INSTALL_RESTORE);
     replica_set_install(r, INSTALL_NONE);
     /* Entries up to here may be applied a second time. */
@@ -90,8 +91,8 @@ static void restore_done(const struct state_job *job) {
     if (job->failed) {
         report_missing(r, RAFT_EMPTY);
     } else {
-        rebuilt(r, job->source);
-        restored(r);
+        note_rebuilt(r, job->source);
+        resume_serving(r);
     }
 }
 
@@ -145,6 +146,7 @@ static int mark_run(struct txn *txn, struct disk_op *op) {
     if (rc || row.replica != s->row.replica) {
         return rc;
     }
+
     row.missing = MAX(row.missing, s->row.missing);
     s->row = row;
     return applied_row_put(txn, s->group, &row);
@@ -173,7 +175,7 @@ void state_mark(struct replica *r) {
     disk_write(r->groups->params.disk, DISK_META, &s->op);
 }
 
-static int settle_run(struct txn *txn, struct disk_op *op) {
+static int unmark_run(struct txn *txn, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     int rc = applied_row_get(txn, s->group, &s->row);
     s->failed = state_is_corruption(rc) || (rc == 0 && s->row.missing == RAFT_EMPTY);
@@ -187,13 +189,14 @@ static int settle_run(struct txn *txn, struct disk_op *op) {
     return applied_row_put(txn, s->group, &s->row);
 }
 
-static void settle_done(struct disk_op *op, int status) {
+static void unmark_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
     struct replica *r = s->replica;
     CHECK(status == 0);
     if (!op_ends(r)) {
         goto done;
     }
+
     CHECK(r->install == INSTALL_RESTORE);
     replica_set_install(r, INSTALL_NONE);
     if (s->failed) {
@@ -202,7 +205,7 @@ static void settle_done(struct disk_op *op, int status) {
     } else {
         take_row(r, &s->row);
         report_missing(r, RAFT_INTACT);
-        restored(r);
+        resume_serving(r);
     }
 done:
     free(s);
@@ -212,8 +215,8 @@ void state_resume_corrupt(struct replica *r) {
     struct state_op *s = state_op_new(r);
     CHECK(r->missing == RAFT_CORRUPT && r->install == INSTALL_NONE);
     replica_set_install(r, INSTALL_RESTORE);
-    s->op.run = settle_run;
-    s->op.done = settle_done;
+    s->op.run = unmark_run;
+    s->op.done = unmark_done;
     disk_write(r->groups->params.disk, DISK_META, &s->op);
 }
 

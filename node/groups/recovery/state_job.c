@@ -33,9 +33,13 @@ static int step_run(struct txn *txn, struct disk_op *op) {
         job->left = MACHINE_WIPE;
         rc = machine_job_step(txn, job->group, &s->arc, s->budget, &job->left);
     }
-    if (rc || !job->changes_state) {
+    if (rc) {
         return rc;
     }
+    if (!job->changes_state) {
+        return 0;
+    }
+
     struct applied_row row = job->row;
     if (row.index > 0 && (job->failed || job->left != MACHINE_DONE)) {
         row.missing = RAFT_EMPTY;
@@ -83,7 +87,8 @@ static void step_begin(struct state_job *job);
 static void step_ran(struct disk_op *op) {
     struct step_op *s = (struct step_op *)op;
     struct state_job *job = s->job;
-    s->continued = job->left != MACHINE_DONE && !job->groups->stopped && job->groups->disks[job->group].job == job;
+    const bool is_superseded = job->groups->disks[job->group].job != job;
+    s->continued = job->left != MACHINE_DONE && !job->groups->stopped && !is_superseded;
     if (s->continued) {
         step_begin(job);
     }
