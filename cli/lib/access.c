@@ -54,6 +54,7 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
     struct access_grant *grant = &a->record.grant;
     const bool monitor = access_is_monitor(&grant->rights);
     size_t count = 0, writable = 0;
+
     for (char *line = grant->rights.prefixes, *end; count < PREFIXES_MAX; line = end + 1) {
         end = strchr(line, '\n');
         if (!end) {
@@ -98,7 +99,10 @@ static const char *typed_prefix(const struct shoal_invite_options *options, size
 
 /* Whether the prefix names one pool or the like, and would swallow another prefix that it does not cover. */
 static bool hides_another(const struct shoal_invite_options *options, struct access_prefix prefix) {
-    for (size_t i = 0; access_prefix_is_name(prefix) && i < options->prefix_count + options->write_prefix_count; i++) {
+    if (!access_prefix_is_name(prefix)) {
+        return false;
+    }
+    for (size_t i = 0; i < options->prefix_count + options->write_prefix_count; i++) {
         char other[ACCESS_TYPED_SIZE];
         access_strip_scheme(typed_prefix(options, i), other);
         if (strncmp(other, prefix.bytes, prefix.size) == 0 && !strchr("/", other[prefix.size])) {
@@ -118,6 +122,7 @@ static const char *add_typed_prefix(struct access_rights *rights, const struct s
     if (size > 0 && prefix[size - 1] == '*') {
         return "a prefix is not a pattern; leave out the '*'";
     }
+
     if (hides_another(options, (struct access_prefix){prefix, size})) {
         prefix[size++] = ACCESS_NAME_END;
         rc = access_add_prefix(rights, prefix, size);
@@ -163,12 +168,14 @@ static bool take_options(struct shoal_op *op, const char *verb, const struct sho
         (void)lib_refuse(op, ERR_INVALID, "%s: %s", verb, problem);
         return false;
     }
+
     if (access == SHOAL_ACCESS_MONITOR) {
         *out = (struct access_rights){ACCESS_READ, ACCESS_MONITOR_PREFIXES};
     } else {
         *out = (struct access_rights){.access = (uint8_t)(access - 1)};
     }
 
+    /* A write prefix is also readable. Without prefixes, everything is readable already. */
     struct access_rights writer = {0};
     for (size_t i = 0; i < options->prefix_count + options->write_prefix_count; i++) {
         if (options->prefix_count > 0) {
@@ -202,6 +209,7 @@ static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_in
     if (!take_options(op, "invite", options, &rights)) {
         return op;
     }
+
     const struct client_message request = {.kind = CLIENT_INVITE_CLIENT,
                                            .u.grant = {.expires_ms = options->lifetime_ms,
                                                        .uses = options->uses,
@@ -214,38 +222,42 @@ static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_in
 
 /* A repeated request leaves a ticket whose secret nobody has, which is harmless. */
 struct shoal_op *shoal_invite(struct shoal *s, const struct shoal_invite_options *options) {
-    struct shoal_invite_options o;
+    struct shoal_invite_options given;
     struct shoal_op *op = lib_begin(s, &invite_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "shoal_invite: " LIB_BAD_OPTIONS);
     }
-    if (!o.lifetime_ms) {
-        o.lifetime_ms = TICKET_DEFAULT_MS;
+
+    if (!given.lifetime_ms) {
+        given.lifetime_ms = TICKET_DEFAULT_MS;
     }
-    if (!o.uses) {
-        o.uses = 1;
+    if (!given.uses) {
+        given.uses = 1;
     }
-    if (o.client) {
-        return invite_client(op, &o);
+    if (given.client) {
+        return invite_client(op, &given);
     }
-    if (o.client_name || o.access || o.prefix_count + o.write_prefix_count > 0 || o.client_lifetime_ms > 0) {
+
+    const bool has_client_options = given.client_name || given.access ||
+                                    given.prefix_count + given.write_prefix_count > 0 || given.client_lifetime_ms > 0;
+    if (has_client_options) {
         return lib_refuse(op, ERR_INVALID, "invite: a node has all rights; set `client` to limit a ticket");
     }
-    const struct client_message request = {.kind = CLIENT_INVITE, .u.invite = {o.lifetime_ms, o.uses}};
+    const struct client_message request = {.kind = CLIENT_INVITE, .u.invite = {given.lifetime_ms, given.uses}};
     return start_call(op, &request, "invite", CLIENT_EFFECT_IDEMPOTENT);
 }
 
 static int keep_ticket_text(struct shoal_op *op) {
-    const struct client_message *m;
+    const struct client_message *message;
     if (op->scratch.size > 0) {
         return 0;
     }
-    TRY(client_call_next(op->core, &m, NULL));
-    TRY(lib_scratch_reset(op, m->u.text.size + 1));
-    (void)lib_scratch_text(op, m->u.text.bytes, m->u.text.size);
+    TRY(client_call_next(op->core, &message, NULL));
+    TRY(lib_scratch_reset(op, message->u.text.size + 1));
+    (void)lib_scratch_text(op, message->u.text.bytes, message->u.text.size);
     return 0;
 }
 
@@ -335,18 +347,19 @@ struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name) {
 }
 
 struct shoal_op *shoal_client_set(struct shoal *s, const char *name, const struct shoal_invite_options *options) {
-    struct shoal_invite_options o;
+    struct shoal_invite_options given;
     struct access_rights rights;
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (!op) {
         return NULL;
     }
-    if (!options || !lib_options(options, &o, sizeof(o))) {
+    if (!options || !lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "shoal_client_set: " LIB_BAD_OPTIONS);
     }
-    if (!take_options(op, "client set", &o, &rights)) {
+    if (!take_options(op, "client set", &given, &rights)) {
         return op;
     }
+
     const struct client_message request = {.kind = CLIENT_SET_CLIENT,
                                            .u.grant = {.name = client_text_of(lib_or_empty(name)),
                                                        .access = rights.access,
@@ -368,13 +381,12 @@ struct shoal_op *shoal_whoami(struct shoal *s) {
 static int take_own_record(struct shoal_op *op, void *arg) {
     struct access_op *a = (struct access_op *)op;
     uint64_t expires_ms;
-    if (op->core->status == 0) {
-        a->record = *client_own_record(op->handle->core, &expires_ms);
-        describe_record(a, expires_ms);
-        a->client.ticket_id = "";
-        *(const struct shoal_client **)arg = &a->client;
-    }
-    return op->core->status;
+    TRY(op->core->status);
+    a->record = *client_own_record(op->handle->core, &expires_ms);
+    describe_record(a, expires_ms);
+    a->client.ticket_id = "";
+    *(const struct shoal_client **)arg = &a->client;
+    return 0;
 }
 
 int shoal_whoami_result(struct shoal_op *op, const struct shoal_client **ret_client) {
@@ -391,14 +403,18 @@ struct shoal_op *shoal_rights(struct shoal *s) {
 
 static int take_rights(struct shoal_op *op, void *arg) {
     struct access_op *a = (struct access_op *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     struct rows_reader rows;
+
     if (!a->client.name) {
-        int rc = client_call_next(op->core, &m, &rows);
+        int rc = client_call_next(op->core, &message, &rows);
         if (rc < 0 || rc == CLIENT_PENDING) {
             return rc;
         }
-        if (rc != 0 || m->kind != CLIENT_RECORDS_REPLY || rows_next(&rows, &a->record) != 0) {
+        if (rc != 0 || message->kind != CLIENT_RECORDS_REPLY) {
+            return lib_fail(op, ERR_PROTOCOL, "whoami: the response is malformed");
+        }
+        if (rows_next(&rows, &a->record) != 0) {
             return lib_fail(op, ERR_PROTOCOL, "whoami: the response is malformed");
         }
         describe_record(a, 0);

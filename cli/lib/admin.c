@@ -105,36 +105,39 @@ struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
                    [SHOAL_NODE_SET] = {"set", CLIENT_SET, CLIENT_EFFECT_ONCE},
                    [SHOAL_NODE_CHECK_STOP_HOST] = {"ok-to-stop", CLIENT_MAY_STOP_HOST, CLIENT_EFFECT_NONE},
                    [SHOAL_NODE_CHECK_STOP_ZONE] = {"ok-to-stop", CLIENT_MAY_STOP_ZONE, CLIENT_EFFECT_NONE}};
-    struct client_message m = {.kind = CLIENT_MEMBER, .u.member.node = node};
-    struct shoal_node_options o;
-    if ((node == 0 && s && shoal_is_remote(s)) || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_CHECK_STOP_ZONE) {
-        return request(s, "shoal_node_change", &m, CLIENT_EFFECT_NONE, "give a node's number and an action");
+
+    struct client_message message = {.kind = CLIENT_MEMBER, .u.member.node = node};
+    struct shoal_node_options given;
+    const bool lacks_node = node == 0 && s && shoal_is_remote(s);
+    if (lacks_node || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_CHECK_STOP_ZONE) {
+        return request(s, "shoal_node_change", &message, CLIENT_EFFECT_NONE, "give a node's number and an action");
     }
 
     const char *refusal = LIB_BAD_OPTIONS;
-    if (lib_options(options, &o, sizeof(o))) {
-        refusal = read_settings(&o, &m.u.member.settings);
+    if (lib_options(options, &given, sizeof(given))) {
+        refusal = read_settings(&given, &message.u.member.settings);
     }
-    m.u.member.action = (uint8_t)actions[action].action;
-    m.u.member.force = o.force;
-    m.u.member.keep_tickets = o.keep_tickets;
-    return request(s, actions[action].verb, &m, actions[action].effect, refusal);
+    message.u.member.action = (uint8_t)actions[action].action;
+    message.u.member.force = given.force;
+    message.u.member.keep_tickets = given.keep_tickets;
+    return request(s, actions[action].verb, &message, actions[action].effect, refusal);
 }
 
 struct shoal_op *shoal_node_check_remove(struct shoal *s, uint32_t node, bool force) {
-    const struct client_message m = {.kind = CLIENT_MEMBER,
-                                     .u.member = {.action = CLIENT_MAY_DISMISS, .node = node, .force = force}};
-    return request(s, "remove", &m, CLIENT_EFFECT_NONE, node == 0 ? "give a node's number" : NULL);
+    const struct client_message message = {.kind = CLIENT_MEMBER,
+                                           .u.member = {.action = CLIENT_MAY_DISMISS, .node = node, .force = force}};
+    return request(s, "remove", &message, CLIENT_EFFECT_NONE, node == 0 ? "give a node's number" : NULL);
 }
 
 struct shoal_op *shoal_scrub(struct shoal *s, bool start, uint64_t bytes_per_second) {
-    const struct client_message m = {.kind = CLIENT_SCRUB, .u.scrub = {.now = start, .rate_bytes = bytes_per_second}};
-    return request(s, "scrub", &m, CLIENT_EFFECT_ONCE, NULL);
+    const struct client_message message = {.kind = CLIENT_SCRUB,
+                                           .u.scrub = {.now = start, .rate_bytes = bytes_per_second}};
+    return request(s, "scrub", &message, CLIENT_EFFECT_ONCE, NULL);
 }
 
 struct shoal_op *shoal_bandwidth(struct shoal *s, uint64_t upload, uint64_t background) {
-    const struct client_message m = {.kind = CLIENT_BANDWIDTH, .u.bandwidth = {upload, background}};
-    return request(s, "bandwidth", &m, CLIENT_EFFECT_ONCE, NULL);
+    const struct client_message message = {.kind = CLIENT_BANDWIDTH, .u.bandwidth = {upload, background}};
+    return request(s, "bandwidth", &message, CLIENT_EFFECT_ONCE, NULL);
 }
 
 static int take_limits(struct shoal_op *op, void *ret_limits) {
@@ -164,8 +167,8 @@ struct shoal_op *shoal_metrics(struct shoal *s) {
 }
 
 struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node) {
-    const struct client_message m = {.kind = CLIENT_NODE_METRICS, .u.telemetry.node = node};
-    return request(s, "metrics", &m, CLIENT_EFFECT_NONE, NULL);
+    const struct client_message message = {.kind = CLIENT_NODE_METRICS, .u.telemetry.node = node};
+    return request(s, "metrics", &message, CLIENT_EFFECT_NONE, NULL);
 }
 
 static int take_metrics(struct shoal_op *op, void *ret_text) {
@@ -183,20 +186,21 @@ int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
 /* ---- the replica count ------------------------------------------------------------------------------------------ */
 
 struct shoal_op *shoal_replicas_set(struct shoal *s, uint32_t count, bool dry_run) {
-    const struct client_message m = {.kind = CLIENT_REPLICAS_SET,
-                                     .u.replicas_set = {.count = count, .dry_run = dry_run}};
+    const struct client_message message = {.kind = CLIENT_REPLICAS_SET,
+                                           .u.replicas_set = {.count = count, .dry_run = dry_run}};
     const char *refusal = NULL;
     if (count == 0 || count > SHOAL_REPLICAS_MAX) {
         refusal = "the replica count must be from 1 to 7";
     }
-    return request(s, "set", &m, dry_run ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE, refusal);
+    return request(s, "set", &message, dry_run ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE, refusal);
 }
 
 static int take_forecast(struct shoal_op *op, void *ret_forecast) {
     struct lib_admin_op *a = (struct lib_admin_op *)op;
     TRY(take_response(op, CLIENT_REPLICAS_SET));
-    const struct client_replicas_forecast *f = &a->response->u.forecast;
-    a->forecast = (struct shoal_replica_forecast){f->count_before, f->host_limit, f->bytes_before, f->bytes_after};
+    const struct client_replicas_forecast *forecast = &a->response->u.forecast;
+    a->forecast = (struct shoal_replica_forecast){forecast->count_before, forecast->host_limit, forecast->bytes_before,
+                                                  forecast->bytes_after};
     *(const struct shoal_replica_forecast **)ret_forecast = &a->forecast;
     return 0;
 }
@@ -213,12 +217,13 @@ _Static_assert((int)SHOAL_UPGRADE_SHOW == CLIENT_UPGRADE_SHOW && (int)SHOAL_UPGR
                "the public actions are those of the protocol");
 
 struct shoal_op *shoal_upgrade(struct shoal *s, int action) {
-    const struct client_message m = {.kind = CLIENT_UPGRADE, .u.upgrade.action = (uint8_t)action};
+    const struct client_message message = {.kind = CLIENT_UPGRADE, .u.upgrade.action = (uint8_t)action};
     const char *refusal = NULL;
     if (action < 0 || action >= CLIENT_UPGRADE_ACTIONS) {
         refusal = "unknown action";
     }
-    return request(s, "upgrade", &m, action == SHOAL_UPGRADE_SHOW ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE, refusal);
+    return request(s, "upgrade", &message, action == SHOAL_UPGRADE_SHOW ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE,
+                   refusal);
 }
 
 static int read_releases(struct lib_admin_op *a) {
@@ -233,18 +238,20 @@ static int read_releases(struct lib_admin_op *a) {
         return ERR_NOMEM;
     }
 
-    for (; (rc = rows_next(&rows, &a->releases[count].row)) == 0; count++) {
-        const struct client_member_versions *m = &a->releases[count].row;
+    while ((rc = rows_next(&rows, &a->releases[count].row)) == 0) {
+        const struct client_member_versions *row = &a->releases[count].row;
         a->releases[count].release =
-            (struct shoal_node_release){.number = m->node,
-                                        .name = m->name,
-                                        .reachable = m->reachable,
-                                        .release = m->versions.release,
-                                        .oldest = m->versions.oldest,
-                                        .newest = m->versions.newest,
-                                        .can_roll_back = m->versions.required < m->versions.newest};
+            (struct shoal_node_release){.number = row->node,
+                                        .name = row->name,
+                                        .reachable = row->reachable,
+                                        .release = row->versions.release,
+                                        .oldest = row->versions.oldest,
+                                        .newest = row->versions.newest,
+                                        .can_roll_back = row->versions.required < row->versions.newest};
         a->release_pointers[count] = &a->releases[count].release;
+        count++;
     }
+
     const struct node_versions *own = &a->response->u.versions.node;
     a->upgrade = (struct shoal_upgrade){
         .active = own->active, .held = own->held, .nodes = a->release_pointers, .node_count = count};

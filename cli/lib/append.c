@@ -17,7 +17,7 @@ static struct shoal_op *refuse(struct shoal *s, int status, const char *name, co
 }
 
 /* `sync` compares a recorded time, so it must follow the content. */
-static struct shoal_attributes touched(struct shoal_attributes attributes) {
+static struct shoal_attributes with_current_time(struct shoal_attributes attributes) {
     const bool has_time = attributes.mode != 0 || attributes.mtime_ns != 0;
     struct timespec now;
     if (has_time && clock_gettime(CLOCK_REALTIME, &now) == 0) {
@@ -56,19 +56,21 @@ struct shoal_op *shoal_upload_append(struct shoal *s, const struct shoal_file *b
     if ((base->attributes.mode & S_IFMT) != 0 && !S_ISREG(base->attributes.mode)) {
         return refuse(s, ERR_INVALID, base->name, "it is not a regular file; for a link, append to its target");
     }
+
     const struct shoal_piece pieces[] = {{.name = base->name, .version = base->version, .length = SHOAL_TO_END},
                                          {.part = 1, .length = size}};
-    struct shoal_change_options o = {
-        .size = sizeof(o), .if_version = base->version, .attributes = touched(base->attributes)};
+    struct shoal_change_options options = {
+        .size = sizeof(options), .if_version = base->version, .attributes = with_current_time(base->attributes)};
     struct shoal_op *op;
     struct buf space;
     buf_init(&space, SHOAL_SUMMARY_MAX + SHOAL_DETAILS_MAX);
+
     int rc = 0;
     if (base->system.summary_size > 0) {
-        rc = extend_record(base, id, size, &space, &o.system);
+        rc = extend_record(base, id, size, &space, &options.system);
     }
     if (rc == 0) {
-        op = shoal_upload_complete(s, base->name, id, pieces, sizeof(pieces) / sizeof(pieces[0]), &o);
+        op = shoal_upload_complete(s, base->name, id, pieces, sizeof(pieces) / sizeof(pieces[0]), &options);
     } else {
         op = refuse(s, rc, base->name, "its S3 metadata cannot be kept; write the file again as a whole");
     }

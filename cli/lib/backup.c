@@ -26,9 +26,8 @@ static int take_fence(struct shoal_op *op, void *ret_fence) {
     struct fence_entry row;
     TRY(client_fences_next(op->core, &row));
     TRY(lib_scratch_reset(op, row.id.size + 1));
-    l->fence = (struct shoal_fence){.id = (const uint8_t *)lib_scratch_text(op, row.id.bytes, row.id.size),
-                                    .id_size = row.id.size,
-                                    .token = row.fence.token};
+    const char *id = lib_scratch_text(op, row.id.bytes, row.id.size);
+    l->fence = (struct shoal_fence){.id = (const uint8_t *)id, .id_size = row.id.size, .token = row.fence.token};
     memcpy(l->fence.lock.bytes, row.fence.lock.bytes, sizeof(l->fence.lock.bytes));
     *(const struct shoal_fence **)ret_fence = &l->fence;
     return 0;
@@ -72,15 +71,15 @@ struct shoal_op *shoal_era(struct shoal *s, uint32_t at_least) {
 
 static int take_era(struct shoal_op *op, void *unused) {
     struct lib_era *e = (struct lib_era *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     (void)unused;
     if (e->known) {
         return 0;
     }
-    TRY(client_call_next(op->core, &m, NULL));
+    TRY(client_call_next(op->core, &message, NULL));
     e->known = true;
-    e->era = m->u.era.number;
-    memcpy(e->swarm.bytes, m->u.era.swarm, sizeof(e->swarm.bytes));
+    e->era = message->u.era.number;
+    memcpy(e->swarm.bytes, message->u.era.swarm, sizeof(e->swarm.bytes));
     return 0;
 }
 

@@ -43,15 +43,35 @@ static bool strip(struct word *word, const char *start) {
 
 static bool parse_key(struct word word, uint8_t out[32]) {
     char hex[HEX_DIGITS + 1];
-    bool valid = (size_t)snprintf(hex, sizeof(hex), "%.*s", (int)word.size, word.bytes) == HEX_DIGITS &&
-                 hex_decode(hex, 32, out) == 0;
+    bool valid = false;
+
+    const size_t size = (size_t)snprintf(hex, sizeof(hex), "%.*s", (int)word.size, word.bytes);
+    if (size == HEX_DIGITS) {
+        valid = hex_decode(hex, HEX_DIGITS / 2, out) == 0;
+    }
     explicit_bzero(hex, sizeof(hex));
     return valid;
 }
 
+static bool parse_identity(struct word word, struct identity *out) {
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    bool valid = parse_key(word, seed);
+    if (valid) {
+        valid = identity_from_seed(seed, out) == 0;
+    }
+    explicit_bzero(seed, sizeof(seed));
+    return valid;
+}
+
+/* The word is KEY@ADDRESS. */
 static bool parse_node(struct word word, struct lib_target *target) {
-    if (target->endpoint_count == CLIENT_ENDPOINTS_MAX || word.size <= HEX_DIGITS + 1 ||
-        word.bytes[HEX_DIGITS] != '@' || word.size - HEX_DIGITS > CLIENT_ENDPOINT_SIZE) {
+    if (target->endpoint_count == CLIENT_ENDPOINTS_MAX) {
+        return false;
+    }
+    if (word.size <= HEX_DIGITS + 1 || word.bytes[HEX_DIGITS] != '@') {
+        return false;
+    }
+    if (word.size - HEX_DIGITS > CLIENT_ENDPOINT_SIZE) {
         return false;
     }
     struct client_endpoint *endpoint = &target->endpoints[target->endpoint_count++];
@@ -83,8 +103,10 @@ bool credentials_set_peer(struct lib_target *target, const char *address, size_t
             target->endpoints[kept++] = target->endpoints[i];
         }
     }
-    target->endpoint_count = kept + !removes;
+
+    target->endpoint_count = kept;
     if (!removes) {
+        target->endpoint_count++;
         memmove(&target->endpoints[1], &target->endpoints[0], kept * sizeof(peer));
         target->endpoints[0] = peer;
     }
@@ -93,33 +115,36 @@ bool credentials_set_peer(struct lib_target *target, const char *address, size_t
 
 /* Ignores unknown words, which later releases may add. */
 static bool parse_words(const char *text, struct lib_target *target) {
-    struct client_credentials *c = &target->credentials;
-    uint8_t seed[IDENTITY_SEED_SIZE];
+    struct client_credentials *credentials = &target->credentials;
     bool valid = true;
     bool has_swarm = false;
     bool has_key = false;
     bool has_node = false;
+
     for (struct word word; valid && next_word(&text, &word);) {
         if (strip(&word, "swarm=")) {
-            valid = has_swarm = parse_key(word, c->swarm);
+            has_swarm = true;
+            valid = parse_key(word, credentials->swarm);
         } else if (strip(&word, "key=")) {
-            valid = has_key = parse_key(word, seed) && identity_from_seed(seed, &c->identity) == 0;
+            has_key = true;
+            valid = parse_identity(word, &credentials->identity);
         } else if (strip(&word, "txn-ids=")) {
-            valid = (size_t)snprintf(c->txn_ids, sizeof(c->txn_ids), "%.*s", (int)word.size, word.bytes) <
-                    sizeof(c->txn_ids);
+            valid = (size_t)snprintf(credentials->txn_ids, sizeof(credentials->txn_ids), "%.*s", (int)word.size,
+                                     word.bytes) < sizeof(credentials->txn_ids);
         } else if (strip(&word, "node=")) {
-            valid = has_node = parse_node(word, target);
+            has_node = true;
+            valid = parse_node(word, target);
         } else if (strip(&word, "peer=")) {
             valid = credentials_set_peer(target, word.bytes, word.size);
         }
     }
-    explicit_bzero(seed, sizeof(seed));
-    return valid && has_swarm && has_key && c->txn_ids[0] != '\0' && has_node;
+    return valid && has_swarm && has_key && credentials->txn_ids[0] != '\0' && has_node;
 }
 
 static int parse_text(const char *text, const char *source, struct lib_target *out) {
     struct word first;
-    if (!next_word(&text, &first) || !strip(&first, FORMAT_NAME)) {
+    (void)next_word(&text, &first);
+    if (!strip(&first, FORMAT_NAME)) {
         return lib_set_error(ERR_INVALID,
                              "%s: no credentials found; they start with '" FORMAT "' and are printed by "
                              "'shoal login --print TICKET'",
@@ -128,6 +153,7 @@ static int parse_text(const char *text, const char *source, struct lib_target *o
     if (!strip(&first, "1") || first.size > 0) {
         return lib_set_error(ERR_VERSION, "%s: the credentials are from a newer release; upgrade this program", source);
     }
+
     out->remote = true;
     if (!parse_words(text, out)) {
         return lib_set_error(
@@ -155,6 +181,7 @@ void credentials_format(const struct lib_target *target, char separator, char ou
     char swarm[HEX_DIGITS + 1], hex[HEX_DIGITS + 1];
     hex_encode(target->credentials.swarm, SWARM_ID_SIZE, swarm);
     hex_encode(target->credentials.identity.seed, IDENTITY_SEED_SIZE, hex);
+
     size_t size = (size_t)snprintf(out, CREDENTIALS_TEXT_SIZE, FORMAT "%cswarm=%s%ckey=%s%ctxn-ids=%s", separator,
                                    swarm, separator, hex, separator, target->credentials.txn_ids);
     for (uint32_t i = 0; i < target->endpoint_count; i++) {

@@ -71,11 +71,14 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
 static int load_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
     char path[KEY_PATH_SIZE], cause[128];
     struct stat st;
+
     if (!find_path(bucket, path)) {
         return ERR_NOT_FOUND;
     }
     if (lstat(path, &st) != 0) {
-        if (errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ELOOP || errno == ENAMETOOLONG) {
+        const bool is_absent =
+            errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ELOOP || errno == ENAMETOOLONG;
+        if (is_absent) {
             return ERR_NOT_FOUND;
         }
         (void)snprintf(error, CLIENT_ERROR_MAX,
@@ -112,6 +115,7 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
                                                    "with the shoal command on a machine that has the key",
                                         .reads_ciphertext = true}};
+
     if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_CIPHERTEXT) {
         return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");
     }
@@ -142,6 +146,7 @@ struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
     if (!bucket) {
         bucket = "";
     }
+
     const char *slash = strchr(bucket, '/');
     unsigned partition = NAME_PARTITIONS;
     struct name parsed;
@@ -153,6 +158,7 @@ struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
         }
         bucket = parsed.bucket;
     }
+
     struct shoal_op *op = lib_begin(s, &key_id_family);
     if (!op) {
         return NULL;
@@ -161,13 +167,13 @@ struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
 }
 
 static int keep_kind(struct lib_key_id_op *k) {
-    const struct client_message *m;
+    const struct client_message *message;
     if (k->known) {
         return 0;
     }
-    TRY(client_call_next(k->base.core, &m, NULL));
+    TRY(client_call_next(k->base.core, &message, NULL));
     k->known = true;
-    k->kind = m->u.bucket.change.kind;
+    k->kind = message->u.bucket.change.kind;
     return 0;
 }
 
@@ -245,6 +251,7 @@ static int parse_key(const char *text, size_t size, struct bucket_key *out) {
         return lib_set_error(ERR_INVALID, "the recovery key is incomplete or mistyped; it is '" BUCKET_KEY_PREFIX
                                           "' and 16 groups of 4 characters");
     }
+
     int rc = 0;
     if (out) {
         rc = bucket_key_derive(secret, out);
@@ -277,12 +284,16 @@ static bool unique_path(const char *path, const char *suffix, char out[PATH_MAX]
 /* link(2) never replaces a key that another process has just stored. Returns ERR_EXISTS without a message. */
 static int create_key_file(const char *path, const struct sys_file *file) {
     char temporary[PATH_MAX];
-    if (!sys_make_parents(path, S_IRWXU) || !unique_path(path, "new", temporary)) {
+    if (!sys_make_parents(path, S_IRWXU)) {
+        return file_failed("write", path);
+    }
+    if (!unique_path(path, "new", temporary)) {
         return file_failed("write", path);
     }
     if (!sys_create_file(AT_FDCWD, temporary, file)) {
         return file_failed("write", path);
     }
+
     int rc = 0;
     if (link(temporary, path) != 0 || !sys_sync_parent(AT_FDCWD, path)) {
         if (errno == EEXIST) {
@@ -319,15 +330,18 @@ int shoal_bucket_key_import(const char *bucket, const char *text, size_t size) {
     if (rc != 0) {
         goto done;
     }
+
     rc = store_key(path, &key);
     if (rc != ERR_EXISTS) {
         goto done;
     }
-    if (load_key(bucket, &stored, error) == 0 && is_same_key(&stored, &key)) {
+    const int load_status = load_key(bucket, &stored, error);
+    if (load_status == 0 && is_same_key(&stored, &key)) {
         rc = 0;
     } else {
         (void)lib_set_error(rc, "%s holds another key; run 'shoal bucket key forget %s' first", path, bucket);
     }
+
 done:
     bucket_key_release(&key);
     bucket_key_release(&stored);
@@ -337,6 +351,7 @@ done:
 int shoal_bucket_key_export(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE]) {
     char path[KEY_PATH_SIZE], error[CLIENT_ERROR_MAX];
     struct bucket_key key;
+
     TRY(checked_path(bucket, path));
     const int rc = load_key(bucket, &key, error);
     if (rc == 0) {

@@ -9,7 +9,8 @@
 #include "cli/lib/system_dir.h"
 #include "crypto/errors.h"
 
-static int set_dir(struct client_endpoint *endpoint, const char *dir) {
+static int add_dir(struct lib_target *target, const char *dir) {
+    struct client_endpoint *endpoint = &target->endpoints[target->endpoint_count++];
     if (!dir || dir[0] == '\0') {
         return lib_set_error(ERR_INVALID, "the name of a data directory is empty");
     }
@@ -69,15 +70,23 @@ static int find_default(struct lib_target *out) {
         size = snprintf(dir, sizeof(dir), "%s/.local/share/shoal", home);
     }
     bool has_home = size > 0 && (size_t)size < sizeof(dir);
-    bool has_node = (has_home && has_entry(dir, NODE_SOCKET_NAME)) || system_node_find(dir, sizeof(dir)) ||
-                    (has_home && has_entry(dir, "identity"));
+
+    /* The user's running node comes first, then the system's node, and then the user's stopped node. */
+    bool has_node = has_home && has_entry(dir, NODE_SOCKET_NAME);
+    if (!has_node) {
+        has_node = system_node_find(dir, sizeof(dir));
+    }
+    if (!has_node) {
+        has_node = has_home && has_entry(dir, "identity");
+    }
+
     if (!has_node && login_list(names, sizeof(names)) > 0) {
         return find_only_login(out);
     }
     if (!has_node && !has_home) {
         return lib_set_error(ERR_INVALID, "cannot determine the data directory; set SHOAL_DATA");
     }
-    return set_dir(&out->endpoints[out->endpoint_count++], dir);
+    return add_dir(out, dir);
 }
 
 static int find_dirs(const struct shoal_open_options *options, struct lib_target *out) {
@@ -85,14 +94,16 @@ static int find_dirs(const struct shoal_open_options *options, struct lib_target
         return lib_set_error(ERR_TOO_LARGE, "a handle may have at most %d nodes", CLIENT_ENDPOINTS_MAX);
     }
     for (size_t i = 0; i < options->dir_count; i++) {
-        TRY(set_dir(&out->endpoints[out->endpoint_count++], options->dirs ? options->dirs[i] : NULL));
+        TRY(add_dir(out, options->dirs ? options->dirs[i] : NULL));
     }
     return 0;
 }
 
 static int find_nodes(const struct shoal_open_options *options, struct lib_target *out) {
-    if ((options->dir_count > 0) + (options->swarm != NULL) + (options->credentials != NULL) > 1 ||
-        (options->dir_count > 0 && options->remote)) {
+    const bool names_remote = options->swarm || options->credentials || options->remote;
+    const bool conflicts = (options->dir_count > 0 && names_remote) || (options->swarm && options->credentials);
+
+    if (conflicts) {
         return lib_set_error(ERR_INVALID, "shoal_open: set only one of `dirs`, `swarm` and `credentials`");
     }
     if (options->dir_count > 0) {
@@ -105,7 +116,7 @@ static int find_nodes(const struct shoal_open_options *options, struct lib_targe
         return credentials_parse(options->credentials, "shoal_open", out);
     }
     if (!options->remote && variable("SHOAL_DATA")) {
-        return set_dir(&out->endpoints[out->endpoint_count++], variable("SHOAL_DATA"));
+        return add_dir(out, variable("SHOAL_DATA"));
     }
     if (options->remote || shoal_environment_is_remote()) {
         return find_remote(out);
@@ -114,10 +125,13 @@ static int find_nodes(const struct shoal_open_options *options, struct lib_targe
 }
 
 int lib_set_peer(struct lib_target *target, const char *peer) {
-    if (peer && !target->remote) {
+    if (!peer) {
+        return 0;
+    }
+    if (!target->remote) {
         return lib_set_error(ERR_INVALID, "shoal_open: `peer` needs a login or credentials");
     }
-    if (peer && !credentials_set_peer(target, peer, strlen(peer))) {
+    if (!credentials_set_peer(target, peer, strlen(peer))) {
         return lib_set_error(ERR_INVALID,
                              "invalid peer address: expected the HOST:PORT of a node, such as shoal.example.org:7440");
     }

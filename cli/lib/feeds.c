@@ -29,19 +29,25 @@ static struct shoal_op *request(struct shoal *s, const struct shoal_feed *feed, 
         return NULL;
     }
     struct name *bucket = &((struct lib_feed_op *)op)->bucket;
-    if (!feed || !feed->bucket || name_set_bucket(bucket, feed->bucket, strlen(feed->bucket)) != 0 ||
-        partition >= NAME_PARTITIONS) {
+    int rc = ERR_INVALID;
+    if (feed && feed->bucket) {
+        rc = name_set_bucket(bucket, feed->bucket, strlen(feed->bucket));
+    }
+    if (rc != 0 || partition >= NAME_PARTITIONS) {
         return lib_refuse(op, ERR_INVALID, "feed: give a bucket, and a partition below %d", NAME_PARTITIONS);
     }
-    struct client_message m = {.kind = CLIENT_FEED,
-                               .u.feed = {.action = (uint8_t)action,
-                                          .created_ms = feed->created_ms,
-                                          .serial = feed->serial,
-                                          .partition = (uint8_t)partition,
-                                          .sequence = sequence}};
-    memcpy(m.u.feed.bucket, bucket->bucket, bucket->bucket_size);
-    const struct client_call_params params = {
-        .request = &m, .verb = "feed", .effect = action == FEED_READ ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_IDEMPOTENT};
+
+    struct client_message message = {.kind = CLIENT_FEED,
+                                     .u.feed = {.action = (uint8_t)action,
+                                                .created_ms = feed->created_ms,
+                                                .serial = feed->serial,
+                                                .partition = (uint8_t)partition,
+                                                .sequence = sequence}};
+    memcpy(message.u.feed.bucket, bucket->bucket, bucket->bucket_size);
+    const struct client_call_params params = {.request = &message,
+                                              .verb = "feed",
+                                              .effect =
+                                                  action == FEED_READ ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_IDEMPOTENT};
     return lib_started(op, client_call(s->core, NULL, &params));
 }
 
@@ -63,11 +69,12 @@ struct shoal_op *shoal_feed_trim(struct shoal *s, const struct shoal_feed *feed,
 
 static int take_state(struct shoal_op *op, void *ret_state) {
     struct lib_feed_op *f = (struct lib_feed_op *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     if (!f->has_page) {
-        TRY(client_call_next(op->core, &m, &f->rows));
+        TRY(client_call_next(op->core, &message, &f->rows));
         f->has_page = true;
-        f->state = (struct shoal_feed_state){.count = m->u.feed_state.count, .ended = m->u.feed_state.ended};
+        f->state =
+            (struct shoal_feed_state){.count = message->u.feed_state.count, .ended = message->u.feed_state.ended};
     }
     *(const struct shoal_feed_state **)ret_state = &f->state;
     return 0;

@@ -63,6 +63,7 @@ static const char *apply_fence(const struct shoal_change_options *options, struc
     if (options->fence_token == 0 || options->fence_token == FENCE_NONE) {
         return NULL;
     }
+
     int size = -1;
     if (options->fence_lock) {
         size = snprintf(space, sizeof(space), LOCK_SPACES "%s", options->fence_lock);
@@ -93,8 +94,10 @@ const char *lib_apply_system(const struct shoal_system *system, const struct sho
     if (!lock) {
         return NULL;
     }
-    if (lock->retention < 0 || lock->retention > RETENTION_COMPLIANCE ||
-        (lock->retention == RETENTION_NONE) != (lock->until_ms == 0)) {
+
+    const bool is_unknown = lock->retention < 0 || lock->retention > RETENTION_COMPLIANCE;
+    const bool is_incomplete = (lock->retention == RETENTION_NONE) != (lock->until_ms == 0);
+    if (is_unknown || is_incomplete) {
         return "a retention needs both a mode and a date";
     }
     out->lock = (struct object_lock){(uint8_t)lock->retention, lock->until_ms, lock->legal_hold};
@@ -104,7 +107,7 @@ const char *lib_apply_system(const struct shoal_system *system, const struct sho
 static const char *apply_attributes(const struct shoal_change_options *options, struct attributes *out,
                                     struct buf *space) {
     const struct shoal_attributes *attributes = &options->attributes;
-    struct cbor_reader r;
+    struct cbor_reader reader;
     size_t size;
     *out = attributes_of(attributes);
     if (options->meta_count == 0) {
@@ -126,13 +129,14 @@ static const char *apply_attributes(const struct shoal_change_options *options, 
         return "the metadata takes more than 2048 bytes";
     }
 
-    cbor_reader_init(&r, space->bytes, space->size);
-    for (uint64_t left = cbor_get_array(&r, ATTRIBUTES_USER_MAX); left > 0; left--) {
-        (void)cbor_get_text(&r, ATTRIBUTES_USER_MAX, &size);
+    /* The decoder checks that each text is UTF-8. */
+    cbor_reader_init(&reader, space->bytes, space->size);
+    for (uint64_t left = cbor_get_array(&reader, ATTRIBUTES_USER_MAX); left > 0; left--) {
+        (void)cbor_get_text(&reader, ATTRIBUTES_USER_MAX, &size);
     }
     out->user = space->bytes;
     out->user_size = space->size;
-    return r.error ? "the metadata is not UTF-8" : NULL;
+    return reader.error ? "the metadata is not UTF-8" : NULL;
 }
 
 /* An option that a request cannot carry is refused, because ignoring a condition or a fence would be unsafe. */
@@ -142,6 +146,7 @@ static bool supports(const struct shoal_change_options *options, enum client_kin
     bool has_attributes = options->attributes.mode || options->attributes.mtime_ns || options->attributes.user_size ||
                           options->meta_count;
     const bool has_version = is_set(&options->version);
+
     const bool has_condition = is_set(&options->if_version);
     if (options->if_absent && (removes || has_condition)) {
         return false;
@@ -152,7 +157,10 @@ static bool supports(const struct shoal_change_options *options, enum client_kin
     if (options->fence_token != 0 && (kind == CLIENT_COMPOSE || kind == CLIENT_RESTORE)) {
         return false;
     }
-    if ((has_attributes && !stores) || (options->purge && !removes)) {
+    if (has_attributes && !stores) {
+        return false;
+    }
+    if (options->purge && !removes) {
         return false;
     }
     if (has_version && !removes && kind != CLIENT_RESTORE) {
@@ -166,6 +174,7 @@ static bool supports_object_options(const struct shoal_change_options *options, 
     bool removes = kind == CLIENT_RM;
     bool has_system = options->system.summary_size || options->system.details_size || options->lock.retention ||
                       options->lock.legal_hold;
+
     if (options->as_object && !stores && !removes) {
         return false;
     }
@@ -184,9 +193,8 @@ static bool supports_upload_options(const struct shoal_change_options *options, 
     if (!is_set(&options->upload) && options->part == 0) {
         return is_plain || message->kind != CLIENT_UPLOAD_BEGIN;
     }
-    return (message->kind == CLIENT_PUT ||
-            (message->kind == CLIENT_COMPOSE_PIECES && !upload_ref_is_set(&message->u.put.upload))) &&
-           is_plain;
+    const bool composes_part = message->kind == CLIENT_COMPOSE_PIECES && !upload_ref_is_set(&message->u.put.upload);
+    return (message->kind == CLIENT_PUT || composes_part) && is_plain;
 }
 
 const char *lib_apply_change_options(const struct shoal_change_options *options, struct client_message *message,
@@ -210,6 +218,7 @@ const char *lib_apply_change_options(const struct shoal_change_options *options,
         message->u.copy.condition = condition;
         return apply_fence(options, &message->u.copy.fence);
     }
+
     if (is_set(&options->upload) || options->part > 0) {
         if (!is_set(&options->upload) || options->part == 0 || options->part > SHOAL_PARTS_MAX) {
             return "a part needs the id of an upload, and a number from 1 to 10000";
@@ -243,34 +252,35 @@ const char *lib_apply_change_options(const struct shoal_change_options *options,
 }
 
 const char *lib_apply_update_options(const struct shoal_update_options *options, struct client_message *message) {
-    struct attributes_update *u = &message->u.update.change;
+    struct attributes_update *update = &message->u.update.change;
     memcpy(message->u.update.version, options->version.bytes, sizeof(message->u.update.version));
     message->u.update.as_object = options->as_object;
-    *u = (struct attributes_update){.if_revision = options->if_revision,
-                                    .bypass_governance = options->bypass_governance};
+    *update = (struct attributes_update){.if_revision = options->if_revision,
+                                         .bypass_governance = options->bypass_governance};
     if (options->attributes) {
-        u->parts |= UPDATE_ATTRIBUTES;
-        u->to = attributes_of(options->attributes);
+        update->parts |= UPDATE_ATTRIBUTES;
+        update->to = attributes_of(options->attributes);
     }
     if (options->system) {
-        u->parts |= UPDATE_SYSTEM;
+        update->parts |= UPDATE_SYSTEM;
     }
     if (options->retention) {
-        u->parts |= UPDATE_RETENTION;
+        update->parts |= UPDATE_RETENTION;
     }
     if (options->legal_hold) {
-        u->parts |= UPDATE_LEGAL_HOLD;
+        update->parts |= UPDATE_LEGAL_HOLD;
     }
-    if (u->parts == 0) {
+    if (update->parts == 0) {
         return "the update changes nothing";
     }
-    if (u->to.user_size > ATTRIBUTES_USER_MAX) {
+    if (update->to.user_size > ATTRIBUTES_USER_MAX) {
         return "the attributes take more than 2048 bytes";
     }
+
     const char *reason = lib_apply_system(options->system ? options->system : &(const struct shoal_system){0},
-                                          options->retention, &u->to.system);
-    u->to.system.lock.legal_hold = options->legal_hold && *options->legal_hold;
-    u->to.system.revision = options->revision;
+                                          options->retention, &update->to.system);
+    update->to.system.lock.legal_hold = options->legal_hold && *options->legal_hold;
+    update->to.system.revision = options->revision;
     return reason;
 }
 
@@ -297,14 +307,14 @@ void lib_describe_system(struct client_op *op, struct shoal_file *file, const st
 
 /* A terminated text is no longer than its encoding. Nodes do not validate the pairs, so a malformed one ends them. */
 int lib_describe_file(struct shoal_op *op, struct shoal_file *file, struct client_text name) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     size_t user_size = file->attributes.user_size;
     size_t key_size = 0;
     size_t value_size = 0;
-    cbor_reader_init(&r, file->attributes.user, user_size);
+    cbor_reader_init(&reader, file->attributes.user, user_size);
     size_t count = 0;
     if (user_size > 0) {
-        count = (size_t)cbor_get_array(&r, user_size) / 2;
+        count = (size_t)cbor_get_array(&reader, user_size) / 2;
     }
     if (lib_scratch_reset(op, count * sizeof(struct shoal_meta) + user_size + name.size + 2) != 0) {
         return ERR_NOMEM;
@@ -315,13 +325,14 @@ int lib_describe_file(struct shoal_op *op, struct shoal_file *file, struct clien
         meta = (void *)buf_extend(&op->scratch, count * sizeof(*meta));
     }
     file->name = lib_scratch_text(op, name.bytes, name.size);
+
     const char *slash = strchr(file->name, '/');
     file->key = slash ? slash + 1 : file->name;
     file->meta = meta;
     for (file->meta_count = 0; file->meta_count < count; file->meta_count++) {
-        const char *key = cbor_get_text(&r, user_size, &key_size);
-        const char *value = cbor_get_text(&r, user_size, &value_size);
-        if (r.error) {
+        const char *key = cbor_get_text(&reader, user_size, &key_size);
+        const char *value = cbor_get_text(&reader, user_size, &value_size);
+        if (reader.error) {
             break;
         }
         meta[file->meta_count].key = lib_scratch_text(op, key, key_size);

@@ -44,11 +44,13 @@ static const struct lib_family file_family = {
 
 /* Returns true with the handle locked. Otherwise *ret_op is the result for the caller. */
 static bool begin(struct shoal *s, enum client_kind kind, const char *name, struct shoal_op **ret_op) {
-    struct shoal_op *op = *ret_op = lib_begin(s, &file_family);
+    struct shoal_op *op = lib_begin(s, &file_family);
+    *ret_op = op;
     struct lib_file_op *f = (struct lib_file_op *)op;
     if (!op) {
         return false;
     }
+
     f->kind = kind;
     if (!name) {
         (void)lib_refuse(op, ERR_INVALID, "the name of the file is NULL");
@@ -58,6 +60,7 @@ static bool begin(struct shoal *s, enum client_kind kind, const char *name, stru
         (void)lib_refuse(op, ERR_TOO_LARGE, "%.64s...: a name has at most %d bytes", name, SHOAL_NAME_MAX);
         return false;
     }
+
     f->name = strdup(name);
     if (!f->name) {
         (void)lib_started(op, NULL);
@@ -69,7 +72,7 @@ static bool begin(struct shoal *s, enum client_kind kind, const char *name, stru
 /* `body` is NULL for a request without a stream, and for a PUT that the caller streams. */
 static struct shoal_op *change(struct shoal *s, const char *name, struct client_message *message,
                                const struct buf *body, const struct shoal_change_options *options) {
-    struct shoal_change_options o;
+    struct shoal_change_options given;
     struct shoal_op *op;
     struct buf space;
     if (!begin(s, message->kind, name, &op)) {
@@ -79,18 +82,19 @@ static struct shoal_op *change(struct shoal *s, const char *name, struct client_
     struct lib_file_op *f = (struct lib_file_op *)op;
     buf_init(&space, ATTRIBUTES_USER_MAX);
     const char *reason = LIB_BAD_OPTIONS;
-    if (lib_options(options, &o, sizeof(o))) {
-        reason = lib_apply_change_options(&o, message, &space);
+    if (lib_options(options, &given, sizeof(given))) {
+        reason = lib_apply_change_options(&given, message, &space);
     }
+
     f->streams = message->kind == CLIENT_PUT && !body;
     if (space.error == ERR_NOMEM) {
         (void)lib_started(op, NULL);
     } else if (reason) {
         (void)lib_refuse(op, ERR_INVALID, "%s: %s", name, reason);
     } else if (f->streams) {
-        message->u.put.size = o.expected_size ? o.expected_size : CLIENT_SIZE_UNKNOWN;
-        message->u.put.offered = o.offer_digests;
-        (void)lib_started(op, client_put(s->core, NULL, message, o.rewindable));
+        message->u.put.size = given.expected_size ? given.expected_size : CLIENT_SIZE_UNKNOWN;
+        message->u.put.offered = given.offer_digests;
+        (void)lib_started(op, client_put(s->core, NULL, message, given.rewindable));
     } else {
         (void)lib_started(op, client_file_request(s->core, NULL, message, body));
     }
@@ -113,8 +117,8 @@ struct shoal_op *shoal_put_bytes(struct shoal *s, const char *name, const void *
         uint8_t *bytes;
     } content = {.given = bytes};
     const struct buf body = {.bytes = content.bytes, .size = size};
-    struct client_message m = {.kind = CLIENT_PUT, .u.put = {.name = text_of(name), .size = size}};
-    return change(s, name, &m, &body, options);
+    struct client_message request = {.kind = CLIENT_PUT, .u.put = {.name = text_of(name), .size = size}};
+    return change(s, name, &request, &body, options);
 }
 
 struct shoal_op *shoal_remove(struct shoal *s, const char *name, const struct shoal_change_options *options) {
@@ -133,15 +137,15 @@ struct shoal_op *shoal_restore(struct shoal *s, const char *name, const struct s
 
 struct shoal_op *shoal_copy(struct shoal *s, const char *from, const char *to,
                             const struct shoal_change_options *options) {
-    struct client_message m = {.kind = CLIENT_COPY, .u.copy = {.from = text_of(from), .to = text_of(to)}};
-    return change(s, to, &m, NULL, options);
+    struct client_message request = {.kind = CLIENT_COPY, .u.copy = {.from = text_of(from), .to = text_of(to)}};
+    return change(s, to, &request, NULL, options);
 }
 
 struct shoal_op *shoal_move(struct shoal *s, const char *from, const char *to,
                             const struct shoal_change_options *options) {
-    struct client_message m = {.kind = CLIENT_COPY,
-                               .u.copy = {.from = text_of(from), .to = text_of(to), .moves = true}};
-    return change(s, to, &m, NULL, options);
+    struct client_message request = {.kind = CLIENT_COPY,
+                                     .u.copy = {.from = text_of(from), .to = text_of(to), .moves = true}};
+    return change(s, to, &request, NULL, options);
 }
 
 static struct shoal_op *refuse(struct shoal *s, int status, const char *message) {
@@ -157,9 +161,11 @@ static void encode_piece(const struct shoal_piece *given, struct buf *body) {
                           .offset = given->offset,
                           .length = given->length,
                           .part = given->part};
+
     memcpy(piece.version, given->version.bytes, sizeof(piece.version));
-    if (given->part > SHOAL_PARTS_MAX || (piece.name.size == 0) == (given->part == 0) ||
-        (given->name && shoal_check_name(given->name, piece.name.size, NULL) != 0)) {
+    const bool is_ambiguous = (piece.name.size == 0) == (given->part == 0);
+    const bool has_bad_name = given->name && shoal_check_name(given->name, piece.name.size, NULL) != 0;
+    if (given->part > SHOAL_PARTS_MAX || is_ambiguous || has_bad_name) {
         if (!body->error) {
             body->error = ERR_INVALID;
         }
@@ -188,14 +194,17 @@ static struct shoal_op *compose(struct shoal *s, const char *name, struct client
 /* Older nodes take only a line for each name, and no fence. */
 struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *const *parts, size_t part_count,
                                const struct shoal_change_options *options) {
-    struct shoal_change_options o;
+    struct shoal_change_options given;
     struct buf body;
-    bool as_lines = !lib_options(options, &o, sizeof(o)) || (o.fence_token == 0 && o.part == 0);
+    const bool has_options = lib_options(options, &given, sizeof(given));
+    bool as_lines = !has_options || (given.fence_token == 0 && given.part == 0);
     for (size_t i = 0; i < part_count; i++) {
         if (!parts || !parts[i]) {
             return refuse(s, ERR_INVALID, "compose: the name of a part is NULL");
         }
-        as_lines = as_lines && !strchr(parts[i], '\n');
+        if (strchr(parts[i], '\n')) {
+            as_lines = false;
+        }
     }
 
     buf_init(&body, as_lines ? SIZE_MAX : PIECES_BYTES_MAX);
@@ -207,21 +216,22 @@ struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *co
             encode_piece(&(const struct shoal_piece){.name = parts[i], .length = SHOAL_TO_END}, &body);
         }
     }
-    struct client_message m = {.kind = as_lines ? CLIENT_COMPOSE : CLIENT_COMPOSE_PIECES, .u.put.name = text_of(name)};
-    return compose(s, name, &m, &body, options);
+    struct client_message request = {.kind = as_lines ? CLIENT_COMPOSE : CLIENT_COMPOSE_PIECES,
+                                     .u.put.name = text_of(name)};
+    return compose(s, name, &request, &body, options);
 }
 
 static struct shoal_op *compose_pieces(struct shoal *s, const char *name, const struct shoal_version *upload,
                                        const struct shoal_piece *pieces, size_t count,
                                        const struct shoal_change_options *options) {
-    struct client_message m = {.kind = CLIENT_COMPOSE_PIECES, .u.put.name = text_of(name)};
+    struct client_message request = {.kind = CLIENT_COMPOSE_PIECES, .u.put.name = text_of(name)};
     struct buf body;
-    memcpy(m.u.put.upload.id, upload->bytes, sizeof(m.u.put.upload.id));
+    memcpy(request.u.put.upload.id, upload->bytes, sizeof(request.u.put.upload.id));
     buf_init(&body, PIECES_BYTES_MAX);
     for (size_t i = 0; pieces && i < count && !body.error; i++) {
         encode_piece(&pieces[i], &body);
     }
-    return compose(s, name, &m, &body, options);
+    return compose(s, name, &request, &body, options);
 }
 
 struct shoal_op *shoal_compose_pieces(struct shoal *s, const char *name, const struct shoal_piece *pieces, size_t count,
@@ -234,8 +244,8 @@ struct shoal_op *shoal_compose_pieces(struct shoal *s, const char *name, const s
 #define NO_UPLOAD_ID "the id of the upload is missing"
 
 struct shoal_op *shoal_upload_begin(struct shoal *s, const char *name, const struct shoal_change_options *options) {
-    struct client_message m = {.kind = CLIENT_UPLOAD_BEGIN, .u.put.name = text_of(name)};
-    return change(s, name, &m, NULL, options);
+    struct client_message request = {.kind = CLIENT_UPLOAD_BEGIN, .u.put.name = text_of(name)};
+    return change(s, name, &request, NULL, options);
 }
 
 struct shoal_op *shoal_upload_complete(struct shoal *s, const char *name, const struct shoal_version *id,
@@ -248,57 +258,58 @@ struct shoal_op *shoal_upload_complete(struct shoal *s, const char *name, const 
 }
 
 struct shoal_op *shoal_upload_abort(struct shoal *s, const char *name, const struct shoal_version *id) {
-    struct client_message m = {.kind = CLIENT_UPLOAD_ABORT, .u.put.name = text_of(name)};
+    struct client_message request = {.kind = CLIENT_UPLOAD_ABORT, .u.put.name = text_of(name)};
     if (!lib_version_is_set(id)) {
         return refuse(s, ERR_INVALID, "abort: " NO_UPLOAD_ID);
     }
-    memcpy(m.u.put.upload.id, id->bytes, sizeof(m.u.put.upload.id));
-    return change(s, name, &m, NULL, NULL);
+    memcpy(request.u.put.upload.id, id->bytes, sizeof(request.u.put.upload.id));
+    return change(s, name, &request, NULL, NULL);
 }
 
 struct shoal_op *shoal_upload_stat(struct shoal *s, const char *name, const struct shoal_version *id, uint32_t part) {
-    struct client_message m = {.kind = CLIENT_STAT, .u.get = {.name = text_of(name), .upload.part = part}};
+    struct client_message request = {.kind = CLIENT_STAT, .u.get = {.name = text_of(name), .upload.part = part}};
     struct shoal_op *op;
     if (!lib_version_is_set(id) || part > SHOAL_PARTS_MAX) {
         return refuse(s, ERR_INVALID, "stat: " NO_UPLOAD_ID ", or the part number exceeds 10000");
     }
-    memcpy(m.u.get.upload.id, id->bytes, sizeof(m.u.get.upload.id));
-    if (!begin(s, m.kind, name, &op)) {
+    memcpy(request.u.get.upload.id, id->bytes, sizeof(request.u.get.upload.id));
+    if (!begin(s, request.kind, name, &op)) {
         return op;
     }
-    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 
 /* ---- one version ------------------------------------------------------------------------------------------------ */
 
 struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct shoal_update_options *options) {
-    struct client_message m = {.kind = CLIENT_UPDATE, .u.update.name = text_of(name)};
-    struct shoal_update_options o;
+    struct client_message request = {.kind = CLIENT_UPDATE, .u.update.name = text_of(name)};
+    struct shoal_update_options given;
     struct shoal_op *op;
-    if (!begin(s, m.kind, name, &op)) {
+    if (!begin(s, request.kind, name, &op)) {
         return op;
     }
+
     const char *reason = LIB_BAD_OPTIONS;
-    if (lib_options(options, &o, sizeof(o))) {
-        reason = lib_apply_update_options(&o, &m);
+    if (lib_options(options, &given, sizeof(given))) {
+        reason = lib_apply_update_options(&given, &request);
     }
     if (reason) {
         return lib_refuse(op, ERR_INVALID, "%s: %s", name, reason);
     }
-    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 
 static struct shoal_op *begin_stat(struct shoal *s, const char *name, const struct shoal_version *version,
                                    bool as_object) {
-    struct client_message m = {.kind = CLIENT_STAT, .u.get = {.name = text_of(name), .as_object = as_object}};
+    struct client_message request = {.kind = CLIENT_STAT, .u.get = {.name = text_of(name), .as_object = as_object}};
     struct shoal_op *op;
     if (version) {
-        memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
+        memcpy(request.u.get.version, version->bytes, sizeof(request.u.get.version));
     }
-    if (!begin(s, m.kind, name, &op)) {
+    if (!begin(s, request.kind, name, &op)) {
         return op;
     }
-    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 
 struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version) {
@@ -310,70 +321,71 @@ struct shoal_op *shoal_head(struct shoal *s, const char *name, const struct shoa
 }
 
 struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options) {
-    struct client_message m = {.kind = CLIENT_GET, .u.get.name = text_of(name)};
-    struct shoal_get_options o;
+    struct client_message request = {.kind = CLIENT_GET, .u.get.name = text_of(name)};
+    struct shoal_get_options given;
     struct shoal_op *op;
-    if (!begin(s, m.kind, name, &op)) {
+    if (!begin(s, request.kind, name, &op)) {
         return op;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "get: " LIB_BAD_OPTIONS);
     }
 
-    ((struct lib_file_op *)op)->raw = o.raw;
-    m.u.get.offset = o.offset;
-    m.u.get.as_object = o.as_object;
-    m.u.get.length = o.length ? o.length : CLIENT_SIZE_UNKNOWN;
-    memcpy(m.u.get.version, o.version.bytes, sizeof(m.u.get.version));
-    const struct client_get_params p = {.request = &m,
-                                        .resumes = o.resume,
-                                        .raw = o.raw,
-                                        .hashes_once = o.hash_once,
-                                        .window = o.window,
-                                        .hasher = s->no_thread ? NULL : &lib_threaded_hasher,
-                                        .worker = s->no_thread ? NULL : &lib_threaded_worker};
-    return lib_started(op, client_get(s->core, NULL, &p));
+    ((struct lib_file_op *)op)->raw = given.raw;
+    request.u.get.offset = given.offset;
+    request.u.get.as_object = given.as_object;
+    request.u.get.length = given.length ? given.length : CLIENT_SIZE_UNKNOWN;
+    memcpy(request.u.get.version, given.version.bytes, sizeof(request.u.get.version));
+    const struct client_get_params params = {.request = &request,
+                                             .resumes = given.resume,
+                                             .raw = given.raw,
+                                             .hashes_once = given.hash_once,
+                                             .window = given.window,
+                                             .hasher = s->no_thread ? NULL : &lib_threaded_hasher,
+                                             .worker = s->no_thread ? NULL : &lib_threaded_worker};
+    return lib_started(op, client_get(s->core, NULL, &params));
 }
 
 /* ---- the description -------------------------------------------------------------------------------------------- */
 
 static struct client_text describe(struct lib_file_op *op) {
-    const struct client_message *m = op->response;
+    const struct client_message *message = op->response;
     struct shoal_file *file = &op->file;
-    if (m->kind == CLIENT_RESULT) {
-        *file = (struct shoal_file){.size = m->u.result.size,
-                                    .modified_ms = m->u.result.modified_ms,
-                                    .deduplicated = m->u.result.before,
-                                    .sent = op->streams ? m->u.result.sent : 0};
-        memcpy(file->version.bytes, m->u.result.version, sizeof(file->version.bytes));
-        lib_describe_system(op->base.core, file, &(const struct system_part){.flags = m->u.result.flags});
-    } else if (m->kind == CLIENT_HEAD) {
-        *file = (struct shoal_file){.size = m->u.head.size,
-                                    .modified_ms = m->u.head.modified_ms,
-                                    .attributes = lib_attributes(&m->u.head.attributes),
-                                    .composed = m->u.head.composed};
-        memcpy(file->version.bytes, m->u.head.version, sizeof(file->version.bytes));
-        memcpy(file->digest.bytes, m->u.head.digest, sizeof(file->digest.bytes));
-        lib_describe_system(op->base.core, file, &m->u.head.attributes.system);
+
+    if (message->kind == CLIENT_RESULT) {
+        *file = (struct shoal_file){.size = message->u.result.size,
+                                    .modified_ms = message->u.result.modified_ms,
+                                    .deduplicated = message->u.result.before,
+                                    .sent = op->streams ? message->u.result.sent : 0};
+        memcpy(file->version.bytes, message->u.result.version, sizeof(file->version.bytes));
+        lib_describe_system(op->base.core, file, &(const struct system_part){.flags = message->u.result.flags});
+    } else if (message->kind == CLIENT_HEAD) {
+        *file = (struct shoal_file){.size = message->u.head.size,
+                                    .modified_ms = message->u.head.modified_ms,
+                                    .attributes = lib_attributes(&message->u.head.attributes),
+                                    .composed = message->u.head.composed};
+        memcpy(file->version.bytes, message->u.head.version, sizeof(file->version.bytes));
+        memcpy(file->digest.bytes, message->u.head.digest, sizeof(file->digest.bytes));
+        lib_describe_system(op->base.core, file, &message->u.head.attributes.system);
         if (op->raw) {
             file->size = file->raw_size;
         }
     } else {
-        *file = (struct shoal_file){.size = m->u.stat_reply.size,
-                                    .modified_ms = m->u.stat_reply.modified_ms,
-                                    .attributes = lib_attributes(&m->u.stat_reply.attributes),
-                                    .composed = m->u.stat_reply.composed,
-                                    .is_inline = m->u.stat_reply.is_inline,
-                                    .chunks = m->u.stat_reply.chunks,
-                                    .chunk_replicas_min = m->u.stat_reply.chunk_replicas_min,
-                                    .arc = m->u.stat_reply.arc,
-                                    .leader = m->u.stat_reply.leader,
-                                    .replicas = m->u.stat_reply.replicas,
-                                    .replica_count = m->u.stat_reply.replica_count};
-        memcpy(file->version.bytes, m->u.stat_reply.version, sizeof(file->version.bytes));
-        memcpy(file->digest.bytes, m->u.stat_reply.digest, sizeof(file->digest.bytes));
-        lib_describe_system(op->base.core, file, &m->u.stat_reply.attributes.system);
-        return m->u.stat_reply.name;
+        *file = (struct shoal_file){.size = message->u.stat_reply.size,
+                                    .modified_ms = message->u.stat_reply.modified_ms,
+                                    .attributes = lib_attributes(&message->u.stat_reply.attributes),
+                                    .composed = message->u.stat_reply.composed,
+                                    .is_inline = message->u.stat_reply.is_inline,
+                                    .chunks = message->u.stat_reply.chunks,
+                                    .chunk_replicas_min = message->u.stat_reply.chunk_replicas_min,
+                                    .arc = message->u.stat_reply.arc,
+                                    .leader = message->u.stat_reply.leader,
+                                    .replicas = message->u.stat_reply.replicas,
+                                    .replica_count = message->u.stat_reply.replica_count};
+        memcpy(file->version.bytes, message->u.stat_reply.version, sizeof(file->version.bytes));
+        memcpy(file->digest.bytes, message->u.stat_reply.digest, sizeof(file->digest.bytes));
+        lib_describe_system(op->base.core, file, &message->u.stat_reply.attributes.system);
+        return message->u.stat_reply.name;
     }
     return client_text_of(op->name);
 }
@@ -398,7 +410,8 @@ static int take_info(struct shoal_op *op, void *ret_file) {
     *out = NULL;
     TRY(take_response(f));
     if (!f->file.name) {
-        TRY(lib_describe_file(op, &f->file, describe(f)));
+        const struct client_text name = describe(f);
+        TRY(lib_describe_file(op, &f->file, name));
     }
     *out = &f->file;
     return 0;

@@ -33,20 +33,21 @@ static void apply_key(struct key_pin *pin, struct client_op *mount, const char *
 }
 
 struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct shoal_fs_options *options) {
-    struct shoal_fs_options o;
+    struct shoal_fs_options given;
     struct shoal_op *op = lib_begin(s, &mount_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "fs: " LIB_BAD_OPTIONS);
     }
     if (lib_keep_running(s) != 0) {
         return lib_refuse(op, ERR_NOMEM, "fs: cannot start a thread");
     }
-    struct client_op *mount = mount_new(s->core, lib_or_empty(bucket), &o);
+
+    struct client_op *mount = mount_new(s->core, lib_or_empty(bucket), &given);
     if (mount && bucket && mount->status == CLIENT_PENDING) {
-        apply_key(&((struct lib_mount_op *)op)->pin, mount, bucket, o.is_flat);
+        apply_key(&((struct lib_mount_op *)op)->pin, mount, bucket, given.is_flat);
     }
     return lib_started(op, mount);
 }
@@ -62,7 +63,7 @@ uint64_t shoal_fs_buffered(struct shoal_op *fs) {
 }
 
 struct shoal_op *shoal_fs_call(struct shoal_op *fs, const struct shoal_fs_call *call) {
-    struct shoal_fs_call c;
+    struct shoal_fs_call given;
     if (!fs) {
         return NULL;
     }
@@ -70,10 +71,10 @@ struct shoal_op *shoal_fs_call(struct shoal_op *fs, const struct shoal_fs_call *
     if (!op) {
         return NULL;
     }
-    if (fs->family != &mount_family || !fs->core || !call || !lib_options(call, &c, sizeof(c))) {
+    if (fs->family != &mount_family || !fs->core || !call || !lib_options(call, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "fs: give an open file system, and a call with its `size`");
     }
-    return lib_started(op, mount_call(fs->core, &c));
+    return lib_started(op, mount_call(fs->core, &given));
 }
 
 static int take_result(struct shoal_op *op, void *ret_result) {

@@ -30,7 +30,7 @@ static int system_failed(const char *call) {
 }
 
 static int open_descriptors(struct shoal *s) {
-    struct epoll_event e = {.events = EPOLLIN, .data.ptr = &s->wake_fd};
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = &s->wake_fd};
     s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (s->epoll_fd < 0) {
         return system_failed("epoll_create1");
@@ -39,7 +39,7 @@ static int open_descriptors(struct shoal *s) {
     if (s->wake_fd < 0) {
         return system_failed("eventfd");
     }
-    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &e) != 0) {
+    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &event) != 0) {
         return system_failed("epoll_ctl");
     }
     return 0;
@@ -47,26 +47,26 @@ static int open_descriptors(struct shoal *s) {
 
 static int open_core(struct shoal *s, const struct shoal_open_options *options, const struct lib_target *target) {
     bool is_alone = target->endpoint_count == 1 && !target->remote;
-    struct client_params p = {.endpoints = target->endpoints,
-                              .endpoint_count = target->endpoint_count,
-                              .retry_ms = options->retry_ms,
-                              .credentials = target->remote ? &target->credentials : NULL,
-                              .aesgcm = target->remote && noise_aesgcm_available(),
-                              .acts_for = target->acts ? target->acts_for : NULL,
-                              .bandwidth = options->bandwidth,
-                              .spool = lib_spool(s),
-                              .now_ms = shoal_now_ms()};
-    if (p.retry_ms == 0 && !is_alone) {
-        p.retry_ms = CLIENT_RETRY_MS;
+    struct client_params params = {.endpoints = target->endpoints,
+                                   .endpoint_count = target->endpoint_count,
+                                   .retry_ms = options->retry_ms,
+                                   .credentials = target->remote ? &target->credentials : NULL,
+                                   .aesgcm = target->remote && noise_aesgcm_available(),
+                                   .acts_for = target->acts ? target->acts_for : NULL,
+                                   .bandwidth = options->bandwidth,
+                                   .spool = lib_spool(s),
+                                   .now_ms = shoal_now_ms()};
+    if (params.retry_ms == 0 && !is_alone) {
+        params.retry_ms = CLIENT_RETRY_MS;
     }
 
     int rc;
-    if (getentropy(p.seed, sizeof(p.seed)) != 0) {
+    if (getentropy(params.seed, sizeof(params.seed)) != 0) {
         rc = system_failed("getentropy");
     } else {
-        rc = client_new(&p, &s->core);
+        rc = client_new(&params, &s->core);
     }
-    explicit_bzero(p.seed, sizeof(p.seed));
+    explicit_bzero(params.seed, sizeof(params.seed));
     memcpy(s->login, target->login, sizeof(s->login));
     return rc;
 }
@@ -85,6 +85,7 @@ int lib_open(const struct shoal_open_options *options, const struct lib_target *
     if (!s) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
+
     *s = (struct shoal){.mutex = PTHREAD_MUTEX_INITIALIZER,
                         .epoll_fd = -1,
                         .wake_fd = -1,
@@ -94,6 +95,7 @@ int lib_open(const struct shoal_open_options *options, const struct lib_target *
                         .no_thread = options->no_thread};
     TAILQ_INIT(&s->due);
     TAILQ_INIT(&s->sleepers);
+
     const int rc = start_handle(s, options, target);
     if (rc != 0) {
         shoal_close(s);
@@ -107,9 +109,9 @@ int lib_open(const struct shoal_open_options *options, const struct lib_target *
 }
 
 static int open_handle(const struct shoal_open_options *options, const uint8_t *acts_for, struct shoal **ret_handle) {
-    struct shoal_open_options o;
+    struct shoal_open_options given;
     *ret_handle = NULL;
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_set_error(ERR_INVALID, "shoal_open: " LIB_BAD_OPTIONS);
     }
     if (crypto_init() != 0) {
@@ -120,7 +122,7 @@ static int open_handle(const struct shoal_open_options *options, const uint8_t *
     if (!target) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
-    int rc = lib_find_target(&o, target);
+    int rc = lib_find_target(&given, target);
     if (rc != 0) {
         goto done;
     }
@@ -128,7 +130,8 @@ static int open_handle(const struct shoal_open_options *options, const uint8_t *
         target->acts = true;
         memcpy(target->acts_for, acts_for, sizeof(target->acts_for));
     }
-    rc = lib_open(&o, target, ret_handle);
+    rc = lib_open(&given, target, ret_handle);
+
 done:
     lib_target_free(target);
     return rc;
@@ -187,8 +190,8 @@ void shoal_close(struct shoal *s) {
         lib_flush(s);
         finish_undoing(s);
     }
-
     pthread_mutex_unlock(&s->mutex);
+
     client_free(s->core);
     lib_sockets_free(s, true);
     sys_close(s->wake_fd);

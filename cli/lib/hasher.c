@@ -86,9 +86,12 @@ void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
         struct hasher_batch *batch = &h->batches[h->size / h->batch_size % h->batch_count];
         size_t at = h->size % CHUNK_PLAIN_MAX;
         size_t take = MIN(size, CHUNK_PLAIN_MAX - at);
+
+        /* A batch that is used again still holds the chunks of its last turn. */
         if (h->size % h->batch_size == 0) {
             batch_collect(h, batch);
         }
+
         uint8_t **content = &batch->contents[batch->size / CHUNK_PLAIN_MAX];
         if (!*content) {
             *content = malloc(CHUNK_PLAIN_MAX);
@@ -97,6 +100,7 @@ void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
             h->status = ERR_NOMEM;
             return;
         }
+
         memcpy(*content + at, next, take);
         batch->size += take;
         if (batch->size == h->batch_size && !h->no_thread) {
@@ -111,11 +115,14 @@ void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
 static int finish(void *state, struct digest *out) {
     struct shoal_hasher *h = state;
     struct digest digest = {0};
+
     if (h->size <= INLINE_MAX) {
         file_digest_inline(h->batches[0].contents[0], h->size, &digest);
     } else {
+        /* The oldest batch follows the newest one in the rotation. */
+        const uint64_t newest = (h->size - 1) / h->batch_size;
         for (uint64_t i = 1; i <= h->batch_count; i++) {
-            batch_collect(h, &h->batches[((h->size - 1) / h->batch_size + i) % h->batch_count]);
+            batch_collect(h, &h->batches[(newest + i) % h->batch_count]);
         }
         if (h->status == 0) {
             file_sections_end(&h->sections, &digest);

@@ -10,6 +10,7 @@
 #include "crypto/minmax.h"
 
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)
+#define ITEMS_LIFETIME_DEFAULT_MS (7 * DAY_MS)
 #define GRACE_DEFAULT_MS 10000
 #define CPU_MILLI_DEFAULT 100
 #define CPU_MILLI_ITEM 1000
@@ -94,8 +95,10 @@ static const char *spec_refusal(const struct shoal_job_spec *spec, const char *p
     if (!jobs_name_is_valid(spec->name) || !jobs_name_is_valid(pool)) {
         return "invalid name of the job or the pool: " JOBS_NAME_RULE;
     }
-    if (spec->kind < 0 || spec->kind >= JOBS_KINDS || (spec->count != 0 && spec->kind != SHOAL_SERVICE) ||
-        (spec->all && spec->kind != SHOAL_BATCH)) {
+
+    const bool has_stray_count = spec->count != 0 && spec->kind != SHOAL_SERVICE;
+    const bool has_stray_all = spec->all && spec->kind != SHOAL_BATCH;
+    if (spec->kind < 0 || spec->kind >= JOBS_KINDS || has_stray_count || has_stray_all) {
         return "only a service can have a count, and only a batch can run on all agents";
     }
     if (spec->item_count > JOBS_TASKS_MAX || spec->lifetime_ms > JOBS_DURATION_MAX_MS) {
@@ -104,6 +107,7 @@ static const char *spec_refusal(const struct shoal_job_spec *spec, const char *p
     if (spec->healthy_ms > JOBS_DURATION_MAX_MS) {
         return "the healthy time is above a year";
     }
+
     for (size_t i = 0; i < spec->item_count; i++) {
         if (!spec->items || !spec->items[i]) {
             return "an item is NULL";
@@ -137,8 +141,9 @@ static uint32_t task_count(const struct shoal_job_spec *spec) {
 static void convert_spec(struct lib_arena *arena, const struct shoal_job_spec *spec, struct jobs_spec *out) {
     const char *const schedule[] = {spec->schedule, lib_or_empty(spec->zone), lib_or_empty(spec->zone_rules), NULL};
     uint64_t lifetime_ms = spec->lifetime_ms;
+
     if (lifetime_ms == 0 && spec->kind == SHOAL_BATCH) {
-        lifetime_ms = spec->items ? 7 * DAY_MS : DAY_MS;
+        lifetime_ms = spec->items ? ITEMS_LIFETIME_DEFAULT_MS : DAY_MS;
     }
     *out = (struct jobs_spec){.submitted_ms = sys_wall_ms(),
                               .kind = (uint8_t)spec->kind,
@@ -158,6 +163,7 @@ static void convert_spec(struct lib_arena *arena, const struct shoal_job_spec *s
                               .exclusive = spec->exclusive,
                               .attached = spec->attached,
                               .has_items = spec->items != NULL};
+
     if (spec->cpu_milli == 0) {
         out->reserves.cpu_milli = spec->items ? CPU_MILLI_ITEM : CPU_MILLI_DEFAULT;
     }
@@ -170,7 +176,7 @@ static void convert_spec(struct lib_arena *arena, const struct shoal_job_spec *s
 struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struct shoal_job_spec *spec,
                                   const struct shoal_job_secret *secret) {
     struct shoal_op *op = lib_begin(s, &submit_family);
-    struct shoal_job_spec o;
+    struct shoal_job_spec given;
     struct lib_arena arena = {0};
     struct identity signer;
     struct jobs_spec core;
@@ -180,30 +186,30 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
     }
 
     const char *refusal = LIB_BAD_OPTIONS;
-    if (lib_options(spec, &o, sizeof(o))) {
-        refusal = spec_refusal(&o, lib_pool_name(pool));
+    if (lib_options(spec, &given, sizeof(given))) {
+        refusal = spec_refusal(&given, lib_pool_name(pool));
     }
     if (!refusal && signer_of(secret, &signer) != 0) {
         refusal = shoal_error();
     }
     if (refusal) {
-        return lib_refuse(op, ERR_INVALID, "job %.80s: %s", lib_or_empty(o.name), refusal);
+        return lib_refuse(op, ERR_INVALID, "job %.80s: %s", lib_or_empty(given.name), refusal);
     }
 
-    convert_spec(&arena, &o, &core);
+    convert_spec(&arena, &given, &core);
     jobs_copy_text(core.pool, sizeof(core.pool), lib_pool_name(pool));
     buf_init(&list, JOBS_LIST_MAX);
-    encode_list(&o, jobs_string_count(core.inputs), &list);
+    encode_list(&given, jobs_string_count(core.inputs), &list);
     core.list = (struct space_bytes){list.bytes, list.size};
     if (list.error == ERR_TOO_LARGE) {
-        (void)lib_refuse(op, ERR_TOO_LARGE, "job %s: the task list has more than 256 MiB; split the batch", o.name);
+        (void)lib_refuse(op, ERR_TOO_LARGE, "job %s: the task list has more than 256 MiB; split the batch", given.name);
     } else if (arena.error || list.error) {
         (void)lib_started(op, NULL);
     } else {
-        const struct jobs_submit_params p = {
-            .spec = &core, .signer = &signer, .all = o.all, .healthy_ms = o.healthy_ms};
-        struct client_op *submit = jobs_submit(s->core, NULL, &p);
-        if (o.attached) {
+        const struct jobs_submit_params params = {
+            .spec = &core, .signer = &signer, .all = given.all, .healthy_ms = given.healthy_ms};
+        struct client_op *submit = jobs_submit(s->core, NULL, &params);
+        if (given.attached) {
             (void)lib_renewing_started(op, submit);
         } else {
             (void)lib_started(op, submit);
@@ -217,19 +223,20 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
 
 static int take_submission(struct shoal_op *op, void *ret_submission) {
     struct shoal_submission *out = &((struct lib_submit *)op)->result;
-    const struct jobs_submission *r = jobs_submission(op->core);
-    if (!r) {
+    const struct jobs_submission *submission = jobs_submission(op->core);
+    if (!submission) {
         return op->core->status;
     }
-    *out = (struct shoal_submission){.id = r->id,
-                                     .generation = r->generation,
-                                     .revision = r->revision,
-                                     .task_count = r->count,
-                                     .files = r->files.text,
-                                     .updated = r->updated,
-                                     .unchanged = r->unchanged,
-                                     .guarded = r->guarded,
-                                     .rolls_back = r->rolls_back};
+
+    *out = (struct shoal_submission){.id = submission->id,
+                                     .generation = submission->generation,
+                                     .revision = submission->revision,
+                                     .task_count = submission->count,
+                                     .files = submission->files.text,
+                                     .updated = submission->updated,
+                                     .unchanged = submission->unchanged,
+                                     .guarded = submission->guarded,
+                                     .rolls_back = submission->rolls_back};
     *(const struct shoal_submission **)ret_submission = out;
     return 0;
 }
@@ -282,6 +289,7 @@ static struct shoal_op *control_signed(struct shoal *s, const char *pool, struct
         }
         return lib_refuse(refused, ERR_INVALID, "%s", shoal_error());
     }
+
     params.signer = &signer;
     struct shoal_op *op = control(s, pool, params);
     identity_release(&signer);

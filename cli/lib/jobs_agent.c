@@ -57,38 +57,40 @@ const char *shoal_stop_reason_text(int reason) {
 
 struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struct shoal_agent_options *options) {
     struct shoal_op *op = lib_begin(s, &agent_family);
-    struct shoal_agent_options o;
+    struct shoal_agent_options given;
     struct lib_arena arena = {0};
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "agent: " LIB_BAD_OPTIONS);
     }
-    if (o.trusted_count > JOBS_KEYS_MAX || (o.trusted_count > 0 && !o.trusted) || (o.marks_size > 0 && !o.marks)) {
+
+    const bool has_null = (given.trusted_count > 0 && !given.trusted) || (given.marks_size > 0 && !given.marks);
+    if (given.trusted_count > JOBS_KEYS_MAX || has_null) {
         return lib_refuse(op, ERR_INVALID, "agent: it has more than %d trusted keys, or a pointer is NULL",
                           JOBS_KEYS_MAX);
     }
 
-    struct jobs_agent_params p = {
+    struct jobs_agent_params params = {
         .pool = lib_pool_name(pool),
-        .name = o.name,
-        .record = {.labels = lib_arena_list(&arena, o.labels),
-                   .features = lib_arena_list(&arena, o.features),
-                   .keys = {(const uint8_t *)o.trusted, o.trusted_count * sizeof(*o.trusted)},
-                   .capacity = {o.cpu_milli ? o.cpu_milli : CPU_MILLI_DEFAULT, o.memory_bytes}},
-        .marks = {o.marks, o.marks_size},
-        .ttl_ms = o.ttl_ms ? o.ttl_ms : TTL_DEFAULT_MS,
-        .balance_ms = o.balance_ms ? o.balance_ms : BALANCE_DEFAULT_MS,
+        .name = given.name,
+        .record = {.labels = lib_arena_list(&arena, given.labels),
+                   .features = lib_arena_list(&arena, given.features),
+                   .keys = {(const uint8_t *)given.trusted, given.trusted_count * sizeof(*given.trusted)},
+                   .capacity = {given.cpu_milli ? given.cpu_milli : CPU_MILLI_DEFAULT, given.memory_bytes}},
+        .marks = {given.marks, given.marks_size},
+        .ttl_ms = given.ttl_ms ? given.ttl_ms : TTL_DEFAULT_MS,
+        .balance_ms = given.balance_ms ? given.balance_ms : BALANCE_DEFAULT_MS,
         .wall_ms = sys_wall_ms(),
-        .lease = o.lease,
-        .deadline_ms = o.deadline_at_ms};
-    jobs_copy_text(p.record.host, sizeof(p.record.host), o.host ? o.host : o.name);
-    jobs_copy_text(p.record.zone, sizeof(p.record.zone), o.zone);
+        .lease = given.lease,
+        .deadline_ms = given.deadline_at_ms};
+    jobs_copy_text(params.record.host, sizeof(params.record.host), given.host ? given.host : given.name);
+    jobs_copy_text(params.record.zone, sizeof(params.record.zone), given.zone);
     if (arena.error) {
         (void)lib_started(op, NULL);
     } else {
-        (void)lib_renewing_started(op, jobs_agent(s->core, NULL, &p));
+        (void)lib_renewing_started(op, jobs_agent(s->core, NULL, &params));
     }
     lib_arena_release(&arena);
     return op;
@@ -101,6 +103,7 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
     if (!at) {
         return NULL;
     }
+
     struct lib_arena *arena = &at->arena;
     LIST_INSERT_HEAD(&agent->attempts, at, link);
     at->core = start;
@@ -123,6 +126,7 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
         .job_files = lib_arena_text(arena, jobs_files(spec->pool, spec->name, spec->id).text),
         .files = lib_arena_text(arena, jobs_attempt_files(spec, "task", start->task, start->token).text),
         .state_to = lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->token).text)};
+
     if (spec->movable && start->state_token != 0) { /* the token is not signed */
         at->attempt.state_from =
             lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->state_token).text);
@@ -185,20 +189,21 @@ int shoal_attempt_unhealthy(struct shoal_op *op, struct shoal_attempt *attempt, 
 static int report_end(struct shoal_op *op, void *arg) {
     const struct lib_attempt_report *report = arg;
     struct lib_started_attempt *at = (struct lib_started_attempt *)report->attempt;
-    struct shoal_attempt_result r;
-    if (!lib_options(report->result, &r, sizeof(r))) {
+    struct shoal_attempt_result given;
+    if (!lib_options(report->result, &given, sizeof(given))) {
         return lib_fail(op, ERR_INVALID, "attempt: " LIB_BAD_OPTIONS);
     }
-    const struct jobs_result result = {.exit_status = r.exit_status,
-                                       .signal = r.signal,
-                                       .failed = r.failed || r.not_started,
-                                       .not_started = r.not_started,
-                                       .permanent = r.permanent,
-                                       .unsignalled = r.unsignalled,
-                                       .state_stored = r.state_stored,
-                                       .lost = r.lost,
-                                       .message = r.message,
-                                       .log_size = r.log_size};
+
+    const struct jobs_result result = {.exit_status = given.exit_status,
+                                       .signal = given.signal,
+                                       .failed = given.failed || given.not_started,
+                                       .not_started = given.not_started,
+                                       .permanent = given.permanent,
+                                       .unsignalled = given.unsignalled,
+                                       .state_stored = given.state_stored,
+                                       .lost = given.lost,
+                                       .message = given.message,
+                                       .log_size = given.log_size};
     jobs_attempt_ended(op->core, at->core, &result);
     attempt_free(at);
     return 0;
@@ -221,7 +226,8 @@ static int adopt(struct shoal_op *op, void *arg) {
         return ERR_INVALID;
     }
     TRY(jobs_agent_adopt(op->core, adoption->checkpoint, (enum jobs_stop)adoption->stop_reason, &start));
-    *adoption->ret_attempt = start->driver = attempt_new((struct lib_agent *)op, start);
+    start->driver = attempt_new((struct lib_agent *)op, start);
+    *adoption->ret_attempt = start->driver;
     if (!start->driver) {
         client_op_fail_as(op->core, NULL);
         return ERR_NOMEM;

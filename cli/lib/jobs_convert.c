@@ -1,3 +1,4 @@
+/* Converts job specifications between the library and the scheduler. An arena owns the converted texts. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,6 +45,7 @@ static shoal_strings expand_strings(struct lib_arena *arena, struct space_bytes 
     if (!strings) {
         return NULL;
     }
+
     buf_init(&text, SIZE_MAX);
     for (const char *s = NULL; (s = jobs_string_next(list, s)) != NULL; count++) {
         buf_clear(&text);

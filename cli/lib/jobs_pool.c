@@ -94,12 +94,12 @@ static int find_job(struct shoal_op *op, const char *name, const struct jobs_job
 static const char *obstacle_of(struct lib_pool *p, const struct jobs_job *job) {
     char reason[JOBS_REASON_SIZE];
     const char *obstacle = NULL;
-    JOBS_EACH(struct jobs_member, m, jobs_watch_pool(p->base.core)->members) {
-        if (jobs_is_eligible(job, m, reason)) {
+    JOBS_EACH(struct jobs_member, member, jobs_watch_pool(p->base.core)->members) {
+        if (jobs_is_eligible(job, member, reason)) {
             return NULL;
         }
-        if (m->lease != 0 && (!obstacle || jobs_is_selected(&job->job.spec, m->name, &m->record))) {
-            p->obstacle = jobs_path("agent %s: %.180s", m->name, reason);
+        if (member->lease != 0 && (!obstacle || jobs_is_selected(&job->job.spec, member->name, &member->record))) {
+            p->obstacle = jobs_path("agent %s: %.180s", member->name, reason);
             obstacle = p->obstacle.text;
         }
     }
@@ -134,6 +134,7 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
                                      .list = spec->list.size > 0 ? spec->list.bytes : NULL,
                                      .list_size = spec->list_size,
                                      .list_file = p->list_file.text};
+
     if (!job->stopped && job->next_tick_ms != CLIENT_NEVER) {
         p->job.next_ms = job->next_tick_ms;
     }
@@ -143,13 +144,22 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     if (job->update.failure[0] != '\0' && (p->job.updating || p->job.rolled_back)) {
         p->job.update_failure = job->update.failure;
     }
+
+    /* The list of a job without items is one empty item, followed by its pins. */
     if (!spec->has_items && spec->list.size == 1 + (size_t)jobs_string_count(spec->inputs) * JOBS_PIN_SIZE) {
         p->spec.pins = (const struct shoal_job_pin *)(spec->list.bytes + 1);
     }
     memcpy(p->job.key.bytes, job->job.key, sizeof(p->job.key.bytes));
     JOBS_EACH(struct jobs_task, task, job->tasks) {
-        p->job.ready += task->phase == JOBS_RUNNING && task->record.ready;
-        p->job.outdated += task->phase == JOBS_RUNNING && task->record.generation != spec->generation;
+        if (task->phase != JOBS_RUNNING) {
+            continue;
+        }
+        if (task->record.ready) {
+            p->job.ready++;
+        }
+        if (task->record.generation != spec->generation) {
+            p->job.outdated++;
+        }
     }
 }
 
@@ -168,19 +178,20 @@ static const struct jobs_job *readable_job_at(const struct jobs_pool *pool, size
 
 static int take_job(struct shoal_op *op, void *arg) {
     struct lib_pool *p = (struct lib_pool *)op;
-    struct lib_pool_query *q = arg;
+    struct lib_pool_query *query = arg;
     const struct jobs_job *found = NULL;
     TRY(check_view(op));
-    if (q->name) {
-        TRY(find_job(op, q->name, &found));
+    if (query->name) {
+        TRY(find_job(op, query->name, &found));
     } else {
-        found = readable_job_at(jobs_watch_pool(op->core), q->index);
+        found = readable_job_at(jobs_watch_pool(op->core), query->index);
     }
     if (!found) {
         return CLIENT_DONE;
     }
+
     describe_job(p, found);
-    *(const struct shoal_job_info **)q->result = &p->job;
+    *(const struct shoal_job_info **)query->result = &p->job;
     return p->job_arena.error;
 }
 
@@ -193,8 +204,9 @@ int shoal_pool_job(struct shoal_op *op, const char *name, size_t index, const st
 /* No agent writes the ends that follow from the loss of a lease or from the expiry. */
 static const char *message_of(struct lib_pool *p, const struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
-    if (!task->holder && (record->phase == JOBS_RUNNING || record->phase == JOBS_PUBLISHING ||
-                          (task->phase == JOBS_LOST && record->phase == JOBS_WAITING))) {
+    const bool was_active = record->phase == JOBS_RUNNING || record->phase == JOBS_PUBLISHING;
+    const bool was_lost_waiting = task->phase == JOBS_LOST && record->phase == JOBS_WAITING;
+    if (!task->holder && (was_active || was_lost_waiting)) {
         p->message = jobs_path("agent %s was lost", record->agent);
     } else if (task->phase == JOBS_FAILED && record->phase != JOBS_FAILED) {
         p->message = jobs_path("the job expired before this task could run");
@@ -206,19 +218,21 @@ static const char *message_of(struct lib_pool *p, const struct jobs_task *task) 
 
 static int take_task(struct shoal_op *op, void *arg) {
     struct lib_pool *p = (struct lib_pool *)op;
-    const struct lib_pool_query *q = arg;
+    const struct lib_pool_query *query = arg;
     const struct jobs_job *job = NULL;
     TRY(check_view(op));
-    TRY(find_job(op, q->name, &job));
-    if (q->index >= job->tasks.count) {
+    TRY(find_job(op, query->name, &job));
+    if (query->index >= job->tasks.count) {
         return CLIENT_DONE;
     }
 
-    const struct jobs_task *task = job->tasks.entries[q->index];
+    const struct jobs_task *task = job->tasks.entries[query->index];
     const struct jobs_task_record *record = &task->record;
-    if (job->job.spec.kind == JOBS_SERVICE && task->number >= job->job.spec.count && job->open <= job->job.spec.count) {
+    const bool is_former_instance = job->job.spec.kind == JOBS_SERVICE && task->number >= job->job.spec.count;
+    if (is_former_instance && job->open <= job->job.spec.count) {
         return CLIENT_DONE; /* the records of former instances only keep their state directories */
     }
+
     p->task_files = jobs_attempt_files(&job->job.spec, "task", task->number, record->token);
     p->task = (struct shoal_task_info){.task = task->number,
                                        .state = state_of(task->phase),
@@ -241,7 +255,7 @@ static int take_task(struct shoal_op *op, void *arg) {
                                        .tick_ms = record->tick_ms,
                                        .state_token = record->state_token,
                                        .unhealthy = task->phase == JOBS_RUNNING && jobs_is_unhealthy(record)};
-    *(const struct shoal_task_info **)q->result = &p->task;
+    *(const struct shoal_task_info **)query->result = &p->task;
     return 0;
 }
 
@@ -266,14 +280,14 @@ static const struct jobs_member *live_member_at(const struct jobs_pool *pool, si
 
 static int take_agent(struct shoal_op *op, void *arg) {
     struct lib_pool *p = (struct lib_pool *)op;
-    struct lib_pool_query *q = arg;
+    struct lib_pool_query *query = arg;
     const struct jobs_job *job = NULL;
     TRY(check_view(op));
-    if (q->name) {
-        TRY(find_job(op, q->name, &job));
+    if (query->name) {
+        TRY(find_job(op, query->name, &job));
     }
 
-    const struct jobs_member *member = live_member_at(jobs_watch_pool(op->core), q->index);
+    const struct jobs_member *member = live_member_at(jobs_watch_pool(op->core), query->index);
     if (!member) {
         return CLIENT_DONE;
     }
@@ -292,13 +306,14 @@ static int take_agent(struct shoal_op *op, void *arg) {
                                   .drain = member->drain,
                                   .is_selected = job && jobs_is_selected(&job->job.spec, member->name, &member->record),
                                   .fault = member->fault[0] != '\0' ? member->fault : NULL};
+
     if (member->drain == JOBS_DRAIN_NONE && member->record.leaving) {
         p->agent.drain = JOBS_DRAIN_MOVE;
     }
     if (job && !jobs_fits(job, member, p->reason)) {
         p->agent.reason = p->reason;
     }
-    *(const struct shoal_agent_info **)q->result = &p->agent;
+    *(const struct shoal_agent_info **)query->result = &p->agent;
     return p->agent_arena.error;
 }
 

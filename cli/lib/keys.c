@@ -21,20 +21,21 @@ const struct lib_family lib_keys_family = {.size = sizeof(struct lib_keys)};
 
 static struct shoal_op *read_keys(struct shoal *s, const char *space, const char *key,
                                   const struct shoal_read_options *options, bool lists) {
-    struct shoal_read_options o;
+    struct shoal_read_options given;
     struct shoal_op *op = lib_begin(s, &lib_keys_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
     }
-    const struct client_keys_params p = {.space = space,
-                                         .keys = lib_selection(key, lists, lists ? o.end : NULL),
-                                         .revision = o.revision,
-                                         .stale = o.stale,
-                                         .missing = lists ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_KEY};
-    return lib_started(op, client_keys(s->core, NULL, &p));
+
+    const struct client_keys_params params = {.space = space,
+                                              .keys = lib_selection(key, lists, lists ? given.end : NULL),
+                                              .revision = given.revision,
+                                              .stale = given.stale,
+                                              .missing = lists ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_KEY};
+    return lib_started(op, client_keys(s->core, NULL, &params));
 }
 
 struct shoal_op *shoal_kv_get(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o) {
@@ -84,36 +85,39 @@ int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret
 static struct shoal_op *write_key(struct shoal *s, const char *space, const char *key, struct space_step change,
                                   const struct shoal_write_options *options) {
     const bool puts = change.kind == SPACE_PUT;
-    struct shoal_write_options o;
+    struct shoal_write_options given;
     struct space_step steps[3] = {change};
     char unmet[CLIENT_ERROR_MAX];
     struct shoal_op *op = lib_begin(s, &lib_txn_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
     }
-    if (!space || !key || (o.if_absent && o.if_revision) || (o.lease && o.ttl_ms)) {
+
+    const bool contradicts = (given.if_absent && given.if_revision) || (given.lease && given.ttl_ms);
+    if (!space || !key || contradicts) {
         return lib_refuse(op, ERR_INVALID, "kv: the space or key is NULL, or the options contradict each other");
     }
 
-    struct client_txn_params p = {.space = space, .steps = steps, .count = 1, .id = o.id, .unmet = unmet};
-    steps[0].keys = lib_selection(key, !puts && o.prefix, NULL);
+    struct client_txn_params params = {.space = space, .steps = steps, .count = 1, .id = given.id, .unmet = unmet};
+    steps[0].keys = lib_selection(key, !puts && given.prefix, NULL);
     if (puts) {
-        steps[0].number = o.ttl_ms ? LEASE_NEW : o.lease;
+        steps[0].number = given.ttl_ms ? LEASE_NEW : given.lease;
     }
-    if (puts && o.ttl_ms != 0) {
-        steps[p.count++] =
-            (struct space_step){.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = o.ttl_ms};
+    if (puts && given.ttl_ms != 0) {
+        steps[params.count++] = (struct space_step){
+            .when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = given.ttl_ms};
     }
-    if (o.if_absent || o.if_revision != 0) {
-        steps[p.count++] =
-            (struct space_step){.kind = SPACE_IF_CHANGED, .keys.key = steps[0].keys.key, .number = o.if_revision};
+    if (given.if_absent || given.if_revision != 0) {
+        steps[params.count++] =
+            (struct space_step){.kind = SPACE_IF_CHANGED, .keys.key = steps[0].keys.key, .number = given.if_revision};
     }
     (void)snprintf(unmet, sizeof(unmet), "kv %s %s %s: %s", puts ? "put" : "rm", space, key,
-                   o.if_absent ? "the key already exists" : "the key has changed since that revision, or was removed");
-    return lib_txn_started(op, space, client_txn(s->core, NULL, &p));
+                   given.if_absent ? "the key already exists"
+                                   : "the key has changed since that revision, or was removed");
+    return lib_txn_started(op, space, client_txn(s->core, NULL, &params));
 }
 
 struct shoal_op *shoal_kv_put(struct shoal *s, const char *space, const char *key, const void *value, size_t value_size,
@@ -141,19 +145,21 @@ static const struct lib_family watch_family = {.size = sizeof(struct lib_watch)}
 
 struct shoal_op *shoal_watch(struct shoal *s, const char *space, const char *key,
                              const struct shoal_read_options *options) {
-    struct shoal_read_options o;
+    struct shoal_read_options given;
     struct shoal_op *op = lib_begin(s, &watch_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "watch: " LIB_BAD_OPTIONS);
     }
-    const struct client_watch_params p = {.space = space,
-                                          .keys = lib_selection(key, o.prefix || !key || key[0] == '\0', o.end),
-                                          .revision = o.revision,
-                                          .incarnation = o.incarnation};
-    return lib_started(op, client_watch(s->core, NULL, &p));
+
+    const struct client_watch_params params = {
+        .space = space,
+        .keys = lib_selection(key, given.prefix || !key || key[0] == '\0', given.end),
+        .revision = given.revision,
+        .incarnation = given.incarnation};
+    return lib_started(op, client_watch(s->core, NULL, &params));
 }
 
 /* A batch becomes an optional RESET, its keys, and then PROGRESS or CUT_OFF. Returns the kind, or an error. */
@@ -178,6 +184,7 @@ static int next_of_batch(struct lib_watch *w) {
     if (rc != 0) {
         return rc;
     }
+
     TRY(lib_key_of(&w->op, &row, &w->key));
     w->rows = rest;
     return SHOAL_WATCH_KEY;
@@ -193,6 +200,7 @@ static int take_event(struct shoal_op *op, void *ret_event) {
     if (kind < 0) {
         return kind;
     }
+
     w->event = (struct shoal_watch_event){.kind = kind,
                                           .key = kind == SHOAL_WATCH_KEY ? &w->key : NULL,
                                           .since = response->since,

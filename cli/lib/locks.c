@@ -11,7 +11,10 @@ _Static_assert(SHOAL_HOLDER_MAX == CLIENT_HOLDER_MAX && SHOAL_LIMIT_MAX == CLIEN
                "the public limits and kinds are those of the core");
 
 uint64_t lib_grace_ms(uint64_t given_ms, uint64_t wait_ms) {
-    return given_ms > 0 || wait_ms == 0 ? given_ms : SHOAL_GRACE_MS;
+    if (given_ms == 0 && wait_ms > 0) {
+        return SHOAL_GRACE_MS;
+    }
+    return given_ms;
 }
 
 const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]) {
@@ -24,7 +27,7 @@ const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]) 
 static const struct lib_holder_type lock_type = {
     .state = client_lock_state, .unlock = client_lock_unlock, .disown = client_lock_disown};
 
-static bool has_guards(const struct shoal_lock_options *options) {
+static bool has_valid_guards(const struct shoal_lock_options *options) {
     if (options->guard_count > SHOAL_GUARDS_MAX) {
         return false;
     }
@@ -38,26 +41,26 @@ static bool has_guards(const struct shoal_lock_options *options) {
 
 static struct shoal_op *join(struct shoal *s, struct client_lock_params params,
                              const struct shoal_lock_options *options) {
-    struct shoal_lock_options o;
+    struct shoal_lock_options given;
     char holder[CLIENT_HOLDER_MAX + 1];
     struct shoal_op *op = lib_begin(s, &lib_holder_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "lock: " LIB_BAD_OPTIONS);
     }
-    if (!has_guards(&o)) {
+    if (!has_valid_guards(&given)) {
         return lib_refuse(op, ERR_INVALID, "lock: `guards` takes at most %d names, and no NULL", SHOAL_GUARDS_MAX);
     }
 
-    params.holder = lib_holder_name(o.holder, holder);
-    params.ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS;
-    params.grace_ms = lib_grace_ms(o.grace_ms, params.wait_ms);
-    params.shared = o.shared;
-    params.guards = o.guards;
-    params.guard_count = (uint32_t)o.guard_count;
-    params.token = o.token;
+    params.holder = lib_holder_name(given.holder, holder);
+    params.ttl_ms = given.ttl_ms ? given.ttl_ms : SHOAL_TTL_DEFAULT_MS;
+    params.grace_ms = lib_grace_ms(given.grace_ms, params.wait_ms);
+    params.shared = given.shared;
+    params.guards = given.guards;
+    params.guard_count = (uint32_t)given.guard_count;
+    params.token = given.token;
     ((struct lib_holder *)op)->type = &lock_type;
     return lib_renewing_started(op, client_lock(s->core, NULL, &params));
 }
@@ -149,15 +152,16 @@ struct shoal_op *shoal_lock_list(struct shoal *s, int kind, const char *name) {
 
 static int take_entry(struct shoal_op *op, void *ret_entry) {
     struct lib_lock_list *l = (struct lib_lock_list *)op;
-    struct client_lock_entry e;
-    TRY(client_lock_list_next(op->core, &e));
-    TRY(lib_scratch_reset(op, e.holder.size + 1));
-    l->entry = (struct shoal_lock_entry){.name = e.name,
-                                         .holder = lib_scratch_text(op, e.holder.bytes, e.holder.size),
-                                         .holder_size = e.holder.size,
-                                         .token = e.token,
-                                         .holds = e.holds,
-                                         .shared = e.shared};
+    struct client_lock_entry entry;
+    TRY(client_lock_list_next(op->core, &entry));
+    TRY(lib_scratch_reset(op, entry.holder.size + 1));
+    const char *holder = lib_scratch_text(op, entry.holder.bytes, entry.holder.size);
+    l->entry = (struct shoal_lock_entry){.name = entry.name,
+                                         .holder = holder,
+                                         .holder_size = entry.holder.size,
+                                         .token = entry.token,
+                                         .holds = entry.holds,
+                                         .shared = entry.shared};
     *(const struct shoal_lock_entry **)ret_entry = &l->entry;
     return 0;
 }

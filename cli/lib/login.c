@@ -15,7 +15,8 @@ static void default_client_name(char out[HOST_NAME_MAX + 1]) {
     if (gethostname(out, HOST_NAME_MAX + 1) != 0) {
         out[0] = '\0';
     }
-    out[strcspn(out, ".")] = out[ACCESS_NAME_MAX] = '\0';
+    out[strcspn(out, ".")] = '\0';
+    out[ACCESS_NAME_MAX] = '\0';
     if (!access_name_valid(out)) {
         (void)snprintf(out, HOST_NAME_MAX + 1, "client");
     }
@@ -26,6 +27,7 @@ static int target_from_ticket(const char *text, const char *client_name, struct 
     uint8_t seed[IDENTITY_SEED_SIZE];
     struct ticket ticket = {0};
     int rc = ERR_INVALID;
+
     if (text) {
         rc = ticket_decode(text, strlen(text), &ticket);
     }
@@ -75,9 +77,9 @@ static int log_in(const char *ticket, const struct shoal_login_options *options,
 }
 
 int shoal_login(const char *ticket, const struct shoal_login_options *options, struct shoal **ret_handle) {
-    struct shoal_login_options o;
+    struct shoal_login_options given;
     *ret_handle = NULL;
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_set_error(ERR_INVALID, "shoal_login: " LIB_BAD_OPTIONS);
     }
     struct lib_target *target = NULL;
@@ -89,7 +91,7 @@ int shoal_login(const char *ticket, const struct shoal_login_options *options, s
     }
 
     struct shoal *s = NULL;
-    const int rc = log_in(ticket, &o, target, &s);
+    const int rc = log_in(ticket, &given, target, &s);
     lib_target_free(target);
     if (rc != 0) {
         shoal_close(s);
@@ -116,6 +118,7 @@ int shoal_export_credentials(struct shoal *s, char *out, size_t size) {
     if (!target) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
+
     pthread_mutex_lock(&s->mutex);
     credentials_of_client(s->core, target);
     pthread_mutex_unlock(&s->mutex);
@@ -132,6 +135,7 @@ int shoal_logout(struct shoal *s) {
     if (!shoal_is_remote(s)) {
         return lib_set_error(ERR_INVALID, "logout: this handle uses a local node, and has no login");
     }
+
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (op) {
         (void)lib_started(op, client_call(s->core, NULL, &call));

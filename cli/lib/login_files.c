@@ -79,6 +79,7 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
     if (fd < 0) {
         return file_failed("open", strstr(path, "key=") ? "the credentials file (its name holds credentials)" : path);
     }
+
     struct text text;
     int rc = read_text(fd, path, &text);
     if (rc != 0) {
@@ -90,6 +91,7 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
         goto done;
     }
     rc = credentials_parse(text.bytes, path, out);
+
 done:
     text_release(&text);
     close(fd);
@@ -108,12 +110,13 @@ size_t login_list(char *names, size_t size) {
     if (!dir) {
         return 0;
     }
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-        const char *suffix = strrchr(e->d_name, '.');
-        if (suffix && suffix != e->d_name && strcmp(suffix, SUFFIX) == 0) {
+
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        const char *suffix = strrchr(entry->d_name, '.');
+        if (suffix && suffix != entry->d_name && strcmp(suffix, SUFFIX) == 0) {
             size_t used = strlen(names);
-            (void)snprintf(names + used, size - used, "%s%.*s", count > 0 ? ", " : "", (int)(suffix - e->d_name),
-                           e->d_name);
+            (void)snprintf(names + used, size - used, "%s%.*s", count > 0 ? ", " : "", (int)(suffix - entry->d_name),
+                           entry->d_name);
             count++;
         }
     }
@@ -169,6 +172,7 @@ static int replace_file(const struct login_path *path, const struct lib_target *
     if (!text) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
+
     credentials_format(target, '\n', text);
     const size_t size = strlen(text);
     text[size] = '\n'; /* in place of the terminator */
@@ -257,6 +261,7 @@ int shoal_forget_login(const char *name) {
     if (fd < 0) {
         return fd;
     }
+
     int rc = 0;
     if (unlink(path.file) != 0 || fsync(fd) != 0) {
         rc = file_failed("remove", path.file);
@@ -279,6 +284,7 @@ void lib_store_endpoints(struct shoal *s) {
     if (s->login[0] == '\0' || s->stored_revision == client_endpoints_revision(s->core)) {
         return;
     }
+
     s->stored_revision = client_endpoints_revision(s->core);
     struct lib_target *target = calloc(1, sizeof(*target));
     if (target) {

@@ -15,6 +15,8 @@
 #define EVENTS_MAX 64
 #define REFRESH_AFTER_MS 100 /* well below the time after which a node may close an idle connection */
 #define SLEEP_MS_MAX 60000
+#define NS_PER_MS 1000000
+#define NS_PER_SECOND 1000000000
 
 static int timeout_until(uint64_t until_ms) {
     uint64_t now_ms = shoal_now_ms();
@@ -45,6 +47,7 @@ static void wake_callback_runner(struct shoal *s) {
         wake(s, s->poller);
         return;
     }
+
     TAILQ_FOREACH(waiter, &s->sleepers, link) {
         if (waiter->runs_callbacks) {
             wake(s, waiter);
@@ -64,7 +67,8 @@ void lib_wake_op(struct shoal_op *op) {
     if (op->callback && !op->due) {
         op->due = true;
         TAILQ_INSERT_TAIL(&s->due, op, due_link);
-        if (s->due_count++ == 0) {
+        s->due_count++;
+        if (s->due_count == 1) {
             wake_callback_runner(s);
         }
     }
@@ -84,30 +88,32 @@ static void interrupt_fired(struct shoal *s) {
 }
 
 static void arm_interrupt(struct shoal *s) {
-    struct epoll_event e = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &s->interrupt_fd};
+    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &s->interrupt_fd};
     if (s->interrupt_fd >= 0 && !s->interrupt_armed) {
-        s->interrupt_armed = epoll_ctl(s->epoll_fd, EPOLL_CTL_MOD, s->interrupt_fd, &e) == 0;
+        s->interrupt_armed = epoll_ctl(s->epoll_fd, EPOLL_CTL_MOD, s->interrupt_fd, &event) == 0;
     }
 }
 
 int shoal_set_interrupt(struct shoal *s, int fd) {
-    struct epoll_event e = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &s->interrupt_fd};
+    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &s->interrupt_fd};
     pthread_mutex_lock(&s->mutex);
     if (s->interrupt_fd >= 0) {
         (void)epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, s->interrupt_fd, NULL);
     }
+
     int rc = 0;
     s->interrupt_armed = false;
     s->interrupt_fd = -1;
     if (fd < 0) {
         goto done;
     }
-    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, fd, &e) != 0) {
+    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
         rc = lib_set_error(ERR_INVALID, "descriptor %d cannot be polled", fd);
         goto done;
     }
     s->interrupt_armed = true;
     s->interrupt_fd = fd;
+
 done:
     pthread_mutex_unlock(&s->mutex);
     return rc;
@@ -129,6 +135,7 @@ void lib_flush(struct shoal *s) {
             lib_wake_op(out.op->owner);
         }
     }
+
     lib_store_endpoints(s);
     if (s->poller && client_next_tick_ms(s->core) < s->poll_until_ms) {
         s->poll_until_ms = 0;
@@ -144,11 +151,13 @@ static void poll_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until
     s->poller = waiter;
     s->poll_until_ms = MIN(tick_ms, until_ms);
     int timeout = timeout_until(s->poll_until_ms);
+
     waiter->polls = true;
     pthread_mutex_unlock(&s->mutex);
     int count = epoll_wait(s->epoll_fd, events, EVENTS_MAX, timeout);
     pthread_mutex_lock(&s->mutex);
     waiter->polls = false;
+
     for (int i = 0; i < count; i++) {
         if (events[i].data.ptr == &s->wake_fd) {
             (void)eventfd_read(s->wake_fd, &ignored);
@@ -168,18 +177,23 @@ static void poll_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until
     s->poller = NULL;
 }
 
+static struct timespec monotonic_after(int delay_ms) {
+    struct timespec now;
+    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
+    const int64_t ns = now.tv_nsec + (int64_t)delay_ms * NS_PER_MS;
+    return (struct timespec){.tv_sec = now.tv_sec + ns / NS_PER_SECOND, .tv_nsec = ns % NS_PER_SECOND};
+}
+
 static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
     int timeout = timeout_until(until_ms);
-    struct timespec t;
+
     waiter->sleeps = true;
     TAILQ_INSERT_TAIL(&s->sleepers, waiter, link);
     if (timeout < 0) {
         pthread_cond_wait(&waiter->woken, &s->mutex);
     } else {
-        CHECK(clock_gettime(CLOCK_MONOTONIC, &t) == 0);
-        long ns = t.tv_nsec + (long)(timeout % 1000) * 1000000;
-        t = (struct timespec){.tv_sec = t.tv_sec + timeout / 1000 + ns / 1000000000, .tv_nsec = ns % 1000000000};
-        (void)pthread_cond_clockwait(&waiter->woken, &s->mutex, CLOCK_MONOTONIC, &t);
+        const struct timespec deadline = monotonic_after(timeout);
+        (void)pthread_cond_clockwait(&waiter->woken, &s->mutex, CLOCK_MONOTONIC, &deadline);
     }
     if (waiter->sleeps) {
         waiter->sleeps = false;
@@ -245,6 +259,7 @@ int shoal_run(struct shoal *s, uint64_t wait_ms) {
     struct lib_waiter waiter;
     uint64_t now_ms = shoal_now_ms();
     const uint64_t until_ms = now_ms + MIN(wait_ms, CLIENT_NEVER - now_ms);
+
     lib_waiter_init(&waiter, true);
     waiter.runs_callbacks = true;
     pthread_mutex_lock(&s->mutex);
@@ -253,6 +268,7 @@ int shoal_run(struct shoal *s, uint64_t wait_ms) {
         lib_waiter_block(s, &waiter, s->due_count > 0 ? 0 : until_ms);
     } while (s->due_count == 0 && !waiter.interrupted && shoal_now_ms() < until_ms);
     lib_waiter_release(s, &waiter);
+
     int rc = SHOAL_PENDING;
     if (waiter.interrupted) {
         rc = lib_set_error(ERR_ABORTED, "interrupted");

@@ -33,6 +33,7 @@ static int read_keys(struct s3_master_keys *out, char error[CLIENT_ERROR_MAX]) {
     const char *path = variable(S3_KEYS_FILE_VARIABLE);
     const char *given = variable(S3_KEYS_VARIABLE);
     struct text text;
+
     if (given && !path) {
         return parse_keys(S3_KEYS_VARIABLE, given, out, error);
     }
@@ -46,6 +47,7 @@ static int read_keys(struct s3_master_keys *out, char error[CLIENT_ERROR_MAX]) {
                        text_strerror(cause));
         return cause == ENOMEM ? ERR_NOMEM : ERR_DENIED;
     }
+
     const int rc = parse_keys(S3_KEYS_FILE_VARIABLE, text.bytes, out, error);
     text_release(&text);
     return rc;

@@ -1,3 +1,4 @@
+/* Reads and edits a node's configuration file, which has lines of NAME = VALUE. */
 #include "cli/lib/node_config.h"
 
 #include <ctype.h>
@@ -39,12 +40,16 @@ static char *parse_name(char *line, char out[NODE_CONFIG_NAME_SIZE]) {
         }
         out[size] = (char)(line[size] == '_' ? '-' : tolower((unsigned char)line[size]));
     }
+
     out[size] = '\0';
     if (size == 0 || !strchr("=:" BLANKS, line[size])) {
         return NULL;
     }
     char *rest = text_skip_blanks(line + size);
-    return text_skip_blanks(rest + (*rest == '=' || line[size] == ':'));
+    if (*rest == '=' || line[size] == ':') {
+        rest++;
+    }
+    return text_skip_blanks(rest);
 }
 
 /* Removes quotes, a trailing comment and trailing blanks in place. Returns NULL if the quotes do not match. */
@@ -57,6 +62,7 @@ static char *parse_value(char *text) {
         *end = '\0';
         return text + 1;
     }
+
     char *end = text;
     for (char *word = text; !ends_line(word); word = text_skip_blanks(end)) {
         end = word + strcspn(word, BLANKS);
@@ -75,6 +81,7 @@ static int parse_line(struct node_config *c, const char *path, char *line, unsig
     if (!rest) {
         return fail(c, ERR_INVALID, "%s:%u: syntax error: write NAME = VALUE, or start a comment with #", path, number);
     }
+
     entry.value = parse_value(rest);
     if (!entry.value) {
         return fail(c, ERR_INVALID, "%s:%u: %s: unmatched quote: quote the whole value", path, number, entry.name);
@@ -93,12 +100,14 @@ int node_config_parse(struct node_config *c, const char *path, const char *text,
     if (size > NODE_CONFIG_SIZE_MAX) {
         return too_large(c, path);
     }
+
     memcpy(c->text, text, size);
     c->text[size] = '\0';
     memcpy(c->values, c->text, size + 1);
     char *rest = c->values;
     for (unsigned number = 1; rest; number++) {
-        TRY(parse_line(c, path, strsep(&rest, "\n"), number));
+        char *line = strsep(&rest, "\n");
+        TRY(parse_line(c, path, line, number));
     }
     return 0;
 }
@@ -167,7 +176,8 @@ int node_config_set(struct node_config *c, const char *path, const char *name, c
                     size_t count) {
     char text[NODE_CONFIG_SIZE_MAX + 2] = ""; /* one byte above the limit, so that the parser refuses an overflow */
     for (size_t i = 0; i < count; i++) {
-        if (strpbrk(values[i], "\r\n") || (strchr(values[i], '"') && strchr(values[i], '\''))) {
+        const bool has_both_quotes = strchr(values[i], '"') && strchr(values[i], '\'');
+        if (strpbrk(values[i], "\r\n") || has_both_quotes) {
             return fail(c, ERR_INVALID, "%s: %s cannot contain a line break or both kinds of quote", path, name);
         }
     }
@@ -183,8 +193,12 @@ int node_config_set(struct node_config *c, const char *path, const char *name, c
         } else if (number == first->line) {
             write_values(f, name, values, count);
         }
-        line += size + (line[size] == '\n');
+        line += size;
+        if (*line == '\n') {
+            line++;
+        }
     }
+
     if (!first) {
         write_values(f, name, values, count);
     }

@@ -43,6 +43,7 @@ const char *shoal_op_error(const struct shoal_op *op) {
     if (!op) {
         return err_text(ERR_NOMEM);
     }
+
     pthread_mutex_lock(&op->handle->mutex);
     const char *text;
     if (op->error) {
@@ -65,6 +66,8 @@ bool lib_options(const void *options, void *out, size_t size) {
         memcpy(&given, options, sizeof(given));
         memcpy(out, options, MIN(given, size));
     }
+
+    /* A program for a newer release has further members, and must not have set them. */
     for (size_t at = size; at < given; at++) {
         if (((const uint8_t *)options)[at] != 0) {
             return false;
@@ -82,6 +85,7 @@ struct shoal_op *lib_begin(struct shoal *s, const struct lib_family *family) {
     if (!op) {
         return NULL;
     }
+
     *op = (struct shoal_op){.handle = s, .family = family, .wait_ms = SHOAL_FOREVER};
     buf_init(&op->scratch, SIZE_MAX);
     pthread_mutex_lock(&s->mutex);
@@ -135,6 +139,7 @@ static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg, uint64
     struct lib_waiter waiter;
     bool expired = false;
     int rc;
+
     lib_waiter_init(&waiter, true);
     op->waiter = &waiter;
     for (;;) {
@@ -163,8 +168,14 @@ static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg, uint64
 static void drain(struct shoal *s, const struct client_op *until_end_of, uint64_t until_ms) {
     struct lib_waiter waiter;
     lib_waiter_init(&waiter, true);
-    while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !waiter.interrupted && until_end_of->status == CLIENT_PENDING &&
-           lib_sockets_are_full(s) && shoal_now_ms() < until_ms) {
+    while (lib_sockets_are_full(s) && until_end_of->status == CLIENT_PENDING) {
+        const bool has_other_thread = s->poller || !TAILQ_EMPTY(&s->sleepers);
+        if (has_other_thread) {
+            break;
+        }
+        if (waiter.interrupted || shoal_now_ms() >= until_ms) {
+            break;
+        }
         lib_waiter_block(s, &waiter, until_ms);
     }
     lib_waiter_release(s, &waiter);
@@ -193,7 +204,8 @@ static int take(struct shoal_op *op, const struct lib_family *family, lib_attemp
 
     bool in_callback = op->callback && s->dispatching > 0; /* run_callbacks flushes once for all */
     const uint64_t until_ms = time_after(op->wait_ms);
-    if (rc == CLIENT_PENDING && !(op->callback && op->wait_ms == 0)) {
+    const bool is_asynchronous = op->callback && op->wait_ms == 0;
+    if (rc == CLIENT_PENDING && !is_asynchronous) {
         rc = wait_for(op, attempt, arg, until_ms);
     }
     const bool expects_more = corked && rc == 0 && !client_has_urgent_output(s->core);
@@ -270,8 +282,12 @@ static void set_callback(struct shoal_op *op, shoal_callback *callback) {
         TAILQ_REMOVE(&s->due, op, due_link);
         s->due_count--;
     }
-    s->callback_count -= op->callback != NULL;
-    s->callback_count += callback != NULL;
+    if (op->callback) {
+        s->callback_count--;
+    }
+    if (callback) {
+        s->callback_count++;
+    }
     op->due = false;
     op->callback = callback;
     if (s->loop_driver) {

@@ -21,15 +21,15 @@ struct shoal_op *shoal_queue_push(struct shoal *s, const char *name, const void 
 }
 
 struct shoal_op *shoal_queue_list(struct shoal *s, const char *name, const struct shoal_queue_options *options) {
-    struct shoal_queue_options o;
+    struct shoal_queue_options given;
     struct shoal_op *op = lib_begin(s, &lib_keys_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS);
     }
-    return lib_started(op, client_queue_list(s->core, NULL, name, o.failed));
+    return lib_started(op, client_queue_list(s->core, NULL, name, given.failed));
 }
 
 static void abandon(struct client_op *take) {
@@ -41,29 +41,30 @@ static const struct lib_holder_type job_type = {
 
 static struct shoal_op *take_value(struct shoal *s, const char *name, uint64_t wait_ms, bool pops,
                                    const struct shoal_queue_options *options) {
-    struct shoal_queue_options o;
+    struct shoal_queue_options given;
     char holder[CLIENT_HOLDER_MAX + 1];
     struct shoal_op *op = lib_begin(s, &lib_holder_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS);
     }
 
-    const enum client_take_mode pop = o.failed ? CLIENT_TAKE_POP_FAILED : CLIENT_TAKE_POP;
-    const enum client_take_mode claim = o.by_receipt ? CLIENT_TAKE_RECEIPT : CLIENT_TAKE_HOLD;
-    const struct client_take_params p = {.name = name,
-                                         .mode = pops ? pop : claim,
-                                         .wait_ms = wait_ms,
-                                         .grace_ms = lib_grace_ms(o.grace_ms, wait_ms),
-                                         .holder = lib_holder_name(o.holder, holder),
-                                         .ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS,
-                                         .tries_max = o.tries ? o.tries : TRIES_DEFAULT,
-                                         .retry_delay_ms = o.retry_delay_ms};
+    const enum client_take_mode pop = given.failed ? CLIENT_TAKE_POP_FAILED : CLIENT_TAKE_POP;
+    const enum client_take_mode claim = given.by_receipt ? CLIENT_TAKE_RECEIPT : CLIENT_TAKE_HOLD;
+    const struct client_take_params params = {.name = name,
+                                              .mode = pops ? pop : claim,
+                                              .wait_ms = wait_ms,
+                                              .grace_ms = lib_grace_ms(given.grace_ms, wait_ms),
+                                              .holder = lib_holder_name(given.holder, holder),
+                                              .ttl_ms = given.ttl_ms ? given.ttl_ms : SHOAL_TTL_DEFAULT_MS,
+                                              .tries_max = given.tries ? given.tries : TRIES_DEFAULT,
+                                              .retry_delay_ms = given.retry_delay_ms};
     ((struct lib_holder *)op)->type = &job_type;
-    struct client_op *take = client_queue_take(s->core, NULL, &p);
-    if (p.mode == CLIENT_TAKE_HOLD) {
+
+    struct client_op *take = client_queue_take(s->core, NULL, &params);
+    if (params.mode == CLIENT_TAKE_HOLD) {
         return lib_renewing_started(op, take);
     }
     return lib_started(op, take);
@@ -93,13 +94,15 @@ static int take_job(struct shoal_op *op, void *ret_job) {
     if (!job || op->core->status < 0) {
         return op->core->status;
     }
+
     if (!h->job.value) {
         if (lib_scratch_reset(op, job->value.size + 1) != 0) {
             return ERR_NOMEM;
         }
+        const char *value = lib_scratch_text(op, job->value.bytes, job->value.size);
         h->job = (struct shoal_queue_job){.space = job->space,
                                           .key = job->key,
-                                          .value = lib_scratch_text(op, job->value.bytes, job->value.size),
+                                          .value = value,
                                           .value_size = job->value.size,
                                           .receipt = job->receipt,
                                           .tries = job->tries};
@@ -117,7 +120,8 @@ static int try_finish(struct shoal_op *op, void *arg) {
     struct lib_holder *h = (struct lib_holder *)op;
     const int outcome = *(const int *)arg;
     TRY(check_job(op));
-    if (outcome < 0 || outcome >= CLIENT_JOB_OUTCOMES || (op->core->status == 0 && !h->settles)) {
+    const bool was_taken_by_receipt = op->core->status == 0 && !h->settles;
+    if (outcome < 0 || outcome >= CLIENT_JOB_OUTCOMES || was_taken_by_receipt) {
         return lib_fail(op, ERR_INVALID, "queue: the outcome is invalid, or the job is not held");
     }
     h->settles = true;

@@ -22,23 +22,24 @@ static const struct lib_family registration_family = {.size = sizeof(struct lib_
 
 struct shoal_op *shoal_service_register(struct shoal *s, const char *name, const char *address,
                                         const struct shoal_service_options *options) {
-    struct shoal_service_options o;
+    struct shoal_service_options given;
     struct shoal_op *op = lib_begin(s, &registration_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "service: " LIB_BAD_OPTIONS);
     }
-    const struct client_register_params p = {.name = name,
-                                             .address = address,
-                                             .info = info_of(o.info),
-                                             .ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS,
-                                             .record_revision = o.record_revision,
-                                             .lease = o.lease,
-                                             .known_lease = o.known_lease,
-                                             .persistent = o.persistent};
-    return lib_renewing_started(op, client_service_register(s->core, NULL, &p));
+
+    const struct client_register_params params = {.name = name,
+                                                  .address = address,
+                                                  .info = info_of(given.info),
+                                                  .ttl_ms = given.ttl_ms ? given.ttl_ms : SHOAL_TTL_DEFAULT_MS,
+                                                  .record_revision = given.record_revision,
+                                                  .lease = given.lease,
+                                                  .known_lease = given.known_lease,
+                                                  .persistent = given.persistent};
+    return lib_renewing_started(op, client_service_register(s->core, NULL, &params));
 }
 
 static int take_state(struct shoal_op *op, void *ret_state) {
@@ -101,12 +102,12 @@ struct shoal_op *shoal_service_list(struct shoal *s, const char *name) {
 
 static int take_instance(struct shoal_op *op, void *ret_instance) {
     struct lib_instances *l = (struct lib_instances *)op;
-    struct client_instance i;
-    TRY(client_service_next(op->core, &i));
-    TRY(lib_scratch_reset(op, i.address.size + i.info.size + 2));
-    l->instance.address = lib_scratch_text(op, i.address.bytes, i.address.size);
-    l->instance.info = lib_scratch_text(op, i.info.bytes, i.info.size);
-    l->instance.lost = i.lost;
+    struct client_instance instance;
+    TRY(client_service_next(op->core, &instance));
+    TRY(lib_scratch_reset(op, instance.address.size + instance.info.size + 2));
+    l->instance.address = lib_scratch_text(op, instance.address.bytes, instance.address.size);
+    l->instance.info = lib_scratch_text(op, instance.info.bytes, instance.info.size);
+    l->instance.lost = instance.lost;
     *(const struct shoal_instance **)ret_instance = &l->instance;
     return 0;
 }

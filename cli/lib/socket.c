@@ -49,17 +49,18 @@ static void update_events(struct shoal *s, struct lib_socket *sock) {
         events |= EPOLLOUT;
     }
 
-    struct epoll_event e = {.events = events, .data.ptr = sock};
+    struct epoll_event event = {.events = events, .data.ptr = sock};
     if (events == sock->events) {
         return;
     }
+
     int action = EPOLL_CTL_MOD;
     if (events == 0) {
         action = EPOLL_CTL_DEL;
     } else if (sock->events == 0) {
         action = EPOLL_CTL_ADD;
     }
-    if (epoll_ctl(s->epoll_fd, action, sock->fd, &e) != 0) {
+    if (epoll_ctl(s->epoll_fd, action, sock->fd, &event) != 0) {
         report_failure(s, sock->conn, ERR_NOMEM, NULL);
         return;
     }
@@ -72,8 +73,10 @@ static void connect_failed(struct shoal *s, struct lib_socket *sock, bool remote
     char message[CLIENT_ERROR_MAX], cause[128];
     const char *text = strerror_r(error, cause, sizeof(cause));
     int status = ERR_UNREACHABLE;
-    if (error == EMFILE || error == ENFILE || error == ENOMEM || error == ENOBUFS) {
-        status = error == EMFILE || error == ENFILE ? ERR_IO : ERR_NOMEM;
+    const bool lacks_descriptors = error == EMFILE || error == ENFILE;
+
+    if (lacks_descriptors || error == ENOMEM || error == ENOBUFS) {
+        status = lacks_descriptors ? ERR_IO : ERR_NOMEM;
         (void)snprintf(message, sizeof(message), "cannot connect to %s: %s", sock->address, text);
     } else if (remote) {
         (void)snprintf(message, sizeof(message), "cannot connect to the node at %s: %s", sock->address, text);
@@ -115,6 +118,7 @@ static int connect_unix(struct lib_socket *sock) {
     if (setsockopt(sock->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) != 0) {
         return errno;
     }
+
     while (connect(sock->fd, (const struct sockaddr *)&sa, sizeof(sa)) != 0) {
         if (errno != EINTR) {
             return errno;
@@ -143,8 +147,11 @@ static int resolve(const char *address, struct addrinfo **ret_list) {
         return EAI_NONAME;
     }
     size_t size = (size_t)(colon - address);
-    size_t bracket = size >= 2 && address[0] == '[' && colon[-1] == ']';
-    (void)snprintf(host, sizeof(host), "%.*s", (int)(size - 2 * bracket), address + bracket);
+    if (size >= 2 && address[0] == '[' && colon[-1] == ']') {
+        address++;
+        size -= 2;
+    }
+    (void)snprintf(host, sizeof(host), "%.*s", (int)size, address);
     return getaddrinfo(host, colon + 1, &hints, ret_list);
 }
 
@@ -160,13 +167,13 @@ static void connect_remote(struct shoal *s, struct lib_socket *sock) {
         return;
     }
 
-    for (const struct addrinfo *a = list; a; a = a->ai_next) {
-        sock->fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    for (const struct addrinfo *candidate = list; candidate; candidate = candidate->ai_next) {
+        sock->fd = socket(candidate->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
         if (sock->fd < 0) {
             error = errno;
             continue;
         }
-        if (connect(sock->fd, a->ai_addr, a->ai_addrlen) == 0 || errno == EINPROGRESS) {
+        if (connect(sock->fd, candidate->ai_addr, candidate->ai_addrlen) == 0 || errno == EINPROGRESS) {
             sock->connecting = true;
             break;
         }
@@ -190,6 +197,7 @@ static void socket_open(struct shoal *s, const struct client_output *out) {
         report_failure(s, out->conn, ERR_NOMEM, NULL);
         return;
     }
+
     sock->conn = out->conn;
     sock->fd = -1;
     memcpy(sock->address, out->endpoint->address, sizeof(sock->address));
@@ -257,6 +265,7 @@ void lib_socket_ready(struct shoal *s, struct lib_socket *sock, uint32_t epoll_e
         connect_ended(s, sock);
         return;
     }
+
     bool more = sock->reads && (epoll_events & (EPOLLIN | EPOLLHUP | EPOLLERR));
     for (int i = 0; more && i < READS_MAX; i++) {
         more = receive(s, sock);

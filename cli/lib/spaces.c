@@ -8,21 +8,22 @@ static const struct lib_family counter_family = {.size = sizeof(struct shoal_op)
 
 static struct shoal_op *use_counter(struct shoal *s, const char *name, enum space_action kind, int64_t number,
                                     const struct shoal_counter_options *options) {
-    struct shoal_counter_options o;
+    struct shoal_counter_options given;
     struct shoal_op *op = lib_begin(s, &counter_family);
     if (!op) {
         return NULL;
     }
-    if (!lib_options(options, &o, sizeof(o))) {
+    if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "counter: " LIB_BAD_OPTIONS);
     }
-    const struct client_counter_params p = {.name = name,
-                                            .kind = kind,
-                                            .number = number,
-                                            .least = o.bounded ? o.least : INT64_MIN,
-                                            .most = o.bounded ? o.most : INT64_MAX,
-                                            .id = o.id};
-    return lib_started(op, client_counter(s->core, NULL, &p));
+
+    const struct client_counter_params params = {.name = name,
+                                                 .kind = kind,
+                                                 .number = number,
+                                                 .least = given.bounded ? given.least : INT64_MIN,
+                                                 .most = given.bounded ? given.most : INT64_MAX,
+                                                 .id = given.id};
+    return lib_started(op, client_counter(s->core, NULL, &params));
 }
 
 struct shoal_op *shoal_counter_get(struct shoal *s, const char *name) {
@@ -45,19 +46,19 @@ struct counter_result {
 };
 
 static int take_value(struct shoal_op *op, void *out) {
-    struct counter_result *r = out;
+    struct counter_result *result = out;
     if (op->core->status == 0) {
-        r->value = client_counter_value(op->core, &r->revision);
+        result->value = client_counter_value(op->core, &result->revision);
     }
     return op->core->status;
 }
 
 int shoal_counter_value(struct shoal_op *op, int64_t *ret_value, uint64_t *ret_revision) {
-    struct counter_result r = {0};
-    TRY(lib_wait(op, &counter_family, take_value, &r));
-    *ret_value = r.value;
+    struct counter_result result = {0};
+    TRY(lib_wait(op, &counter_family, take_value, &result));
+    *ret_value = result.value;
     if (ret_revision) {
-        *ret_revision = r.revision;
+        *ret_revision = result.revision;
     }
     return 0;
 }
@@ -89,9 +90,11 @@ struct shoal_op *shoal_space_list_current(struct shoal *s) {
 static int take_space(struct shoal_op *op, void *ret_space) {
     struct lib_spaces *l = (struct lib_spaces *)op;
     struct client_space row;
+
     TRY(client_spaces_next(op->core, &row));
     TRY(lib_scratch_reset(op, row.name.size + 1));
-    l->space = (struct shoal_space){.name = lib_scratch_text(op, row.name.bytes, row.name.size),
+    const char *name = lib_scratch_text(op, row.name.bytes, row.name.size);
+    l->space = (struct shoal_space){.name = name,
                                     .keys = row.state.keys,
                                     .bytes = row.state.bytes,
                                     .quota_bytes = row.state.bytes_max,

@@ -17,26 +17,26 @@ struct lib_policy_op {
 static const struct lib_family policy_family = {.size = sizeof(struct lib_policy_op)};
 
 struct shoal_op *shoal_bucket_storage(struct shoal *s, const char *name) {
-    const struct client_message m = {.kind = CLIENT_BUCKET_STORAGE,
-                                     .u.bucket.bucket = client_text_of(lib_or_empty(name))};
+    const struct client_message request = {.kind = CLIENT_BUCKET_STORAGE,
+                                           .u.bucket.bucket = client_text_of(lib_or_empty(name))};
     struct shoal_op *op = lib_begin(s, &policy_family);
     if (!op) {
         return NULL;
     }
-    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 
 static int take_policy(struct shoal_op *op, void *ret_policy) {
     struct shoal_storage_policy *policy = &((struct lib_policy_op *)op)->policy;
-    const struct client_message *m;
+    const struct client_message *message;
     if (policy->size == 0) {
-        TRY(client_file_response(op->core, &m));
-        const struct storage_policy *p = &m->u.bucket.storage;
+        TRY(client_file_response(op->core, &message));
+        const struct storage_policy *stored = &message->u.bucket.storage;
         *policy = (struct shoal_storage_policy){.size = sizeof(*policy),
-                                                .changed_ms = p->changed_ms,
-                                                .storage_class = p->storage_class,
-                                                .after_ms = p->after_ms,
-                                                .compression = p->compression};
+                                                .changed_ms = stored->changed_ms,
+                                                .storage_class = stored->storage_class,
+                                                .after_ms = stored->after_ms,
+                                                .compression = stored->compression};
     }
     *(const struct shoal_storage_policy **)ret_policy = policy;
     return 0;
@@ -47,11 +47,13 @@ int shoal_bucket_storage_result(struct shoal_op *op, const struct shoal_storage_
 }
 
 static const char *check_policy(const struct shoal_storage_policy *policy) {
-    if (policy->storage_class < 0 || policy->storage_class > STORAGE_CODED || policy->compression < 0 ||
-        policy->compression > COMPRESSION_ZSTD) {
+    const bool knows_class = policy->storage_class >= 0 && policy->storage_class <= STORAGE_CODED;
+    const bool knows_compression = policy->compression >= 0 && policy->compression <= COMPRESSION_ZSTD;
+    if (!knows_class || !knows_compression) {
         return "the storage class or the compression is unknown";
     }
-    if (policy->after_ms > STORAGE_AFTER_MS_MAX || (policy->after_ms > 0 && policy->storage_class != STORAGE_CODED)) {
+    const bool has_stray_delay = policy->after_ms > 0 && policy->storage_class != STORAGE_CODED;
+    if (policy->after_ms > STORAGE_AFTER_MS_MAX || has_stray_delay) {
         return "a delay needs the coded class, and may be at most 100 years";
     }
     if (policy->changed_ms == UINT64_MAX) {
@@ -62,25 +64,26 @@ static const char *check_policy(const struct shoal_storage_policy *policy) {
 
 struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name,
                                           const struct shoal_storage_policy *policy) {
-    struct shoal_storage_policy p;
+    struct shoal_storage_policy given;
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (!op) {
         return NULL;
     }
     const char *reason = LIB_BAD_OPTIONS;
-    if (lib_options(policy, &p, sizeof(p))) {
-        reason = check_policy(&p);
+    if (lib_options(policy, &given, sizeof(given))) {
+        reason = check_policy(&given);
     }
     if (reason) {
         return lib_refuse(op, ERR_INVALID, "bucket set: %s", reason);
     }
-    const struct client_message m = {.kind = CLIENT_BUCKET_STORAGE_SET,
-                                     .u.bucket = {.bucket = client_text_of(lib_or_empty(name)),
-                                                  .storage = {.changed_ms = p.changed_ms + 1,
-                                                              .storage_class = (uint8_t)p.storage_class,
-                                                              .after_ms = p.after_ms,
-                                                              .compression = (uint8_t)p.compression}}};
-    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+
+    const struct client_message request = {.kind = CLIENT_BUCKET_STORAGE_SET,
+                                           .u.bucket = {.bucket = client_text_of(lib_or_empty(name)),
+                                                        .storage = {.changed_ms = given.changed_ms + 1,
+                                                                    .storage_class = (uint8_t)given.storage_class,
+                                                                    .after_ms = given.after_ms,
+                                                                    .compression = (uint8_t)given.compression}}};
+    return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 
 struct lib_stored_op {
@@ -92,28 +95,28 @@ struct lib_stored_op {
 static const struct lib_family stored_family = {.size = sizeof(struct lib_stored_op)};
 
 struct shoal_op *shoal_stored_size(struct shoal *s, const char *name, const struct shoal_version *version) {
-    struct client_message m = {.kind = CLIENT_STORED_SIZE, .u.get.name = client_text_of(lib_or_empty(name))};
+    struct client_message request = {.kind = CLIENT_STORED_SIZE, .u.get.name = client_text_of(lib_or_empty(name))};
     struct shoal_op *op = lib_begin(s, &stored_family);
     if (version) {
-        memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
+        memcpy(request.u.get.version, version->bytes, sizeof(request.u.get.version));
     }
     if (!op) {
         return NULL;
     }
-    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
 }
 
 static int take_stored_size(struct shoal_op *op, void *unused) {
     struct lib_stored_op *s = (struct lib_stored_op *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     (void)unused;
     if (s->known) {
         return 0;
     }
-    TRY(client_file_response(op->core, &m));
+    TRY(client_file_response(op->core, &message));
     s->known = true;
-    s->bytes = m->u.stored.bytes;
-    s->partial = m->u.stored.partial;
+    s->bytes = message->u.stored.bytes;
+    s->partial = message->u.stored.partial;
     return 0;
 }
 

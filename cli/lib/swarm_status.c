@@ -51,6 +51,7 @@ struct shoal_op *shoal_status_get(struct shoal *s, bool with_health) {
 static void describe_node(const struct client_member *member, const struct facts *facts, struct shoal_node *out) {
     const struct fact *host = facts_find(facts, FACT_HOST, member->node);
     const struct fact *usable = facts_find(facts, FACT_USABLE, member->node);
+
     *out = (struct shoal_node){.number = member->node,
                                .name = member->name,
                                .address = member->addr,
@@ -82,25 +83,26 @@ static void describe_node(const struct client_member *member, const struct facts
 }
 
 static void describe_swarm(struct lib_status_op *s, const struct client_status *status) {
-    const struct client_message *m = &status->reply;
+    const struct client_message *message = &status->reply;
     s->swarm = (struct shoal_swarm){.health = SHOAL_HEALTHY,
                                     .reasons = s->reasons,
                                     .usable = SHOAL_USABLE_UNKNOWN,
-                                    .self = m->u.status_reply.self,
-                                    .epoch = m->u.status_reply.epoch,
-                                    .replicas = m->u.status_reply.replicas,
-                                    .arcs = m->u.status_reply.arcs_total,
-                                    .arcs_healthy = m->u.status_reply.arcs_healthy,
-                                    .arcs_under_replicated = m->u.status_reply.arcs_under,
-                                    .arcs_leaderless = m->u.status_reply.arcs_leaderless,
-                                    .copies = m->u.status_reply.copies,
-                                    .copies_count = m->u.status_reply.copies_count,
-                                    .clocks_differ_ms = m->u.status_reply.clocks_differ_ms,
+                                    .self = message->u.status_reply.self,
+                                    .epoch = message->u.status_reply.epoch,
+                                    .replicas = message->u.status_reply.replicas,
+                                    .arcs = message->u.status_reply.arcs_total,
+                                    .arcs_healthy = message->u.status_reply.arcs_healthy,
+                                    .arcs_under_replicated = message->u.status_reply.arcs_under,
+                                    .arcs_leaderless = message->u.status_reply.arcs_leaderless,
+                                    .copies = message->u.status_reply.copies,
+                                    .copies_count = message->u.status_reply.copies_count,
+                                    .clocks_differ_ms = message->u.status_reply.clocks_differ_ms,
                                     .corruption = s->corruption,
                                     .corruption_count = CORRUPTION_KINDS_COUNT,
                                     .nodes = s->node_pointers,
                                     .node_count = status->member_count};
-    memcpy(s->swarm.id, m->u.status_reply.swarm, sizeof(s->swarm.id));
+
+    memcpy(s->swarm.id, message->u.status_reply.swarm, sizeof(s->swarm.id));
     if (status->verdict) {
         s->swarm.health = (int)status->verdict->state;
         s->swarm.reason_count = status->verdict->count;
@@ -120,7 +122,7 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
     }
 
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
-        const struct corruption_tally *count = &m->u.status_reply.damage[kind];
+        const struct corruption_tally *count = &message->u.status_reply.damage[kind];
         s->corruption[kind] =
             (struct shoal_corruption){corruption_kind_name((enum corruption_kind)kind), count->found, count->mended};
     }
@@ -136,6 +138,7 @@ static int take_status(struct shoal_op *op, void *ret_swarm) {
     if (op->core->status != 0) {
         return op->core->status;
     }
+
     if (!s->nodes) {
         s->nodes = calloc(status->member_count + 1, sizeof(*s->nodes));
     }
@@ -180,6 +183,7 @@ static int take_peer(struct shoal_op *op, void *ret_peer) {
         [CLIENT_PATH_DIRECT] = "direct", [CLIENT_PATH_CALLBACK] = "callback", [CLIENT_PATH_RELAYED] = "relayed"};
     struct lib_peers_op *p = (struct lib_peers_op *)op;
     const struct client_peer *row = &p->row;
+
     TRY(client_peers_next(op->core, &p->row));
     p->peer = (struct shoal_peer){.number = row->node,
                                   .name = row->name,
@@ -192,6 +196,7 @@ static int take_peer(struct shoal_op *op, void *ret_peer) {
                                   .listed_address = row->listed,
                                   .reported_address = row->said,
                                   .addresses = p->addresses};
+
     for (size_t i = 0; i < PEER_ADDRESSES && row->known[i][0] != '\0'; i++) {
         p->addresses[p->peer.address_count++] = row->known[i];
     }

@@ -31,12 +31,13 @@ struct shoal_op *shoal_arc_list(struct shoal *s) {
 static int take_arc(struct shoal_op *op, void *ret_arc) {
     struct lib_arcs_op *o = (struct lib_arcs_op *)op;
     TRY(client_list_arcs_next(op->core, &o->row));
-    o->arc = (struct shoal_arc){.number = o->count++,
+    o->arc = (struct shoal_arc){.number = o->count,
                                 .leader = o->row.leader,
                                 .nodes = o->row.nodes,
                                 .node_count = o->row.count,
                                 .readable = o->row.readable,
                                 .copies = o->row.copies};
+    o->count++;
     *(const struct shoal_arc **)ret_arc = &o->arc;
     return 0;
 }
@@ -92,12 +93,12 @@ struct lib_activity_op {
 static const struct lib_family activity_family = {.size = sizeof(struct lib_activity_op)};
 
 struct shoal_op *shoal_activity(struct shoal *s, uint32_t node, const struct shoal_activity_cursor *after) {
-    struct client_message m = {.kind = CLIENT_ACTIVITY, .u.telemetry.node = node};
+    struct client_message request = {.kind = CLIENT_ACTIVITY, .u.telemetry.node = node};
     if (after) {
-        m.u.telemetry.started_ms = after->started_ms;
-        m.u.telemetry.after_event = after->event;
+        request.u.telemetry.started_ms = after->started_ms;
+        request.u.telemetry.after_event = after->event;
     }
-    const struct client_call_params call = {.request = &m, .verb = "activity"};
+    const struct client_call_params call = {.request = &request, .verb = "activity"};
     struct shoal_op *op = lib_begin(s, &activity_family);
     if (!op) {
         return NULL;
@@ -118,15 +119,15 @@ static int take_response(struct lib_activity_op *o) {
 static int take_activity(struct shoal_op *op, void *ret_activity) {
     struct lib_activity_op *o = (struct lib_activity_op *)op;
     TRY(take_response(o));
-    const struct activity *a = &o->response->u.activity;
-    o->activity = (struct shoal_activity){.cursor = {a->started_ms, a->last_event},
-                                          .release = a->release,
-                                          .read_bytes = a->read_bytes,
-                                          .written_bytes = a->written_bytes,
-                                          .repaired_bytes = a->repaired_bytes,
-                                          .repairs_waiting = a->repairs_waiting,
-                                          .errors = a->errors};
-    memcpy(o->activity.latency, a->latency, sizeof(a->latency));
+    const struct activity *activity = &o->response->u.activity;
+    o->activity = (struct shoal_activity){.cursor = {activity->started_ms, activity->last_event},
+                                          .release = activity->release,
+                                          .read_bytes = activity->read_bytes,
+                                          .written_bytes = activity->written_bytes,
+                                          .repaired_bytes = activity->repaired_bytes,
+                                          .repairs_waiting = activity->repairs_waiting,
+                                          .errors = activity->errors};
+    memcpy(o->activity.latency, activity->latency, sizeof(activity->latency));
     *(const struct shoal_activity **)ret_activity = &o->activity;
     return 0;
 }
@@ -145,6 +146,7 @@ static int take_event(struct shoal_op *op, void *ret_event) {
     if (rc != 0) {
         return lib_fail(op, rc, "activity: an event is malformed");
     }
+
     memcpy(o->message, o->row.message, o->row.message_size);
     o->message[o->row.message_size] = '\0';
     o->event = (struct shoal_event){o->row.time_ms, o->row.level, o->row.kind, o->message};

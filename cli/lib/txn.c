@@ -60,6 +60,7 @@ static bool plan_file_step(struct txn_plan *plan, const struct shoal_step *step)
     if (!step->key) {
         return refuse(plan, "txn", "a step on a file has no name in `key`");
     }
+
     struct client_part *part = part_of_file(plan, step->key);
     if (!part) {
         return false;
@@ -89,6 +90,7 @@ static bool plan_file_step(struct txn_plan *plan, const struct shoal_step *step)
 static struct space_step space_step_of(const struct shoal_step *step) {
     struct space_step out = {
         .relation = (uint8_t)step->relation, .value = {step->value, step->value_size}, .number = step->number};
+
     if (step->kind < SHOAL_STEP_PUT) {
         out.when = SPACE_IF;
         out.kind = (uint8_t)(step->kind - SHOAL_IF_VALUE);
@@ -112,8 +114,9 @@ static struct space_step space_step_of(const struct shoal_step *step) {
 static bool plan_step(struct txn_plan *plan, const char *space, const struct shoal_step *step) {
     const bool known = (step->kind >= SHOAL_IF_VALUE && step->kind <= SHOAL_IF_FILE_ABSENT) ||
                        (step->kind >= SHOAL_STEP_PUT && step->kind <= SHOAL_STEP_REMOVE_FILE);
-    if (!known || step->relation < SHOAL_EQUAL || step->relation > SHOAL_GREATER ||
-        (!step->value && step->value_size > 0)) {
+    const bool has_bad_relation = step->relation < SHOAL_EQUAL || step->relation > SHOAL_GREATER;
+    const bool lacks_value = !step->value && step->value_size > 0;
+    if (!known || has_bad_relation || lacks_value) {
         return refuse(plan, "txn", "a step has an unknown kind or relation, or a size without a value");
     }
 
@@ -141,6 +144,7 @@ static bool plan_step(struct txn_plan *plan, const char *space, const struct sho
 static bool group_steps(struct txn_plan *plan, const char *space, const struct shoal_step *steps, size_t count) {
     struct space_step *next = plan->steps;
     char reason[SPACE_REASON_SIZE];
+
     for (struct client_commit_space *group = plan->spaces; group < plan->spaces + plan->space_count; group++) {
         group->steps = next;
         for (const struct shoal_step *step = steps; step < steps + count; step++) {
@@ -169,6 +173,7 @@ static bool fill_plan(struct txn_plan *plan, const char *space, const struct sho
     if (count == 0 || !steps) {
         return refuse(plan, "txn", "the transaction is empty");
     }
+
     for (size_t i = 0; i < count; i++) {
         if (!plan_step(plan, space, &steps[i])) {
             return false;
@@ -223,8 +228,8 @@ static void txn_release(struct shoal_op *op) {
 
 const struct lib_family lib_txn_family = {.size = sizeof(struct lib_txn), .release = txn_release};
 
-static struct shoal_op *started(struct lib_txn *t, const struct client_commit_space *spaces, uint32_t count,
-                                struct client_op *core) {
+static struct shoal_op *txn_started(struct lib_txn *t, const struct client_commit_space *spaces, uint32_t count,
+                                    struct client_op *core) {
     t->spaces = calloc(count + 1, sizeof(*t->spaces));
     if (!t->spaces) {
         client_op_free(core);
@@ -237,7 +242,7 @@ static struct shoal_op *started(struct lib_txn *t, const struct client_commit_sp
 }
 
 struct shoal_op *lib_txn_started(struct shoal_op *op, const char *space, struct client_op *txn) {
-    return started((struct lib_txn *)op, &(const struct client_commit_space){.name = space}, 1, txn);
+    return txn_started((struct lib_txn *)op, &(const struct client_commit_space){.name = space}, 1, txn);
 }
 
 static struct client_op *start_plan(struct client *client, const struct txn_plan *plan, const char *id) {
@@ -260,12 +265,14 @@ struct shoal_op *shoal_txn(struct shoal *s, const char *space, const struct shoa
     if (!plan) {
         return NULL;
     }
+
     struct shoal_op *op = lib_begin(s, &lib_txn_family);
     if (op && plan->error[0] != '\0') {
         (void)lib_refuse(op, ERR_INVALID, "%s", plan->error);
     } else if (op) {
         ((struct lib_txn *)op)->is_commit = !is_in_one_space(plan);
-        (void)started((struct lib_txn *)op, plan->spaces, plan->space_count, start_plan(s->core, plan, id));
+        struct client_op *core = start_plan(s->core, plan, id);
+        (void)txn_started((struct lib_txn *)op, plan->spaces, plan->space_count, core);
     }
     free(plan);
     return op;
@@ -278,8 +285,8 @@ static int take_repeated(struct lib_txn *t, struct space_bytes note) {
     if (lib_scratch_reset(&t->op, note.size + 1) != 0) {
         return ERR_NOMEM;
     }
-    t->result = (struct shoal_txn_result){
-        .space = "", .succeeded = true, .repeated = true, .note = lib_scratch_text(&t->op, note.bytes, note.size)};
+    const char *text = lib_scratch_text(&t->op, note.bytes, note.size);
+    t->result = (struct shoal_txn_result){.space = "", .succeeded = true, .repeated = true, .note = text};
     t->taken++;
     return 0;
 }
@@ -305,12 +312,14 @@ static int next_result(struct lib_txn *t) {
     } else {
         response = client_txn_response(core, &t->rows);
     }
-    t->result = (struct shoal_txn_result){.space = t->spaces[t->taken++],
+
+    t->result = (struct shoal_txn_result){.space = t->spaces[t->taken],
                                           .succeeded = t->is_commit || response->held,
                                           .truncated = response->more,
                                           .revision = response->revision,
                                           .changes = response->changes,
                                           .note = ""};
+    t->taken++;
     return 0;
 }
 
@@ -348,7 +357,9 @@ struct shoal_op *shoal_txn_save_note(struct shoal_op *txn, const char *note) {
     if (!op) {
         return NULL;
     }
-    if (txn->family != &lib_txn_family || !((struct lib_txn *)txn)->is_commit || !txn->core || txn->core->status != 0) {
+    const bool is_commit = txn->family == &lib_txn_family && ((struct lib_txn *)txn)->is_commit;
+    const bool has_succeeded = txn->core && txn->core->status == 0;
+    if (!is_commit || !has_succeeded) {
         return lib_refuse(op, ERR_INVALID, "txn: a note needs a transaction over several spaces that has succeeded");
     }
     return lib_started(op, client_commit_save_note(txn->core, NULL, space_bytes_from(lib_or_empty(note))));

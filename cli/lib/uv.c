@@ -5,6 +5,8 @@
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
 
+#define LOOP_HANDLES 3 /* poll, timer and prepare */
+
 struct lib_uv {
     struct shoal *handle;
     uv_poll_t poll;
@@ -44,7 +46,8 @@ static void callbacks_changed(void *loop, bool has_callbacks) {
 
 static void uv_handle_closed(uv_handle_t *handle) {
     struct lib_uv *u = handle->data;
-    if (--u->open_count == 0) {
+    u->open_count--;
+    if (u->open_count == 0) {
         free(u);
     }
 }
@@ -74,7 +77,7 @@ int shoal_attach_uv(struct shoal *s, struct uv_loop_s *loop) {
     (void)uv_timer_init(loop, &u->timer); /* these cannot fail */
     (void)uv_prepare_init(loop, &u->prepare);
     u->handle = s;
-    u->open_count = 3;
+    u->open_count = LOOP_HANDLES;
     u->poll.data = u->timer.data = u->prepare.data = u;
     (void)uv_poll_start(&u->poll, UV_READABLE, handle_readable);
     (void)uv_prepare_start(&u->prepare, before_poll);

@@ -8,12 +8,12 @@ struct client_arcs_op {
 };
 
 int client_list_arcs_next(struct client_op *op, struct arc_view *out) {
-    struct client_pager *p = &((struct client_arcs_op *)op)->pager;
-    int rc = client_pager_next(p, out);
+    struct client_pager *pager = &((struct client_arcs_op *)op)->pager;
+    int rc = client_pager_next(pager, out);
     if (rc == CLIENT_DONE) {
         client_op_finish(op);
     } else if (rc == 0) {
-        p->request.u.arcs.first++;
+        pager->request.u.arcs.first++;
     }
     return rc;
 }

@@ -1,3 +1,4 @@
+/* The content that uploads hold back: a head in memory, and the rest in pages of a shared temporary file. */
 #include "cli/lib/core/backlog_internal.h"
 
 #include "crypto/check.h"
@@ -31,6 +32,7 @@ static int add_page(struct put_backlog *b) {
     if (!number) {
         return ERR_NOMEM;
     }
+
     all->used_pages++;
     if (all->free_pages.size == 0) {
         put_u32(number, all->page_count++);
@@ -111,6 +113,8 @@ int put_backlog_append(struct put_backlog *b, const uint8_t *bytes, size_t size)
     if (rc != ERR_IO || b->head.size + size > HEAD_MAX) {
         return rc;
     }
+
+    /* The temporary file is unusable, but this much still fits in memory. */
     release_pages(b);
     return append_to_head(b, bytes, size);
 }
@@ -123,6 +127,7 @@ int put_backlog_read(struct put_backlog *b, uint64_t offset, const uint8_t **ret
         *ret_size = b->head.size - offset;
         return 0;
     }
+
     const size_t rest = rest_of_page(b, offset);
     const size_t size = MIN(b->size - offset, rest);
     buf_clear(&all->page);

@@ -1,3 +1,4 @@
+/* The requests that only backups and restores need: fences and the era. */
 #include "cli/lib/core/backup.h"
 
 #include <string.h>
@@ -40,24 +41,25 @@ int client_fences_next(struct client_op *op, struct fence_entry *out) {
         client_op_fail_protocol(op); /* the listing could be endless */
         return op->status;
     }
+
     memcpy(f->last, out->id.bytes, out->id.size);
     *last_size = out->id.size;
     return 0;
 }
 
 struct client_op *client_fence_load(struct client *client, struct client_op *parent, const struct fence_entry *fence) {
-    const struct client_message m = {.kind = CLIENT_FENCE_LOAD, .u.fence = *fence};
-    return client_call(
-        client, parent,
-        &(const struct client_call_params){.request = &m, .verb = "load a fence", .effect = CLIENT_EFFECT_IDEMPOTENT});
+    const struct client_message request = {.kind = CLIENT_FENCE_LOAD, .u.fence = *fence};
+    return client_call(client, parent,
+                       &(const struct client_call_params){
+                           .request = &request, .verb = "load a fence", .effect = CLIENT_EFFECT_IDEMPOTENT});
 }
 
 struct client_op *client_era(struct client *client, struct client_op *parent, uint32_t at_least) {
-    const struct client_message m = {.kind = CLIENT_ERA, .u.era.number = at_least};
-    struct client_call_params p = {.request = &m, .verb = "read the era", .effect = CLIENT_EFFECT_NONE};
+    const struct client_message request = {.kind = CLIENT_ERA, .u.era.number = at_least};
+    struct client_call_params params = {.request = &request, .verb = "read the era", .effect = CLIENT_EFFECT_NONE};
     if (at_least > 0) {
-        p.verb = "raise the era";
-        p.effect = CLIENT_EFFECT_IDEMPOTENT;
+        params.verb = "raise the era";
+        params.effect = CLIENT_EFFECT_IDEMPOTENT;
     }
-    return client_call(client, parent, &p);
+    return client_call(client, parent, &params);
 }

@@ -48,13 +48,13 @@ static void conclude(struct barrier *b, bool granted) {
 /* Revision 0 is the current one. */
 static void read_group(struct barrier *b, uint64_t revision) {
     struct client_op *op = &b->reader.op;
-    const struct client_keys_params p = {.space = b->reader.slot.space,
-                                         .keys = client_prefix(BARRIER_KEYS),
-                                         .revision = revision,
-                                         .missing = revision ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_NOTHING,
-                                         .timeouts = b->reader.slot.timeouts};
+    const struct client_keys_params params = {.space = b->reader.slot.space,
+                                              .keys = client_prefix(BARRIER_KEYS),
+                                              .revision = revision,
+                                              .missing = revision ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_NOTHING,
+                                              .timeouts = b->reader.slot.timeouts};
     b->group = (struct barrier_group){0};
-    enter(b, revision ? BARRIER_READING_HISTORY : BARRIER_READING, client_keys(op->client, op, &p));
+    enter(b, revision ? BARRIER_READING_HISTORY : BARRIER_READING, client_keys(op->client, op, &params));
 }
 
 static void count_party(struct barrier_group *group, const struct lock_slot *slot, const struct space_row *row) {
@@ -64,10 +64,15 @@ static void count_party(struct barrier_group *group, const struct lock_slot *slo
         return;
     }
     group->has_self |= row->created == slot->token;
-    if (row->created > group->passed && group->count < CHECKED_MAX) {
+    if (row->created <= group->passed) {
+        return;
+    }
+
+    if (group->count < CHECKED_MAX) {
         group->tokens[group->count] = row->created;
     }
-    if (row->created > group->passed && ++group->count == slot->limit) {
+    group->count++;
+    if (group->count == slot->limit) {
         group->last = row->created;
     }
 }
@@ -82,6 +87,8 @@ static void swap_passed(struct barrier *b) {
         {.kind = SPACE_IF_CHANGED, .keys.key = passed, .number = group->passed_revision},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = passed, .value = space_bytes_from(value)},
         client_lease_step(SPACE_RELEASE, slot->token)};
+
+    /* Only a withdrawal includes the third step, which releases the lease. */
     uint32_t count = b->withdraws ? 3 : 2;
     /* An expired lease, or a party of release 0.1.0, leaves without changing LOCK_PASSED. */
     for (uint32_t i = 0; !b->withdraws && i < slot->limit && i < CHECKED_MAX; i++) {
@@ -89,9 +96,9 @@ static void swap_passed(struct barrier *b) {
                                              .keys.key = space_text_from(lock_slot_key(group->tokens[i], keys[i])),
                                              .number = group->tokens[i]};
     }
-    const struct client_txn_params p = {
+    const struct client_txn_params params = {
         .space = slot->space, .steps = steps, .count = count, .idempotent = true, .timeouts = slot->timeouts};
-    enter(b, BARRIER_SWAPPING, client_txn(b->reader.op.client, &b->reader.op, &p));
+    enter(b, BARRIER_SWAPPING, client_txn(b->reader.op.client, &b->reader.op, &params));
 }
 
 /* A party that has left was counted only if its key existed just before the change that let its token pass. */
@@ -114,18 +121,24 @@ static void decide_passage(struct barrier *b) {
     if (!group->has_self) {
         client_op_fail(&b->reader.op, ERR_EXPIRED, "%s: the lease has expired, or another client removed the key",
                        slot->space);
-    } else if (group->passed >= slot->token || group->last == 0) {
-        conclude(b, group->passed >= slot->token);
+    } else if (group->passed >= slot->token) {
+        conclude(b, true);
+    } else if (group->last == 0) {
+        conclude(b, false);
     } else {
         swap_passed(b);
     }
 }
 
-static void swapped(struct barrier *b) {
+static void swap_ended(struct barrier *b) {
     const bool won = client_txn_response(b->request, NULL)->held;
     if (won && (b->withdraws || b->group.last >= b->reader.slot.token)) {
         conclude(b, !b->withdraws);
-    } else if (++b->races == RACES_MAX) {
+        return;
+    }
+
+    b->races++;
+    if (b->races == RACES_MAX) {
         client_op_fail(&b->reader.op, ERR_BUSY, "%s: other parties keep changing the barrier", b->reader.slot.space);
     } else {
         read_group(b, 0);
@@ -159,10 +172,11 @@ static void barrier_step(struct client_op *op) {
     if (b->request->status == CLIENT_PENDING) {
         return;
     }
+
     if (b->request->status < 0) {
         request_failed(b);
     } else if (b->state == BARRIER_SWAPPING) {
-        swapped(b);
+        swap_ended(b);
     } else if (b->withdraws) {
         decide_withdrawal(b);
     } else {
@@ -176,6 +190,7 @@ static struct client_op *barrier_new(struct client_op *parent, const struct lock
     if (!b) {
         return NULL;
     }
+
     b->reader.slot = *slot;
     b->reader.slot.timeouts.idle_timeout_ms = LOCK_RESPONSE_MS;
     b->reader.reading = (struct lock_reading){.watch = LOCK_PASSED};

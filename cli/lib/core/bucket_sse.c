@@ -39,21 +39,22 @@ static struct client_op *change_row(struct sse_change *s) {
         .when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key, .value = space_bytes_from(S3_ENCRYPTION_DOCUMENT)};
     const struct space_step removal = {.when = SPACE_ELSE, .kind = SPACE_REMOVE, .keys.key = key};
     const struct space_step steps[] = {{.kind = SPACE_IF_CREATED, .keys.key = key}, s->turns_off ? removal : put};
-    const struct client_txn_params p = {.space = S3_CONFIG_SPACE, .steps = steps, .count = 2, .idempotent = true};
-    return client_txn(s->op.client, &s->op, &p);
+    const struct client_txn_params params = {.space = S3_CONFIG_SPACE, .steps = steps, .count = 2, .idempotent = true};
+    return client_txn(s->op.client, &s->op, &params);
 }
 
 static struct client_op *turn_off_record(struct sse_change *s) {
     const struct bucket_change change = {.action = BUCKET_UPDATE, .if_created_ms = s->created_ms, .sets_sse = true};
-    const struct client_message m = {.kind = CLIENT_BUCKET_CHANGE,
-                                     .u.bucket = {.bucket = client_text_of(s->bucket), .change = change}};
-    return client_file_request(s->op.client, &s->op, &m, NULL);
+    const struct client_message request = {.kind = CLIENT_BUCKET_CHANGE,
+                                           .u.bucket = {.bucket = client_text_of(s->bucket), .change = change}};
+    return client_file_request(s->op.client, &s->op, &request, NULL);
 }
 
 static void change_step(struct client_op *op) {
     struct sse_change *s = (struct sse_change *)op;
     struct client_bucket found = {0};
     int rc;
+
     if (s->stage == SSE_CHANGE_DATE) {
         rc = client_buckets_next(s->child, &found);
     } else {
@@ -64,9 +65,14 @@ static void change_step(struct client_op *op) {
     }
     if (rc < 0) {
         client_op_fail_as(op, s->child);
-    } else if (rc != 0) {
+        return;
+    }
+    if (rc != 0) {
         client_op_fail_protocol(op);
-    } else if (s->stage == SSE_CHANGE_RECORD) {
+        return;
+    }
+
+    if (s->stage == SSE_CHANGE_RECORD) {
         begin_stage(s, SSE_CHANGE_DATE, client_bucket_head(op->client, op, s->bucket));
     } else if (s->stage == SSE_CHANGE_DATE) {
         s->created_ms = found.record.created_ms;

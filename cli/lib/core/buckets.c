@@ -19,9 +19,14 @@ int client_buckets_next(struct client_op *op, struct client_bucket *out) {
     if (rc == CLIENT_DONE) {
         client_op_finish(op);
     }
-    if (rc != 0 || b->pager.request.u.bucket.one) {
+    if (rc != 0) {
         return rc;
     }
+    if (b->pager.request.u.bucket.one) {
+        return 0;
+    }
+
+    /* The name is the cursor of the next page. A name out of order could make the listing endless. */
     if (out->name.size > sizeof(b->last) ||
         name_key_order(out->name.bytes, out->name.size, last->bytes, last->size) <= 0) {
         client_op_fail_protocol(op);
@@ -48,6 +53,7 @@ struct client_op *client_buckets(struct client *client, struct client_op *parent
         client_op_fail(&b->op, ERR_TOO_LARGE, "bucket: a name has at most %d bytes", NAME_BUCKET_MAX);
         return &b->op;
     }
+
     if (name) {
         memcpy(b->last, name, size);
     }

@@ -1,3 +1,4 @@
+/* One request with its attempts: timeouts, retries, failover and the idempotency key. */
 #include "cli/lib/core/call.h"
 
 #include <stdio.h>
@@ -53,7 +54,11 @@ static struct client_call *call_of(struct client_op *op) {
     return (struct client_call *)op;
 }
 
-static uint64_t doubled(uint64_t ms, uint32_t times) {
+static int decode_request(const struct client_call *call, struct client_message *out) {
+    return client_decode(call->request.bytes + FRAME_PREFIX_SIZE, call->request.size - FRAME_PREFIX_SIZE, out, NULL);
+}
+
+static uint64_t doubled_ms(uint64_t ms, uint32_t times) {
     return ms << MIN(times, DOUBLINGS_MAX);
 }
 
@@ -62,15 +67,16 @@ static uint64_t doubled(uint64_t ms, uint32_t times) {
 /* The name with which the request begins, if any. */
 static struct client_text name_of(const struct client_call *call) {
     struct client_text name = {"", 0};
-    struct client_message m;
-    if (call->request.size > FRAME_PREFIX_SIZE &&
-        client_decode(call->request.bytes + FRAME_PREFIX_SIZE, call->request.size - FRAME_PREFIX_SIZE, &m, NULL) == 0) {
-        const struct schema *s = client_schema(m.kind);
-        if (s->count > 0 && s->fields[0].type == FIELD_TEXT) {
-            memcpy(&name, (const uint8_t *)&m + s->fields[0].at, sizeof(name));
-        } else if (m.kind == CLIENT_ENTRIES && m.u.ls.prefix.size > 0) {
-            name = m.u.ls.prefix;
-        }
+    struct client_message request;
+
+    if (call->request.size <= FRAME_PREFIX_SIZE || decode_request(call, &request) != 0) {
+        return name;
+    }
+    const struct schema *schema = client_schema(request.kind);
+    if (schema->count > 0 && schema->fields[0].type == FIELD_TEXT) {
+        memcpy(&name, (const uint8_t *)&request + schema->fields[0].at, sizeof(name));
+    } else if (request.kind == CLIENT_ENTRIES && request.u.ls.prefix.size > 0) {
+        name = request.u.ls.prefix;
     }
     return name;
 }
@@ -114,6 +120,7 @@ static bool fail_if_unsure(struct client_call *call, int status, const char *mes
     if (call->params.effect != CLIENT_EFFECT_ONCE && !call->params.reports_unsure) {
         return false;
     }
+
     if (!message) {
         message = err_text(status);
     }
@@ -130,6 +137,7 @@ static bool fail_if_unsure(struct client_call *call, int status, const char *mes
                        subject_of(call, subject), message);
         return true;
     }
+
     const bool node_decided = call->refusal && !call->earlier_sent;
     if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
         client_op_fail(op, ERR_UNSURE,
@@ -212,15 +220,16 @@ static uint64_t backoff_ms(const struct client_call *call) {
     if (call->failures % client->node_count != 0) {
         return 0;
     }
-    uint64_t ms = doubled(BACKOFF_MS, call->failures / client->node_count - 1);
+    uint64_t ms = doubled_ms(BACKOFF_MS, call->failures / client->node_count - 1);
     client_random(client, &jitter, sizeof(jitter));
     return ms / 2 + ms / 2 * jitter / UINT8_MAX;
 }
 
 /* An upload gets no response before its end, so an attempt that has streamed for long counts as progress. */
 static void count_long_upload(struct client_call *call) {
-    if (call->opened && call->params.streams && call->channel.active_ms >= call->opened_ms + CLIENT_RETRY_MS &&
-        call->long_uploads < LONG_UPLOADS_MAX) {
+    const bool has_streamed_long =
+        call->opened && call->params.streams && call->channel.active_ms >= call->opened_ms + CLIENT_RETRY_MS;
+    if (has_streamed_long && call->long_uploads < LONG_UPLOADS_MAX) {
         call->long_uploads++;
         call->failures = 0;
     }
@@ -255,9 +264,10 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
     }
 
     count_long_upload(call);
-    if (call->failures++ == 0) {
+    if (call->failures == 0) {
         call->failed_ms = client->now_ms;
     }
+    call->failures++;
     if (is_of_node) {
         client_avoid_node(client, call->channel.node);
     }
@@ -306,8 +316,12 @@ static void end_stream(struct client_call *call, const struct system_part *syste
 }
 
 static bool is_plain_only(const struct client_call *call) {
-    const struct client_keyring *k = call->op.client->keyring;
-    return k && !call->op.is_gated && !(k->reads_ciphertext && call->params.effect == CLIENT_EFFECT_NONE);
+    const struct client_keyring *keyring = call->op.client->keyring;
+    if (!keyring || call->op.is_gated) {
+        return false;
+    }
+    const bool reads_ciphertext = keyring->reads_ciphertext && call->params.effect == CLIENT_EFFECT_NONE;
+    return !reads_ciphertext;
 }
 
 static void send_request(struct client_call *call) {
@@ -367,21 +381,26 @@ static void send_body(struct client_call *call) {
 }
 
 static bool is_refusal(const struct client_call *call, const struct client_frame *frame) {
-    const struct client_message *m = &frame->message;
+    const struct client_message *message = &frame->message;
     bool expects_result = client_response_kind(call->kind) == CLIENT_RESULT || call->kind == CLIENT_COMMIT;
-    return m->kind == CLIENT_RESULT &&
-           (m->u.result.status != 0 || !expects_result || (call->channel.sends_stream && !call->earlier_sent));
+    const bool precedes_end = call->channel.sends_stream && !call->earlier_sent;
+    return message->kind == CLIENT_RESULT && (message->u.result.status != 0 || !expects_result || precedes_end);
 }
 
 /* The node's message does not know how this client would get a key, but it is better for a request with several files.
  */
 static bool lacks_key(const struct client_call *call, int status) {
-    return status == ERR_ENCRYPTED && is_plain_only(call) && call->kind != CLIENT_COPY &&
-           call->kind != CLIENT_COMPOSE && call->kind != CLIENT_COMPOSE_PIECES &&
-           memchr(name_of(call).bytes, '/', name_of(call).size);
+    if (status != ERR_ENCRYPTED || !is_plain_only(call)) {
+        return false;
+    }
+    if (call->kind == CLIENT_COPY || call->kind == CLIENT_COMPOSE || call->kind == CLIENT_COMPOSE_PIECES) {
+        return false;
+    }
+    const struct client_text name = name_of(call);
+    return memchr(name.bytes, '/', name.size) != NULL;
 }
 
-static void refused(struct client_call *call) {
+static void handle_refusal(struct client_call *call) {
     char message[CLIENT_MESSAGE_MAX + 1];
     call->refusal = client_channel_take(&call->channel);
     const struct client_message *m = &call->refusal->message;
@@ -393,6 +412,7 @@ static void refused(struct client_call *call) {
     if (lacks_key(call, m->u.result.status)) {
         keyring_explain_missing(call->op.client->keyring, name_of(call), message, sizeof(message));
     }
+
     /* The node has missed the upgrade or lost its member table, and will soon know better. */
     const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_protocol_10 &&
                       client_response_kind(call->kind) == CLIENT_FS_REPLY;
@@ -410,22 +430,23 @@ static void channel_ended(struct client_call *call) {
     } else if (!first) {
         attempt_failed(call, channel->status, channel->message);
     } else if (is_refusal(call, first)) {
-        refused(call);
+        handle_refusal(call);
     } else {
         client_op_notify(&call->op);
     }
 }
 
 static uint64_t idle_timeout_ms(const struct client_call *call) {
-    const struct client_call_params *p = &call->params;
+    const struct client_call_params *params = &call->params;
     uint32_t nodes = call->op.client->node_count;
-    if (p->failover_ms != 0 && nodes > 1) {
-        return doubled(p->failover_ms, call->failures / nodes);
+    if (params->failover_ms != 0 && nodes > 1) {
+        return doubled_ms(params->failover_ms, call->failures / nodes);
     }
+
     /* After the END, the node may still have to pass many chunks over a slow link. */
     const bool is_long = call->channel.sends_stream || call->body_sent > CLIENT_DATA_MAX;
-    if (p->idle_timeout_ms) {
-        return p->idle_timeout_ms;
+    if (params->idle_timeout_ms) {
+        return params->idle_timeout_ms;
     }
     if (is_long) {
         return CLIENT_STREAM_TIMEOUT_MS;
@@ -438,21 +459,29 @@ static void check_idle_timeout(struct client_call *call) {
     uint64_t limit_ms = idle_timeout_ms(call);
     if (channel->sends_stream && channel->sends_at_ms > call->op.client->now_ms) {
         client_op_schedule_at(&call->op, channel->sends_at_ms);
-    } else if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&channel->responses)) {
+        return;
+    }
+    if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&channel->responses)) {
         client_op_schedule_at(&call->op, CLIENT_NEVER);
-    } else if (call->op.timer.slot == 0 && call->op.timer.at_ms >= channel->active_ms + limit_ms &&
-               call->op.client->now_ms >= channel->active_ms + limit_ms) {
+        return;
+    }
+
+    const uint64_t due_ms = channel->active_ms + limit_ms;
+    const bool is_armed = call->op.timer.slot != 0;
+    if (!is_armed && call->op.timer.at_ms >= due_ms && call->op.client->now_ms >= due_ms) {
         attempt_failed(call, ERR_TIMEOUT, NULL); /* only the timer decides, because input may be waiting otherwise */
-    } else if (call->op.timer.slot == 0 || call->op.timer.at_ms > channel->active_ms + limit_ms) {
-        client_op_schedule_at(&call->op, channel->active_ms + limit_ms);
+    } else if (!is_armed || call->op.timer.at_ms > due_ms) {
+        client_op_schedule_at(&call->op, due_ms);
     }
 }
 
 static void attempt(struct client_call *call) {
     struct client_channel *channel = &call->channel;
-    if (channel->state == CHANNEL_DETACHED && client_channel_attach(channel) != 0) {
-        client_op_fail_as(&call->op, NULL);
-        return;
+    if (channel->state == CHANNEL_DETACHED) {
+        if (client_channel_attach(channel) != 0) {
+            client_op_fail_as(&call->op, NULL);
+            return;
+        }
     }
     if (channel->state == CHANNEL_WAITING && channel->conn->state == CLIENT_CONN_READY) {
         if (call->kind == CLIENT_NOTHING) {
@@ -464,6 +493,7 @@ static void attempt(struct client_call *call) {
     if (call->op.status != CLIENT_PENDING || call->state != CALL_ATTEMPTING) {
         return;
     }
+
     if (channel->state == CHANNEL_OPEN && channel->sends_stream && call->has_body) {
         send_body(call);
     }
@@ -496,6 +526,7 @@ static bool shows_progress(const struct client_message *message) {
 int client_call_next(struct client_op *op, const struct client_message **ret_message, struct rows_reader *ret_rows) {
     struct client_call *call = call_of(op);
     const struct client_frame *first = STAILQ_FIRST(&call->channel.responses);
+
     if (op->status < 0) {
         return op->status;
     }
@@ -551,12 +582,12 @@ bool client_call_needs_restart(const struct client_op *op) {
 /* The node closes the connection for a request that it cannot decode, which would fail all other requests too. */
 static void set_request(struct client_call *call, const struct client_message *request) {
     struct client_message decoded;
-    struct buf *b = &call->request;
-    buf_clear(b);
-    client_encode(request, b);
-    if (b->error == ERR_NOMEM) {
+    struct buf *frame = &call->request;
+    buf_clear(frame);
+    client_encode(request, frame);
+    if (frame->error == ERR_NOMEM) {
         client_op_fail_as(&call->op, NULL);
-    } else if (b->error || client_decode(b->bytes + FRAME_PREFIX_SIZE, b->size - FRAME_PREFIX_SIZE, &decoded, NULL)) {
+    } else if (frame->error || decode_request(call, &decoded) != 0) {
         client_op_fail(&call->op, ERR_INVALID, "%s: an argument is too long, out of range or not UTF-8",
                        call->params.verb);
     }
@@ -636,7 +667,9 @@ static bool needs_key(const struct client_call *call, const struct client_messag
 struct client_op *client_call(struct client *client, struct client_op *parent,
                               const struct client_call_params *params) {
     static const struct client_op_type type = {.step = call_step, .stop = call_stop, .release = call_release};
-    CHECK(params->verb && !(params->body && params->streams) && (params->body_bytes || !params->borrows_body));
+    CHECK(params->verb);
+    CHECK(!(params->body && params->streams));
+    CHECK(params->body_bytes || !params->borrows_body);
     struct client_call *call = client_op_new(client, parent, &type, sizeof(*call));
     if (!call) {
         return NULL;

@@ -20,6 +20,7 @@ void client_channel_init(struct client_channel *channel, struct client_op *op) {
 void client_channel_reset(struct client_channel *channel) {
     struct client_conn *conn = channel->conn;
     bool was_open = channel->state == CHANNEL_OPEN;
+
     if (conn) {
         client_conn_remove_channel(channel);
     }
@@ -28,6 +29,7 @@ void client_channel_reset(struct client_channel *channel) {
     } else if (conn && was_open) {
         client_conn_send(conn, &(const struct client_message){.kind = CLIENT_CANCEL, .u.control.id = channel->id});
     }
+
     for (struct client_frame *frame = STAILQ_FIRST(&channel->responses), *next; frame; frame = next) {
         next = STAILQ_NEXT(frame, link);
         client_frame_free(channel->op->client, frame);
@@ -58,6 +60,7 @@ void client_channel_open(struct client_channel *channel, struct multiplex_open o
         client_conn_fail(conn, ERR_NOMEM, NULL);
         return;
     }
+
     channel->request = request;
     channel->sends_stream = has_stream;
     channel->window = open.window;
@@ -73,9 +76,13 @@ void client_channel_open(struct client_channel *channel, struct multiplex_open o
 
 size_t client_channel_writable(struct client_channel *channel) {
     struct client_conn *conn = channel->conn;
-    if (channel->state != CHANNEL_OPEN || !channel->sends_stream || conn->client->now_ms < channel->sends_at_ms) {
+    if (channel->state != CHANNEL_OPEN || !channel->sends_stream) {
         return 0;
     }
+    if (conn->client->now_ms < channel->sends_at_ms) {
+        return 0;
+    }
+
     const size_t step = throttle_step(&conn->client->throttle);
     const size_t block = MIN(step, DATA_BLOCK);
     channel->blocked = conn->out.size - conn->out_sent >= UNSENT_MAX;
@@ -100,6 +107,7 @@ void client_channel_send(struct client_channel *channel, const struct client_mes
         CHECK(message->kind == CLIENT_END);
         channel->sends_stream = false;
     }
+
     channel->active_ms = conn->client->now_ms;
     if (conn->sending_id != channel->id) {
         conn->sending_id = channel->id;
@@ -127,10 +135,10 @@ static uint64_t fair_window(struct client_channel *channel, const struct client_
 static void return_credit(struct client_channel *channel, uint64_t window) {
     const uint64_t withheld = channel->window - window;
     if (channel->consumed >= withheld + window / CREDIT_STEPS) {
-        const struct client_message m = {.kind = CLIENT_CREDIT,
-                                         .u.control = {.id = channel->id, .bytes = channel->consumed - withheld}};
+        const struct client_message request = {.kind = CLIENT_CREDIT,
+                                               .u.control = {.id = channel->id, .bytes = channel->consumed - withheld}};
         channel->consumed = withheld;
-        client_conn_send(channel->conn, &m);
+        client_conn_send(channel->conn, &request);
     }
 }
 
@@ -139,6 +147,7 @@ struct client_frame *client_channel_take(struct client_channel *channel) {
     if (!frame) {
         return NULL;
     }
+
     STAILQ_REMOVE_HEAD(&channel->responses, link);
     channel->queued -= FRAME_PREFIX_SIZE + frame->size;
     channel->consumed += FRAME_PREFIX_SIZE + frame->size;

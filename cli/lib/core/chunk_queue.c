@@ -1,3 +1,4 @@
+/* The chunks of a download that wait for verification. They are hashed in batches, on a worker if there is one. */
 #include "cli/lib/core/chunk_queue_internal.h"
 
 #include <stdlib.h>
@@ -174,6 +175,7 @@ const uint8_t *chunk_queue_take(struct chunk_queue *q, struct chunk_ref *ret_ref
         batch_hash(batch);
     }
     batch->state = BATCH_HASHED;
+
     const uint32_t i = batch->taken++;
     *ret_ref = batch->chunks[i].ref;
     if (!digest_equal(&batch->actual[i], &ret_ref->digest)) {

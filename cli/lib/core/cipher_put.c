@@ -1,3 +1,4 @@
+/* The upload that both kinds of encryption share: it passes content through a cipher into a stored put. */
 #include "cli/lib/core/cipher_put_internal.h"
 
 #include "crypto/errors.h"
@@ -41,7 +42,7 @@ static void end_content(struct cipher_put *p, const struct system_part *system) 
 
 /* Returns as the child does, and 0 when it has all that has been encrypted. */
 static int flush(struct cipher_put *p) {
-    const struct client_message *m;
+    const struct client_message *message;
     while (p->sent < p->out.size) {
         size_t size = 0;
         const int rc = stored_put_write(p->child, p->out.bytes + p->sent, p->out.size - p->sent, &size);
@@ -61,12 +62,14 @@ static int flush(struct cipher_put *p) {
         p->end_sent = true;
     }
 
-    TRY(stored_put_result(p->child, &m));
-    p->result = *m;
-    p->result.u.result.size = p->type->plain_size(m->u.result.size);
+    TRY(stored_put_result(p->child, &message));
+
+    /* The node has counted ciphertext, but the caller expects the sizes of the plain text. */
+    p->result = *message;
+    p->result.u.result.size = p->type->plain_size(message->u.result.size);
     p->result.u.result.before = 0; /* only an earlier attempt can have had the same ciphertext */
-    const uint64_t overhead = m->u.result.size - p->result.u.result.size;
-    p->result.u.result.sent -= MIN(overhead, m->u.result.sent);
+    const uint64_t overhead = message->u.result.size - p->result.u.result.size;
+    p->result.u.result.sent -= MIN(overhead, message->u.result.sent);
     client_op_finish(p->op);
     return 0;
 }
@@ -121,7 +124,10 @@ static int caller_state(struct cipher_put *p, int rc) {
         p->rewind_due = false;
         return CLIENT_RESTART;
     }
-    return rc >= 0 && p->ended ? ERR_INVALID : rc;
+    if (rc >= 0 && p->ended) {
+        return ERR_INVALID;
+    }
+    return rc;
 }
 
 int cipher_put_write(struct cipher_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {

@@ -1,3 +1,4 @@
+/* A transaction over files and spaces. With an idempotency key it also stores a marker, which a retry finds. */
 #include "cli/lib/core/commit.h"
 
 #include <stdio.h>
@@ -53,9 +54,9 @@ static void settle(struct client_commit *t) {
         [MARKER_STEPS] = {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_from(t->marker_key)}};
     (void)snprintf(refusal, sizeof(refusal), "%d %s", t->call->status, client_op_error(t->call));
     marker_steps(t, refusal, steps);
-    const struct client_txn_params p = {
+    const struct client_txn_params params = {
         .space = t->marker_space, .steps = steps, .count = MARKER_STEPS + 1, .idempotent = true};
-    (void)client_op_replace(&t->op, &t->settling, client_txn(t->op.client, &t->op, &p));
+    (void)client_op_replace(&t->op, &t->settling, client_txn(t->op.client, &t->op, &params));
 }
 
 static void fail_as_stored(struct client_commit *t, struct space_bytes value) {
@@ -69,38 +70,61 @@ static void fail_as_stored(struct client_commit *t, struct space_bytes value) {
     }
 }
 
-static void settled(struct client_commit *t) {
+/* A concurrent attempt may be about to save a note. */
+static void poll_for_note(struct client_commit *t) {
+    client_op_free(t->settling);
+    t->settling = NULL;
+    t->poll_at_ms = client_now_ms(t->op.client) + NOTE_POLL_MS;
+    client_op_schedule_at(&t->op, t->poll_at_ms);
+}
+
+static void settling_ended(struct client_commit *t) {
     struct rows_reader rows;
     struct space_row row;
+
     const struct space_response *response = client_txn_response(t->settling, &rows);
     if (!response) {
-        client_op_fail(&t->op, t->settling->status == ERR_FULL ? ERR_FULL : ERR_UNSURE, "%s",
-                       client_op_error(t->settling));
-    } else if (response->held) {
-        client_op_fail_as(&t->op, t->call);
-    } else if (rows_next(&rows, &row) != 0) {
-        client_op_fail_protocol(&t->op);
-    } else if (row.value.size > 0 && row.value.bytes[0] == '-') {
-        fail_as_stored(t, row.value);
-    } else if (row.value.size == 0 && ++t->polls < NOTE_POLLS) { /* a concurrent attempt may be about to save a note */
-        client_op_free(t->settling);
-        t->settling = NULL;
-        t->poll_at_ms = client_now_ms(t->op.client) + NOTE_POLL_MS;
-        client_op_schedule_at(&t->op, t->poll_at_ms);
-    } else {
-        t->repeated = true;
-        t->note = row.value;
-        client_op_finish(&t->op);
+        const int status = t->settling->status == ERR_FULL ? ERR_FULL : ERR_UNSURE;
+        client_op_fail(&t->op, status, "%s", client_op_error(t->settling));
+        return;
     }
+    if (response->held) {
+        client_op_fail_as(&t->op, t->call);
+        return;
+    }
+
+    /* An earlier attempt has left its result in the marker. */
+    if (rows_next(&rows, &row) != 0) {
+        client_op_fail_protocol(&t->op);
+        return;
+    }
+    if (row.value.size > 0 && row.value.bytes[0] == '-') {
+        fail_as_stored(t, row.value);
+        return;
+    }
+
+    if (row.value.size == 0) {
+        t->polls++;
+        if (t->polls < NOTE_POLLS) {
+            poll_for_note(t);
+            return;
+        }
+    }
+
+    t->repeated = true;
+    t->note = row.value;
+    client_op_finish(&t->op);
 }
 
 static void commit_refused(struct client_commit *t) {
     const int status = t->call->status;
-    if (t->marker_key[0] == '\0' || !client_call_refusal(t->call) || status == ERR_INVALID ||
-        client_is_node_failure(status)) {
+    const bool has_marker = t->marker_key[0] != '\0';
+    const bool is_decided = client_call_refusal(t->call) && status != ERR_INVALID && !client_is_node_failure(status);
+
+    if (!has_marker || !is_decided) {
         client_op_fail_as(&t->op, t->call);
     } else if (t->settling && t->settling->status != CLIENT_PENDING) {
-        settled(t);
+        settling_ended(t);
     } else if (!t->settling && client_now_ms(t->op.client) >= t->poll_at_ms) {
         settle(t);
     }
@@ -113,11 +137,11 @@ static void keep_response(struct client_commit *t, const struct client_message *
         client_op_fail_protocol(&t->op);
         return;
     }
-    struct commit_response *r = &t->responses[t->received++];
-    free(r->bytes);
-    *r = (struct commit_response){.answer = message->u.answer, .rows = rows, .bytes = malloc(rows.size + 1)};
-    if (r->bytes) {
-        r->rows.bytes = memcpy(r->bytes, rows.bytes, rows.size);
+    struct commit_response *response = &t->responses[t->received++];
+    free(response->bytes);
+    *response = (struct commit_response){.answer = message->u.answer, .rows = rows, .bytes = malloc(rows.size + 1)};
+    if (response->bytes) {
+        response->rows.bytes = memcpy(response->bytes, rows.bytes, rows.size);
     } else {
         client_op_fail_as(&t->op, NULL);
     }
@@ -125,18 +149,19 @@ static void keep_response(struct client_commit *t, const struct client_message *
 
 static void commit_step(struct client_op *op) {
     struct client_commit *t = (struct client_commit *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     struct rows_reader rows;
     int rc = CLIENT_PENDING;
     while (op->status == CLIENT_PENDING) {
-        rc = client_call_next(t->call, &m, &rows);
+        rc = client_call_next(t->call, &message, &rows);
         if (rc != 0) {
             break;
         }
-        if (m->kind != CLIENT_RESULT) {
-            keep_response(t, m, rows);
+        if (message->kind != CLIENT_RESULT) {
+            keep_response(t, message, rows);
         }
     }
+
     if (rc == CLIENT_RESTART) {
         t->received = 0;
         client_call_restart(t->call, NULL);
@@ -162,8 +187,8 @@ static void commit_release(struct client_op *op) {
 static bool check_params(struct client_op *op, const struct client_commit_params *params) {
     char reason[SPACE_REASON_SIZE], name[CLIENT_SPACE_SIZE];
     const uint32_t most = CLIENT_PARTS_MAX - (params->id ? 1 : 0);
-    if (params->file_count > most || params->space_count > most - params->file_count ||
-        params->file_count + params->space_count == 0) {
+    const bool has_too_many = params->file_count > most || params->space_count > most - params->file_count;
+    if (has_too_many || params->file_count + params->space_count == 0) {
         client_op_fail(op, ERR_INVALID, "txn: a transaction has 1 to %u files and spaces", most);
     }
 
@@ -193,25 +218,25 @@ struct commit_parts {
 };
 
 static void add_space(struct commit_parts *all, const struct client_commit_space *space) {
-    struct buf *b = &all->steps[all->count];
-    buf_init(b, CLIENT_DATA_MAX);
-    space_steps_encode(space->steps, space->count, b);
+    struct buf *steps = &all->steps[all->count];
+    buf_init(steps, CLIENT_DATA_MAX);
+    space_steps_encode(space->steps, space->count, steps);
     if (!all->error) {
-        all->error = b->error;
+        all->error = steps->error;
     }
     all->parts[all->count++] = (struct client_part){
-        .kind = CLIENT_PART_SPACE, .name = client_text_of(space->name), .bytes = {b->bytes, b->size}};
+        .kind = CLIENT_PART_SPACE, .name = client_text_of(space->name), .bytes = {steps->bytes, steps->size}};
 }
 
 /* `encoded` is the transaction without the marker. Clients of every release must derive the same name. */
 static void add_marker(struct client_commit *t, const char *id, const struct buf *encoded, struct commit_parts *all) {
     const struct digest_part named[] = {{id, strlen(id) + 1}, {encoded->bytes, encoded->size}};
     struct space_step steps[MARKER_STEPS];
-    struct digest d;
-    digest_of_parts(named, 2, &d);
-    hex_encode(d.bytes, sizeof(d.bytes), t->marker_key);
+    struct digest digest;
+    digest_of_parts(named, 2, &digest);
+    hex_encode(digest.bytes, sizeof(digest.bytes), t->marker_key);
     (void)snprintf(t->marker_space, sizeof(t->marker_space), "%s%02d", client_txn_ids_prefix(t->op.client),
-                   d.bytes[0] % MARKER_SPACES);
+                   digest.bytes[0] % MARKER_SPACES);
     marker_steps(t, "", steps);
     add_space(all, &(const struct client_commit_space){t->marker_space, steps, MARKER_STEPS});
 }
@@ -224,6 +249,7 @@ static int encode(struct client_commit *t, const struct client_commit_params *pa
     for (uint32_t i = 0; i < params->space_count; i++) {
         add_space(&all, &params->spaces[i]);
     }
+
     client_parts_encode(all.parts, all.count, out);
     if (params->id && out->error == 0) {
         add_marker(t, params->id, out, &all);
@@ -251,6 +277,7 @@ struct client_op *client_commit(struct client *client, struct client_op *parent,
     t->responses = calloc(t->expected + 1, sizeof(*t->responses));
     struct buf body;
     buf_init(&body, CLIENT_DATA_MAX);
+
     int rc = ERR_NOMEM;
     if (t->responses) {
         rc = encode(t, params, &body);
@@ -260,13 +287,14 @@ struct client_op *client_commit(struct client *client, struct client_op *parent,
     } else if (rc != 0) {
         client_op_fail(&t->op, rc, "txn: the encoded transaction exceeds 1 MiB; split it");
     } else {
-        const struct client_call_params p = {.request = &(const struct client_message){.kind = CLIENT_COMMIT},
-                                             .verb = "txn",
-                                             .effect = params->id ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE,
-                                             .body = &body,
-                                             .resumes = true,
-                                             .reports_unsure = true};
-        (void)client_op_replace(&t->op, &t->call, client_call(client, &t->op, &p));
+        const struct client_call_params call_params = {.request = &(const struct client_message){.kind = CLIENT_COMMIT},
+                                                       .verb = "txn",
+                                                       .effect =
+                                                           params->id ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE,
+                                                       .body = &body,
+                                                       .resumes = true,
+                                                       .reports_unsure = true};
+        (void)client_op_replace(&t->op, &t->call, client_call(client, &t->op, &call_params));
     }
     buf_release(&body);
     return &t->op;
@@ -301,9 +329,9 @@ struct client_op *client_commit_save_note(struct client_op *op, struct client_op
                                    .keys.key = space_text_from(t->marker_key),
                                    .value = note,
                                    .number = valid ? t->responses[t->expected - 1].answer.revision : 0};
-    const struct client_txn_params p = {
+    const struct client_txn_params params = {
         .space = valid ? t->marker_space : "txn", .steps = &put, .count = valid ? 1 : 0, .idempotent = true};
-    struct client_op *txn = client_txn(op->client, parent, &p);
+    struct client_op *txn = client_txn(op->client, parent, &params);
     if (txn && !valid) {
         client_op_fail(txn, ERR_INVALID,
                        "txn: a note needs the first attempt of a transaction with an idempotency key, and must not "

@@ -1,3 +1,4 @@
+/* A connection to one node: negotiation, liveness, and the frames of its channels. */
 #include "cli/lib/core/connection_internal.h"
 
 #include <stdlib.h>
@@ -20,7 +21,7 @@
 #define RACE_AFTER_MS 10
 #define RIVALS_MAX 3 /* each may cost the driver a blocking name lookup */
 
-static struct client_conn *conn_new(struct client *c, uint32_t node);
+static struct client_conn *conn_new(struct client *client, uint32_t node);
 
 /* ---- liveness --------------------------------------------------------------------------------------------------- */
 
@@ -38,7 +39,9 @@ static uint64_t liveness_ms(const struct client *client) {
 static void liveness_due(struct timer *t) {
     struct client_conn *conn = CONTAINER(t, struct client_conn, timer);
     struct client *client = conn->client;
-    if (conn->state == CLIENT_CONN_CLOSING || (conn->state == CLIENT_CONN_READY && conn->open_count == 0)) {
+    const bool is_idle = conn->state == CLIENT_CONN_READY && conn->open_count == 0;
+
+    if (conn->state == CLIENT_CONN_CLOSING || is_idle) {
         conn->pinged_ms = 0;
     } else if (conn->state != CLIENT_CONN_READY || conn->pinged_ms != 0) {
         client->slow_nodes++;
@@ -141,7 +144,7 @@ static void win_race(struct client_conn *winner) {
 
 /* ---- sending ---------------------------------------------------------------------------------------------------- */
 
-static void queued(struct client_conn *conn) {
+static void output_queued(struct client_conn *conn) {
     if (conn->out.error) {
         client_conn_fail(conn, ERR_NOMEM, "out of memory: too many requests wait to be sent");
     }
@@ -150,12 +153,12 @@ static void queued(struct client_conn *conn) {
 
 void client_conn_send(struct client_conn *conn, const struct client_message *message) {
     client_encode(message, &conn->out);
-    queued(conn);
+    output_queued(conn);
 }
 
 void client_conn_send_encoded(struct client_conn *conn, const uint8_t *frames, size_t size) {
     buf_append(&conn->out, frames, size);
-    queued(conn);
+    output_queued(conn);
 }
 
 static void bytes_sent(struct client_conn *conn, size_t size) {
@@ -165,6 +168,7 @@ static void bytes_sent(struct client_conn *conn, size_t size) {
     if (conn->out_sent < conn->out.size - conn->out_sent) {
         return; /* moving the rest now would copy each byte many times */
     }
+
     buf_drop_front(&conn->out, conn->out_sent);
     conn->out_sent = 0;
     if (conn->out.size == 0 && conn->out.capacity > OUT_KEPT) {
@@ -217,13 +221,17 @@ static void end_channel(struct client_conn *conn, struct client_channel *channel
 static int queue_response(struct client_conn *conn, struct client_frame *frame) {
     struct client_channel *channel = client_conn_channel(conn, conn->receiving_id);
     enum client_kind kind = frame->message.kind;
-    if (!channel || !may_follow(channel, kind) || channel->queued > channel->window + OVERDRAFT_MAX) {
+    if (!channel) {
+        /* Responses to a cancelled request may still be on their way. */
+        const bool was_cancelled = !conn->plain && conn->receiving_id != 0;
         client_frame_free(conn->client, frame);
-        if (channel || conn->plain || conn->receiving_id == 0) {
-            return ERR_PROTOCOL;
-        }
-        return 0;
+        return was_cancelled ? 0 : ERR_PROTOCOL;
     }
+    if (!may_follow(channel, kind) || channel->queued > channel->window + OVERDRAFT_MAX) {
+        client_frame_free(conn->client, frame);
+        return ERR_PROTOCOL;
+    }
+
     STAILQ_INSERT_TAIL(&channel->responses, frame, link);
     channel->queued += FRAME_PREFIX_SIZE + frame->size;
     channel->has_response = true;
@@ -248,6 +256,7 @@ static int handle_control(struct client_conn *conn, const struct client_message 
         conn->receiving_id = message->u.control.id;
         return 0;
     }
+
     struct client_channel *channel = client_conn_channel(conn, message->u.control.id);
     if (channel) {
         channel->credit += MIN(message->u.control.bytes, UINT64_MAX - channel->credit);
@@ -293,21 +302,22 @@ static void negotiation_closed(struct client_conn *conn) {
 }
 
 /* Release 0.2.0 refuses MULTIPLEX with ERR_VERSION. */
-static int finish_negotiation(struct client_conn *conn, const struct client_message *request) {
-    if (request->kind != CLIENT_RESULT || !err_known(request->u.result.status)) {
+static int finish_negotiation(struct client_conn *conn, const struct client_message *response) {
+    if (response->kind != CLIENT_RESULT || !err_known(response->u.result.status)) {
         return ERR_PROTOCOL;
     }
+
     conn->client->nodes[conn->node].closed_negotiation = false;
-    if (request->u.result.status == 0) {
-        conn->protocol = request->u.result.size;
+    if (response->u.result.status == 0) {
+        conn->protocol = response->u.result.size;
         become_ready(conn);
-    } else if (request->u.result.status == ERR_VERSION && may_fall_back(conn)) {
+    } else if (response->u.result.status == ERR_VERSION && may_fall_back(conn)) {
         reconnect(conn, true);
     } else {
         char message[CLIENT_MESSAGE_MAX + 1] = "";
-        size_t size = request->u.result.message.size;
-        memcpy(message, request->u.result.message.bytes, MIN(size, CLIENT_MESSAGE_MAX));
-        client_conn_fail(conn, request->u.result.status, size > 0 ? message : NULL);
+        size_t size = response->u.result.message.size;
+        memcpy(message, response->u.result.message.bytes, MIN(size, CLIENT_MESSAGE_MAX));
+        client_conn_fail(conn, response->u.result.status, size > 0 ? message : NULL);
     }
     return 0;
 }
@@ -381,16 +391,17 @@ uint8_t *client_conn_buffer(struct client_conn *conn, size_t *ret_size) {
 /* ---- events and outputs ----------------------------------------------------------------------------------------- */
 
 static void socket_connected(struct client_conn *conn) {
-    struct client_message m = {.kind = CLIENT_MULTIPLEX};
+    struct client_message request = {.kind = CLIENT_MULTIPLEX};
     CHECK(conn->state == CLIENT_CONN_CONNECTING);
     if (conn->plain) {
         become_ready(conn);
         return;
     }
+
     conn->state = CLIENT_CONN_NEGOTIATING;
-    memcpy(m.u.multiplex.session, conn->client->session, sizeof(m.u.multiplex.session));
-    memcpy(m.u.multiplex.acts_for, conn->client->acts_for, sizeof(m.u.multiplex.acts_for));
-    client_conn_send(conn, &m);
+    memcpy(request.u.multiplex.session, conn->client->session, sizeof(request.u.multiplex.session));
+    memcpy(request.u.multiplex.acts_for, conn->client->acts_for, sizeof(request.u.multiplex.acts_for));
+    client_conn_send(conn, &request);
     if (conn->client->remote) {
         client_close_unused(conn->client, conn);
         client_session_start(conn);
@@ -424,6 +435,7 @@ void client_conn_handle(struct client_conn *conn, const struct client_event *eve
     if (conn->state == CLIENT_CONN_CLOSING) {
         return;
     }
+
     switch (event->kind) {
     case CLIENT_EVENT_CONNECTED:
         socket_connected(conn);
@@ -469,6 +481,7 @@ static bool output_of(struct client_conn *conn, struct client_output *out) {
     if (conn->socket_full) {
         return false;
     }
+
     if (conn->session) {
         out->bytes = client_session_output(conn, &out->size);
     } else if (conn->out_sent < conn->out.size) {
@@ -514,8 +527,10 @@ static bool uses_plain(const struct client *client) {
 static bool takes_channel(const struct client_conn *conn) {
     const struct client *client = conn->client;
     bool is_idle = conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting);
-    return conn->node == client->current && conn->state != CLIENT_CONN_CLOSING &&
-           (!conn->plain || (is_idle && uses_plain(client)));
+    if (conn->node != client->current || conn->state == CLIENT_CONN_CLOSING) {
+        return false;
+    }
+    return !conn->plain || (is_idle && uses_plain(client));
 }
 
 struct client_conn *client_conn_find(struct client *client) {
@@ -530,10 +545,14 @@ struct client_conn *client_conn_find(struct client *client) {
 
 static struct client_conn *conn_new(struct client *client, uint32_t node) {
     struct client_conn *conn = malloc(sizeof(*conn));
-    if (!conn || client_reserve_timers(client, CONN_TIMERS) != 0) {
+    if (!conn) {
+        return NULL;
+    }
+    if (client_reserve_timers(client, CONN_TIMERS) != 0) {
         free(conn);
         return NULL;
     }
+
     *conn = (struct client_conn){.client = client,
                                  .node = node,
                                  .plain = uses_plain(client),

@@ -1,3 +1,4 @@
+/* The client's lifetime and its step function: events go in, and outputs come out. */
 #include "cli/lib/core/core.h"
 
 #include <stdlib.h>
@@ -10,8 +11,9 @@
 int client_new(const struct client_params *params, struct client **ret_client) {
     CHECK(params->endpoint_count > 0 && params->endpoint_count <= CLIENT_ENDPOINTS_MAX);
     struct client *client = calloc(1, sizeof(*client));
-    struct client_node *nodes =
-        calloc(params->credentials ? CLIENT_ENDPOINTS_MAX : params->endpoint_count, sizeof(*nodes));
+    /* A remote client learns of further nodes later. */
+    const uint32_t node_capacity = params->credentials ? CLIENT_ENDPOINTS_MAX : params->endpoint_count;
+    struct client_node *nodes = calloc(node_capacity, sizeof(*nodes));
     struct client_remote *remote = NULL;
     if (params->credentials) {
         remote = calloc(1, sizeof(*remote));
@@ -44,6 +46,7 @@ int client_new(const struct client_params *params, struct client **ret_client) {
     client->retry_ms = params->retry_ms;
     memcpy(client->seed, params->seed, sizeof(client->seed));
     client_random(client, client->session, sizeof(client->session));
+
     timers_init(&client->timers, NULL, NULL);
     TAILQ_INIT(&client->runnable);
     TAILQ_INIT(&client->ready);
@@ -66,6 +69,7 @@ void client_free(struct client *client) {
     while (!LIST_EMPTY(&client->conns)) {
         client_conn_free(LIST_FIRST(&client->conns));
     }
+
     while (client->spare_count > 0) {
         free(client->spare[--client->spare_count]);
     }

@@ -61,12 +61,14 @@ struct client_text *stored_name_of(struct client_message *request) {
 struct client_op *stored_request(struct client *client, struct client_op *parent, const struct client_message *request,
                                  const struct buf *body) {
     enum client_kind kind = request->kind;
-    CHECK(requests[kind].verb &&
-          (body != NULL) == (kind == CLIENT_PUT || kind == CLIENT_COMPOSE || kind == CLIENT_COMPOSE_PIECES));
-    return client_call(client, parent,
-                       &(const struct client_call_params){.request = request,
-                                                          .verb = stored_verb(request),
-                                                          .effect = requests[kind].effect,
-                                                          .body = body,
-                                                          .idle_timeout_ms = requests[kind].idle_timeout_ms});
+    const bool needs_body = kind == CLIENT_PUT || kind == CLIENT_COMPOSE || kind == CLIENT_COMPOSE_PIECES;
+    CHECK(requests[kind].verb);
+    CHECK((body != NULL) == needs_body);
+
+    const struct client_call_params params = {.request = request,
+                                              .verb = stored_verb(request),
+                                              .effect = requests[kind].effect,
+                                              .body = body,
+                                              .idle_timeout_ms = requests[kind].idle_timeout_ms};
+    return client_call(client, parent, &params);
 }

@@ -1,3 +1,4 @@
+/* Allocates the frames of responses, and assembles them from received bytes. */
 #include "cli/lib/core/frames_internal.h"
 
 #include <stdlib.h>
@@ -29,6 +30,7 @@ struct client_frame *client_frame_new(struct client *client, size_t size) {
     if (!frame) {
         return NULL;
     }
+
     frame->size = size;
     frame->rows = (struct rows_reader){0};
     return frame;
@@ -52,6 +54,8 @@ void client_frames_trim(struct client *client) {
 static bool fill(struct frame_assembler *a, uint8_t *target, size_t target_size, const uint8_t **bytes, size_t *size) {
     CHECK(a->filled <= target_size);
     const size_t take = MIN(*size, target_size - a->filled);
+
+    /* The driver may have read straight into the frame; see frame_assembler_buffer. */
     if (*bytes != target + a->filled) {
         memcpy(target + a->filled, *bytes, take);
     }

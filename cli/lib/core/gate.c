@@ -12,6 +12,7 @@
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
 #include "cli/lib/core/sse_internal.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 
@@ -30,26 +31,53 @@ struct gate_layer {
     int (*get_have)(struct client_op *op, const uint8_t *bytes, size_t size);
     int (*get_read)(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size);
 };
-static const struct gate_layer stored_layer = {stored_put_write, stored_put_end,  stored_put_result,
-                                               stored_get_head,  stored_get_have, stored_get_read};
-static const struct gate_layer sealed_layer = {sealed_put_write, sealed_put_end,  sealed_put_result,
-                                               sealed_get_head,  sealed_get_have, sealed_get_read};
-static const struct gate_layer sse_layer = {sse_put_write, sse_put_end,  sse_put_result,
-                                            sse_get_head,  sse_get_have, sse_get_read};
+
+static const struct gate_layer stored_layer = {
+    .put_write = stored_put_write,
+    .put_end = stored_put_end,
+    .put_result = stored_put_result,
+    .get_head = stored_get_head,
+    .get_have = stored_get_have,
+    .get_read = stored_get_read,
+};
+
+static const struct gate_layer sealed_layer = {
+    .put_write = sealed_put_write,
+    .put_end = sealed_put_end,
+    .put_result = sealed_put_result,
+    .get_head = sealed_get_head,
+    .get_have = sealed_get_have,
+    .get_read = sealed_get_read,
+};
+
+static const struct gate_layer sse_layer = {
+    .put_write = sse_put_write,
+    .put_end = sse_put_end,
+    .put_result = sse_put_result,
+    .get_head = sse_get_head,
+    .get_have = sse_get_have,
+    .get_read = sse_get_read,
+};
 
 struct client_gate {
     struct client_op op;
     enum gate_kind kind;
     struct client_op *child;
     const struct gate_layer *layer; /* of the child */
+
+    /* The gate waits for one of these before it starts its child. */
     struct client_op *target;
     struct key_lookup lookup;
-    struct buf frame, body; /* the arguments point into the frame */
+
+    /* The caller's arguments. Their texts point into `frame`. */
+    struct buf frame, body;
     struct client_message request;
     bool has_body, rewindable;
     struct client_get_params get;
     struct client_list_params list;
-    bool ended; /* the caller has ended a put before it had a child; `end` has the encoded system part */
+
+    /* The caller has ended a put before it had a child. `end` has the encoded system part. */
+    bool ended;
     struct buf end;
 };
 
@@ -67,41 +95,59 @@ static bool in_same_bucket(struct client_text a, struct client_text b) {
     return b.size >= size && memcmp(a.bytes, b.bytes, size) == 0;
 }
 
-static bool is_untranslatable(const struct client_message *message) {
-    return message->kind == CLIENT_COMPOSE || message->kind == CLIENT_COMPOSE_PIECES ||
-           (message->kind == CLIENT_COPY && !in_same_bucket(message->u.copy.from, message->u.copy.to));
+/* The node joins or copies stored bytes, which is wrong for ciphertext unless a whole file stays in its bucket. */
+static bool needs_plain_text(const struct client_message *message) {
+    if (message->kind == CLIENT_COPY) {
+        return !in_same_bucket(message->u.copy.from, message->u.copy.to);
+    }
+    return message->kind == CLIENT_COMPOSE || message->kind == CLIENT_COMPOSE_PIECES;
 }
 
-/* A request with names that cannot be translated. It fails before it is sent if one of them has a key. */
-static struct client_op *plain_request(struct client *client, struct client_op *parent, struct client_message *message,
-                                       const struct buf *body) {
-    struct client_op *op = stored_request(client, parent, message, body);
-    const char *verb = stored_verb(message);
-    const char *remedy = body ? NO_COMPOSE : NO_COPY;
-    struct cbor_reader r;
+static void require_plain_pieces(struct client_op *op, const char *verb, const struct buf *body) {
+    struct cbor_reader reader;
     struct piece piece;
+
+    cbor_reader_init(&reader, body->bytes, body->size);
+    while (piece_next(&reader, &piece)) {
+        keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, NO_COMPOSE);
+    }
+}
+
+/* The body has the name of one part on each line. */
+static void require_plain_parts(struct client_op *op, const char *verb, const struct buf *body) {
+    size_t at = 0;
+    while (at < body->size) {
+        struct client_text name = {(const char *)body->bytes + at, body->size - at};
+        const char *newline = memchr(name.bytes, '\n', name.size);
+        if (newline) {
+            name.size = (size_t)(newline - name.bytes);
+        }
+        keyring_require_no_key(op, verb, name, NO_COMPOSE);
+        at += name.size + 1;
+    }
+}
+
+/* Starts a request that works only on plain text. It fails before it is sent if one of its names has a key. */
+static struct client_op *plain_request(struct client *client, struct client_op *parent,
+                                       const struct client_message *message, const struct buf *body) {
+    struct client_op *op = stored_request(client, parent, message, body);
     if (!op) {
         return NULL;
     }
 
-    keyring_require_no_key(op, verb, *stored_name_of(message), remedy);
-    if (!body) {
-        keyring_require_no_key(op, verb, message->u.copy.to, remedy);
-        return op;
-    }
-    if (message->kind == CLIENT_COMPOSE_PIECES) {
-        cbor_reader_init(&r, body->bytes, body->size);
-        while (piece_next(&r, &piece)) {
-            keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, remedy);
-        }
+    const char *verb = stored_verb(message);
+    if (message->kind == CLIENT_COPY) {
+        keyring_require_no_key(op, verb, message->u.copy.from, NO_COPY);
+        keyring_require_no_key(op, verb, message->u.copy.to, NO_COPY);
         return op;
     }
 
-    const char *lines = (const char *)body->bytes;
-    for (size_t at = 0, size; at < body->size; at += size + 1) {
-        const char *newline = memchr(lines + at, '\n', body->size - at);
-        size = newline ? (size_t)(newline - lines) - at : body->size - at;
-        keyring_require_no_key(op, verb, (struct client_text){lines + at, size}, remedy);
+    CHECK(body);
+    keyring_require_no_key(op, verb, message->u.put.name, NO_COMPOSE);
+    if (message->kind == CLIENT_COMPOSE_PIECES) {
+        require_plain_pieces(op, verb, body);
+    } else {
+        require_plain_parts(op, verb, body);
     }
     return op;
 }
@@ -115,6 +161,7 @@ static const struct buf *body_of(const struct client_gate *g) {
 static struct client_op *start_stored(struct client_gate *g) {
     struct client *client = g->op.client;
     const struct buf *body = body_of(g);
+
     g->layer = &stored_layer;
     switch (g->kind) {
     case GATE_PUT:
@@ -124,7 +171,7 @@ static struct client_op *start_stored(struct client_gate *g) {
     case GATE_LIST:
         return stored_list(client, &g->op, &g->list);
     default:
-        if (is_untranslatable(&g->request)) {
+        if (needs_plain_text(&g->request)) {
             return plain_request(client, &g->op, &g->request, body);
         }
         return stored_request(client, &g->op, &g->request, body);
@@ -154,33 +201,42 @@ static struct client_op *start_sse(struct client_gate *g) {
     return sse_put(&g->op, &g->request, body_of(g), g->rewindable);
 }
 
-/* Ends the gate with its child, and returns `rc`. */
-static int follow_child(struct client_gate *g, int rc) {
+/* Ends the gate if its child has ended, or could not be allocated. */
+static void follow_child(struct client_gate *g) {
     if (!g->child || g->child->status < 0) {
         client_op_fail_as(&g->op, g->child);
     } else if (g->child->status == 0) {
         client_op_finish(&g->op);
     }
-    return rc;
 }
 
 static int end_child(struct client_gate *g, const struct system_part *system) {
-    return follow_child(g, g->layer->put_end(g->child, system));
+    const int rc = g->layer->put_end(g->child, system);
+    follow_child(g);
+    return rc;
 }
 
 static void set_child(struct client_gate *g, struct client_op *child) {
     struct system_part system;
+
+    CHECK(!g->child);
     g->child = child;
     if (g->layer == &stored_layer) {
         buf_release(&g->body); /* the call has a copy */
     }
-    if (g->child && g->ended && schema_decode(&system_schema, g->end.bytes, g->end.size, &system) == 0) {
+    if (!g->child || !g->ended) {
+        return;
+    }
+
+    /* The end of an empty put has waited for the child. */
+    const int rc = schema_decode(&system_schema, g->end.bytes, g->end.size, &system);
+    if (rc == 0) {
         (void)end_child(g, &system);
     }
 }
 
-/* These two return false while the gate waits, and if it has failed. */
-static bool pass_key_lookup(struct client_gate *g) {
+/* Returns false while the gate waits for the bucket's key id, and if it has failed. */
+static bool start_child_after_lookup(struct client_gate *g) {
     int rc;
     if (g->kind == GATE_LIST) {
         rc = keyring_lookup(&g->op, &g->lookup, "ls", g->list.prefix);
@@ -190,6 +246,7 @@ static bool pass_key_lookup(struct client_gate *g) {
     if (rc != 0) {
         return false;
     }
+
     if (g->lookup.has_key) {
         set_child(g, start_sealed(g));
     } else {
@@ -198,11 +255,13 @@ static bool pass_key_lookup(struct client_gate *g) {
     return true;
 }
 
-static bool pass_sse(struct client_gate *g) {
+/* Returns false while the gate waits for the target of a change, and if it has failed. */
+static bool start_child_for_sse(struct client_gate *g) {
     if (g->kind == GATE_GET) {
         set_child(g, start_sse(g));
         return true;
     }
+
     if (!g->target) {
         g->target = sse_target(&g->op, &g->request);
     }
@@ -213,6 +272,7 @@ static bool pass_sse(struct client_gate *g) {
     if (g->target->status == CLIENT_PENDING) {
         return false;
     }
+
     if (sse_target_encrypts(g->target)) {
         set_child(g, start_sse(g));
     } else {
@@ -221,19 +281,22 @@ static bool pass_sse(struct client_gate *g) {
     return true;
 }
 
-static bool pass(struct client_gate *g) {
+static bool start_child(struct client_gate *g) {
     if (g->op.is_gated) {
-        return pass_key_lookup(g);
+        return start_child_after_lookup(g);
     }
-    return pass_sse(g);
+    return start_child_for_sse(g);
 }
 
 static void gate_step(struct client_op *op) {
     struct client_gate *g = (struct client_gate *)op;
-    if (!g->child && !pass(g)) {
-        return;
+    if (!g->child) {
+        const bool has_started = start_child(g);
+        if (!has_started) {
+            return;
+        }
     }
-    (void)follow_child(g, 0);
+    follow_child(g);
     client_op_notify(op);
 }
 
@@ -247,6 +310,25 @@ static void gate_release(struct client_op *op) {
 
 static const struct client_op_type gate_type = {.step = gate_step, .release = gate_release};
 
+/* Makes a deep copy by encoding the request and decoding it again. */
+static void copy_request(struct client_gate *g, const struct client_message *request) {
+    struct buf *frame = &g->frame;
+
+    client_encode(request, frame);
+    int rc = frame->error;
+    if (rc == ERR_NOMEM) {
+        client_op_fail_as(&g->op, NULL);
+        return;
+    }
+    if (rc == 0) {
+        rc = client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &g->request, NULL);
+    }
+    if (rc != 0) {
+        client_op_fail(&g->op, ERR_INVALID, "%s: an argument is too long, out of range or not UTF-8",
+                       stored_verb(request));
+    }
+}
+
 /* `request` is NULL for a listing. */
 static struct client_gate *gate_new(struct client *client, struct client_op *parent, enum gate_kind kind,
                                     const struct client_message *request, bool for_sse) {
@@ -254,23 +336,14 @@ static struct client_gate *gate_new(struct client *client, struct client_op *par
     if (!g) {
         return NULL;
     }
-    struct buf *frame = &g->frame;
+
     g->kind = kind;
     g->op.is_gated = !for_sse;
-    buf_init(frame, SIZE_MAX);
+    buf_init(&g->frame, SIZE_MAX);
     buf_init(&g->body, SIZE_MAX);
     buf_init(&g->end, SIZE_MAX);
-    if (!request) {
-        return g;
-    }
-
-    client_encode(request, frame);
-    if (frame->error == ERR_NOMEM) {
-        client_op_fail_as(&g->op, NULL);
-    } else if (frame->error ||
-               client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &g->request, NULL)) {
-        client_op_fail(&g->op, ERR_INVALID, "%s: an argument is too long, out of range or not UTF-8",
-                       stored_verb(request));
+    if (request) {
+        copy_request(g, request);
     }
     return g;
 }
@@ -286,28 +359,28 @@ bool client_file_is_sealed(struct client_op *op) {
 }
 
 /* The child of a gate that has failed has no results, unless it has failed itself. */
-static bool forwards(const struct client_gate *g) {
-    return g->child && (g->op.status >= 0 || g->op.status == g->child->status);
+static bool can_forward(const struct client_gate *g) {
+    if (!g->child) {
+        return false;
+    }
+    return g->op.status >= 0 || g->op.status == g->child->status;
 }
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-struct client_op *client_file_request(struct client *client, struct client_op *parent,
-                                      const struct client_message *request, const struct buf *body) {
-    struct client_message m = *request;
-    const struct client_text *name = stored_name_of(&m);
-    const bool for_sse = !(body && body->error) && sse_needs_target(client, request);
-    if (!for_sse && is_untranslatable(&m)) {
-        return plain_request(client, parent, &m, body);
-    }
-    if (!for_sse && (!name || (body && body->error) || keyring_lacks_key(client, *name))) {
-        return stored_request(client, parent, request, body);
-    }
+/* A request on a bucket has no file name, and needs no key. */
+static bool may_have_key(struct client *client, struct client_message request) {
+    const struct client_text *name = stored_name_of(&request);
+    return name && !keyring_lacks_key(client, *name);
+}
 
+static struct client_op *gated_request(struct client *client, struct client_op *parent,
+                                       const struct client_message *request, const struct buf *body, bool for_sse) {
     struct client_gate *g = gate_new(client, parent, GATE_REQUEST, request, for_sse);
     if (!g) {
         return NULL;
     }
+
     g->has_body = body != NULL;
     if (body) {
         buf_append(&g->body, body->bytes, body->size);
@@ -318,28 +391,50 @@ struct client_op *client_file_request(struct client *client, struct client_op *p
     return &g->op;
 }
 
+struct client_op *client_file_request(struct client *client, struct client_op *parent,
+                                      const struct client_message *request, const struct buf *body) {
+    /* A stored request reports a body that could not be built. */
+    const bool is_body_valid = !body || body->error == 0;
+
+    if (is_body_valid && sse_needs_target(client, request)) {
+        return gated_request(client, parent, request, body, true);
+    }
+    if (needs_plain_text(request)) {
+        return plain_request(client, parent, request, body);
+    }
+    if (is_body_valid && may_have_key(client, *request)) {
+        return gated_request(client, parent, request, body, false);
+    }
+    return stored_request(client, parent, request, body);
+}
+
 int client_file_response(struct client_op *op, const struct client_message **ret_response) {
     struct client_gate *g = gate_of(op);
     if (!g) {
         return client_call_next(op, ret_response, NULL);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         return op->status;
     }
+
+    int rc;
     if (g->layer == &stored_layer) {
-        return follow_child(g, client_call_next(g->child, ret_response, NULL));
+        rc = client_call_next(g->child, ret_response, NULL);
+    } else if (g->has_body) {
+        rc = g->layer->put_result(g->child, ret_response);
+    } else {
+        rc = sealed_request_response(g->child, ret_response);
     }
-    if (g->has_body) {
-        return follow_child(g, g->layer->put_result(g->child, ret_response));
-    }
-    return follow_child(g, sealed_request_response(g->child, ret_response));
+    follow_child(g);
+    return rc;
 }
 
 struct client_op *client_guard(struct client *client, struct client_op *parent, const char *name,
                                struct space_text space, uint64_t token) {
-    struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = token}};
-    space_id_of(space, &m.u.put.fence.lock);
-    return client_file_request(client, parent, &m, NULL);
+    struct client_message request = {.kind = CLIENT_GUARD,
+                                     .u.put = {.name = client_text_of(name), .fence.token = token}};
+    space_id_of(space, &request.u.put.fence.lock);
+    return client_file_request(client, parent, &request, NULL);
 }
 
 /* ---- uploads ---------------------------------------------------------------------------------------------------- */
@@ -364,13 +459,16 @@ int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
     if (!g) {
         return stored_put_write(op, bytes, size, ret_size);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         if (g->ended && op->status > 0) {
             return ERR_INVALID;
         }
         return op->status;
     }
-    return follow_child(g, g->layer->put_write(g->child, bytes, size, ret_size));
+
+    const int rc = g->layer->put_write(g->child, bytes, size, ret_size);
+    follow_child(g);
+    return rc;
 }
 
 int client_put_end(struct client_op *op, const struct system_part *system) {
@@ -378,7 +476,7 @@ int client_put_end(struct client_op *op, const struct system_part *system) {
     if (!g) {
         return stored_put_end(op, system);
     }
-    if (forwards(g)) {
+    if (can_forward(g)) {
         return end_child(g, system);
     }
     if (op->status < 0) {
@@ -387,6 +485,8 @@ int client_put_end(struct client_op *op, const struct system_part *system) {
     if (g->ended) {
         return ERR_INVALID;
     }
+
+    /* set_child passes the end on. */
     g->ended = true;
     schema_encode(&system_schema, system ? system : &(const struct system_part){0}, &g->end);
     if (g->end.error) {
@@ -400,15 +500,19 @@ int client_put_result(struct client_op *op, const struct client_message **ret_re
     if (!g) {
         return stored_put_result(op, ret_result);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         return op->status;
     }
-    return follow_child(g, g->layer->put_result(g->child, ret_result));
+
+    const int rc = g->layer->put_result(g->child, ret_result);
+    follow_child(g);
+    return rc;
 }
 
 /* ---- downloads -------------------------------------------------------------------------------------------------- */
 
 struct client_op *client_get(struct client *client, struct client_op *parent, const struct client_get_params *params) {
+    /* Without a key for the bucket, only a download that may decrypt SSE needs a gate. */
     const bool lacks_key = keyring_lacks_key(client, params->request->u.get.name);
     if (lacks_key && (params->raw || !keyring_has_master_keys(client))) {
         return stored_get(client, parent, params);
@@ -427,10 +531,13 @@ int client_get_head(struct client_op *op, const struct client_message **ret_head
     if (!g) {
         return stored_get_head(op, ret_head);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         return op->status;
     }
-    return follow_child(g, g->layer->get_head(g->child, ret_head));
+
+    const int rc = g->layer->get_head(g->child, ret_head);
+    follow_child(g);
+    return rc;
 }
 
 int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
@@ -438,10 +545,13 @@ int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
     if (!g) {
         return stored_get_have(op, bytes, size);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         return op->status;
     }
-    return follow_child(g, g->layer->get_have(g->child, bytes, size));
+
+    const int rc = g->layer->get_have(g->child, bytes, size);
+    follow_child(g);
+    return rc;
 }
 
 int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
@@ -449,10 +559,13 @@ int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
     if (!g) {
         return stored_get_read(op, ret_bytes, ret_size);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         return op->status;
     }
-    return follow_child(g, g->layer->get_read(g->child, ret_bytes, ret_size));
+
+    const int rc = g->layer->get_read(g->child, ret_bytes, ret_size);
+    follow_child(g);
+    return rc;
 }
 
 /* ---- listings --------------------------------------------------------------------------------------------------- */
@@ -466,6 +579,8 @@ struct client_op *client_list(struct client *client, struct client_op *parent,
     if (!g) {
         return NULL;
     }
+
+    /* The three texts are copied one after another. The frame may move until the last one is in it. */
     buf_append(&g->frame, params->prefix.bytes, params->prefix.size);
     buf_append(&g->frame, params->delimiter.bytes, params->delimiter.size);
     buf_append(&g->frame, params->after.bytes, params->after.size);
@@ -485,11 +600,16 @@ int client_list_next(struct client_op *op, struct client_listed *out) {
     if (!g) {
         return stored_list_next(op, out);
     }
-    if (!forwards(g)) {
+    if (!can_forward(g)) {
         return op->status;
     }
+
+    int rc;
     if (g->lookup.has_key) {
-        return follow_child(g, sealed_list_next(g->child, out));
+        rc = sealed_list_next(g->child, out);
+    } else {
+        rc = stored_list_next(g->child, out);
     }
-    return follow_child(g, stored_list_next(g->child, out));
+    follow_child(g);
+    return rc;
 }

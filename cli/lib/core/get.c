@@ -53,11 +53,11 @@ static bool may_hold_batches(uint64_t window) {
 }
 
 static int request_layout(struct client_get *g) {
-    struct client_message m = {.kind = CLIENT_LAYOUT,
-                               .u.get = {.name = g->request.u.get.name, .offset = g->layout->known}};
-    memcpy(m.u.get.version, g->head.u.head.version, sizeof(m.u.get.version));
+    struct client_message request = {.kind = CLIENT_LAYOUT,
+                                     .u.get = {.name = g->request.u.get.name, .offset = g->layout->known}};
+    memcpy(request.u.get.version, g->head.u.head.version, sizeof(request.u.get.version));
     g->layout_call =
-        client_call(g->op.client, &g->op, &(const struct client_call_params){.request = &m, .verb = "get"});
+        client_call(g->op.client, &g->op, &(const struct client_call_params){.request = &request, .verb = "get"});
     return g->layout_call ? 0 : ERR_NOMEM;
 }
 
@@ -73,8 +73,8 @@ static void fail_as_corrupt(struct client_get *g) {
  * above the limit of chunks. Only the node's own check of each chunk remains then.
  */
 static void take_layout(struct client_get *g) {
-    const struct client_message *m;
-    int rc = client_call_next(g->layout_call, &m, NULL);
+    const struct client_message *message;
+    int rc = client_call_next(g->layout_call, &message, NULL);
     if (rc == CLIENT_PENDING) {
         return;
     }
@@ -83,7 +83,7 @@ static void take_layout(struct client_get *g) {
         return;
     }
     if (rc == 0) {
-        rc = file_layout_add_path(g->layout, m->u.data.bytes, m->u.data.size);
+        rc = file_layout_add_path(g->layout, message->u.data.bytes, message->u.data.size);
     }
 
     client_op_free(g->layout_call);
@@ -106,9 +106,14 @@ static int begin_digest(struct client_get *g) {
     bool is_whole =
         (g->request.u.get.offset == 0 || g->resumes) && g->request.u.get.offset + g->request.u.get.length == size;
     const bool node_verifies = g->hashes_once && !may_hold_batches(g->window) && size > INLINE_MAX;
-    if (!is_whole || node_verifies || (g->head.u.head.composed && (size == 0 || client_call_is_plain(g->call)))) {
+    if (!is_whole || node_verifies) {
         return 0;
     }
+    const bool has_layout = size > 0 && !client_call_is_plain(g->call);
+    if (g->head.u.head.composed && !has_layout) {
+        return 0;
+    }
+
     if (g->head.u.head.composed) {
         struct digest digest;
         memcpy(digest.bytes, g->head.u.head.digest, sizeof(digest.bytes));
@@ -214,6 +219,7 @@ static void take_head(struct client_get *g, const struct client_message *message
                        client_content_refusal(content));
         return;
     }
+
     if (g->request.u.get.offset > message->u.head.size && g->request.u.get.as_object) {
         g->request.u.get.offset = message->u.head.size;
     }
@@ -222,6 +228,7 @@ static void take_head(struct client_get *g, const struct client_message *message
         return;
     }
 
+    /* From here on the request describes the rest of this version, for a failover. */
     g->resumed_size = g->resumes ? g->request.u.get.offset : 0;
     uint64_t rest = message->u.head.size - g->request.u.get.offset;
     g->request.u.get.length = MIN(g->request.u.get.length, rest);
@@ -259,7 +266,8 @@ static void fail_as_call(struct client_get *g) {
 /* After the first HEAD only client_get_read takes responses, because that frees the bytes that the caller is using. */
 static void get_step(struct client_op *op) {
     struct client_get *g = (struct client_get *)op;
-    const struct client_message *m;
+    const struct client_message *message;
+
     if (g->call->status < 0) {
         fail_as_call(g);
     } else if (client_call_needs_restart(g->call)) {
@@ -267,8 +275,10 @@ static void get_step(struct client_op *op) {
             chunk_queue_drop_incomplete(g->chunks);
         }
         client_call_restart(g->call, &g->request);
-    } else if (!g->has_head && client_call_next(g->call, &m, NULL) == 0) {
-        take_head(g, m);
+    } else if (!g->has_head) {
+        if (client_call_next(g->call, &message, NULL) == 0) {
+            take_head(g, message);
+        }
     }
     if (g->layout_call && op->status == CLIENT_PENDING) {
         take_layout(g);
@@ -306,6 +316,7 @@ static uint64_t missing_of_chunk(const struct client_get *g) {
 static bool is_expected(const struct client_get *g, const struct client_message *message) {
     const uint64_t missing = missing_of_chunk(g);
     const uint64_t left = g->request.u.get.length;
+
     switch (message->kind) {
     case CLIENT_HEAD:
         return memcmp(message->u.head.version, g->head.u.head.version, sizeof(message->u.head.version)) == 0;
@@ -346,6 +357,7 @@ static int take_response(struct client_get *g, const struct client_message *mess
     if (message->kind == CLIENT_CHUNK) {
         return begin_chunk(g, message);
     }
+
     if (message->kind == CLIENT_END) {
         g->next = message;
     } else if (message->kind == CLIENT_DATA && message->u.data.size > 0 && missing_of_chunk(g) > 0) {
@@ -362,17 +374,17 @@ static int take_response(struct client_get *g, const struct client_message *mess
 }
 
 static void take_responses(struct client_get *g) {
-    const struct client_message *m;
+    const struct client_message *message;
     while (g->op.status == CLIENT_PENDING && !g->next) {
         if (g->chunks && chunk_queue_is_full(g->chunks)) {
             return;
         }
-        if (client_call_next(g->call, &m, NULL) != 0) {
+        if (client_call_next(g->call, &message, NULL) != 0) {
             return;
         }
-        if (!is_expected(g, m)) {
+        if (!is_expected(g, message)) {
             client_op_fail_protocol(&g->op);
-        } else if (take_response(g, m) != 0) {
+        } else if (take_response(g, message) != 0) {
             client_op_fail_as(&g->op, NULL);
         }
     }
@@ -448,18 +460,19 @@ static bool deliver_data(struct client_get *g, const struct client_message *mess
 
 /* Returns whether there are bytes for the caller. */
 static bool deliver(struct client_get *g, const uint8_t **ret_bytes, size_t *ret_size) {
-    const struct client_message *m = g->next;
+    const struct client_message *message = g->next;
     if (has_chunks(g)) {
         if (waits_for_batch(g)) {
             return false;
         }
         return deliver_chunk(g, ret_bytes, ret_size);
     }
+
     g->next = NULL;
-    if (m && m->kind == CLIENT_DATA) {
-        return deliver_data(g, m, ret_bytes, ret_size);
+    if (message && message->kind == CLIENT_DATA) {
+        return deliver_data(g, message, ret_bytes, ret_size);
     }
-    if (m) {
+    if (message) {
         verify(g);
     } else if (g->call->status < 0) {
         fail_as_call(g);
@@ -479,14 +492,19 @@ int stored_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
         client_op_schedule_at(op, g->reads_at_ms);
         return CLIENT_PENDING;
     }
+
     if (is_readable(g)) {
         take_responses(g);
     }
-    if (op->status == CLIENT_PENDING && is_readable(g) && deliver(g, ret_bytes, ret_size)) {
-        g->reads_at_ms = client_charge(op->client, *ret_size);
-        return 0;
+    if (op->status != CLIENT_PENDING || !is_readable(g)) {
+        return client_op_stream_status(op);
     }
-    return client_op_stream_status(op);
+
+    if (!deliver(g, ret_bytes, ret_size)) {
+        return client_op_stream_status(op);
+    }
+    g->reads_at_ms = client_charge(op->client, *ret_size);
+    return 0;
 }
 
 static void get_release(struct client_op *op) {
@@ -533,6 +551,7 @@ struct client_op *stored_get(struct client *client, struct client_op *parent, co
         client_op_fail_as(&g->op, g->call);
         return &g->op;
     }
+
     g->request = *params->request; /* the call has checked the size of the name */
     g->request.u.get.name.bytes = memcpy(g->name, g->request.u.get.name.bytes, g->request.u.get.name.size);
     return &g->op;

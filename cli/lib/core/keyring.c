@@ -42,10 +42,10 @@ void keyring_random(struct client *client, void *out, size_t size) {
 
 struct client_op *client_bucket_key_id(struct client *client, struct client_op *parent, const char *bucket,
                                        unsigned partition, const char *verb) {
-    const struct client_message m = {.kind = CLIENT_BUCKET_KEY,
-                                     .u.bucket = {.bucket = client_text_of(bucket), .partition = (uint8_t)partition}};
+    const struct client_message request = {
+        .kind = CLIENT_BUCKET_KEY, .u.bucket = {.bucket = client_text_of(bucket), .partition = (uint8_t)partition}};
     return client_call(client, parent,
-                       &(const struct client_call_params){.request = &m, .verb = verb, .optional = true});
+                       &(const struct client_call_params){.request = &request, .verb = verb, .optional = true});
 }
 
 /* Returns false if the bucket cannot be encrypted: it is invalid, or is the default bucket. */
@@ -54,7 +54,10 @@ static bool bucket_of(struct client_text name, struct name *out) {
         return false;
     }
     const char *slash = memchr(name.bytes, '/', name.size);
-    if (!slash || name_set_bucket(out, name.bytes, (size_t)(slash - name.bytes)) != 0) {
+    if (!slash) {
+        return false;
+    }
+    if (name_set_bucket(out, name.bytes, (size_t)(slash - name.bytes)) != 0) {
         return false;
     }
     return strcmp(out->bucket, "default") != 0;
@@ -69,17 +72,17 @@ static struct client_known_bucket *slot_of(struct client *client, const char *bu
 }
 
 static bool is_known(struct client *client, const char *bucket, const uint8_t id[BUCKET_KEY_ID_SIZE]) {
-    const struct client_known_bucket *k = slot_of(client, bucket);
-    return client->now_ms < k->until_ms && strcmp(k->name, bucket) == 0 &&
-           memcmp(k->key_id, id, sizeof(k->key_id)) == 0;
+    const struct client_known_bucket *known = slot_of(client, bucket);
+    return client->now_ms < known->until_ms && strcmp(known->name, bucket) == 0 &&
+           memcmp(known->key_id, id, sizeof(known->key_id)) == 0;
 }
 
 static void remember(struct client *client, const struct name *parsed, const uint8_t id[BUCKET_KEY_ID_SIZE],
                      uint64_t for_ms) {
-    struct client_known_bucket *k = slot_of(client, parsed->bucket);
-    memcpy(k->name, parsed->bucket, parsed->bucket_size + 1);
-    memcpy(k->key_id, id, sizeof(k->key_id));
-    k->until_ms = client->now_ms + for_ms;
+    struct client_known_bucket *known = slot_of(client, parsed->bucket);
+    memcpy(known->name, parsed->bucket, parsed->bucket_size + 1);
+    memcpy(known->key_id, id, sizeof(known->key_id));
+    known->until_ms = client->now_ms + for_ms;
 }
 
 /* Every operation reads its key, and scrypt takes 50 ms. */
@@ -90,10 +93,13 @@ static int complete_key(struct client *client, struct bucket_key *key, char erro
             return 0;
         }
     }
+
     struct bucket_key whole;
     const int rc = bucket_key_derive(key->secret, &whole);
     if (rc == 0) {
-        *key = client->derived_keys[client->derived_count++ % CLIENT_DERIVED_KEYS] = whole;
+        client->derived_keys[client->derived_count % CLIENT_DERIVED_KEYS] = whole;
+        client->derived_count++;
+        *key = whole;
     } else {
         (void)snprintf(error, CLIENT_ERROR_MAX, "%s", err_text(rc));
     }
@@ -103,7 +109,7 @@ static int complete_key(struct client *client, struct bucket_key *key, char erro
 
 /* An unreachable directory may hold a key, unless this client has found none there before. */
 int keyring_load(struct client *client, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
-    const struct client_known_bucket *k = slot_of(client, bucket);
+    const struct client_known_bucket *known = slot_of(client, bucket);
     const struct key_pin *pin;
     LIST_FOREACH(pin, &client->pins, link) {
         if (strcmp(pin->bucket, bucket) == 0) {
@@ -119,7 +125,7 @@ int keyring_load(struct client *client, const char *bucket, struct bucket_key *o
     if (rc == 0 && !bucket_key_id_is_set(out->id)) {
         return complete_key(client, out, error);
     }
-    const bool was_plain = strcmp(k->name, bucket) == 0 && !bucket_key_id_is_set(k->key_id);
+    const bool was_plain = strcmp(known->name, bucket) == 0 && !bucket_key_id_is_set(known->key_id);
     if (rc != ERR_UNREACHABLE) {
         return rc;
     }
@@ -260,8 +266,8 @@ static void resume_in_order(struct client *client) {
 
 static int take_id(struct client_op *owner, struct key_lookup *lookup, const struct name *parsed, const char *verb,
                    struct client_text name) {
-    const struct client_message *m = NULL;
-    const int rc = client_call_next(lookup->call, &m, NULL);
+    const struct client_message *message = NULL;
+    const int rc = client_call_next(lookup->call, &message, NULL);
     if (rc == ERR_DAMAGED || rc == ERR_CORRUPT || rc == ERR_DENIED) {
         return 0; /* the request itself reports this, if it is affected */
     }
@@ -272,7 +278,7 @@ static int take_id(struct client_op *owner, struct key_lookup *lookup, const str
         return keyring_fail_as_call(owner, lookup->call, verb, name);
     }
 
-    const uint8_t *id = rc == 0 ? m->u.bucket.change.kind.key_id : no_id;
+    const uint8_t *id = rc == 0 ? message->u.bucket.change.kind.key_id : no_id;
     if (memcmp(id, local_id(lookup), BUCKET_KEY_ID_SIZE) == 0) {
         remember(owner->client, parsed, id, KNOWN_MS);
         owner->client->has_seen_protocol_10 |= lookup->has_key; /* a plain connection would carry no seals */
@@ -281,6 +287,7 @@ static int take_id(struct client_op *owner, struct key_lookup *lookup, const str
         resume_in_order(owner->client);
         return CLIENT_PENDING;
     }
+
     /* One partition may have lost its record in a rescue. */
     if (bucket_key_id_is_set(id) || lookup->reads_all) {
         return fail_for_id(owner, lookup, parsed->bucket, id);
@@ -310,29 +317,36 @@ uint64_t keyring_busy_until_ms(const struct client *client) {
     return 0;
 }
 
+static int continue_lookup(struct client_op *owner, struct key_lookup *lookup, const struct name *parsed,
+                           const char *verb, struct client_text name) {
+    const bool is_confirmed = !lookup->call || is_known(owner->client, parsed->bucket, local_id(lookup));
+    int rc = 0;
+
+    if (!is_confirmed) {
+        rc = take_id(owner, lookup, parsed, verb, name);
+    }
+    if (rc != CLIENT_PENDING) {
+        client_op_free(lookup->call);
+        lookup->call = NULL;
+        stop_waiting(lookup);
+    }
+    return rc;
+}
+
 int keyring_lookup(struct client_op *owner, struct key_lookup *lookup, const char *verb, struct client_text name) {
     char error[CLIENT_ERROR_MAX];
     struct client *client = owner->client;
     struct name parsed;
-    int rc = 0;
+
     if (!client->keyring || !bucket_of(name, &parsed)) {
         lookup->has_key = false;
         return 0;
     }
     if (lookup->owner) {
-        const bool is_confirmed = !lookup->call || is_known(client, parsed.bucket, local_id(lookup));
-        if (!is_confirmed) {
-            rc = take_id(owner, lookup, &parsed, verb, name);
-        }
-        if (rc != CLIENT_PENDING) {
-            client_op_free(lookup->call);
-            lookup->call = NULL;
-            stop_waiting(lookup);
-        }
-        return rc;
+        return continue_lookup(owner, lookup, &parsed, verb, name);
     }
 
-    rc = keyring_load(client, parsed.bucket, &lookup->key, error);
+    const int rc = keyring_load(client, parsed.bucket, &lookup->key, error);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
         return keyring_fail(owner, rc, verb, name, error);
     }
@@ -356,12 +370,12 @@ struct plain_check {
 };
 
 static void check_step(struct client_op *op) {
-    struct plain_check *p = (struct plain_check *)op;
-    const struct client_text name = {p->name, p->size};
-    if (keyring_lookup(op, &p->lookup, "check", name) != 0) {
+    struct plain_check *check = (struct plain_check *)op;
+    const struct client_text name = {check->name, check->size};
+    if (keyring_lookup(op, &check->lookup, "check", name) != 0) {
         return;
     }
-    if (p->lookup.has_key) {
+    if (check->lookup.has_key) {
         (void)keyring_fail(op, ERR_ENCRYPTED, "check", name, "the bucket is encrypted");
     } else {
         client_op_finish(op);
@@ -374,11 +388,11 @@ static void check_release(struct client_op *op) {
 
 struct client_op *client_check_plain(struct client *client, struct client_text name) {
     static const struct client_op_type type = {.step = check_step, .release = check_release};
-    struct plain_check *p = client_op_new(client, NULL, &type, sizeof(*p) + name.size);
-    if (!p) {
+    struct plain_check *check = client_op_new(client, NULL, &type, sizeof(*check) + name.size);
+    if (!check) {
         return NULL;
     }
-    p->size = name.size;
-    memcpy(p->name, name.bytes, name.size);
-    return &p->op;
+    check->size = name.size;
+    memcpy(check->name, name.bytes, name.size);
+    return &check->op;
 }

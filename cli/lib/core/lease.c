@@ -1,3 +1,4 @@
+/* Renews a lease, once or for as long as its holder lives. */
 #include "cli/lib/core/lease.h"
 
 #include <inttypes.h>
@@ -67,25 +68,25 @@ struct lease_renewal {
 };
 
 static void send_renewal(struct lease_renewal *r, enum renewal_state state) {
-    const struct client_message m = {.kind = CLIENT_RENEW,
-                                     .u.space = {.name = space_text_from(r->target.space), .lease = r->target.lease}};
-    const struct client_call_params p = {.request = &m,
-                                         .verb = "renew",
-                                         .idle_timeout_ms = r->timeouts.idle_timeout_ms,
-                                         .failover_ms = r->timeouts.failover_ms,
-                                         .retry_ms = r->timeouts.retry_ms};
+    const struct client_message request = {
+        .kind = CLIENT_RENEW, .u.space = {.name = space_text_from(r->target.space), .lease = r->target.lease}};
+    const struct client_call_params params = {.request = &request,
+                                              .verb = "renew",
+                                              .idle_timeout_ms = r->timeouts.idle_timeout_ms,
+                                              .failover_ms = r->timeouts.failover_ms,
+                                              .retry_ms = r->timeouts.retry_ms};
     r->state = state;
-    (void)client_op_replace(&r->op, &r->request, client_call(r->op.client, &r->op, &p));
+    (void)client_op_replace(&r->op, &r->request, client_call(r->op.client, &r->op, &params));
 }
 
 static void read_key(struct lease_renewal *r, enum renewal_state state) {
-    const struct client_keys_params p = {.space = r->target.space,
-                                         .keys.key = space_text_from(r->target.key),
-                                         .stale = state == RENEWAL_READING_REPLICA,
-                                         .missing = CLIENT_KEYS_NEED_NOTHING,
-                                         .timeouts = r->timeouts};
+    const struct client_keys_params params = {.space = r->target.space,
+                                              .keys.key = space_text_from(r->target.key),
+                                              .stale = state == RENEWAL_READING_REPLICA,
+                                              .missing = CLIENT_KEYS_NEED_NOTHING,
+                                              .timeouts = r->timeouts};
     r->state = state;
-    (void)client_op_replace(&r->op, &r->request, client_keys(r->op.client, &r->op, &p));
+    (void)client_op_replace(&r->op, &r->request, client_keys(r->op.client, &r->op, &params));
 }
 
 static void check_key(struct lease_renewal *r) {
@@ -94,6 +95,7 @@ static void check_key(struct lease_renewal *r) {
     if (rc == CLIENT_PENDING) {
         return;
     }
+
     if (rc == 0 && row.lease == r->target.lease) {
         client_op_finish(&r->op);
     } else if (r->state == RENEWAL_READING_REPLICA) {
@@ -105,7 +107,7 @@ static void check_key(struct lease_renewal *r) {
     }
 }
 
-static void renewed(struct lease_renewal *r) {
+static void renewal_accepted(struct lease_renewal *r) {
     if (r->state == RENEWAL_CONFIRMING) {
         client_op_fail(&r->op, r->missing_key_status, "%s: another client removed or replaced the key %s",
                        r->target.space, r->target.key);
@@ -121,7 +123,7 @@ static void renewal_step(struct client_op *op) {
     if (r->state == RENEWAL_READING_REPLICA || r->state == RENEWAL_READING_LEADER) {
         check_key(r);
     } else if (client_op_await(op, r->request)) {
-        renewed(r);
+        renewal_accepted(r);
     }
 }
 
@@ -171,13 +173,15 @@ static void renewal_ended(struct lease_keeper *k, uint64_t now_ms) {
     if (status != ERR_UNREACHABLE) {
         k->reached_ms = now_ms;
     }
+
     const bool is_refused = status == ERR_INVALID || status == ERR_AUTH || status == ERR_DENIED;
+    const bool has_lost_node = now_ms >= k->reached_ms + k->ttl_ms;
     if (status == 0) {
         set_renewed(k, k->sent_ms);
         client_op_notify(&k->op);
     } else if (status == ERR_EXPIRED || status == ERR_NOT_FOUND) {
         client_op_fail(&k->op, ERR_EXPIRED, "%s", client_op_error(k->renewal));
-    } else if (!k->strict && (is_refused || now_ms >= k->reached_ms + k->ttl_ms)) {
+    } else if (!k->strict && (is_refused || has_lost_node)) {
         client_op_fail_as(&k->op, k->renewal);
     } else {
         k->due_ms = now_ms + CLIENT_PAUSE_MS;
@@ -198,14 +202,15 @@ static void keeper_step(struct client_op *op) {
                        k->target.space);
         return;
     }
+
     if (k->renewal && k->renewal->status != CLIENT_PENDING) {
         renewal_ended(k, now_ms);
     }
     if (op->status == CLIENT_PENDING && !k->renewal && now_ms >= k->due_ms) {
-        const struct client_renew_params p = {
+        const struct client_renew_params params = {
             .space = k->target.space, .lease = k->target.lease, .key = k->target.key, .timeouts = timeouts};
         k->sent_ms = now_ms;
-        (void)client_op_replace(op, &k->renewal, client_lease_renew(op->client, op, &p));
+        (void)client_op_replace(op, &k->renewal, client_lease_renew(op->client, op, &params));
     }
     if (k->renewal && now_ms >= k->sent_ms + timeouts.failover_ms) {
         set_overdue(k);
@@ -236,6 +241,7 @@ struct client_op *client_lease_keep_alive(struct client *client, struct client_o
     if (!client_lease_check_ttl(&k->op, params->ttl_ms)) {
         return &k->op;
     }
+
     k->ttl_ms = params->ttl_ms;
     k->strict = params->strict;
     k->state.id = params->lease;

@@ -85,23 +85,24 @@ static struct client_text without_bucket(struct client_text name) {
 
 /* A node that broke the order could make the listing endless. */
 static bool advances(const struct name_stream *stream) {
-    const struct client_message *m = &stream->pager.request;
+    const struct client_message *message = &stream->pager.request;
     const struct client_text key = without_bucket(stream->entry.name);
     struct client_text after;
-    if (m->kind == CLIENT_ENTRIES) {
-        after = m->u.ls.after;
+
+    if (message->kind == CLIENT_ENTRIES) {
+        after = message->u.ls.after;
     } else {
-        after = without_bucket(m->u.ls.after);
+        after = without_bucket(message->u.ls.after);
     }
-    if (m->u.ls.scope == LISTING_PARTS) {
-        return stream->entry.part > m->u.ls.after_part;
+    if (message->u.ls.scope == LISTING_PARTS) {
+        return stream->entry.part > message->u.ls.after_part;
     }
     if (key.size > NAME_KEY_MAX) {
         return false;
     }
 
     int order;
-    if (m->u.ls.past) {
+    if (message->u.ls.past) {
         order = name_old_version_order(key.bytes, key.size, after.bytes, after.size);
     } else {
         order = name_key_order(key.bytes, key.size, after.bytes, after.size);
@@ -109,25 +110,27 @@ static bool advances(const struct name_stream *stream) {
     if (order != 0) {
         return order > 0;
     }
-    const bool has_versions = m->u.ls.past || m->u.ls.scope != LISTING_FILES;
-    return has_versions && memcmp(stream->entry.version, m->u.ls.after_version, sizeof(stream->entry.version)) != 0;
+    const bool has_versions = message->u.ls.past || message->u.ls.scope != LISTING_FILES;
+    return has_versions &&
+           memcmp(stream->entry.version, message->u.ls.after_version, sizeof(stream->entry.version)) != 0;
 }
 
 static void move_cursor(struct name_stream *stream) {
-    struct client_message *m = &stream->pager.request;
+    struct client_message *message = &stream->pager.request;
     struct client_text after;
-    if (m->kind == CLIENT_ENTRIES) {
+    if (message->kind == CLIENT_ENTRIES) {
         after = without_bucket(stream->entry.name);
     } else {
         after = stream->entry.name;
     }
-    if (m->u.ls.scope == LISTING_PARTS) {
-        m->u.ls.after_part = stream->entry.part;
+    if (message->u.ls.scope == LISTING_PARTS) {
+        message->u.ls.after_part = stream->entry.part;
         return;
     }
+
     memcpy(stream->last, after.bytes, after.size);
-    m->u.ls.after.size = after.size;
-    memcpy(m->u.ls.after_version, stream->entry.version, sizeof(stream->entry.version));
+    message->u.ls.after.size = after.size;
+    memcpy(message->u.ls.after_version, stream->entry.version, sizeof(stream->entry.version));
 }
 
 static void stream_fill(struct name_stream *stream) {
@@ -192,14 +195,17 @@ static void enter_key(struct version_position *position, struct client_text key)
 /* Versions are listed newest first. Their ids decide between those of the same millisecond. */
 static bool is_passed(const struct version_position *position, const struct client_entry *entry) {
     static const uint8_t none[ID_SIZE];
-    if (position->modified_ms == 0 || entry->modified_ms < position->modified_ms ||
-        memcmp(entry->version, position->next, ID_SIZE) == 0) {
+    if (position->modified_ms == 0 || entry->modified_ms < position->modified_ms) {
         return false;
     }
-    if (position->restarted &&
-        (entry->modified_ms > position->modified_ms || memcmp(position->next, none, ID_SIZE) != 0)) {
+    if (memcmp(entry->version, position->next, ID_SIZE) == 0) {
+        return false;
+    }
+    const bool awaits_next = memcmp(position->next, none, ID_SIZE) != 0;
+    if (position->restarted && (entry->modified_ms > position->modified_ms || awaits_next)) {
         return true;
     }
+
     for (size_t at = 0; at < position->reported.size; at += ID_SIZE) {
         if (memcmp(entry->version, position->reported.bytes + at, ID_SIZE) == 0) {
             return true;
@@ -225,6 +231,7 @@ static bool move_position(struct client_list *l, const struct client_entry *entr
     if (is_passed(position, entry)) {
         return false;
     }
+
     position->restarted = false;
     if (position->modified_ms == 0 || entry->modified_ms < position->modified_ms) {
         position->modified_ms = entry->modified_ms;
@@ -237,12 +244,13 @@ static bool move_position(struct client_list *l, const struct client_entry *entr
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
 static void fall_back_if_refused(struct client_list *l) {
-    struct client_pager *p = &l->current.pager;
-    if (l->may_fall_back && p->call && p->call->status == ERR_VERSION && p->request.u.ls.after.size == 0) {
-        const struct client_message request = plain_request(p->request.u.ls.prefix, p->request.u.ls.limit);
+    struct client_pager *pager = &l->current.pager;
+    const bool is_refused = pager->call && pager->call->status == ERR_VERSION;
+    if (l->may_fall_back && is_refused && pager->request.u.ls.after.size == 0) {
+        const struct client_message request = plain_request(pager->request.u.ls.prefix, pager->request.u.ls.limit);
         l->may_fall_back = false;
-        l->folders = p->request.u.ls.delimiter.size > 0;
-        client_op_free(p->call);
+        l->folders = pager->request.u.ls.delimiter.size > 0;
+        client_op_free(pager->call);
         stream_init(&l->current, l, &request);
         client_op_schedule(&l->op);
     }
@@ -252,17 +260,23 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
     struct client_list *l = (struct client_list *)op;
     struct name_stream *current = &l->current;
     struct name_stream *old = &l->old;
+
     fall_back_if_refused(l);
     while (op->status == CLIENT_PENDING) {
         stream_fill(current);
         stream_fill(old);
-        if (op->status != CLIENT_PENDING || current->state == CLIENT_PENDING || old->state == CLIENT_PENDING) {
+        if (op->status != CLIENT_PENDING) {
+            break;
+        }
+        if (current->state == CLIENT_PENDING || old->state == CLIENT_PENDING) {
             break;
         }
         if (current->state == CLIENT_DONE && old->state == CLIENT_DONE) {
             client_op_finish(op);
             break;
         }
+
+        /* The streams are merged by name. A current version precedes the old ones of its name. */
         bool is_old =
             current->state != 0 || (old->state == 0 && client_name_order(old->entry.name, current->entry.name) < 0);
         struct name_stream *stream = is_old ? old : current;
@@ -270,6 +284,7 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
         *out = (struct client_listed){.entry = stream->entry,
                                       .is_folder = stream->entry.kind == ENTRY_FOLDER,
                                       .is_old = is_old || stream->entry.kind == ENTRY_OLD};
+
         bool is_new;
         if (l->folders) {
             is_new = fold(l, out);
@@ -335,6 +350,7 @@ static void begin_entries(struct client_list *l, const struct client_list_params
                                               .after = {params->after.bytes, MIN(params->after.size, NAME_KEY_MAX)},
                                               .after_part = params->after_part,
                                               .limit = limit}};
+
     if (params->delimiter.size > sizeof(l->delimiter)) {
         request.u.ls.delimiter.size = 0; /* no key contains it */
     } else if (params->delimiter.size > 0) {
@@ -346,9 +362,11 @@ static void begin_entries(struct client_list *l, const struct client_list_params
         l->position.modified_ms = params->after_ms;
         memcpy(l->position.next, params->next_version, ID_SIZE);
     }
+
+    const bool has_plain_delimiter =
+        params->delimiter.size == 0 || (params->delimiter.size == 1 && l->delimiter[0] == '/');
     l->may_fall_back = params->scope == LISTING_FILES &&
-                       cbor_is_text((const uint8_t *)l->prefix, params->prefix.size) &&
-                       (params->delimiter.size == 0 || (params->delimiter.size == 1 && l->delimiter[0] == '/'));
+                       cbor_is_text((const uint8_t *)l->prefix, params->prefix.size) && has_plain_delimiter;
     stream_init(&l->current, l, &request);
     l->old.state = CLIENT_DONE;
 }

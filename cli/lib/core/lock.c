@@ -97,16 +97,16 @@ static void stop_renewing(struct client_lock *l) {
 
 static void start_renewing(struct client_lock *l, uint64_t renewed_ms) {
     char key[LOCK_KEY_SIZE];
-    const struct client_keep_alive_params p = {.space = l->slot.space,
-                                               .lease = l->slot.token,
-                                               .key = lock_slot_key(l->slot.token, key),
-                                               .ttl_ms = l->ttl_ms,
-                                               .strict = true,
-                                               .renewed_ms = renewed_ms};
+    const struct client_keep_alive_params params = {.space = l->slot.space,
+                                                    .lease = l->slot.token,
+                                                    .key = lock_slot_key(l->slot.token, key),
+                                                    .ttl_ms = l->ttl_ms,
+                                                    .strict = true,
+                                                    .renewed_ms = renewed_ms};
     l->has_joined = true;
     l->has_read = false;
     l->response_until_ms = now_of(l) + LOCK_RESPONSE_MS;
-    (void)client_op_replace(&l->op, &l->keeper, client_lease_keep_alive(l->op.client, &l->op, &p));
+    (void)client_op_replace(&l->op, &l->keeper, client_lease_keep_alive(l->op.client, &l->op, &params));
 }
 
 /* ---- leaving ---------------------------------------------------------------------------------------------------- */
@@ -163,6 +163,7 @@ static void leave(struct client_lock *l) {
 static void __attribute__((format(printf, 3, 4))) give_up(struct client_lock *l, int status, const char *format, ...) {
     char line[CLIENT_ERROR_MAX];
     va_list list;
+
     va_start(list, format);
     (void)vsnprintf(line, sizeof(line), format, list);
     va_end(list);
@@ -261,7 +262,7 @@ static void guard_ended(struct client_lock *l) {
     }
 }
 
-static void granted(struct client_lock *l) {
+static void slot_granted(struct client_lock *l) {
     l->guard_at = 0;
     if (l->slot.kind == CLIENT_BARRIER) {
         barrier_passed(l);
@@ -294,13 +295,13 @@ static void read_queue(struct client_lock *l) {
 }
 
 static void watch_queue(struct client_lock *l, const struct lock_reading *reading) {
-    const struct client_watch_params p = {.space = l->slot.space,
-                                          .keys = {reading->watch_end[0] ? SPACE_UNTIL : SPACE_ONE,
-                                                   space_text_from(reading->watch),
-                                                   space_text_from(reading->watch_end)},
-                                          .revision = reading->revision};
+    const struct client_watch_params params = {.space = l->slot.space,
+                                               .keys = {reading->watch_end[0] ? SPACE_UNTIL : SPACE_ONE,
+                                                        space_text_from(reading->watch),
+                                                        space_text_from(reading->watch_end)},
+                                               .revision = reading->revision};
     l->has_read = true;
-    enter(l, LOCK_WATCHING, client_watch(l->op.client, &l->op, &p));
+    enter(l, LOCK_WATCHING, client_watch(l->op.client, &l->op, &params));
 }
 
 static void reading_ended(struct client_lock *l) {
@@ -310,7 +311,7 @@ static void reading_ended(struct client_lock *l) {
     } else if (l->request->status != 0) {
         enter_idle(l, LOCK_READING, CLIENT_PAUSE_MS);
     } else if (reading->granted) {
-        granted(l);
+        slot_granted(l);
     } else {
         watch_queue(l, reading);
     }
@@ -356,13 +357,13 @@ static void entry_failed(struct client_lock *l, enum lock_state retry) {
 
 static void resume(struct client_lock *l) {
     char key[LOCK_KEY_SIZE];
-    const struct client_renew_params p = {.space = l->slot.space,
-                                          .lease = l->slot.token,
-                                          .key = lock_slot_key(l->slot.token, key),
-                                          .timeouts = l->slot.timeouts,
-                                          .ends_with_key = true};
+    const struct client_renew_params params = {.space = l->slot.space,
+                                               .lease = l->slot.token,
+                                               .key = lock_slot_key(l->slot.token, key),
+                                               .timeouts = l->slot.timeouts,
+                                               .ends_with_key = true};
     l->expires_ms = now_of(l) + l->ttl_ms;
-    enter(l, LOCK_RESUMING, client_lease_renew(l->op.client, &l->op, &p));
+    enter(l, LOCK_RESUMING, client_lease_renew(l->op.client, &l->op, &params));
 }
 
 static void resumption_ended(struct client_lock *l) {
@@ -417,7 +418,7 @@ static void join_ended(struct client_lock *l) {
 
     start_renewing(l, l->entered_ms);
     if (joined.first && l->slot.kind != CLIENT_BARRIER) {
-        granted(l);
+        slot_granted(l);
     } else {
         read_queue(l);
     }
@@ -432,9 +433,9 @@ static void agree(struct client_lock *l) {
         {.kind = SPACE_IF_CREATED, .keys.key = key},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key, .value = space_bytes_from(limit)},
         {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = key}};
-    const struct client_txn_params p = {
+    const struct client_txn_params params = {
         .space = l->slot.space, .steps = steps, .count = 3, .idempotent = true, .timeouts = l->slot.timeouts};
-    enter(l, LOCK_AGREEING, client_txn(l->op.client, &l->op, &p));
+    enter(l, LOCK_AGREEING, client_txn(l->op.client, &l->op, &params));
 }
 
 static void agreement_ended(struct client_lock *l) {
@@ -444,14 +445,20 @@ static void agreement_ended(struct client_lock *l) {
     const size_t size = (size_t)snprintf(limit, sizeof(limit), "%" PRIu32, l->slot.limit);
     if (l->request->status != 0) {
         entry_failed(l, LOCK_AGREEING);
-    } else if (!client_txn_response(l->request, &rows)->held && rows_next(&rows, &row) == 0 &&
-               (row.value.size != size || memcmp(row.value.bytes, limit, size) != 0)) {
-        give_up(l, ERR_PRECONDITION,
-                "%s: the limit is already set to %.*s, not %s; reset it with 'shoal kv rm %s " LOCK_LIMIT "'",
-                l->slot.space, (int)row.value.size, (const char *)row.value.bytes, limit, l->slot.space);
-    } else {
-        enter_idle(l, l->adopted ? LOCK_RESUMING : LOCK_JOINING, 0);
+        return;
     }
+
+    const bool was_set = !client_txn_response(l->request, &rows)->held;
+    if (was_set && rows_next(&rows, &row) == 0) {
+        const bool differs = row.value.size != size || memcmp(row.value.bytes, limit, size) != 0;
+        if (differs) {
+            give_up(l, ERR_PRECONDITION,
+                    "%s: the limit is already set to %.*s, not %s; reset it with 'shoal kv rm %s " LOCK_LIMIT "'",
+                    l->slot.space, (int)row.value.size, (const char *)row.value.bytes, limit, l->slot.space);
+            return;
+        }
+    }
+    enter_idle(l, l->adopted ? LOCK_RESUMING : LOCK_JOINING, 0);
 }
 
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
@@ -519,6 +526,7 @@ static uint64_t grace_due_ms(struct client_lock *l) {
 static void lock_step(struct client_op *op) {
     struct client_lock *l = (struct client_lock *)op;
     const uint64_t now_ms = now_of(l);
+
     if (l->keeper && l->keeper->status < 0) {
         slot_lost(l, l->keeper);
     } else if (l->request && l->request->status != CLIENT_PENDING) {
@@ -532,6 +540,7 @@ static void lock_step(struct client_op *op) {
     } else if (!l->request && now_ms >= l->pause_until_ms) {
         states[l->state].idle(l);
     }
+
     uint64_t due_ms = client_earlier(give_up_at_ms(l), grace_due_ms(l));
     if (!l->request && now_ms < l->pause_until_ms) {
         due_ms = MIN(due_ms, l->pause_until_ms);
@@ -541,7 +550,9 @@ static void lock_step(struct client_op *op) {
 
 static void lock_stop(struct client_op *op) {
     struct client_lock *l = (struct client_lock *)op;
-    if (l->request && l->state == LOCK_JOINING && l->request->changes && l->request->status >= 0) {
+    const bool may_have_joined =
+        l->request && l->state == LOCK_JOINING && l->request->changes && l->request->status >= 0;
+    if (may_have_joined) {
         lock_slot_undo_join(&l->request, &l->slot);
     }
 }
@@ -562,16 +573,19 @@ static bool take_params(struct client_lock *l, const struct client_lock_params *
                                  .limit = has_limit ? params->limit : 1,
                                  .shared = params->shared,
                                  .timeouts = client_lease_timeouts(params->ttl_ms)};
-    if (!client_space_name(op, lock_space_prefix(params->kind), params->name, l->slot.space) ||
-        !client_lease_check_ttl(op, params->ttl_ms)) {
+    if (!client_space_name(op, lock_space_prefix(params->kind), params->name, l->slot.space)) {
         return false;
     }
+    if (!client_lease_check_ttl(op, params->ttl_ms)) {
+        return false;
+    }
+
+    const bool uses_lock_options = params->shared || params->guard_count > 0;
     if (l->slot.limit == 0 || l->slot.limit > CLIENT_LOCK_LIMIT_MAX) {
         client_op_fail(op, ERR_INVALID, "%s: the limit must be from 1 to %d", l->slot.space, CLIENT_LOCK_LIMIT_MAX);
     } else if (snprintf(l->holder, sizeof(l->holder), "%s", params->holder) > CLIENT_HOLDER_MAX) {
         client_op_fail(op, ERR_INVALID, "%s: the holder has more than %d bytes", l->slot.space, CLIENT_HOLDER_MAX);
-    } else if (params->guard_count > CLIENT_GUARDS_MAX ||
-               (params->kind != CLIENT_LOCK && (params->shared || params->guard_count > 0))) {
+    } else if (params->guard_count > CLIENT_GUARDS_MAX || (params->kind != CLIENT_LOCK && uses_lock_options)) {
         client_op_fail(op, ERR_INVALID, "%s: only a lock can be shared or guard files, and at most %d", l->slot.space,
                        CLIENT_GUARDS_MAX);
     }
@@ -580,6 +594,7 @@ static bool take_params(struct client_lock *l, const struct client_lock_params *
     for (uint32_t i = 0; i < params->guard_count && op->status == CLIENT_PENDING; i++) {
         buf_append(&l->guards, params->guards[i], strlen(params->guards[i]) + 1);
     }
+
     if (l->guards.error) {
         client_op_fail_as(op, NULL);
     }
@@ -603,6 +618,7 @@ struct client_op *client_lock(struct client *client, struct client_op *parent,
     if (!take_params(l, params)) {
         return &l->op;
     }
+
     l->ttl_ms = params->ttl_ms;
     l->wait_until_ms = client_after(client_now_ms(client), params->wait_ms);
     l->grace.duration_ms = params->grace_ms;

@@ -29,12 +29,13 @@ static void collect_names(struct lock_list *l) {
     const struct space_keys locks = client_prefix(lock_space_prefix(CLIENT_LOCK));
     struct client_space space;
     while (client_spaces_next(l->spaces, &space) == 0) {
-        if (space.name.size > locks.key.size && space_keys_contain(&locks, space.name) &&
-            (space.state.leases > 0 || space.state.keys == 0)) {
+        const bool is_lock = space.name.size > locks.key.size && space_keys_contain(&locks, space.name);
+        if (is_lock && (space.state.leases > 0 || space.state.keys == 0)) {
             buf_append(&l->names, space.name.bytes, space.name.size);
             buf_append(&l->names, "", 1);
         }
     }
+
     if (l->names.error) {
         client_op_fail(&l->op, l->names.error, "lock ls: too many locks to list; use 'shoal lock NAME'");
     } else if (client_op_await(&l->op, l->spaces)) {
@@ -48,46 +49,52 @@ static void list_step(struct client_op *op) {
     if (l->spaces) {
         collect_names(l);
     }
-    if (op->status != CLIENT_PENDING || l->spaces || (l->removal && l->removal->status == CLIENT_PENDING)) {
+    const bool is_waiting = l->spaces || (l->removal && l->removal->status == CLIENT_PENDING);
+    if (op->status != CLIENT_PENDING || is_waiting) {
         return;
     }
+
     if (l->keys) {
         client_op_notify(op);
     } else if (l->name_at == l->names.size) {
         client_op_finish(op);
     } else {
-        const struct client_keys_params p = {
+        const struct client_keys_params params = {
             .space = space_of(l), .keys = client_prefix(LISTED_KEYS), .missing = CLIENT_KEYS_NEED_NOTHING};
         l->queue = (struct lock_list_queue){0};
-        (void)client_op_replace(op, &l->keys, client_keys(op->client, op, &p));
+        (void)client_op_replace(op, &l->keys, client_keys(op->client, op, &params));
     }
 }
 
 /* Returns false if the row is no client. */
 static bool entry_of(struct lock_list *l, const struct space_row *row, struct client_lock_entry *out) {
     const struct space_keys slots = client_prefix(LOCK_SLOTS);
-    struct lock_list_queue *q = &l->queue;
+    struct lock_list_queue *queue = &l->queue;
+
     if (client_row_is(row, LOCK_LIMIT)) {
-        q->limit = client_row_number(row);
+        queue->limit = client_row_number(row);
     }
     if (client_row_is(row, LOCK_PASSED)) {
-        q->passed = client_row_number(row);
+        queue->passed = client_row_number(row);
     }
-    if (!space_keys_contain(&slots, row->key) || row->created <= q->passed) {
+    if (!space_keys_contain(&slots, row->key)) {
+        return false;
+    }
+    if (row->created <= queue->passed) {
         return false;
     }
 
     const bool shared = lock_slot_is_shared(row);
     const size_t mode_size = MIN(row->value.size, 1);
-    const bool is_admitted = q->ahead < MAX(q->limit, 1) || (shared && !q->has_exclusive);
+    const bool is_admitted = queue->ahead < MAX(queue->limit, 1) || (shared && !queue->has_exclusive);
     *out =
         (struct client_lock_entry){.name = space_of(l) + strlen(lock_space_prefix(l->kind)),
                                    .holder = {(const char *)row->value.bytes + mode_size, row->value.size - mode_size},
                                    .token = row->created,
                                    .holds = l->kind != CLIENT_BARRIER && is_admitted,
                                    .shared = shared};
-    q->ahead++;
-    q->has_exclusive |= !shared;
+    queue->ahead++;
+    queue->has_exclusive |= !shared;
     return true;
 }
 
@@ -130,6 +137,7 @@ struct client_op *client_lock_list(struct client *client, struct client_op *pare
     if (!l) {
         return NULL;
     }
+
     l->kind = kind;
     l->all = !name && kind == CLIENT_LOCK;
     buf_init(&l->names, NAMES_BYTES_MAX);

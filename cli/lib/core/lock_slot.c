@@ -34,6 +34,7 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
     char value[CLIENT_HOLDER_MAX + 2], nonce_key[sizeof(LOCK_NONCES) + 16];
     (void)snprintf(value, sizeof(value), "%c%s", slot->shared ? LOCK_MODE_SHARED : LOCK_MODE_EXCLUSIVE, holder);
     (void)snprintf(nonce_key, sizeof(nonce_key), LOCK_NONCES "%016" PRIx64, nonce);
+
     const struct space_step steps[] = {
         {.kind = SPACE_IF_CREATED, .keys.key = space_text_from(nonce_key)},
         {.when = SPACE_THEN, .kind = SPACE_GET, .keys = client_prefix(LOCK_SLOTS), .number = 1},
@@ -45,14 +46,15 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
          .value = space_bytes_from(value),
          .number = LEASE_NEW},
         {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_from(nonce_key)}};
+
     /* A delayed attempt finds no nonce once the client has left. A barrier would count its slot as another party. */
-    const struct client_txn_params p = {.space = slot->space,
-                                        .steps = steps,
-                                        .count = sizeof(steps) / sizeof(steps[0]),
-                                        .id = slot->kind == CLIENT_BARRIER ? nonce_key : NULL,
-                                        .idempotent = true,
-                                        .timeouts = slot->timeouts};
-    return client_txn(parent->client, parent, &p);
+    const struct client_txn_params params = {.space = slot->space,
+                                             .steps = steps,
+                                             .count = sizeof(steps) / sizeof(steps[0]),
+                                             .id = slot->kind == CLIENT_BARRIER ? nonce_key : NULL,
+                                             .idempotent = true,
+                                             .timeouts = slot->timeouts};
+    return client_txn(parent->client, parent, &params);
 }
 
 bool lock_slot_joined(const struct client_op *join, struct lock_joined *out) {
@@ -98,35 +100,42 @@ static void scan_step(struct client_op *op) {
     }
     if (rc == CLIENT_DONE) {
         client_op_fail(op, ERR_EXPIRED, "%s: the lease has expired, or another client removed the key", slot->space);
-    } else if (rc < 0) {
-        client_op_fail_as(op, s->keys);
-    } else if (rc == 0) {
-        /* The lock cannot be granted while the nearest `limit` are all there. A release thus wakes at most that many.
-         */
-        if (slot->limit > 1) {
-            (void)lock_slot_key(s->nearest[s->ahead % slot->limit], reading->watch);
-            (void)lock_slot_key(slot->token, reading->watch_end);
-        }
-        reading->revision = client_keys_response(s->keys)->revision;
-        reading->granted = s->ahead < slot->limit || !s->conflicts;
-        client_op_finish(op);
+        return;
     }
+
+    if (rc < 0) {
+        client_op_fail_as(op, s->keys);
+    }
+    if (rc != 0) {
+        return;
+    }
+
+    /* The lock cannot be granted while the nearest `limit` are all there. A release thus wakes at most that many.
+     */
+    if (slot->limit > 1) {
+        (void)lock_slot_key(s->nearest[s->ahead % slot->limit], reading->watch);
+        (void)lock_slot_key(slot->token, reading->watch_end);
+    }
+    reading->revision = client_keys_response(s->keys)->revision;
+    reading->granted = s->ahead < slot->limit || !s->conflicts;
+    client_op_finish(op);
 }
 
 struct client_op *lock_slot_scan(struct client_op *parent, const struct lock_slot *slot) {
     static const struct client_op_type type = {.step = scan_step};
     char end[LOCK_KEY_SIZE];
-    const struct client_keys_params p = {
+    const struct client_keys_params params = {
         .space = slot->space,
         .keys = {SPACE_UNTIL, space_text_from(LOCK_SLOTS), space_text_from(lock_slot_key(slot->token + 1, end))},
         .missing = CLIENT_KEYS_NEED_NOTHING,
         .timeouts = {.idle_timeout_ms = LOCK_RESPONSE_MS, .failover_ms = slot->timeouts.failover_ms}};
+
     struct slot_scan *s = client_op_new(parent->client, parent, &type, sizeof(*s) + slot->limit * sizeof(uint64_t));
     if (!s) {
         return NULL;
     }
     s->reader.slot = *slot;
-    (void)client_op_replace(&s->reader.op, &s->keys, client_keys(parent->client, &s->reader.op, &p));
+    (void)client_op_replace(&s->reader.op, &s->keys, client_keys(parent->client, &s->reader.op, &params));
     return &s->reader.op;
 }
 
@@ -148,8 +157,10 @@ static void release_step(struct client_op *op) {
     if (!client_op_await(op, r->txn)) {
         return;
     }
+
     const struct space_response *response = client_txn_response(r->txn, &rows);
-    const bool existed = rows_next(&rows, &row) == 0 && row.step == 0 && response->changes >= SLOT_KEYS;
+    const int rc = rows_next(&rows, &row);
+    const bool existed = rc == 0 && row.step == 0 && response->changes >= SLOT_KEYS;
     if (!existed && !client_txn_was_repeated(r->txn)) {
         client_op_fail(op, ERR_EXPIRED, "%s: token %" PRIu64 " has expired, was released or was never issued",
                        r->slot.space, r->slot.token);
@@ -165,12 +176,12 @@ static void send_release(struct slot_release *r, uint64_t until_ms) {
     const struct space_step steps[] = {
         client_lease_step(SPACE_RELEASE, r->slot.token),
         {.when = SPACE_THEN, .kind = SPACE_GET, .keys = client_prefix(""), .number = SLOT_KEYS}};
-    const struct client_txn_params p = {.space = r->slot.space,
-                                        .steps = steps,
-                                        .count = r->slot.kind == CLIENT_LOCK ? 2 : 1,
-                                        .timeouts = r->slot.timeouts,
-                                        .persist_until_ms = until_ms};
-    (void)client_op_replace(&r->op, &r->txn, client_txn(r->op.client, &r->op, &p));
+    const struct client_txn_params params = {.space = r->slot.space,
+                                             .steps = steps,
+                                             .count = r->slot.kind == CLIENT_LOCK ? 2 : 1,
+                                             .timeouts = r->slot.timeouts,
+                                             .persist_until_ms = until_ms};
+    (void)client_op_replace(&r->op, &r->txn, client_txn(r->op.client, &r->op, &params));
     client_op_set_deadline(&r->op, until_ms ? until_ms : CLIENT_NEVER);
 }
 
@@ -225,10 +236,10 @@ struct client_op *client_lock_release(struct client *client, struct client_op *p
 struct client_op *client_lock_renew(struct client *client, struct client_op *parent, const char *name, uint64_t token) {
     struct client_joined_name space = client_join_name(lock_space_prefix(CLIENT_LOCK), name);
     char key[LOCK_KEY_SIZE];
-    const struct client_renew_params p = {.space = space.text,
-                                          .lease = token,
-                                          .key = lock_slot_key(token, key),
-                                          .timeouts = client_lease_timeouts(CLIENT_TTL_MS),
-                                          .ends_with_key = true};
-    return client_lease_renew(client, parent, &p);
+    const struct client_renew_params params = {.space = space.text,
+                                               .lease = token,
+                                               .key = lock_slot_key(token, key),
+                                               .timeouts = client_lease_timeouts(CLIENT_TTL_MS),
+                                               .ends_with_key = true};
+    return client_lease_renew(client, parent, &params);
 }

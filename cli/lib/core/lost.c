@@ -11,19 +11,20 @@ struct client_lost_op {
 };
 
 int client_list_lost_next(struct client_op *op, struct lost_row *out) {
-    struct client_pager *p = &((struct client_lost_op *)op)->pager;
-    int rc = client_pager_next(p, out);
-    if (rc == CLIENT_DONE && p->incomplete) {
+    struct client_pager *pager = &((struct client_lost_op *)op)->pager;
+    int rc = client_pager_next(pager, out);
+    if (rc == CLIENT_DONE && pager->incomplete) {
         client_op_fail(op, ERR_TOO_LARGE,
                        "lost: node %" PRIu32 " has more lost chunks than it can track; it finds the others once the "
                        "listed files are restored or removed",
-                       p->request.u.telemetry.node);
+                       pager->request.u.telemetry.node);
         return ERR_TOO_LARGE;
     }
+
     if (rc == CLIENT_DONE) {
         client_op_finish(op);
     } else if (rc == 0) {
-        p->request.u.telemetry.after = out->at;
+        pager->request.u.telemetry.after = out->at;
     }
     return rc;
 }

@@ -1,3 +1,4 @@
+/* Cuts an upload into chunks and offers their digests. Only the chunks that the swarm lacks are then sent. */
 #include "cli/lib/core/offer_queue_internal.h"
 
 #include <stdlib.h>
@@ -15,9 +16,9 @@ void offer_queue_release(struct offer_queue *q) {
 }
 
 void offer_queue_clear(struct offer_queue *q) {
-    for (struct queued_chunk *c = q->chunks; c < q->chunks + OFFER_QUEUE_CHUNKS; c++) {
-        client_op_free(c->offer);
-        *c = (struct queued_chunk){.stored = c->stored};
+    for (struct queued_chunk *chunk = q->chunks; chunk < q->chunks + OFFER_QUEUE_CHUNKS; chunk++) {
+        client_op_free(chunk->offer);
+        *chunk = (struct queued_chunk){.stored = chunk->stored};
     }
     q->sent = q->cut = q->skipped = q->record_sent = 0;
 }
@@ -28,38 +29,41 @@ bool offer_queue_is_full(const struct offer_queue *q) {
 
 /* An offer may wait behind the content of earlier chunks, so it has the timeout of a stream. */
 static void cut(struct offer_queue *q) {
-    struct queued_chunk *c = &q->chunks[q->cut++ % OFFER_QUEUE_CHUNKS];
-    struct client_message m = {.kind = CLIENT_OFFER, .u.put.name = q->name};
+    struct queued_chunk *chunk = &q->chunks[q->cut % OFFER_QUEUE_CHUNKS];
+    struct client_message request = {.kind = CLIENT_OFFER, .u.put.name = q->name};
+
+    q->cut++;
     if (q->is_unsupported) {
         return;
     }
-    chunk_header_encode(c->stored, 0, c->size);
-    digest_of(c->stored, CHUNK_HEADER_SIZE + c->size, &c->digest);
-    m.u.put.digest = c->digest;
-    c->offer = client_call(
-        q->upload->client, q->upload,
-        &(const struct client_call_params){.request = &m, .verb = "put", .idle_timeout_ms = CLIENT_STREAM_TIMEOUT_MS});
-    if (!c->offer) {
+    chunk_header_encode(chunk->stored, 0, chunk->size);
+    digest_of(chunk->stored, CHUNK_HEADER_SIZE + chunk->size, &chunk->digest);
+    request.u.put.digest = chunk->digest;
+    chunk->offer = client_call(q->upload->client, q->upload,
+                               &(const struct client_call_params){
+                                   .request = &request, .verb = "put", .idle_timeout_ms = CLIENT_STREAM_TIMEOUT_MS});
+    if (!chunk->offer) {
         client_op_fail_as(q->upload, NULL);
     }
 }
 
 size_t offer_queue_add(struct offer_queue *q, const uint8_t *bytes, size_t size) {
-    struct queued_chunk *c = &q->chunks[q->cut % OFFER_QUEUE_CHUNKS];
-    if (!c->stored) {
-        c->stored = malloc(CHUNK_STORED_MAX);
+    struct queued_chunk *chunk = &q->chunks[q->cut % OFFER_QUEUE_CHUNKS];
+    if (!chunk->stored) {
+        chunk->stored = malloc(CHUNK_STORED_MAX);
     }
-    if (!c->stored) {
+    if (!chunk->stored) {
         client_op_fail_as(q->upload, NULL);
         return 0;
     }
     if (offer_queue_is_full(q)) {
         return 0;
     }
-    size = MIN(size, CHUNK_PLAIN_MAX - c->size);
-    memcpy(c->stored + CHUNK_HEADER_SIZE + c->size, bytes, size);
-    c->size += size;
-    if (c->size == CHUNK_PLAIN_MAX) {
+
+    size = MIN(size, CHUNK_PLAIN_MAX - chunk->size);
+    memcpy(chunk->stored + CHUNK_HEADER_SIZE + chunk->size, bytes, size);
+    chunk->size += size;
+    if (chunk->size == CHUNK_PLAIN_MAX) {
         cut(q);
     }
     return size;
@@ -72,37 +76,38 @@ void offer_queue_end(struct offer_queue *q) {
 }
 
 bool offer_queue_is_ready(struct offer_queue *q) {
-    struct queued_chunk *c = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
-    const struct client_message *m;
-    if (!c->offer) {
+    struct queued_chunk *chunk = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
+    const struct client_message *message;
+    if (!chunk->offer) {
         return q->sent < q->cut;
     }
-    if (c->offer->status == CLIENT_PENDING) {
+    if (chunk->offer->status == CLIENT_PENDING) {
         return false;
     }
-    const int rc = client_call_next(c->offer, &m, NULL);
+    const int rc = client_call_next(chunk->offer, &message, NULL);
     if (rc != 0 && rc != ERR_VERSION) {
-        client_op_fail_as(q->upload, c->offer);
+        client_op_fail_as(q->upload, chunk->offer);
         return false;
     }
-    c->is_known = rc == 0 && m->u.result.size == c->size;
+
+    chunk->is_known = rc == 0 && message->u.result.size == chunk->size;
     q->is_unsupported |= rc != 0 && !q->is_decided;
     q->is_decided = true;
-    client_op_free(c->offer);
-    c->offer = NULL;
+    client_op_free(chunk->offer);
+    chunk->offer = NULL;
     return true;
 }
 
 /* The kind of a record replaces the last byte of the chunk's header. */
 static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes) {
-    struct queued_chunk *c = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
-    const bool skips = c->is_known && !q->is_unsupported;
-    const size_t size = skips ? OFFER_DIGEST_RECORD_SIZE : 1 + c->size;
-    uint8_t *record = c->stored + CHUNK_HEADER_SIZE - 1;
+    struct queued_chunk *chunk = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
+    const bool skips = chunk->is_known && !q->is_unsupported;
+    const size_t size = skips ? OFFER_DIGEST_RECORD_SIZE : 1 + chunk->size;
+    uint8_t *record = chunk->stored + CHUNK_HEADER_SIZE - 1;
     size_t written = 0;
     record[0] = skips ? OFFER_DIGEST : OFFER_CONTENT;
     if (skips) {
-        memcpy(record + 1, c->digest.bytes, sizeof(c->digest.bytes));
+        memcpy(record + 1, chunk->digest.bytes, sizeof(chunk->digest.bytes));
     }
     if (q->is_unsupported && q->record_sent == 0) {
         q->record_sent = 1; /* a plain upload has no kinds */
@@ -110,14 +115,17 @@ static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *
 
     const int rc = client_call_write(call, record + q->record_sent, size - q->record_sent, &written);
     if (!skips && written != 0) {
-        *sent_bytes += written - (q->record_sent == 0);
+        const size_t kind_size = q->record_sent == 0 ? 1 : 0;
+        *sent_bytes += written - kind_size;
     }
     q->record_sent += written;
     if (q->record_sent == size) {
-        *c = (struct queued_chunk){.stored = c->stored};
+        *chunk = (struct queued_chunk){.stored = chunk->stored};
         q->record_sent = 0;
         q->sent++;
-        q->skipped += skips;
+        if (skips) {
+            q->skipped++;
+        }
     }
     return rc;
 }

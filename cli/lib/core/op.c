@@ -1,3 +1,4 @@
+/* The scheduler of operations, and their deadlines and lifetimes. */
 #include "cli/lib/core/op.h"
 
 #include <stdarg.h>
@@ -19,11 +20,12 @@ uint64_t client_now_ms(const struct client *client) {
 
 void client_random(struct client *client, void *out, size_t size) {
     uint8_t counter[8];
-    struct digest d;
-    CHECK(size <= sizeof(d.bytes));
-    put_u64(counter, ++client->draws);
-    digest_keyed(client->seed, counter, sizeof(counter), &d);
-    memcpy(out, d.bytes, size);
+    struct digest digest;
+    CHECK(size <= sizeof(digest.bytes));
+    client->draws++;
+    put_u64(counter, client->draws);
+    digest_keyed(client->seed, counter, sizeof(counter), &digest);
+    memcpy(out, digest.bytes, size);
 }
 
 bool client_may_retry(const struct client *client) {
@@ -104,8 +106,12 @@ static void stop(struct client_op *op, int status) {
     if (op->status != CLIENT_PENDING) {
         return;
     }
+
     op->status = status;
-    op->client->undo_count -= op->undoes;
+    if (op->undoes) {
+        CHECK(op->client->undo_count > 0);
+        op->client->undo_count--;
+    }
     timer_stop(&op->client->timers, &op->timer);
     timer_stop(&op->client->timers, &op->deadline);
     if (op->type->stop) {
@@ -191,10 +197,14 @@ static void timer_fired(struct timer *t) {
 void *client_op_new(struct client *client, struct client_op *parent, const struct client_op_type *type, size_t size) {
     CHECK(size >= sizeof(struct client_op) && type->step);
     struct client_op *op = calloc(1, size);
-    if (!op || client_reserve_timers(client, OP_TIMERS) != 0) {
+    if (!op) {
+        return NULL;
+    }
+    if (client_reserve_timers(client, OP_TIMERS) != 0) {
         free(op);
         return NULL;
     }
+
     *op = (struct client_op){.status = CLIENT_PENDING,
                              .type = type,
                              .client = client,
@@ -202,6 +212,7 @@ void *client_op_new(struct client *client, struct client_op *parent, const struc
                              .is_gated = parent && parent->is_gated,
                              .timer.fire = timer_fired,
                              .deadline.fire = deadline_passed};
+
     if (parent) {
         LIST_INSERT_HEAD(&parent->children, op, sibling);
     } else {
@@ -260,6 +271,7 @@ void client_op_free(struct client_op *op) {
         next = LIST_NEXT(child, sibling);
         client_op_free(child);
     }
+
     if (op->type->release) {
         op->type->release(op);
     }

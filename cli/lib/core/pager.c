@@ -1,3 +1,4 @@
+/* Reads a listing page by page. The owner keeps the cursor in the request. */
 #include "cli/lib/core/pager_internal.h"
 
 #include "crypto/errors.h"
@@ -24,12 +25,12 @@ void client_pager_step(struct client_pager *p) {
 }
 
 static int take_page(struct client_pager *p) {
-    const struct client_message *m;
+    const struct client_message *message;
     p->more = p->incomplete = false;
     if (!p->call) {
         return CLIENT_PENDING;
     }
-    const int rc = client_call_next(p->call, &m, &p->page);
+    const int rc = client_call_next(p->call, &message, &p->page);
     if (rc < 0) {
         client_op_fail_as(p->owner, p->call);
     }
@@ -38,8 +39,8 @@ static int take_page(struct client_pager *p) {
     }
 
     p->has_page = true;
-    p->more = m->u.list.more;
-    p->incomplete = m->u.list.incomplete;
+    p->more = message->u.list.more;
+    p->incomplete = message->u.list.incomplete;
     if (p->more && p->page.left == 0) {
         client_op_fail_protocol(p->owner); /* the cursor would not advance */
         return ERR_PROTOCOL;
@@ -51,6 +52,7 @@ int client_pager_next(struct client_pager *p, void *ret_row) {
     if (p->owner->status != CLIENT_PENDING) {
         return client_op_stream_status(p->owner);
     }
+
     if (!p->has_page) {
         TRY(take_page(p));
     }
@@ -62,6 +64,7 @@ int client_pager_next(struct client_pager *p, void *ret_row) {
         request_page(p);
         return p->owner->status;
     }
+
     if (rc == ERR_PROTOCOL) {
         client_op_fail_protocol(p->owner);
     }

@@ -8,32 +8,33 @@ struct client_peers_op {
     struct client_pager pager;
 };
 
-static void fall_back(struct client_pager *p) {
-    if (p->call && p->call->status == ERR_VERSION && p->request.kind == CLIENT_PEER_PATHS) {
-        client_op_free(p->call);
-        p->call = NULL;
-        p->request.kind = CLIENT_PEERS;
-        client_pager_step(p);
+/* An older node does not know PEER_PATHS. */
+static void fall_back(struct client_pager *pager) {
+    if (pager->call && pager->call->status == ERR_VERSION && pager->request.kind == CLIENT_PEER_PATHS) {
+        client_op_free(pager->call);
+        pager->call = NULL;
+        pager->request.kind = CLIENT_PEERS;
+        client_pager_step(pager);
     }
 }
 
 int client_peers_next(struct client_op *op, struct client_peer *out) {
-    struct client_pager *p = &((struct client_peers_op *)op)->pager;
+    struct client_pager *pager = &((struct client_peers_op *)op)->pager;
     *out = (struct client_peer){0};
-    fall_back(p);
-    int rc = client_pager_next(p, out);
+    fall_back(pager);
+    int rc = client_pager_next(pager, out);
     if (rc == CLIENT_DONE) {
         client_op_finish(op);
     } else if (rc == 0) {
-        p->request.u.peers.after = out->node;
+        pager->request.u.peers.after = out->node;
     }
     return rc;
 }
 
 static void peers_step(struct client_op *op) {
-    struct client_pager *p = &((struct client_peers_op *)op)->pager;
-    fall_back(p);
-    client_pager_step(p);
+    struct client_pager *pager = &((struct client_peers_op *)op)->pager;
+    fall_back(pager);
+    client_pager_step(pager);
 }
 
 struct client_op *client_peers(struct client *client, struct client_op *parent) {

@@ -117,6 +117,7 @@ static void restart(struct client_put *p) {
                        "put: the node failed, and the content cannot be read again for another node; retry");
         return;
     }
+
     if (p->written && !p->keeps) {
         p->rewind_due = true;
         p->written = p->ended = p->completes_chunk = false;
@@ -145,6 +146,7 @@ static int send_backlog(struct client_put *p) {
         p->resent += sent;
         p->sent_bytes += sent;
     }
+
     if (!p->keeps) {
         drop_backlog(p);
     }
@@ -176,30 +178,53 @@ static bool takes_content(struct client_put *p) {
     return !offer_queue_is_full(&p->offers) && client_now_ms(p->op.client) >= p->resume_ms;
 }
 
-static void put_step(struct client_op *op) {
-    struct client_put *p = (struct client_put *)op;
-    const struct client_message *result;
-    if (!p->call && p->gathers && p->ended) {
-        begin_or_queue(p);
-    }
-    if (!p->call && !p->gathers && (offer_queue_is_ready(&p->offers) || (p->ended && p->offers.cut == 0))) {
+static void begin_after_first_offer(struct client_put *p) {
+    const bool has_response = offer_queue_is_ready(&p->offers);
+    const bool is_empty = p->ended && p->offers.cut == 0;
+    if (has_response || is_empty) {
         p->request.u.put.offered = p->offers.is_decided && !p->offers.is_unsupported;
         begin_call(p, &p->request);
     }
-    if (p->call && p->call->status < 0) {
-        client_op_fail_as(op, p->call);
-    } else if (p->call && p->call->status == 0) {
-        CHECK(client_call_next(p->call, &result, NULL) == 0);
-        p->result = *result;
-        p->result.u.result.sent = p->sent_bytes;
-        client_op_finish(op);
-    } else {
-        if (p->call && client_call_needs_restart(p->call)) {
-            restart(p);
-        }
-        if (op->status == CLIENT_PENDING && takes_content(p) && !p->ended) {
-            client_op_notify(op);
-        }
+}
+
+static void call_ended(struct client_put *p) {
+    const struct client_message *result;
+    if (p->call->status < 0) {
+        client_op_fail_as(&p->op, p->call);
+        return;
+    }
+
+    const int rc = client_call_next(p->call, &result, NULL);
+    CHECK(rc == 0);
+    p->result = *result;
+    p->result.u.result.sent = p->sent_bytes;
+    client_op_finish(&p->op);
+}
+
+static void put_step(struct client_op *op) {
+    struct client_put *p = (struct client_put *)op;
+
+    if (!p->call && p->gathers && p->ended) {
+        begin_or_queue(p);
+    }
+    if (!p->call && !p->gathers) {
+        begin_after_first_offer(p);
+    }
+
+    if (p->call && p->call->status != CLIENT_PENDING) {
+        call_ended(p);
+        return;
+    }
+    if (p->call && client_call_needs_restart(p->call)) {
+        restart(p);
+    }
+    if (op->status != CLIENT_PENDING) {
+        return;
+    }
+
+    const bool takes = takes_content(p);
+    if (takes && !p->ended) {
+        client_op_notify(op);
     }
 }
 
@@ -218,6 +243,7 @@ static int caller_state(struct client_put *p) {
         p->rewind_due = false;
         return CLIENT_RESTART;
     }
+
     const bool takes = takes_content(p);
     if (p->op.status < 0) {
         return p->op.status;
@@ -230,15 +256,22 @@ static int caller_state(struct client_put *p) {
 
 static void keep(struct client_put *p, const uint8_t *bytes, size_t size) {
     CHECK(p->resent == p->backlog.size);
-    if (p->backlog.size + size > CLIENT_PUT_KEPT_MAX || put_backlog_append(&p->backlog, bytes, size) != 0) {
+    if (p->backlog.size + size > CLIENT_PUT_KEPT_MAX) {
+        drop_backlog(p);
+        return;
+    }
+    if (put_backlog_append(&p->backlog, bytes, size) != 0) {
         drop_backlog(p);
     }
     p->resent = p->backlog.size;
 }
 
 static int send_content(struct client_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {
-    if (p->call && client_call_write(p->call, bytes, size, ret_size) != 0) {
-        return p->offers.upload ? 0 : CLIENT_PENDING;
+    if (p->call) {
+        const int rc = client_call_write(p->call, bytes, size, ret_size);
+        if (rc != 0) {
+            return p->offers.upload ? 0 : CLIENT_PENDING;
+        }
     }
     p->op.client->has_urgent_output |= p->gathers;
     p->keepalive_ms = client_now_ms(p->op.client) + KEEPALIVE_MS;
@@ -250,8 +283,9 @@ static int send_content(struct client_put *p, const uint8_t *bytes, size_t size,
 }
 
 static int hold_content(struct client_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {
-    if (client_now_ms(p->op.client) >= p->keepalive_ms && send_content(p, bytes, 0, ret_size) != 0) {
-        return CLIENT_PENDING;
+    if (client_now_ms(p->op.client) >= p->keepalive_ms) {
+        /* A keepalive is an empty DATA. */
+        TRY(send_content(p, bytes, 0, ret_size));
     }
     const int rc = put_backlog_append(&p->backlog, bytes, size);
     if (rc != 0) {
@@ -349,17 +383,20 @@ static void put_stop(struct client_op *op) {
 }
 
 static void put_release(struct client_op *op) {
-    buf_release(&((struct client_put *)op)->system_bytes);
-    buf_release(&((struct client_put *)op)->request_frame);
-    offer_queue_release(&((struct client_put *)op)->offers);
+    struct client_put *p = (struct client_put *)op;
+    buf_release(&p->system_bytes);
+    buf_release(&p->request_frame);
+    offer_queue_release(&p->offers);
 }
 
 /* Returns false if the request cannot be kept. A plain call then reports the cause. */
 static bool keep_request(struct client_put *p, const struct client_message *request) {
     struct buf *frame = &p->request_frame;
     client_encode(request, frame);
-    return !frame->error &&
-           client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &p->request, NULL) == 0;
+    if (frame->error) {
+        return false;
+    }
+    return client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &p->request, NULL) == 0;
 }
 
 /* Gathering costs a copy. Content that exists already needs it only among many uploads, which may be written in turns.
@@ -383,13 +420,21 @@ struct client_op *stored_put(struct client *client, struct client_op *parent, co
     p->keeps = !rewindable && client_may_retry(client);
     buf_init(&p->system_bytes, SIZE_MAX);
     buf_init(&p->request_frame, SIZE_MAX);
-    const bool offers = request->u.put.offered && rewindable && keep_request(p, request);
-    p->gathers = !offers && should_gather(client, request, rewindable) && keep_request(p, request);
+
+    /* An upload that offers or gathers may begin its call later, and so needs a copy of the request. */
+    bool offers = false;
+    if (request->u.put.offered && rewindable) {
+        offers = keep_request(p, request);
+    }
+    if (!offers && should_gather(client, request, rewindable)) {
+        p->gathers = keep_request(p, request);
+    }
     put_backlog_init(&p->backlog, &client->backlogs, p->gathers);
     if (offers) {
         p->offers = (struct offer_queue){.upload = &p->op, .name = p->request.u.put.name};
         return &p->op;
     }
+
     if (!p->gathers) {
         p->request = *request;
     }

@@ -52,15 +52,16 @@ struct client_op *client_queue_push(struct client *client, struct client_op *par
         {.when = SPACE_ELSE, .kind = SPACE_PUT_SEQUENTIAL, .keys.key = items, .value = value}};
     struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
     return client_txn(client, parent,
-                      &(const struct client_txn_params){.space = space.text, .steps = steps, .count = 4, .id = id});
+                      &(const struct client_txn_params){
+                          .space = space.text, .steps = steps, .count = sizeof(steps) / sizeof(steps[0]), .id = id});
 }
 
 struct client_op *client_queue_list(struct client *client, struct client_op *parent, const char *name, bool failed) {
     struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
-    const struct client_keys_params p = {.space = space.text,
-                                         .keys = client_prefix(failed ? QUEUE_FAILED : QUEUE_ITEMS),
-                                         .missing = CLIENT_KEYS_NEED_NOTHING};
-    return client_keys(client, parent, &p);
+    const struct client_keys_params params = {.space = space.text,
+                                              .keys = client_prefix(failed ? QUEUE_FAILED : QUEUE_ITEMS),
+                                              .missing = CLIENT_KEYS_NEED_NOTHING};
+    return client_keys(client, parent, &params);
 }
 
 /* ---- ending a claim --------------------------------------------------------------------------------------------- */
@@ -115,12 +116,12 @@ static void send_end(struct claim_end *e) {
     struct queue_steps steps = {.position = &e->claim.position};
     const uint64_t until_ms = client_earlier(e->claim.expires_ms, client_now_ms(e->op.client) + RETRY_MS);
     add_steps(e, &steps);
-    const struct client_txn_params p = {.space = e->claim.space,
-                                        .steps = steps.all,
-                                        .count = steps.count,
-                                        .timeouts = client_lease_timeouts(e->claim.ttl_ms),
-                                        .persist_until_ms = until_ms};
-    enter(e, CLAIM_ENDING, client_txn(e->op.client, &e->op, &p));
+    const struct client_txn_params params = {.space = e->claim.space,
+                                             .steps = steps.all,
+                                             .count = steps.count,
+                                             .timeouts = client_lease_timeouts(e->claim.ttl_ms),
+                                             .persist_until_ms = until_ms};
+    enter(e, CLAIM_ENDING, client_txn(e->op.client, &e->op, &params));
     client_op_set_deadline(&e->op, until_ms ? until_ms : CLIENT_NEVER);
 }
 
@@ -141,10 +142,10 @@ static void pause_or_end(struct claim_end *e) {
         return;
     }
     e->pauses++;
-    const struct client_renew_params p = {
+    const struct client_renew_params params = {
         .space = e->claim.space, .lease = e->claim.receipt, .timeouts = client_lease_timeouts(e->claim.ttl_ms)};
     e->renewed_ms = client_now_ms(e->op.client);
-    enter(e, CLAIM_RENEWING, client_lease_renew(e->op.client, &e->op, &p));
+    enter(e, CLAIM_RENEWING, client_lease_renew(e->op.client, &e->op, &params));
     if (e->request && e->claim.expires_ms != 0) {
         client_op_set_deadline(e->request, e->claim.expires_ms);
     }
@@ -182,6 +183,7 @@ static void end_responded(struct claim_end *e) {
     const struct space_response *response = client_txn_response(e->request, &rows);
     const bool was_claimed = e->only_releases ? rows.left > 0 : response->held;
     const bool was_repeated = client_txn_was_repeated(e->request);
+
     if (was_claimed || (was_repeated && client_now_ms(e->op.client) < e->claim.expires_ms)) {
         client_op_finish(&e->op);
     } else if (was_repeated) {
@@ -196,14 +198,26 @@ static void end_responded(struct claim_end *e) {
 
 static void end_step(struct client_op *op) {
     struct claim_end *e = (struct claim_end *)op;
-    if (e->state == CLAIM_FINDING) {
+
+    switch (e->state) {
+    case CLAIM_FINDING:
         find_receipt(e);
-    } else if (e->state == CLAIM_RENEWING && e->request->status != CLIENT_PENDING) {
-        renewal_ended(e);
-    } else if (e->state == CLAIM_PAUSING && client_now_ms(op->client) >= e->pause_until_ms) {
-        pause_or_end(e);
-    } else if (e->state == CLAIM_ENDING && client_op_await(op, e->request)) {
-        end_responded(e);
+        break;
+    case CLAIM_RENEWING:
+        if (e->request->status != CLIENT_PENDING) {
+            renewal_ended(e);
+        }
+        break;
+    case CLAIM_PAUSING:
+        if (client_now_ms(op->client) >= e->pause_until_ms) {
+            pause_or_end(e);
+        }
+        break;
+    case CLAIM_ENDING:
+        if (client_op_await(op, e->request)) {
+            end_responded(e);
+        }
+        break;
     }
 }
 
@@ -228,14 +242,15 @@ struct client_op *client_queue_settle(struct client *client, struct client_op *p
     if (!e) {
         return NULL;
     }
+
     e->claim = (struct queue_claim){.receipt = receipt, .ttl_ms = CLIENT_TTL_MS, .retry_delay_ms = retry_delay_ms};
     e->outcome = outcome;
     if (receipt == 0 || outcome >= CLIENT_JOB_OUTCOMES || retry_delay_ms > (uint64_t)LEASE_MOST_MS) {
         client_op_fail(&e->op, ERR_INVALID, "queue: invalid receipt or outcome, or a retry delay above 24 hours");
     } else if (client_space_name(&e->op, CLIENT_QUEUE_SPACES, name, e->claim.space)) {
-        const struct client_keys_params p = {
+        const struct client_keys_params params = {
             .space = e->claim.space, .keys = client_prefix(QUEUE_CLAIMS), .missing = CLIENT_KEYS_NEED_NOTHING};
-        enter(e, CLAIM_FINDING, client_keys(client, &e->op, &p));
+        enter(e, CLAIM_FINDING, client_keys(client, &e->op, &params));
     }
     return &e->op;
 }

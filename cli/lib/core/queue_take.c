@@ -73,9 +73,9 @@ static bool pops(const struct queue_take *t) {
 }
 
 static void read_keys(struct queue_take *t, enum take_state state, const char *prefix) {
-    const struct client_keys_params p = {
+    const struct client_keys_params params = {
         .space = t->claim.space, .keys = client_prefix(prefix), .missing = CLIENT_KEYS_NEED_NOTHING};
-    enter(t, state, client_keys(t->op.client, &t->op, &p));
+    enter(t, state, client_keys(t->op.client, &t->op, &params));
 }
 
 static void read_claims(struct queue_take *t) {
@@ -106,10 +106,10 @@ static void await_change(struct queue_take *t) {
         client_op_fail(&t->op, ERR_NOT_FOUND, "%s: no value is available", t->claim.space);
         return;
     }
-    const struct client_watch_params p = {
+    const struct client_watch_params params = {
         .space = t->claim.space, .keys = client_prefix(""), .revision = t->read_revision};
     t->races = 0;
-    enter(t, TAKE_WATCHING, client_watch(t->op.client, &t->op, &p));
+    enter(t, TAKE_WATCHING, client_watch(t->op.client, &t->op, &params));
 }
 
 static void take_changes(struct queue_take *t) {
@@ -148,8 +148,8 @@ static void claim(struct queue_take *t) {
         steps.all[steps.count++] =
             (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_from(QUEUE_RESERVE)};
     }
-    const struct client_txn_params p = {.space = t->claim.space, .steps = steps.all, .count = steps.count};
-    enter(t, TAKE_CLAIMING, client_txn(t->op.client, &t->op, &p));
+    const struct client_txn_params params = {.space = t->claim.space, .steps = steps.all, .count = steps.count};
+    enter(t, TAKE_CLAIMING, client_txn(t->op.client, &t->op, &params));
 }
 
 static void collect_claims(struct queue_take *t) {
@@ -160,6 +160,7 @@ static void collect_claims(struct queue_take *t) {
             buf_append(&t->claimed, position.bytes, sizeof(position.bytes));
         }
     }
+
     if (t->claimed.error) {
         client_op_fail(&t->op, t->claimed.error, "%s: %s", t->claim.space, err_text(t->claimed.error));
     } else if (t->request->status == 0) {
@@ -217,7 +218,7 @@ static uint64_t tries_of(struct rows_reader rows) {
     return tries;
 }
 
-static void claimed(struct queue_take *t, uint64_t revision, struct rows_reader rows) {
+static void value_claimed(struct queue_take *t, uint64_t revision, struct rows_reader rows) {
     t->claim.receipt = pops(t) ? 0 : revision;
     t->job = (struct client_job){
         .space = t->claim.space, .key = t->key, .value = {t->value.bytes, t->value.size}, .receipt = t->claim.receipt};
@@ -232,12 +233,12 @@ static void claimed(struct queue_take *t, uint64_t revision, struct rows_reader 
         enter(t, TAKE_DISCARDING,
               queue_end_claim(t->op.client, &t->op, &t->claim, CLIENT_JOB_ABANDONED, &t->job.value));
     } else if (t->mode == CLIENT_TAKE_HOLD) {
-        const struct client_keep_alive_params p = {.space = t->claim.space,
-                                                   .lease = t->claim.receipt,
-                                                   .ttl_ms = t->claim.ttl_ms,
-                                                   .strict = true,
-                                                   .renewed_ms = t->entered_ms};
-        enter(t, TAKE_HELD, client_lease_keep_alive(t->op.client, &t->op, &p));
+        const struct client_keep_alive_params params = {.space = t->claim.space,
+                                                        .lease = t->claim.receipt,
+                                                        .ttl_ms = t->claim.ttl_ms,
+                                                        .strict = true,
+                                                        .renewed_ms = t->entered_ms};
+        enter(t, TAKE_HELD, client_lease_keep_alive(t->op.client, &t->op, &params));
         client_op_notify(&t->op);
     } else {
         client_op_finish(&t->op);
@@ -248,10 +249,17 @@ static void claim_ended(struct queue_take *t) {
     struct rows_reader rows;
     const struct space_response *response = client_txn_response(t->request, &rows);
     if (response && response->held) {
-        claimed(t, response->revision, rows);
-    } else if (!response && (t->request->status != ERR_FULL || t->frees_reserve)) {
+        value_claimed(t, response->revision, rows);
+        return;
+    }
+    const bool reserve_may_help = t->request->status == ERR_FULL && !t->frees_reserve;
+    if (!response && !reserve_may_help) {
         request_failed(t);
-    } else if (++t->races < RACES_MAX) {
+        return;
+    }
+
+    t->races++;
+    if (t->races < RACES_MAX) {
         t->frees_reserve |= !response;
         read_claims(t);
     } else if (now_of(t) < t->wait_until_ms) {
@@ -266,6 +274,7 @@ static void claim_ended(struct queue_take *t) {
 static void advance(struct queue_take *t) {
     struct client_op *op = &t->op;
     const bool has_ended = t->request->status != CLIENT_PENDING;
+
     switch (t->state) {
     case TAKE_READING_CLAIMS:
         collect_claims(t);

@@ -20,6 +20,7 @@ struct queue_undo {
 static void send_undo(struct queue_undo *u) {
     uint8_t random[ID_SIZE];
     char id[2 * ID_SIZE + 1];
+
     client_random(u->op.client, random, sizeof(random));
     hex_encode(random, sizeof(random), id);
     struct queue_steps steps = {.position = &u->claim.position};
@@ -34,12 +35,12 @@ static void send_undo(struct queue_undo *u) {
         steps.all[steps.count++] = client_lease_step(SPACE_RELEASE, u->claim.receipt);
     }
 
-    const struct client_txn_params p = {.space = u->claim.space,
-                                        .steps = steps.all,
-                                        .count = steps.count,
-                                        .id = u->popped_from ? id : NULL,
-                                        .persist_until_ms = client_now_ms(u->op.client) + RETRY_MS};
-    (void)client_op_replace(&u->op, &u->undoing, client_txn(u->op.client, &u->op, &p));
+    const struct client_txn_params params = {.space = u->claim.space,
+                                             .steps = steps.all,
+                                             .count = steps.count,
+                                             .id = u->popped_from ? id : NULL,
+                                             .persist_until_ms = client_now_ms(u->op.client) + RETRY_MS};
+    (void)client_op_replace(&u->op, &u->undoing, client_txn(u->op.client, &u->op, &params));
 }
 
 static void undo_step(struct client_op *op) {
@@ -48,16 +49,22 @@ static void undo_step(struct client_op *op) {
         if (client_op_await(op, u->undoing)) {
             client_op_finish(op);
         }
-    } else if (!u->claiming) {
+        return;
+    }
+    if (!u->claiming) {
         send_undo(u);
-    } else if (client_op_await(op, u->claiming)) {
-        const struct space_response *response = client_txn_response(u->claiming, NULL);
-        u->claim.receipt = response->revision;
-        if (response->held) {
-            send_undo(u);
-        } else {
-            client_op_finish(op);
-        }
+        return;
+    }
+    if (!client_op_await(op, u->claiming)) {
+        return;
+    }
+
+    const struct space_response *response = client_txn_response(u->claiming, NULL);
+    u->claim.receipt = response->revision;
+    if (response->held) {
+        send_undo(u);
+    } else {
+        client_op_finish(op);
     }
 }
 
@@ -81,8 +88,8 @@ void queue_undo_take(struct client *client, struct client_op **claiming, const s
 uint64_t client_queue_undo_wait_ms(const struct client *client) {
     const struct client_op *op;
     LIST_FOREACH(op, &client->ops, sibling) {
-        if (op->type->step == undo_step && op->status == CLIENT_PENDING &&
-            ((const struct queue_undo *)op)->popped_from) {
+        const bool is_pending_undo = op->type->step == undo_step && op->status == CLIENT_PENDING;
+        if (is_pending_undo && ((const struct queue_undo *)op)->popped_from) {
             return client->retry_ms ? client->retry_ms : CLIENT_RETRY_MS;
         }
     }

@@ -62,9 +62,9 @@ static void start(struct registration_keeper *r, enum registration_task task, st
 }
 
 static void renew(struct registration_keeper *r, struct instance_key *key) {
-    const struct client_renew_params p = {
+    const struct client_renew_params params = {
         .space = key->space, .lease = key->lease, .key = r->address, .timeouts = key->timeouts};
-    start(r, TASK_RENEW, key, client_lease_renew(r->op.client, &r->op, &p));
+    start(r, TASK_RENEW, key, client_lease_renew(r->op.client, &r->op, &params));
 }
 
 static void prepare_grant(struct registration_keeper *r, struct instance_key *key) {
@@ -78,49 +78,49 @@ static void prepare_grant(struct registration_keeper *r, struct instance_key *ke
 }
 
 /* With a new lease, or with the current one if the key still has it. A delayed attempt must not undo a later write. */
-static void write_key(struct registration_keeper *r, struct instance_key *k) {
-    if (k->lease == 0 && k->grant_id[0] == '\0') {
-        prepare_grant(r, k);
+static void write_key(struct registration_keeper *r, struct instance_key *key) {
+    if (key->lease == 0 && key->grant_id[0] == '\0') {
+        prepare_grant(r, key);
     }
-    const struct buf *info = k->lease ? &r->info : &k->grant_info;
+    const struct buf *info = key->lease ? &r->info : &key->grant_info;
     if (info->error) {
         client_op_fail(&r->op, info->error, "service %s: its description: %s", r->record_key, err_text(info->error));
         return;
     }
 
-    const struct space_text key = space_text_from(r->address);
+    const struct space_text address = space_text_from(r->address);
     const struct space_step steps[] = {
-        {.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
-        {.kind = SPACE_IF_CHANGED, .keys.key = key, .relation = SPACE_LESS, .number = k->revision + 1},
+        {.kind = SPACE_IF_LEASE, .keys.key = address, .number = key->lease},
+        {.kind = SPACE_IF_CHANGED, .keys.key = address, .relation = SPACE_LESS, .number = key->revision + 1},
         {.when = SPACE_THEN,
          .kind = SPACE_PUT,
-         .keys.key = key,
+         .keys.key = address,
          .value = {info->bytes, info->size},
-         .number = k->lease ? k->lease : LEASE_NEW},
-        client_lease_step(SPACE_GRANT, k->ttl_ms)};
-    struct client_txn_params p = {
-        .space = k->space, .steps = steps, .count = 3, .idempotent = true, .timeouts = k->timeouts};
-    if (k->lease == 0) { /* the grant replaces the conditions */
-        p.steps = steps + 2;
-        p.count = 2;
-        p.id = k->grant_id;
+         .number = key->lease ? key->lease : LEASE_NEW},
+        client_lease_step(SPACE_GRANT, key->ttl_ms)};
+    struct client_txn_params params = {
+        .space = key->space, .steps = steps, .count = 3, .idempotent = true, .timeouts = key->timeouts};
+    if (key->lease == 0) { /* the grant replaces the conditions */
+        params.steps = steps + 2;
+        params.count = 2;
+        params.id = key->grant_id;
     }
-    start(r, TASK_WRITE, k, client_txn(r->op.client, &r->op, &p));
-    r->sent_version = k->lease ? r->version : k->grant_version;
+    start(r, TASK_WRITE, key, client_txn(r->op.client, &r->op, &params));
+    r->sent_version = key->lease ? r->version : key->grant_version;
 }
 
 static void verify_record(struct registration_keeper *r) {
     const struct space_step step = {
         .kind = SPACE_IF_CHANGED, .keys.key = space_text_from(r->record_key), .number = r->record_revision};
-    const struct client_txn_params p = {.space = CLIENT_SERVICE_RECORDS, .steps = &step, .count = 1};
-    start(r, TASK_VERIFY, &r->listed, client_txn(r->op.client, &r->op, &p));
+    const struct client_txn_params params = {.space = CLIENT_SERVICE_RECORDS, .steps = &step, .count = 1};
+    start(r, TASK_VERIFY, &r->listed, client_txn(r->op.client, &r->op, &params));
 }
 
 static void release(struct registration_keeper *r, struct instance_key *key) {
     const struct space_step step = client_lease_step(SPACE_RELEASE, key->lease);
-    const struct client_txn_params p = {
+    const struct client_txn_params params = {
         .space = key->space, .steps = &step, .count = 1, .idempotent = true, .timeouts = key->timeouts};
-    start(r, TASK_RELEASE, key, client_txn(r->op.client, &r->op, &p));
+    start(r, TASK_RELEASE, key, client_txn(r->op.client, &r->op, &params));
 }
 
 /* ---- the next request ------------------------------------------------------------------------------------------- */
@@ -146,6 +146,7 @@ static void keep_key(struct registration_keeper *r, struct instance_key *key) {
 static void keep(struct registration_keeper *r) {
     const bool is_lost = r->listed.lease == 0;
     const bool doubts_record = (r->unverified && r->ready) || (is_lost && r->persistent && !r->record_checked);
+
     if (now_of(r) < r->listed.retry_at_ms) {
         client_op_schedule_at(&r->op, r->listed.retry_at_ms);
     } else if (is_lost && r->known.lease != 0 && !r->known_checked) {
@@ -194,7 +195,7 @@ static void key_written(struct registration_keeper *r, struct instance_key *key)
     r->persistent = true;
 }
 
-static void succeeded(struct registration_keeper *r, struct instance_key *key) {
+static void request_succeeded(struct registration_keeper *r, struct instance_key *key) {
     if (r->task == TASK_WRITE) {
         key_written(r, key);
     } else if (r->task == TASK_RENEW) {
@@ -211,7 +212,7 @@ static void succeeded(struct registration_keeper *r, struct instance_key *key) {
     }
 }
 
-static void failed(struct registration_keeper *r, struct instance_key *key, int status) {
+static void request_failed(struct registration_keeper *r, struct instance_key *key, int status) {
     const bool is_essential = key == &r->listed || r->listed.lease == 0;
     r->known_checked = r->record_checked = false;
     if (r->leaving && key == &r->known) {
@@ -235,14 +236,15 @@ static void request_ended(struct registration_keeper *r) {
     const int status = r->request->status;
     r->unreachable = status == ERR_UNREACHABLE;
     r->ready |= key == &r->known;
+
     /* A full disk refuses a retry, although an earlier attempt with this id may still commit. */
     if (r->task == TASK_WRITE && status != ERR_NO_SPACE && !client_is_node_failure(status)) {
         key->grant_id[0] = '\0';
     }
     if (status == 0) {
-        succeeded(r, key);
+        request_succeeded(r, key);
     } else {
-        failed(r, key, status);
+        request_failed(r, key, status);
     }
     client_op_free(r->request);
     r->request = NULL;
@@ -297,14 +299,24 @@ struct client_op *client_service_register(struct client *client, struct client_o
     buf_init(&r->info, SPACE_VALUE_MAX);
     buf_init(&r->listed.grant_info, SPACE_VALUE_MAX);
     buf_init(&r->known.grant_info, SPACE_VALUE_MAX);
-    if (client_space_name(&r->op, CLIENT_SERVICE_KNOWN_SPACES, params->name, r->known.space) &&
-        client_space_name(&r->op, CLIENT_SERVICE_SPACES, params->name, r->listed.space) &&
-        client_lease_check_ttl(&r->op, params->ttl_ms) &&
-        client_service_record_key(&r->op, params->name, params->address, r->record_key)) {
-        (void)snprintf(r->address, sizeof(r->address), "%s", params->address);
-        client_service_update(&r->op, params->info);
-        take_params(r, params);
+
+    if (!client_space_name(&r->op, CLIENT_SERVICE_KNOWN_SPACES, params->name, r->known.space)) {
+        return &r->op;
     }
+    if (!client_space_name(&r->op, CLIENT_SERVICE_SPACES, params->name, r->listed.space)) {
+        return &r->op;
+    }
+    if (!client_lease_check_ttl(&r->op, params->ttl_ms)) {
+        return &r->op;
+    }
+    if (!client_service_record_key(&r->op, params->name, params->address, r->record_key)) {
+        return &r->op;
+    }
+
+    (void)snprintf(r->address, sizeof(r->address), "%s", params->address);
+    client_service_update(&r->op, params->info);
+    take_params(r, params);
+
     return &r->op;
 }
 

@@ -26,8 +26,8 @@ struct client_op *client_service_turn(struct client *client, struct client_op *p
     const struct space_step step = {
         .when = SPACE_THEN, .kind = SPACE_ADD, .keys.key = space_text_from(TURN_KEY), .add = 1, .most = INT64_MAX};
     struct client_joined_name space = client_join_name(CLIENT_SERVICE_KNOWN_SPACES, name);
-    const struct client_txn_params p = {.space = space.text, .steps = &step, .count = 1, .idempotent = true};
-    return client_txn(client, parent, &p);
+    const struct client_txn_params params = {.space = space.text, .steps = &step, .count = 1, .idempotent = true};
+    return client_txn(client, parent, &params);
 }
 
 /* ---- deregistering ---------------------------------------------------------------------------------------------- */
@@ -47,17 +47,19 @@ static void deregistration_step(struct client_op *op) {
     struct deregistration *d = (struct deregistration *)op;
     /* A client whose rights are limited to prefixes cannot remove the record. The instance's keeper then does. */
     const bool has_request = d->txn && !(d->txn->status == ERR_DENIED && d->started == REMOVE_KNOWN);
-    if (has_request && !client_op_await(op, d->txn)) {
-        return;
-    }
+
     if (has_request) {
+        if (!client_op_await(op, d->txn)) {
+            return;
+        }
         d->changes += client_txn_response(d->txn, NULL)->changes;
     }
     if (d->started < REMOVALS) {
         const char *key = d->started == REMOVE_RECORD ? d->record_key : d->address;
         const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_from(key)};
-        const struct client_txn_params p = {.space = d->spaces[d->started++], .steps = &step, .count = 1};
-        (void)client_op_replace(op, &d->txn, client_txn(op->client, op, &p));
+        const struct client_txn_params params = {.space = d->spaces[d->started], .steps = &step, .count = 1};
+        d->started++;
+        (void)client_op_replace(op, &d->txn, client_txn(op->client, op, &params));
     } else if (d->changes == 0) {
         client_op_fail(op, ERR_NOT_FOUND, "service %s: no such instance; see 'shoal service ls'", d->record_key);
     } else {
@@ -113,15 +115,15 @@ static struct rows_reader reader_of(const struct instance_rows *rows) {
 static void read_rows(struct service_list *l, struct instance_rows *rows) {
     const bool is_last_resort = l->stale && rows == &l->listed;
     const struct client_timeouts brief = {.idle_timeout_ms = LEADER_MS, .retry_ms = 1};
-    const struct client_keys_params p = {.space = rows->space,
-                                         .keys = client_prefix(""),
-                                         .stale = l->stale,
-                                         .missing = CLIENT_KEYS_NEED_NOTHING,
-                                         .timeouts = is_last_resort ? (struct client_timeouts){0} : brief};
+    const struct client_keys_params params = {.space = rows->space,
+                                              .keys = client_prefix(""),
+                                              .stale = l->stale,
+                                              .missing = CLIENT_KEYS_NEED_NOTHING,
+                                              .timeouts = is_last_resort ? (struct client_timeouts){0} : brief};
     l->reading = rows;
     rows->count = 0;
     buf_clear(&rows->encoded);
-    (void)client_op_replace(&l->op, &l->keys, client_keys(l->op.client, &l->op, &p));
+    (void)client_op_replace(&l->op, &l->keys, client_keys(l->op.client, &l->op, &params));
 }
 
 static void list_step(struct client_op *op) {
@@ -133,9 +135,13 @@ static void list_step(struct client_op *op) {
     }
     if (l->reading->encoded.error) {
         client_op_fail_as(op, NULL);
-    } else if (l->keys->status == CLIENT_PENDING) {
         return;
-    } else if (l->reading == &l->known) { /* the list is useful even if this has failed */
+    }
+    if (l->keys->status == CLIENT_PENDING) {
+        return;
+    }
+
+    if (l->reading == &l->known) { /* the list is useful even if this has failed */
         l->next_listed = l->compared = reader_of(&l->listed);
         l->next_known = reader_of(&l->known);
         client_op_finish(op);
@@ -165,6 +171,7 @@ struct client_op *client_service_list(struct client *client, struct client_op *p
     if (!client_space_name(&l->op, CLIENT_SERVICE_SPACES, name, l->listed.space)) {
         return &l->op;
     }
+
     buf_init(&l->listed.encoded, SIZE_MAX);
     buf_init(&l->known.encoded, SIZE_MAX);
     read_rows(l, &l->listed);
@@ -196,6 +203,7 @@ int client_service_next(struct client_op *op, struct client_instance *out) {
         *out = (struct client_instance){.address = row.key, .info = row.value};
         return 0;
     }
+
     while (rows_next(&l->next_known, &row) == 0) {
         if (!client_row_is(&row, TURN_KEY) && !is_listed(l, row.key)) {
             *out = (struct client_instance){.address = row.key, .info = row.value, .lost = true};

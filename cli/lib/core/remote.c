@@ -1,3 +1,4 @@
+/* Connections over the network: the Noise handshake, admission, and the list of trusted nodes. */
 #include "cli/lib/core/remote_internal.h"
 
 #include <stdio.h>
@@ -32,9 +33,13 @@ int client_credentials_from_ticket(const struct ticket *ticket, const uint8_t se
                                    const char *name, struct client_credentials *out,
                                    struct client_endpoint *ret_endpoints) {
     *out = (struct client_credentials){.login.logs_in = true};
-    if (!access_name_valid(name) || identity_from_seed(seed, &out->identity) != 0) {
+    if (!access_name_valid(name)) {
         return ERR_INVALID;
     }
+    if (identity_from_seed(seed, &out->identity) != 0) {
+        return ERR_INVALID;
+    }
+
     memcpy(out->swarm, ticket->swarm, sizeof(out->swarm));
     memcpy(out->login.ticket, ticket->id, sizeof(out->login.ticket));
     memcpy(out->login.name, name, strlen(name));
@@ -90,9 +95,13 @@ static void remove_endpoint(struct client *client, uint32_t index) {
             conn->node--;
         }
     }
+
     client->node_count--;
     memmove(&client->nodes[index], &client->nodes[index + 1], (client->node_count - index) * sizeof(*client->nodes));
-    client->current = (client->current - (client->current > index)) % client->node_count;
+    if (client->current > index) {
+        client->current--;
+    }
+    client->current %= client->node_count;
     client->remote->endpoints_revision++;
 }
 
@@ -101,12 +110,15 @@ static void remove_endpoint(struct client *client, uint32_t index) {
  * sender's key. */
 static void replace_endpoints(struct client_conn *sender, const struct access_node *nodes, uint32_t count) {
     struct client *client = sender->client;
-    bool known[ACCESS_NODES_MAX] = {0}, keeps_key = endpoint_of(sender)->by_hand;
+    bool known[ACCESS_NODES_MAX] = {0};
+    bool keeps_key = endpoint_of(sender)->by_hand;
     if (!keeps_key) { /* another connection may have exchanged the key meanwhile */
         memcpy(client->nodes[sender->node].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE);
     }
     for (uint32_t k = 0; k < count; k++) {
-        keeps_key = keeps_key && memcmp(nodes[k].id, sender->session->id, sizeof(nodes[k].id)) != 0;
+        if (memcmp(nodes[k].id, sender->session->id, sizeof(nodes[k].id)) == 0) {
+            keeps_key = false;
+        }
     }
 
     for (uint32_t i = client->node_count; i-- > 0;) {
@@ -147,21 +159,22 @@ static bool address_valid(const char *address) {
 }
 
 static void note_admission(struct client_conn *conn, const struct client_message *message) {
-    struct client_remote *r = conn->client->remote;
+    struct client_remote *remote = conn->client->remote;
     char txn_ids[ACCESS_TXN_IDS_SIZE] = "";
-    r->record = (struct access_record){.grant.rights.access = message->u.access.access};
-    memcpy(r->record.key, r->credentials.identity.public_key, sizeof(r->record.key));
-    memcpy(r->record.grant.name, message->u.access.name.bytes, message->u.access.name.size);
-    memcpy(r->record.grant.rights.prefixes, message->u.access.prefixes.bytes, message->u.access.prefixes.size);
-    r->expires_ms = message->u.access.expires_ms;
-    r->credentials.login = (struct access_hello){0};
-    access_txn_ids_prefix(&r->record.grant.rights, txn_ids);
-    if (strcmp(txn_ids, r->credentials.txn_ids) != 0) {
-        r->endpoints_revision++; /* its prefixes have changed */
+
+    remote->record = (struct access_record){.grant.rights.access = message->u.access.access};
+    memcpy(remote->record.key, remote->credentials.identity.public_key, sizeof(remote->record.key));
+    memcpy(remote->record.grant.name, message->u.access.name.bytes, message->u.access.name.size);
+    memcpy(remote->record.grant.rights.prefixes, message->u.access.prefixes.bytes, message->u.access.prefixes.size);
+    remote->expires_ms = message->u.access.expires_ms;
+    remote->credentials.login = (struct access_hello){0};
+    access_txn_ids_prefix(&remote->record.grant.rights, txn_ids);
+    if (strcmp(txn_ids, remote->credentials.txn_ids) != 0) {
+        remote->endpoints_revision++; /* its prefixes have changed */
     }
-    memcpy(r->credentials.txn_ids, txn_ids, sizeof(txn_ids));
+    memcpy(remote->credentials.txn_ids, txn_ids, sizeof(txn_ids));
     if (!conn->session->admitted && conn->node != 0) {
-        r->endpoints_revision++; /* the next process starts with this node */
+        remote->endpoints_revision++; /* the next process starts with this node */
     }
     conn->session->admitted = true;
 }
@@ -203,6 +216,7 @@ static int new_noise(struct client_conn *conn, const struct access_prologue *pro
     const struct client_credentials *credentials = &conn->client->remote->credentials;
     struct access_hello hello = credentials->login;
     struct buf payload;
+
     memcpy(hello.key, credentials->identity.public_key, sizeof(hello.key));
     buf_init(&payload, SESSION_HELLO_MAX);
     schema_encode(&access_hello_schema, &hello, &payload);
@@ -214,6 +228,7 @@ static int new_noise(struct client_conn *conn, const struct access_prologue *pro
                                     .hello = payload.bytes,
                                     .hello_size = payload.size};
     client_random(conn->client, params.ephemeral_secret, sizeof(params.ephemeral_secret));
+
     int rc = payload.error;
     if (rc == 0) {
         rc = session_new(&params, &conn->session->noise);
@@ -226,15 +241,18 @@ static int new_noise(struct client_conn *conn, const struct access_prologue *pro
 static int begin_handshake(struct client_conn *conn) {
     const struct access_prologue prologue = access_prologue_of(conn->client->remote->credentials.swarm);
     uint8_t dh[32] = {0}, key[KNOCK_KEY_SIZE], *knock;
-    struct client_session *session = conn->session = calloc(1, sizeof(*session));
+    struct client_session *session = calloc(1, sizeof(*session));
     if (!session) {
         return ERR_NOMEM;
     }
+    conn->session = session;
     buf_init(&session->wire, 2 * BATCH_MAX);
     session->for_any = endpoint_of(conn)->by_hand || conn->client->nodes[conn->node].knocks_for_any;
     if (!session->for_any) {
         TRY(identity_dh_public(endpoint_of(conn)->id, dh));
     }
+
+    /* The knock precedes the first message but depends on it, so it is filled in last. */
     TRY(new_noise(conn, &prologue));
     TRY(wire_reserve(conn, KNOCK_SIZE, &knock));
     TRY(session_start(session->noise, wire_reserve, conn));
@@ -264,8 +282,13 @@ static struct client_endpoint *find_proved(const struct client_conn *conn) {
     for (uint32_t i = 0; i < client->node_count; i++) {
         struct client_endpoint *endpoint = &client->nodes[(conn->node + i) % client->node_count].endpoint;
         uint8_t dh[32];
-        if (!endpoint->by_hand && identity_dh_public(endpoint->id, dh) == 0 &&
-            memcmp(dh, session_remote_key(conn->session->noise), sizeof(dh)) == 0) {
+        if (endpoint->by_hand) {
+            continue;
+        }
+        if (identity_dh_public(endpoint->id, dh) != 0) {
+            continue;
+        }
+        if (memcmp(dh, session_remote_key(conn->session->noise), sizeof(dh)) == 0) {
             return endpoint;
         }
     }
@@ -281,6 +304,7 @@ static int check_node_key(void *ctx) {
     if (!proved) {
         return ERR_AUTH;
     }
+
     memcpy(conn->session->id, proved->id, sizeof(proved->id));
     if (proved != &node->endpoint && !node->endpoint.by_hand) {
         memcpy(proved->id, node->endpoint.id, sizeof(proved->id));
@@ -336,6 +360,7 @@ void client_session_closed(struct client_conn *conn, int status, const char *mes
 const uint8_t *client_session_output(struct client_conn *conn, size_t *ret_size) {
     struct client_session *session = conn->session;
     size_t waiting = conn->out.size - conn->out_sent;
+
     if (session->wire.size == 0 && session->admitted && waiting > 0) {
         session->plain_size = MIN(waiting, BATCH_MAX);
         if (session_send(session->noise, conn->out.bytes + conn->out_sent, session->plain_size, wire_reserve, conn) !=

@@ -45,6 +45,7 @@ bool sealed_fail_as_child(struct sealed *s) {
         client_op_fail_as(&s->op, s->child);
         return false;
     }
+
     const char *key = found + strlen(bucket);
     const char *rest = key + strspn(key, STORED_CHARACTERS);
     memcpy(plain, s->name.plain, key_at);
@@ -83,8 +84,10 @@ static bool open_metadata(const struct bucket_key *key, const struct seal *seal,
                           uint8_t out[ATTRIBUTES_USER_MAX]) {
     struct digest digest;
     digest_of(system->details_size > 0 ? system->details : out, system->details_size, &digest);
-    if (!digest_equal(&digest, &seal->metadata) ||
-        system->details_size > ATTRIBUTES_USER_MAX + SEALED_METADATA_OVERHEAD) {
+    if (!digest_equal(&digest, &seal->metadata)) {
+        return false;
+    }
+    if (system->details_size > ATTRIBUTES_USER_MAX + SEALED_METADATA_OVERHEAD) {
         return false;
     }
     if (system->details_size == 0) {
@@ -107,6 +110,7 @@ bool sealed_describe(const struct bucket_key *key, const char *name, struct seal
     if (!is_empty && *description.size != sealed_stored_size(ret_seal->size)) {
         return false;
     }
+
     *description.size = ret_seal->size;
     memcpy(description.digest, ret_seal->content.bytes, sizeof(ret_seal->content.bytes));
     *description.attributes = (struct attributes){

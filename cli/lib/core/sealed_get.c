@@ -64,9 +64,9 @@ static bool take_head(struct sealed_get *g, const struct client_message *message
 
 static void get_step(struct client_op *op) {
     struct sealed_get *g = (struct sealed_get *)op;
-    const struct client_message *m;
-    if (!g->has_head && stored_get_head(g->s.child, &m) == 0) {
-        g->has_head = take_head(g, m);
+    const struct client_message *message;
+    if (!g->has_head && stored_get_head(g->s.child, &message) == 0) {
+        g->has_head = take_head(g, message);
     }
     if (g->s.child->status < 0) {
         (void)sealed_fail_as_child(&g->s);
@@ -139,13 +139,16 @@ static void take_block(struct sealed_get *g) {
     if (!out) {
         return;
     }
-    if (!sealed_block_decrypt(g->s.key, &g->seal, g->block++, stored, size, out)) {
+
+    const uint64_t block = g->block++;
+    if (!sealed_block_decrypt(g->s.key, &g->seal, block, stored, size, out)) {
         (void)sealed_fail(&g->s, ERR_CORRUPT, FORGED_CONTENT);
     }
 }
 
 static void content_ended(struct sealed_get *g) {
-    if (g->needs_header || (g->start < g->end && g->block < blocks_up_to(g->end))) {
+    const bool is_truncated = g->needs_header || (g->start < g->end && g->block < blocks_up_to(g->end));
+    if (is_truncated) {
         (void)sealed_fail(&g->s, ERR_CORRUPT, FORGED_CONTENT);
     } else if (g->digester && !file_digester_matches(g->digester, &g->seal.content)) {
         (void)sealed_fail(&g->s, ERR_CORRUPT, "the bytes before the offset differ from those of the file");
@@ -168,24 +171,35 @@ static bool fill_input(struct sealed_get *g) {
     return rc == 0;
 }
 
+static void decrypt_input(struct sealed_get *g) {
+    buf_clear(&g->out);
+    while (g->s.op.status == CLIENT_PENDING && g->input_size > 0 && g->out.size < READ_MAX) {
+        if (g->needs_header) {
+            take_header(g);
+        } else {
+            take_block(g);
+        }
+        if (g->out.error || g->partial.error) {
+            client_op_fail_as(&g->s.op, NULL);
+        }
+    }
+}
+
 int sealed_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
     struct sealed_get *g = (struct sealed_get *)op;
     if (g->has_head && g->params->resumes && g->had < g->start) {
         client_op_fail(op, ERR_INVALID, "get: the bytes before the offset must be supplied before the rest is read");
     }
-    while (g->has_head && op->status == CLIENT_PENDING && fill_input(g)) {
-        const uint64_t at = g->block * SEALED_BLOCK_PLAIN;
-        buf_clear(&g->out);
-        while (op->status == CLIENT_PENDING && g->input_size > 0 && g->out.size < READ_MAX) {
-            if (g->needs_header) {
-                take_header(g);
-            } else {
-                take_block(g);
-            }
-            if (g->out.error || g->partial.error) {
-                client_op_fail_as(op, NULL);
-            }
+
+    while (g->has_head && op->status == CLIENT_PENDING) {
+        if (!fill_input(g)) {
+            break;
         }
+        const uint64_t at = g->block * SEALED_BLOCK_PLAIN;
+        decrypt_input(g);
+
+        /* The first and the last block may reach beyond the range. */
+
         const uint64_t from = MAX(at, g->start);
         const uint64_t to = MIN(at + g->out.size, g->end);
         if (op->status == CLIENT_PENDING && from < to) {
@@ -210,7 +224,7 @@ static void get_release(struct client_op *op) {
 struct client_op *sealed_get(struct client_op *gate, const struct bucket_key *key,
                              const struct client_get_params *params) {
     static const struct client_op_type type = {.step = get_step, .release = get_release};
-    struct client_message m = *params->request;
+    struct client_message request = *params->request;
     struct client_get_params stored = *params;
     struct sealed_get *g = client_op_new(gate->client, gate, &type, sizeof(*g));
     if (!g) {
@@ -222,24 +236,26 @@ struct client_op *sealed_get(struct client_op *gate, const struct bucket_key *ke
     g->params = params;
     buf_init(&g->partial, SEALED_BLOCK_STORED);
     buf_init(&g->out, READ_MAX + SEALED_BLOCK_PLAIN);
-    g->start = MIN(m.u.get.offset, SEALED_SIZE_MAX);
-    g->end = g->start + MIN(m.u.get.length, SEALED_SIZE_MAX);
+    g->start = MIN(request.u.get.offset, SEALED_SIZE_MAX);
+    g->end = g->start + MIN(request.u.get.length, SEALED_SIZE_MAX);
     g->block = g->start / SEALED_BLOCK_PLAIN;
-    if (sealed_set_name(&g->s, m.u.get.name, &g->s.name)) {
-        m.u.get.name = client_text_of(g->s.name.stored);
-        if (g->block > 0) {
-            m.u.get.offset = stored_offset(g->block);
-        } else {
-            m.u.get.offset = 0;
-        }
-        if (g->end < SEALED_SIZE_MAX) {
-            m.u.get.length = stored_offset(blocks_up_to(g->end)) - m.u.get.offset;
-        } else {
-            m.u.get.length = CLIENT_SIZE_UNKNOWN;
-        }
-        stored.request = &m;
-        stored.resumes = false;
-        (void)sealed_set_child(&g->s, stored_get(gate->client, &g->s.op, &stored));
+    if (!sealed_set_name(&g->s, request.u.get.name, &g->s.name)) {
+        return &g->s.op;
     }
+
+    request.u.get.name = client_text_of(g->s.name.stored);
+    if (g->block > 0) {
+        request.u.get.offset = stored_offset(g->block);
+    } else {
+        request.u.get.offset = 0;
+    }
+    if (g->end < SEALED_SIZE_MAX) {
+        request.u.get.length = stored_offset(blocks_up_to(g->end)) - request.u.get.offset;
+    } else {
+        request.u.get.length = CLIENT_SIZE_UNKNOWN;
+    }
+    stored.request = &request;
+    stored.resumes = false;
+    (void)sealed_set_child(&g->s, stored_get(gate->client, &g->s.op, &stored));
     return &g->s.op;
 }

@@ -32,17 +32,20 @@ static size_t entry_count(const struct sealed_list *l) {
 }
 
 static void note_forged(struct sealed_list *l, struct client_text name) {
-    if (l->forged_count++ == 0) {
+    if (l->forged_count == 0) {
         name_show(name.bytes, name.size, l->forged);
     }
+    l->forged_count++;
 }
 
 /* `after` also excludes its folder, whose name is its beginning and so sorts before it. */
 static bool is_selected(const struct sealed_list *l, struct client_text name) {
-    const struct client_list_params *p = l->params;
+    const struct client_list_params *params = l->params;
     const size_t key_at = l->s.name.key_at;
-    return name.size >= p->prefix.size && memcmp(name.bytes, p->prefix.bytes, p->prefix.size) == 0 &&
-           name_key_order(name.bytes + key_at, name.size - key_at, p->after.bytes, p->after.size) > 0;
+    const bool has_prefix =
+        name.size >= params->prefix.size && memcmp(name.bytes, params->prefix.bytes, params->prefix.size) == 0;
+    return has_prefix &&
+           name_key_order(name.bytes + key_at, name.size - key_at, params->after.bytes, params->after.size) > 0;
 }
 
 /* A folder or a delete marker has no seal. It claims no more than a member can achieve by deleting files. */
@@ -66,6 +69,7 @@ static void add_entry(struct sealed_list *l, struct client_listed listed) {
     char plain[NAME_TEXT_MAX + 1];
     const struct client_text stored = listed.entry.name;
     const size_t key_at = l->s.name.key_at;
+
     memcpy(plain, l->s.name.plain, key_at);
     int rc = ERR_CORRUPT;
     if (stored.size > key_at) {
@@ -103,11 +107,11 @@ static int compare_entries(const void *left, const void *right) {
     const struct sealed_entry *a = left;
     const struct sealed_entry *b = right;
     int order = client_name_order(a->listed.entry.name, b->listed.entry.name);
-    if (!order) {
-        order = a->listed.is_old - b->listed.is_old;
-    }
-    if (order) {
+    if (order != 0) {
         return order;
+    }
+    if (a->listed.is_old != b->listed.is_old) {
+        return a->listed.is_old ? 1 : -1;
     }
     return (a->name_at > b->name_at) - (a->name_at < b->name_at);
 }
@@ -128,6 +132,7 @@ static void list_step(struct client_op *op) {
     if (l->complete) {
         return;
     }
+
     while (!l->complete) {
         const int rc = stored_list_next(l->s.child, &listed);
         if (rc == 0) {
@@ -136,7 +141,10 @@ static void list_step(struct client_op *op) {
             (void)sealed_fail_as_child(&l->s);
         }
         l->complete = rc == CLIENT_DONE || (l->params->any_one && entry_count(l) > 0);
-        if (op->status != CLIENT_PENDING || (rc != 0 && !l->complete)) {
+        if (op->status != CLIENT_PENDING) {
+            return;
+        }
+        if (rc != 0 && !l->complete) {
             return;
         }
     }
@@ -147,9 +155,12 @@ static void list_step(struct client_op *op) {
 int sealed_list_next(struct client_op *op, struct client_listed *out) {
     struct sealed_list *l = (struct sealed_list *)op;
     if (op->status == CLIENT_PENDING && l->complete && l->reported < entry_count(l)) {
-        *out = ((const struct sealed_entry *)(const void *)l->entries.bytes)[l->reported++].listed;
+        const struct sealed_entry *entries = (const void *)l->entries.bytes;
+        *out = entries[l->reported].listed;
+        l->reported++;
         return 0;
     }
+
     if (l->complete && l->forged_count > 0) {
         client_op_fail(op, ERR_CORRUPT,
                        "ls %s: " SEALED_FORGED " (%zu in this listing); put it again, or remove it with 'shoal rm "

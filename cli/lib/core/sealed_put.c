@@ -54,7 +54,8 @@ static void add_block(struct sealed_put *p, const uint8_t *bytes, size_t size) {
     }
     uint8_t *out = buf_extend(&p->put.out, size + SEALED_TAG_SIZE);
     if (out) {
-        sealed_block_encrypt(p->s.key, &p->seal, p->blocks++, bytes, size, out);
+        sealed_block_encrypt(p->s.key, &p->seal, p->blocks, bytes, size, out);
+        p->blocks++;
     }
 }
 
@@ -73,6 +74,7 @@ static void add_content(struct client_op *op, const uint8_t *bytes, size_t size)
             buf_clear(&p->plain);
         }
     }
+
     if (p->plain.error) {
         client_op_fail_as(op, NULL);
     }
@@ -87,10 +89,12 @@ static void end_content(struct client_op *op, const struct system_part *callers)
         (void)sealed_fail(&p->s, ERR_ENCRYPTED, SEALED_NO_SYSTEM);
         return;
     }
+
     p->seal.size = p->put.size;
+    const bool is_folder = p->s.name.plain[strlen(p->s.name.plain) - 1] == '/';
     if (p->plain.size > 0) {
         add_block(p, p->plain.bytes, p->plain.size);
-    } else if (p->blocks == 0 && p->s.name.plain[strlen(p->s.name.plain) - 1] != '/') {
+    } else if (p->blocks == 0 && !is_folder) {
         add_header(p);
     }
     if (finish_digest(p, &p->seal.content) != 0) {
@@ -148,7 +152,7 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     static const struct cipher_put_type cipher = {begin_attempt, add_content, end_content, fail_as_child,
                                                   sealed_plain_size};
     const struct system_part *system = &request->u.put.attributes.system;
-    struct client_message m = *request;
+    struct client_message message = *request;
     struct sealed_put *p = client_op_new(gate->client, gate, &type, sizeof(*p));
     if (!p) {
         return NULL;
@@ -162,7 +166,7 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     if (!sealed_set_name(&p->s, request->u.put.name, &p->s.name)) {
         return &p->s.op;
     }
-    if (upload_ref_is_set(&m.u.put.upload)) {
+    if (upload_ref_is_set(&message.u.put.upload)) {
         (void)sealed_fail(&p->s, ERR_ENCRYPTED, SEALED_NO_UPLOADS);
         return &p->s.op;
     }
@@ -172,13 +176,14 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     }
 
     set_attributes(p, &request->u.put.attributes);
-    m.u.put.name = client_text_of(p->s.name.stored);
-    m.u.put.offered = false; /* no attempt has the chunks of another */
-    m.u.put.attributes = (struct attributes){.system.lock = system->lock};
-    if (m.u.put.size > 0 && m.u.put.size <= SEALED_SIZE_MAX) {
-        m.u.put.size = sealed_stored_size(m.u.put.size);
+    message.u.put.name = client_text_of(p->s.name.stored);
+    message.u.put.offered = false; /* no attempt has the chunks of another */
+    message.u.put.attributes = (struct attributes){.system.lock = system->lock};
+    if (message.u.put.size > 0 && message.u.put.size <= SEALED_SIZE_MAX) {
+        message.u.put.size = sealed_stored_size(message.u.put.size);
     }
-    if (sealed_set_child(&p->s, stored_put(gate->client, &p->s.op, &m, rewindable || body))) {
+    struct client_op *child = stored_put(gate->client, &p->s.op, &message, rewindable || body);
+    if (sealed_set_child(&p->s, child)) {
         p->put.child = p->s.child;
         cipher_put_start(&p->put);
     }

@@ -19,11 +19,11 @@ static bool send_request(struct sealed_request *r, const struct client_message *
 }
 
 static bool open_stat(struct sealed_request *r, struct seal *ret_seal) {
-    struct client_message *m = &r->response;
-    const struct sealed_description description = {&m->u.stat_reply.size, m->u.stat_reply.digest,
-                                                   &m->u.stat_reply.attributes};
-    m->u.stat_reply.name = client_text_of(r->s.name.plain);
-    m->u.stat_reply.composed = false;
+    struct client_message *message = &r->response;
+    const struct sealed_description description = {&message->u.stat_reply.size, message->u.stat_reply.digest,
+                                                   &message->u.stat_reply.attributes};
+    message->u.stat_reply.name = client_text_of(r->s.name.plain);
+    message->u.stat_reply.composed = false;
     if (!sealed_describe(r->s.key, r->s.name.plain + r->s.name.key_at, description, r->user, ret_seal)) {
         return sealed_fail(&r->s, ERR_CORRUPT, SEALED_FORGED);
     }
@@ -32,22 +32,22 @@ static bool open_stat(struct sealed_request *r, struct seal *ret_seal) {
 
 static void send_copy(struct sealed_request *r, const struct seal *seal) {
     uint8_t nonce[SEALED_NONCE_SIZE], box[SEAL_SIZE];
-    struct client_message m = r->request;
+    struct client_message request = r->request;
     keyring_random(r->s.op.client, nonce, sizeof(nonce));
     seal_close(r->s.key, nonce, r->to.plain + r->to.key_at, seal, box);
-    m.u.copy.from = client_text_of(r->s.name.stored);
-    m.u.copy.to = client_text_of(r->to.stored);
-    m.u.copy.seal = (struct space_bytes){box, sizeof(box)};
-    memcpy(m.u.copy.version, r->response.u.stat_reply.version, sizeof(m.u.copy.version));
+    request.u.copy.from = client_text_of(r->s.name.stored);
+    request.u.copy.to = client_text_of(r->to.stored);
+    request.u.copy.seal = (struct space_bytes){box, sizeof(box)};
+    memcpy(request.u.copy.version, r->response.u.stat_reply.version, sizeof(request.u.copy.version));
     r->reads_source = false;
-    (void)send_request(r, &m);
+    (void)send_request(r, &request);
 }
 
 static void request_step(struct client_op *op) {
     struct sealed_request *r = (struct sealed_request *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     struct seal seal = {0};
-    const int rc = client_call_next(r->s.child, &m, NULL);
+    const int rc = client_call_next(r->s.child, &message, NULL);
     if (rc < 0) {
         (void)sealed_fail_as_child(&r->s);
     }
@@ -55,13 +55,15 @@ static void request_step(struct client_op *op) {
         return;
     }
 
-    r->response = *m;
-    if (m->kind == CLIENT_RESULT) {
-        r->response.u.result.size = sealed_plain_size(m->u.result.size);
-        r->response.u.result.before = sealed_plain_size(m->u.result.before);
+    r->response = *message;
+    if (message->kind == CLIENT_RESULT) {
+        r->response.u.result.size = sealed_plain_size(message->u.result.size);
+        r->response.u.result.before = sealed_plain_size(message->u.result.before);
     }
-    if (m->kind == CLIENT_STAT_REPLY && !open_stat(r, &seal)) {
-        return;
+    if (message->kind == CLIENT_STAT_REPLY) {
+        if (!open_stat(r, &seal)) {
+            return;
+        }
     }
     if (r->reads_source) {
         send_copy(r, &seal);

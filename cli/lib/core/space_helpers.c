@@ -1,3 +1,4 @@
+/* The checks and small steps that the operations on spaces share. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -40,15 +41,19 @@ bool client_range_init(struct client_op *op, const char *space, const struct spa
     if (!client_space_name(op, "", space, out->space)) {
         return false;
     }
-    if (keys->span >= SPACE_SPANS || keys->key.size > SPACE_KEY_MAX || keys->last.size > SPACE_KEY_MAX ||
-        !space_keys_valid(keys)) {
+    const bool is_out_of_bounds =
+        keys->span >= SPACE_SPANS || keys->key.size > SPACE_KEY_MAX || keys->last.size > SPACE_KEY_MAX;
+    if (is_out_of_bounds || !space_keys_valid(keys)) {
         client_op_fail(op, ERR_INVALID,
                        "%s: invalid key or range: a key has 1 to %d bytes, and the end of a range must sort after its "
                        "start",
                        space, SPACE_KEY_MAX);
         return false;
     }
-    out->keys = (struct space_keys){keys->span, copy_text(keys->key, out->key), copy_text(keys->last, out->last)};
+
+    out->keys.span = keys->span;
+    out->keys.key = copy_text(keys->key, out->key);
+    out->keys.last = copy_text(keys->last, out->last);
     return true;
 }
 

@@ -3,15 +3,16 @@
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/spaces_internal.h"
 
-#define BATCH_KEYS (SPACE_STEPS_MAX / 2)
+#define STEPS_PER_KEY 2
+#define BATCH_KEYS (SPACE_STEPS_MAX / STEPS_PER_KEY)
 
 static struct client_op *set_space(struct client *client, struct client_op *parent, const char *space,
                                    uint64_t bytes_max, bool removes) {
-    const struct client_message m = {
+    const struct client_message request = {
         .kind = CLIENT_SPACE_SET,
         .u.space = {.name = space_text_from(space ? space : ""), .bytes_max = bytes_max, .removes = removes}};
     return client_call(client, parent,
-                       &(const struct client_call_params){.request = &m,
+                       &(const struct client_call_params){.request = &request,
                                                           .verb = removes ? "space rm" : "space set",
                                                           .effect = CLIENT_EFFECT_IDEMPOTENT});
 }
@@ -48,9 +49,9 @@ static void enter(struct space_removal *r, enum space_removal_state state, struc
 }
 
 static void read_keys(struct space_removal *r, enum space_removal_state state) {
-    const struct client_keys_params p = {.space = r->space, .keys = client_prefix("")};
+    const struct client_keys_params params = {.space = r->space, .keys = client_prefix("")};
     r->step_count = 0;
-    enter(r, state, client_keys(r->op.client, &r->op, &p));
+    enter(r, state, client_keys(r->op.client, &r->op, &params));
 }
 
 static void refuse_leased(struct space_removal *r) {
@@ -80,15 +81,18 @@ static void collect_batch(struct space_removal *r) {
         if (rc != 0) {
             break;
         }
-        const struct space_text key = {memcpy(r->keys[r->step_count / 2], row.key.bytes, row.key.size), row.key.size};
+        char *copy = r->keys[r->step_count / STEPS_PER_KEY];
+        memcpy(copy, row.key.bytes, row.key.size);
+        const struct space_text key = {copy, row.key.size};
         r->steps[r->step_count++] = (struct space_step){.when = SPACE_IF, .kind = SPACE_IF_LEASE, .keys.key = key};
         r->steps[r->step_count++] = (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = key};
     }
+
     if (rc == CLIENT_DONE && r->step_count == 0) {
         enter(r, REMOVAL_REMOVING, client_space_remove(r->op.client, &r->op, r->space));
     } else if (rc == 0 || rc == CLIENT_DONE) {
-        const struct client_txn_params p = {.space = r->space, .steps = r->steps, .count = r->step_count};
-        enter(r, REMOVAL_DELETING, client_txn(r->op.client, &r->op, &p));
+        const struct client_txn_params params = {.space = r->space, .steps = r->steps, .count = r->step_count};
+        enter(r, REMOVAL_DELETING, client_txn(r->op.client, &r->op, &params));
     }
 }
 

@@ -32,14 +32,20 @@ static void request_page(struct client_keys *k) {
 }
 
 static void take_page(struct client_keys *k, bool is_first) {
-    const struct client_message *m;
-    if (client_call_next(k->call, &m, &k->rows) != 0 || m->kind != CLIENT_SPACE_REPLY ||
-        (m->u.answer.more && k->rows.left == 0)) {
+    const struct client_message *message;
+    const int rc = client_call_next(k->call, &message, &k->rows);
+    if (rc != 0 || message->kind != CLIENT_SPACE_REPLY) {
+        client_op_fail_protocol(&k->op);
+        return;
+    }
+
+    /* The cursor would not advance. */
+    if (message->u.answer.more && k->rows.left == 0) {
         client_op_fail_protocol(&k->op);
         return;
     }
     k->has_page = true;
-    k->answer = m->u.answer;
+    k->answer = message->u.answer;
     k->request.u.space.revision = k->answer.revision;
     if (k->missing == CLIENT_KEYS_NEED_KEY && is_first && k->rows.left == 0) {
         client_op_fail(&k->op, ERR_NOT_FOUND, "kv get %s %.*s: no such key", k->range.space,
@@ -68,6 +74,7 @@ struct client_op *client_keys(struct client *client, struct client_op *parent,
     if (!client_range_init(&k->op, params->space, &params->keys, &k->range)) {
         return &k->op;
     }
+
     k->missing = params->missing;
     k->timeouts = params->timeouts;
     k->request = (struct client_message){.kind = CLIENT_KEYS,
@@ -82,20 +89,23 @@ struct client_op *client_keys(struct client *client, struct client_op *parent,
 
 int client_keys_next(struct client_op *op, struct space_row *out) {
     struct client_keys *k = (struct client_keys *)op;
-    if (op->status == CLIENT_PENDING && k->has_page) {
-        const int rc = rows_next(&k->rows, out);
-        if (rc == 0) {
-            k->request.u.space.after =
-                (struct space_text){memcpy(k->after, out->key.bytes, out->key.size), out->key.size};
-            return 0;
-        }
-        if (rc != ERR_NOT_FOUND) {
-            client_op_fail_protocol(op);
-        } else if (k->answer.more) {
-            request_page(k);
-        } else {
-            client_op_finish(op);
-        }
+    if (op->status != CLIENT_PENDING || !k->has_page) {
+        return client_op_stream_status(op);
+    }
+
+    const int rc = rows_next(&k->rows, out);
+    if (rc == 0) {
+        memcpy(k->after, out->key.bytes, out->key.size);
+        k->request.u.space.after = (struct space_text){k->after, out->key.size};
+        return 0;
+    }
+
+    if (rc != ERR_NOT_FOUND) {
+        client_op_fail_protocol(op);
+    } else if (k->answer.more) {
+        request_page(k);
+    } else {
+        client_op_finish(op);
     }
     return client_op_stream_status(op);
 }

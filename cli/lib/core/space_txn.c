@@ -21,22 +21,24 @@ struct client_txn {
 };
 
 static void send_steps(struct client_txn *t) {
-    const struct client_message m = {.kind = CLIENT_TRANSACT,
-                                     .u.space = {.name = space_text_from(t->space), .once = t->once}};
-    const struct client_call_params p = {.request = &m,
-                                         .verb = "txn",
-                                         .effect = t->effect,
-                                         .body = &t->steps,
-                                         .reports_unsure = t->effect != CLIENT_EFFECT_NONE,
-                                         .idle_timeout_ms = t->timeouts.idle_timeout_ms,
-                                         .failover_ms = t->timeouts.failover_ms,
-                                         .retry_ms = t->timeouts.retry_ms};
-    (void)client_op_replace(&t->op, &t->call, client_call(t->op.client, &t->op, &p));
+    const struct client_message request = {.kind = CLIENT_TRANSACT,
+                                           .u.space = {.name = space_text_from(t->space), .once = t->once}};
+    const struct client_call_params params = {.request = &request,
+                                              .verb = "txn",
+                                              .effect = t->effect,
+                                              .body = &t->steps,
+                                              .reports_unsure = t->effect != CLIENT_EFFECT_NONE,
+                                              .idle_timeout_ms = t->timeouts.idle_timeout_ms,
+                                              .failover_ms = t->timeouts.failover_ms,
+                                              .retry_ms = t->timeouts.retry_ms};
+    (void)client_op_replace(&t->op, &t->call, client_call(t->op.client, &t->op, &params));
 }
 
 static void txn_failed(struct client_txn *t) {
     const int status = t->call->status;
     t->retry_at_ms = client_now_ms(t->op.client) + CLIENT_PAUSE_MS;
+    const bool is_recorded =
+        status == ERR_PRECONDITION || status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE;
     if (client_is_node_failure(status) && t->retry_at_ms < t->persist_until_ms) {
         t->repeated |= status == ERR_UNSURE;
         client_op_free(t->call);
@@ -46,8 +48,7 @@ static void txn_failed(struct client_txn *t) {
         client_op_fail(&t->op, ERR_UNSURE,
                        "txn %s: a node failed, so the change may have been applied; the retry failed with: %s",
                        t->space, client_op_error(t->call));
-    } else if (t->once != 0 && t->effect != CLIENT_EFFECT_NONE &&
-               (status == ERR_PRECONDITION || status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE)) {
+    } else if (t->once != 0 && t->effect != CLIENT_EFFECT_NONE && is_recorded) {
         client_op_fail(&t->op, status, "%s; a retry with this --id returns the same result for 24 hours",
                        client_op_error(t->call));
     } else {
@@ -56,12 +57,13 @@ static void txn_failed(struct client_txn *t) {
 }
 
 static void txn_responded(struct client_txn *t) {
-    const struct client_message *m;
-    if (client_call_next(t->call, &m, &t->rows) != 0 || m->kind != CLIENT_SPACE_REPLY) {
+    const struct client_message *message;
+    const int rc = client_call_next(t->call, &message, &t->rows);
+    if (rc != 0 || message->kind != CLIENT_SPACE_REPLY) {
         client_op_fail_protocol(&t->op);
         return;
     }
-    t->answer = &m->u.answer;
+    t->answer = &message->u.answer;
     if (t->unmet && !t->answer->held) {
         client_op_fail(&t->op, ERR_PRECONDITION, "%s", t->unmet);
     }
@@ -91,22 +93,25 @@ static bool is_key(struct space_text key) {
 
 const char *client_steps_refusal(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]) {
     for (uint32_t i = 0; i < count; i++) {
-        const struct space_step *s = &steps[i];
-        if (s->when >= SPACE_WHENS || s->relation >= SPACE_RELATIONS || s->keys.span >= SPACE_SPANS ||
-            s->keys.last.size > SPACE_KEY_MAX || (!s->value.bytes && s->value.size > 0)) {
+        const struct space_step *step = &steps[i];
+        const bool is_unknown =
+            step->when >= SPACE_WHENS || step->relation >= SPACE_RELATIONS || step->keys.span >= SPACE_SPANS;
+        const bool lacks_value = !step->value.bytes && step->value.size > 0;
+        if (is_unknown || step->keys.last.size > SPACE_KEY_MAX || lacks_value) {
             return "an operation is invalid";
         }
-        if (!is_key(s->keys.key) || !is_key(s->keys.last)) {
+        if (!is_key(step->keys.key) || !is_key(step->keys.last)) {
             return "a key is not valid UTF-8";
         }
-        if (s->keys.span == SPACE_ONE && s->keys.key.size == 0) {
+        if (step->keys.span == SPACE_ONE && step->keys.key.size == 0) {
             return "a key is empty";
         }
-        if (s->when != SPACE_IF && s->kind == SPACE_GRANT &&
-            (s->number < LEASE_LEAST_MS || s->number > LEASE_MOST_MS)) {
+
+        const bool grants_lease = step->when != SPACE_IF && step->kind == SPACE_GRANT;
+        if (grants_lease && (step->number < LEASE_LEAST_MS || step->number > LEASE_MOST_MS)) {
             return "the TTL must be from 2 seconds to 24 hours";
         }
-        if (s->least > s->most) {
+        if (step->least > step->most) {
             return "the lower bound is above the upper bound";
         }
     }
@@ -125,10 +130,11 @@ static enum client_effect effect_of(const struct client_txn_params *params) {
     return CLIENT_EFFECT_NONE;
 }
 
+/* The result is never 0, which means that there is no key. */
 static uint64_t number_of(const char *id) {
-    struct digest d;
-    digest_of(id, strlen(id), &d);
-    return get_u64(d.bytes) | 1;
+    struct digest digest;
+    digest_of(id, strlen(id), &digest);
+    return get_u64(digest.bytes) | 1;
 }
 
 struct client_op *client_txn(struct client *client, struct client_op *parent, const struct client_txn_params *params) {

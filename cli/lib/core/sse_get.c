@@ -49,26 +49,26 @@ static int follow_reader(struct sse_get *g, int rc) {
 /* ---- the head. These functions fail the operation with the error that they return. ------------------------------- */
 
 static int unlock(struct sse_get *g) {
-    const struct s3_encryption *e = &g->object.encryption;
+    const struct s3_encryption *encryption = &g->object.encryption;
     char error[CLIENT_ERROR_MAX];
     struct s3_master_key master;
     uint8_t key[S3_KEY_SIZE];
-    int rc = g->op.client->keyring->master_keys->load(e->master, &master, error);
+    int rc = g->op.client->keyring->master_keys->load(encryption->master, &master, error);
     if (rc != 0) {
         return fail(g, rc, error);
     }
 
-    const bool unwrapped = sse_unwrap(&master, e, g->object.layout, false, key);
+    const bool unwrapped = sse_unwrap(&master, encryption, g->object.layout, false, key);
     explicit_bzero(&master, sizeof(master));
     if (!unwrapped) {
         (void)snprintf(
             error, sizeof(error),
             "it was encrypted with another master key named '%s', or its record is corrupt; use the gateways' key file",
-            e->master);
+            encryption->master);
         return fail(g, ERR_DENIED, error);
     }
 
-    rc = sse_cipher_new(key, e, &g->decoder.cipher);
+    rc = sse_cipher_new(key, encryption, &g->decoder.cipher);
     explicit_bzero(key, sizeof(key));
     if (rc != 0) {
         return fail(g, rc, SSE_NO_LIBCRYPTO);
@@ -77,7 +77,7 @@ static int unlock(struct sse_get *g) {
 }
 
 static int request_segments(struct sse_get *g, const struct client_message *head, uint64_t offset, uint64_t length) {
-    struct client_message m = *g->params->request;
+    struct client_message request = *g->params->request;
     struct client_get_params stored = *g->params;
     g->decoder.segment = malloc(sse_decoder_buffer_size(g->object.layout.size));
     if (!g->decoder.segment) {
@@ -85,14 +85,16 @@ static int request_segments(struct sse_get *g, const struct client_message *head
     }
 
     sse_decoder_seek(&g->decoder, g->object.layout, &offset, &length);
-    if (offset == 0 && m.u.get.offset == 0 && m.u.get.length >= head->u.head.size) {
+    const bool first_has_all = offset == 0 && request.u.get.offset == 0 && request.u.get.length >= head->u.head.size;
+    if (first_has_all) {
         return 0;
     }
-    m.u.get.offset = offset;
-    m.u.get.length = length;
-    m.u.get.as_object = false; /* A replaced version leaves the object view. */
-    memcpy(m.u.get.version, head->u.head.version, sizeof(m.u.get.version));
-    stored.request = &m;
+
+    request.u.get.offset = offset;
+    request.u.get.length = length;
+    request.u.get.as_object = false; /* A replaced version leaves the object view. */
+    memcpy(request.u.get.version, head->u.head.version, sizeof(request.u.get.version));
+    stored.request = &request;
     stored.raw = true;
     stored.resumes = false;
     client_op_finish(g->first);
@@ -104,13 +106,14 @@ static int request_segments(struct sse_get *g, const struct client_message *head
 }
 
 static int select_range(struct sse_get *g, const struct client_message *head) {
-    const struct client_message *m = g->params->request;
+    const struct client_message *message = g->params->request;
     const uint64_t size = g->object.layout.size;
-    if (m->u.get.offset > size && !m->u.get.as_object) {
+    if (message->u.get.offset > size && !message->u.get.as_object) {
         return fail(g, ERR_INVALID, "the offset is past the end of the file");
     }
-    const uint64_t offset = MIN(m->u.get.offset, size);
-    const uint64_t length = MIN(m->u.get.length, size - offset);
+
+    const uint64_t offset = MIN(message->u.get.offset, size);
+    const uint64_t length = MIN(message->u.get.length, size - offset);
     g->missing = g->params->resumes ? offset : 0;
     g->checks_etag = g->missing > 0 && offset + length == size;
     if (g->checks_etag) {
@@ -128,12 +131,16 @@ static int select_range(struct sse_get *g, const struct client_message *head) {
 static int take_head(struct sse_get *g, const struct client_message *head) {
     const struct system_part *system = &head->u.head.attributes.system;
     const struct client_content content = client_content_of(g->op.client, head->u.head.size, system);
-    if (!content.has_sse || (content.has_customer_key && head->u.head.size == 0)) {
+    if (!content.has_sse) {
+        return 0;
+    }
+    if (content.has_customer_key && head->u.head.size == 0) {
         return 0;
     }
     if (content.has_customer_key) {
         return fail(g, ERR_DENIED, client_content_refusal(content));
     }
+
     g->decrypts = true;
     if (!sse_object_decode((struct s3_record_bytes){system->summary, system->summary_size},
                            (struct s3_record_bytes){system->details, system->details_size}, &g->object)) {
@@ -152,7 +159,8 @@ static void get_step(struct client_op *op) {
         }
         g->head = head;
     }
-    if (follow_reader(g, 0) == 0 && g->head) {
+    const int rc = follow_reader(g, 0);
+    if (rc == 0 && g->head) {
         client_op_notify(op);
     }
 }
@@ -175,6 +183,7 @@ int sse_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
     if (size > g->missing) {
         return ERR_INVALID;
     }
+
     g->missing -= size;
     if (g->checks_etag) {
         s3_etag_check_add(&g->etag, bytes, size);
@@ -183,10 +192,11 @@ int sse_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
 }
 
 static int read_segment(struct sse_get *g, const uint8_t **ret_bytes, size_t *ret_size) {
-    struct sse_decoder *d = &g->decoder;
-    for (*ret_size = 0; *ret_size == 0;) {
-        if (d->input_size == 0) {
-            const int rc = stored_get_read(g->reader, &d->input, &d->input_size);
+    struct sse_decoder *decoder = &g->decoder;
+    *ret_size = 0;
+    while (*ret_size == 0) {
+        if (decoder->input_size == 0) {
+            const int rc = stored_get_read(g->reader, &decoder->input, &decoder->input_size);
             if (rc == CLIENT_DONE) {
                 return fail(g, ERR_CORRUPT, SSE_TRUNCATED);
             }
@@ -194,11 +204,12 @@ static int read_segment(struct sse_get *g, const uint8_t **ret_bytes, size_t *re
                 return follow_reader(g, rc);
             }
         }
-        const char *cause = sse_decoder_next(d, ret_bytes, ret_size);
+        const char *cause = sse_decoder_next(decoder, ret_bytes, ret_size);
         if (cause) {
             return fail(g, ERR_CORRUPT, cause);
         }
     }
+
     if (g->checks_etag) {
         s3_etag_check_add(&g->etag, *ret_bytes, *ret_size);
     }
@@ -211,7 +222,8 @@ int sse_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_si
         return client_op_stream_status(op);
     }
     if (!g->decrypts) {
-        return follow_reader(g, stored_get_read(g->reader, ret_bytes, ret_size));
+        const int rc = stored_get_read(g->reader, ret_bytes, ret_size);
+        return follow_reader(g, rc);
     }
     if (g->missing > 0) {
         return fail(g, ERR_INVALID, "the bytes before the offset must be supplied before the rest is read");

@@ -45,15 +45,20 @@ static bool read_callers(const struct system_part *callers, struct s3_record_sum
         *details = (struct s3_record_details){.headers = {empty_array, 1}, .tags = {empty_array, 1}};
         return true;
     }
-    return s3_record_summary_decode(callers->summary, callers->summary_size, summary) == 0 && !summary->encrypted &&
-           s3_record_details_decode(callers->details, callers->details_size, details) == 0;
+    if (s3_record_summary_decode(callers->summary, callers->summary_size, summary) != 0) {
+        return false;
+    }
+    if (summary->encrypted) {
+        return false;
+    }
+    return s3_record_details_decode(callers->details, callers->details_size, details) == 0;
 }
 
 static void set_record(struct sse_put *p, const struct system_part *callers, const uint8_t md5[SSE_MD5_SIZE],
                        bool is_provisional) {
-    struct s3_record_summary s;
-    struct s3_record_details d;
-    if (!read_callers(callers, &s, &d)) {
+    struct s3_record_summary summary;
+    struct s3_record_details details;
+    if (!read_callers(callers, &summary, &details)) {
         fail(p, ERR_INVALID, "the record of SSE-S3 takes the place of this system part; use the metadata");
         return;
     }
@@ -61,16 +66,18 @@ static void set_record(struct sse_put *p, const struct system_part *callers, con
     keyring_random(p->op.client, p->encryption.wrapped_key, S3_WRAP_NONCE_SIZE);
     sse_wrap(&p->master, p->key, (struct s3_layout){.size = p->put.size, .part_count = 1}, is_provisional,
              &p->encryption);
-    s = (struct s3_record_summary){
-        .md5 = {md5, SSE_MD5_SIZE}, .part_count = 1, .owner = s.owner, .encrypted = true, .size = p->put.size};
-    d = (struct s3_record_details){.headers = d.headers,
-                                   .tags = d.tags,
-                                   .acl = d.acl,
+    summary = (struct s3_record_summary){
+        .md5 = {md5, SSE_MD5_SIZE}, .part_count = 1, .owner = summary.owner, .encrypted = true, .size = p->put.size};
+    details =
+        (struct s3_record_details){.headers = details.headers,
+                                   .tags = details.tags,
+                                   .acl = details.acl,
                                    .encryption = {(const uint8_t *)&p->encryption, sse_record_size(&p->encryption)}};
+
     buf_clear(&p->record);
-    s3_record_summary_encode(&s, &p->record);
+    s3_record_summary_encode(&summary, &p->record);
     const size_t summary_size = p->record.size;
-    s3_record_details_encode(&d, &p->record);
+    s3_record_details_encode(&details, &p->record);
     const size_t details_size = p->record.size - summary_size;
     if (p->record.error || summary_size > SYSTEM_SUMMARY_MAX || details_size > SYSTEM_DETAILS_MAX) {
         fail(p, p->record.error ? p->record.error : ERR_TOO_LARGE, "its headers and tags leave no space for its key");
@@ -112,7 +119,8 @@ static void begin_attempt(struct client_op *op) {
 }
 
 static void add_segment(struct sse_put *p, bool is_last) {
-    const struct s3_segment segment = {.index = p->segments++, .is_last = is_last, .size = p->plain.size};
+    const struct s3_segment segment = {.index = p->segments, .is_last = is_last, .size = p->plain.size};
+    p->segments++;
     uint8_t *out = buf_extend(&p->put.out, segment.size + S3_SEGMENT_OVERHEAD);
     if (!out) {
         client_op_fail_as(&p->op, NULL);
@@ -149,6 +157,8 @@ static void end_content(struct client_op *op, const struct system_part *callers)
     if (p->plain.size > 0) {
         add_segment(p, true);
     }
+
+    /* The ETag of an object in parts is the MD5 of its parts' MD5s. */
     (void)sse_md5_finish(p->md5, md5);
     sse_md5_add(p->md5, md5, sizeof(md5));
     if (!sse_md5_finish(p->md5, md5)) {
@@ -193,18 +203,19 @@ static void put_release(struct client_op *op) {
 static void start_child(struct sse_put *p, bool rewindable) {
     static const uint8_t no_md5[SSE_MD5_SIZE];
     const struct system_part *callers = &p->request->u.put.attributes.system;
-    struct client_message m = *p->request;
+    struct client_message request = *p->request;
     set_record(p, callers, no_md5, true);
     if (p->op.status != CLIENT_PENDING) {
         return;
     }
-    m.u.put.attributes.system = p->put.system;
-    m.u.put.attributes.system.lock = callers->lock;
-    m.u.put.offered = false; /* no attempt has the chunks of another */
-    if (m.u.put.size > 0 && m.u.put.size <= INT64_MAX) {
-        m.u.put.size = s3_sealed_size(m.u.put.size);
+
+    request.u.put.attributes.system = p->put.system;
+    request.u.put.attributes.system.lock = callers->lock;
+    request.u.put.offered = false; /* no attempt has the chunks of another */
+    if (request.u.put.size > 0 && request.u.put.size <= INT64_MAX) {
+        request.u.put.size = s3_sealed_size(request.u.put.size);
     }
-    p->put.child = stored_put(p->op.client, &p->op, &m, rewindable);
+    p->put.child = stored_put(p->op.client, &p->op, &request, rewindable);
     if (!p->put.child) {
         client_op_fail_as(&p->op, NULL);
     }

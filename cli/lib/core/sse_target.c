@@ -46,14 +46,21 @@ static bool adds_content(const struct client_message *message) {
     if (message->kind != CLIENT_COPY) {
         return message->kind == CLIENT_PUT || message->kind == CLIENT_UPLOAD_BEGIN;
     }
-    return name_parse(message->u.copy.from.bytes, message->u.copy.from.size, &from) == 0 &&
-           name_parse(message->u.copy.to.bytes, message->u.copy.to.size, &to) == 0 &&
-           strcmp(from.bucket, to.bucket) != 0;
+    if (name_parse(message->u.copy.from.bytes, message->u.copy.from.size, &from) != 0) {
+        return false;
+    }
+    if (name_parse(message->u.copy.to.bytes, message->u.copy.to.size, &to) != 0) {
+        return false;
+    }
+    return strcmp(from.bucket, to.bucket) != 0;
 }
 
 bool sse_needs_target(struct client *client, const struct client_message *request) {
     const bool has_keys = keyring_has_master_keys(client);
-    if ((!has_keys && !client->protects_sse) || !may_store_plain_file(client, request)) {
+    if (!has_keys && !client->protects_sse) {
+        return false;
+    }
+    if (!may_store_plain_file(client, request)) {
         return false;
     }
     const bool follows_default = has_keys && adds_content(request);
@@ -66,9 +73,12 @@ static bool is_pending(const struct client_op *call) {
 
 /* Returns NULL if there is none. After a lasting refusal, the request itself reports the cause if it is affected. */
 static const struct client_message *take_response(struct sse_target *t, struct client_op *call) {
-    const struct client_message *m = NULL;
-    if (!call || client_call_next(call, &m, NULL) == 0) {
-        return m;
+    const struct client_message *message = NULL;
+    if (!call) {
+        return NULL;
+    }
+    if (client_call_next(call, &message, NULL) == 0) {
+        return message;
     }
     const bool is_lasting = client_call_refusal(call) && !client_is_node_failure(call->status);
     if (!is_lasting && call->status != ERR_VERSION) {
@@ -102,11 +112,14 @@ static void target_step(struct client_op *op) {
     }
     const struct client_message *bucket = take_response(t, t->kind);
     const struct client_message *source = take_response(t, t->source);
+    const struct client_message *replaced = take_response(t, t->replaced);
+
     const struct bucket_kind kind = bucket ? bucket->u.bucket.change.kind : (struct bucket_kind){0};
-    const bool replaces_sse = has_sse(t, take_response(t, t->replaced));
+    const bool replaces_sse = has_sse(t, replaced);
     const bool has_default = kind.sse != BUCKET_SSE_OFF;
-    t->encrypts = t->can_encrypt && (replaces_sse || (has_default && !is_folder(t->request))) &&
-                  !is_link_in_tree(t->request, &kind);
+    const bool wants_sse = replaces_sse || (has_default && !is_folder(t->request));
+    t->encrypts = t->can_encrypt && wants_sse && !is_link_in_tree(t->request, &kind);
+
     bool is_plain;
     if (t->source) {
         is_plain = source && !has_sse(t, source);
@@ -128,7 +141,7 @@ bool sse_target_encrypts(const struct client_op *op) {
     return ((const struct sse_target *)op)->encrypts;
 }
 
-static struct client_op *started(struct sse_target *t, struct client_op *call) {
+static struct client_op *require_call(struct sse_target *t, struct client_op *call) {
     if (!call) {
         client_op_fail_as(&t->op, NULL);
     }
@@ -136,9 +149,9 @@ static struct client_op *started(struct sse_target *t, struct client_op *call) {
 }
 
 static struct client_op *request_stat(struct sse_target *t, struct client_text name) {
-    const struct client_message m = {.kind = CLIENT_STAT, .u.get.name = name};
-    const struct client_call_params params = {.request = &m, .verb = stored_verb(t->request)};
-    return started(t, client_call(t->op.client, &t->op, &params));
+    const struct client_message request = {.kind = CLIENT_STAT, .u.get.name = name};
+    const struct client_call_params params = {.request = &request, .verb = stored_verb(t->request)};
+    return require_call(t, client_call(t->op.client, &t->op, &params));
 }
 
 struct client_op *sse_target(struct client_op *gate, const struct client_message *request) {
@@ -155,7 +168,7 @@ struct client_op *sse_target(struct client_op *gate, const struct client_message
     const bool follows_default = adds_content(request) && keyring_has_master_keys(client);
     t->can_encrypt = follows_default && request->kind == CLIENT_PUT;
     if (follows_default && name_parse(target.bytes, target.size, &parsed) == 0) {
-        t->kind = started(
+        t->kind = require_call(
             t, client_bucket_key_id(client, &t->op, parsed.bucket, name_partition(&parsed), stored_verb(request)));
     }
     if (may_replace(request)) {

@@ -13,9 +13,9 @@ struct client_status_op {
 
 static void request(struct client_status_op *s, enum client_kind kind) {
     client_op_free(s->call);
-    s->call = client_call(
-        s->op.client, &s->op,
-        &(const struct client_call_params){.request = &(const struct client_message){.kind = kind}, .verb = "status"});
+    const struct client_message message = {.kind = kind};
+    const struct client_call_params params = {.request = &message, .verb = "status"};
+    s->call = client_call(s->op.client, &s->op, &params);
     if (!s->call) {
         client_op_fail_as(&s->op, NULL);
     }
@@ -31,6 +31,7 @@ static void take_members(struct client_status_op *s, const struct client_message
         client_op_fail_as(&s->op, NULL);
         return;
     }
+
     while ((rc = rows_next(rows, &status->members[status->member_count])) == 0) {
         status->member_count++;
     }
@@ -57,6 +58,7 @@ static bool read_facts(struct rows_reader *rows, struct facts *out) {
 static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
     struct client_status *status = &s->result;
     bool is_valid = true;
+
     if (rows) {
         is_valid = read_facts(rows, &status->facts);
     }
@@ -73,17 +75,18 @@ static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
 
 static void status_step(struct client_op *op) {
     struct client_status_op *s = (struct client_status_op *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     struct rows_reader rows;
     if (!s->call) {
         request(s, CLIENT_STATUS);
         return;
     }
-    int rc = client_call_next(s->call, &m, &rows);
+
+    int rc = client_call_next(s->call, &message, &rows);
     if (s->result.members && (rc == 0 || rc == ERR_VERSION)) {
         take_facts(s, rc == 0 ? &rows : NULL);
     } else if (rc == 0) {
-        take_members(s, m, &rows);
+        take_members(s, message, &rows);
     } else if (rc < 0) {
         client_op_fail_as(op, s->call);
     }

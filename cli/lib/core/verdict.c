@@ -70,14 +70,16 @@ static bool had_corruption(const struct client_member *member) {
 static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
     uint32_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
-        count += is(&s->members[i]);
+        if (is(&s->members[i])) {
+            count++;
+        }
     }
     return count;
 }
 
 /* ---- texts ------------------------------------------------------------------------------------------------------ */
 
-static void __attribute__((format(printf, 2, 3))) add(char text[VERDICT_TEXT_MAX], const char *format, ...) {
+static void __attribute__((format(printf, 2, 3))) add_text(char text[VERDICT_TEXT_MAX], const char *format, ...) {
     size_t at = strlen(text);
     va_list args;
     va_start(args, format);
@@ -86,7 +88,7 @@ static void __attribute__((format(printf, 2, 3))) add(char text[VERDICT_TEXT_MAX
 }
 
 static void add_plural(char text[VERDICT_TEXT_MAX], uint64_t count, const char *one, const char *many) {
-    add(text, "%s", count == 1 ? one : many);
+    add_text(text, "%s", count == 1 ? one : many);
 }
 
 struct node_list {
@@ -107,12 +109,12 @@ static void add_list(char text[VERDICT_TEXT_MAX], struct node_list list) {
     add_plural(text, list.count, "node", "nodes");
     for (uint32_t i = 0; i < named; i++) {
         if (i > 0) {
-            add(text, i + 1 == list.count ? " and" : ",");
+            add_text(text, i + 1 == list.count ? " and" : ",");
         }
-        add(text, " %" PRIu32, list.first[i]);
+        add_text(text, " %" PRIu32, list.first[i]);
     }
     if (named < list.count) {
-        add(text, " and %" PRIu32 " others", list.count - named);
+        add_text(text, " and %" PRIu32 " others", list.count - named);
     }
 }
 
@@ -128,11 +130,15 @@ static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *
     return list.count;
 }
 
+static bool fits_in_list(const char text[VERDICT_TEXT_MAX], const char *name) {
+    return strlen(text) + strlen(name) + LIST_TAIL_MAX < VERDICT_TEXT_MAX;
+}
+
 static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
     char span[TIME_SPAN_SIZE];
     ms = MAX(ms, 1000);
     time_span_format((int64_t)MIN(ms, INT64_MAX), span);
-    add(text, "%s", span);
+    add_text(text, "%s", span);
 }
 
 /* "all 64 arcs have", "1 of 64 arcs has" */
@@ -140,9 +146,9 @@ static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one
                      struct verdict_reason *out) {
     uint32_t total = s->status->u.status_reply.arcs_total;
     if (count == total && total > 1) {
-        add(out->problem, "all %" PRIu32 " arcs %s", total, many);
+        add_text(out->problem, "all %" PRIu32 " arcs %s", total, many);
     } else {
-        add(out->problem, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
+        add_text(out->problem, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
     }
 }
 
@@ -172,9 +178,9 @@ static uint32_t count_short(const struct swarm_seen *s) {
 static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
     uint64_t value = 0;
     for (uint32_t i = 0; i < s->facts->count; i++) {
-        const struct fact *f = &s->facts->items[i];
-        if (f->kind == kind && f->value > value) {
-            value = f->value;
+        const struct fact *fact = &s->facts->items[i];
+        if (fact->kind == kind && fact->value > value) {
+            value = fact->value;
         }
     }
     return value;
@@ -203,7 +209,7 @@ static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *o
             least_ms = member->silent_ms;
         }
     }
-    add(out->problem, ", because ");
+    add_text(out->problem, ", because ");
     uint32_t count = add_nodes(out->problem, s, is_unreachable);
     add_plural(out->problem, count, " has been unreachable for ", " have been unreachable for ");
     add_span(out->problem, least_ms);
@@ -214,15 +220,17 @@ static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *o
 static bool is_alone(const struct swarm_seen *s) {
     uint32_t reachable = 0;
     for (size_t i = 0; i < s->count; i++) {
-        reachable += s->members[i].alive && s->members[i].node != s->status->u.status_reply.self;
+        if (s->members[i].alive && s->members[i].node != s->status->u.status_reply.self) {
+            reachable++;
+        }
     }
     return reachable == 0 && count_members(s, is_unreachable) > 1;
 }
 
 /* ---- causes that the member rows do not show ------------------------------------------------------------------- */
 
-/* Each explain_ function returns whether its cause is present. If so, it appends `lead` and the cause to out->what, and
- * writes the remedy. */
+/* Each explain_ function returns whether its cause is present. If so, it appends `lead` and the cause to out->problem,
+ * and writes the remedy. */
 typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
 
 static struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind kind) {
@@ -240,8 +248,9 @@ static struct node_list nodes_down(const struct swarm_seen *s) {
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {
         uint32_t node = s->members[i].node;
-        if (is_unreachable(&s->members[i]) && !facts_find(s->facts, FACT_LOST_WRITES, node) &&
-            !facts_find(s->facts, FACT_REFUSES, node)) {
+        const bool is_refused =
+            facts_find(s->facts, FACT_LOST_WRITES, node) || facts_find(s->facts, FACT_REFUSES, node);
+        if (is_unreachable(&s->members[i]) && !is_refused) {
             list_append(&list, node);
         }
     }
@@ -254,24 +263,25 @@ static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, st
     if (stale.count == 0) {
         return false;
     }
-    add(out->problem, "%s", lead);
+
+    add_text(out->problem, "%s", lead);
     add_list(out->problem, stale);
     add_plural(out->problem, stale.count, " runs on an old copy of its data directory, or lost writes",
                " run on old copies of their data directories, or lost writes");
     if (down.count > 0) {
-        add(out->problem, ", and ");
+        add_text(out->problem, ", and ");
         add_list(out->problem, down);
         add_plural(out->problem, down.count, " is unreachable", " are unreachable");
-        add(out->remedy, "start ");
+        add_text(out->remedy, "start ");
         add_list(out->remedy, down);
-        add(out->remedy, "; if that is impossible, ");
+        add_text(out->remedy, "; if that is impossible, ");
     } else if (!is_unavailable(s)) {
-        add(out->remedy, "wait: the replicas are rebuilt from the other nodes");
+        add_text(out->remedy, "wait: the replicas are rebuilt from the other nodes");
         return true;
     } else {
-        add(out->remedy, "if this persists, waiting will not help: ");
+        add_text(out->remedy, "if this persists, waiting will not help: ");
     }
-    add(out->remedy, "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
+    add_text(out->remedy, "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
     return true;
 }
 
@@ -286,13 +296,16 @@ static bool relays_now(const struct client_member *member) {
 }
 
 static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
-    if (count_members(s, is_behind_nat) < 2 || count_members(s, can_relay) == 0 || count_members(s, relays_now) > 0) {
+    if (count_members(s, is_behind_nat) < 2 || count_members(s, can_relay) == 0) {
         return false;
     }
-    add(out->problem, "%sno relay is reachable", lead);
-    add(out->remedy, "check this machine's network, and start ");
+    if (count_members(s, relays_now) > 0) {
+        return false;
+    }
+    add_text(out->problem, "%sno relay is reachable", lead);
+    add_text(out->remedy, "check this machine's network, and start ");
     add_nodes(out->remedy, s, can_relay);
-    add(out->remedy, ", through which the nodes behind NAT connect");
+    add_text(out->remedy, ", through which the nodes behind NAT connect");
     return true;
 }
 
@@ -301,16 +314,17 @@ static bool explain_no_contact(const struct swarm_seen *s, const char *lead, str
     if (!facts_find(s->facts, FACT_NO_CONTACT, 0) || count_members(s, is_unreachable) == 0) {
         return false;
     }
-    add(out->problem, "%sthis node has reached no other node since it started", lead);
+
+    add_text(out->problem, "%sthis node has reached no other node since it started", lead);
     if (address) {
-        add(out->problem, " at its new address %s", address->text);
+        add_text(out->problem, " at its new address %s", address->text);
     }
-    add(out->remedy, "check that ");
+    add_text(out->remedy, "check that ");
     const uint32_t count = add_nodes(out->remedy, s, is_unreachable);
     add_plural(out->remedy, count, " is running; if its address has changed",
                " are running; if their addresses have changed");
-    add(out->remedy,
-        ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
+    add_text(out->remedy,
+             ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
     return true;
 }
 
@@ -320,6 +334,7 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
     if (waiting.count == 0) {
         return false;
     }
+
     for (size_t i = 0; i < s->count; i++) {
         bool is_awaited = false;
         for (uint32_t k = 0; k < s->facts->count && !is_awaited; k++) {
@@ -330,15 +345,15 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
         }
     }
 
-    add(out->problem, "%s", lead);
+    add_text(out->problem, "%s", lead);
     add_list(out->problem, waiting);
     add_plural(out->problem, waiting.count, " runs on a moved or restored directory and waits for confirmation by ",
                " run on moved or restored directories and wait for confirmation by ");
     add_list(out->problem, awaited);
-    add(out->remedy, "start ");
+    add_text(out->remedy, "start ");
     add_list(out->remedy, awaited);
-    add(out->remedy, "; or, if the original directory has not run since it was copied and never will, run 'shoal "
-                     "vouch' on ");
+    add_text(out->remedy, "; or, if the original directory has not run since it was copied and never will, run 'shoal "
+                          "vouch' on ");
     add_list(out->remedy, waiting);
     return true;
 }
@@ -376,18 +391,18 @@ static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason 
     if (!files) {
         return false;
     }
-    add(out->problem, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
-        files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
+
+    add_text(out->problem, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
+             files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
     for (uint32_t i = 0; i < s->facts->count; i++) {
-        const struct fact *f = &s->facts->items[i];
-        if (f->kind == FACT_UNREADABLE_FILE &&
-            strlen(out->problem) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
-            add(out->problem, "%s%s", named == 0 ? ": " : ", ", f->text);
+        const struct fact *fact = &s->facts->items[i];
+        if (fact->kind == FACT_UNREADABLE_FILE && fits_in_list(out->problem, fact->text)) {
+            add_text(out->problem, "%s%s", named == 0 ? ": " : ", ", fact->text);
             named++;
         }
     }
     if (named > 0 && named < files->value) {
-        add(out->problem, " and %" PRIu64 " more", files->value - named);
+        add_text(out->problem, " and %" PRIu64 " more", files->value - named);
     }
     return true;
 }
@@ -404,13 +419,13 @@ static bool is_first_with_text(const struct facts *facts, const struct fact *fac
 static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = largest_value(s, FACT_LOST_CHUNKS);
     uint64_t named = 0;
-    add(out->problem, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable",
-        count, count == 1 ? "chunk" : "chunks");
+    add_text(out->problem, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable",
+             count, count == 1 ? "chunk" : "chunks");
     for (uint32_t i = 0; count > 0 && i < s->facts->count && named < LOST_NAMES_MAX; i++) {
-        const struct fact *f = &s->facts->items[i];
-        if (f->kind == FACT_LOST_FILE && is_first_with_text(s->facts, f) &&
-            strlen(out->problem) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
-            add(out->problem, "%s%s", named == 0 ? ", such as " : ", ", f->text);
+        const struct fact *fact = &s->facts->items[i];
+        if (fact->kind == FACT_LOST_FILE && is_first_with_text(s->facts, fact) &&
+            fits_in_list(out->problem, fact->text)) {
+            add_text(out->problem, "%s%s", named == 0 ? ", such as " : ", ", fact->text);
             named++;
         }
     }
@@ -423,8 +438,8 @@ static bool reason_only_relay(const struct swarm_seen *s, struct verdict_reason 
         return false;
     }
     add_nodes(out->problem, s, relays_now);
-    add(out->problem, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
-        behind_nat);
+    add_text(out->problem, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
+             behind_nat);
     return true;
 }
 
@@ -432,29 +447,33 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
     if (!is_unavailable(s)) {
         return false;
     }
+
     uint64_t blocked = largest_value(s, FACT_NO_QUORUM);
     if (blocked > s->status->u.status_reply.arcs_leaderless) {
         add_arcs(s, (uint32_t)blocked, "has no quorum", "have no quorum", out);
     } else {
         add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
-        add(out->problem, " had no leader for ");
+        add_text(out->problem, " had no leader for ");
         add_span(out->problem, s->status->u.status_reply.leaderless_ms);
     }
     if (explain_outage(s, out)) {
         return true;
     }
+
     if (is_alone(s)) {
-        add(out->problem, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_unreachable));
-        add(out->remedy,
+        add_text(out->problem, ", because all %" PRIu32 " other nodes are unreachable",
+                 count_members(s, is_unreachable));
+        add_text(
+            out->remedy,
             "check that they are running and that this machine's network works; they may continue without this node");
     } else if (count_members(s, is_unreachable) > 0) {
         add_unreachable(s, out);
-        add(out->remedy, "check that ");
+        add_text(out->remedy, "check that ");
         uint32_t unreachable = add_nodes(out->remedy, s, is_unreachable);
         add_plural(out->remedy, unreachable, " is running and reachable", " are running and reachable");
-        add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
+        add_text(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
     } else {
-        add(out->remedy, "if this persists, check the logs of the nodes");
+        add_text(out->remedy, "if this persists, check the logs of the nodes");
     }
     return true;
 }
@@ -472,16 +491,19 @@ static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reaso
             out_ms = member->out_ms;
         }
     }
-    add(out->remedy, single ? "check that it is running and reachable" : "check that they are running and reachable");
+
+    add_text(out->remedy,
+             single ? "check that it is running and reachable" : "check that they are running and reachable");
     if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
-        add(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
+        add_text(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
         add_span(out->remedy, out_ms);
-        add(out->remedy, ", and other nodes rebuild the replicas");
+        add_text(out->remedy, ", and other nodes rebuild the replicas");
     } else if (single) {
-        add(out->remedy,
-            "; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the lost one");
+        add_text(out->remedy,
+                 "; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the lost one");
     } else {
-        add(out->remedy,
+        add_text(
+            out->remedy,
             "; if they are permanently lost, add new nodes with 'shoal invite', then 'shoal remove' the lost ones");
     }
 }
@@ -490,11 +512,19 @@ static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reaso
 static bool maintenance_explains(const struct swarm_seen *s) {
     uint32_t expected = copies_expected(s);
     uint32_t away = 0;
+
     for (size_t i = 0; i < s->count; i++) {
-        away += in_maintenance(&s->members[i]) && !s->members[i].alive;
+        if (in_maintenance(&s->members[i]) && !s->members[i].alive) {
+            away++;
+        }
     }
-    return away > 0 && away < expected && count_members(s, is_unexpectedly_down) == 0 &&
-           count_below(s, expected - away) == 0 && !is_unavailable(s);
+    if (away == 0 || away >= expected) {
+        return false;
+    }
+    if (count_members(s, is_unexpectedly_down) > 0) {
+        return false;
+    }
+    return count_below(s, expected - away) == 0 && !is_unavailable(s);
 }
 
 static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -502,26 +532,29 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     if (count_short(s) == 0 || maintenance_explains(s)) {
         return false;
     }
+
     for (uint32_t k = 0, reported = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
         uint32_t count = s->status->u.status_reply.copies[k];
         if (count == 0) {
             continue;
         }
-        if (reported++ == 0) {
+        reported++;
+        if (reported == 1) {
             add_arcs(s, count, "has", "have", out);
-            add(out->problem, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
+            add_text(out->problem, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
         } else {
-            add(out->problem, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
+            add_text(out->problem, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
         }
     }
     if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
         return true; /* Another reason gives the cause. */
     }
+
     if (count_members(s, is_unreachable) > 0) {
         add_unreachable(s, out);
         add_recovery_remedy(s, out);
     } else if (count_members(s, disk_is_unfit) == 0) {
-        add(out->remedy, "wait: the missing replicas are being rebuilt");
+        add_text(out->remedy, "wait: the missing replicas are being rebuilt");
     }
     return true;
 }
@@ -536,21 +569,21 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
     struct fact few = facts_sum(s->facts, FACT_FEW_SHARDS);
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
-        add(out->problem, " too few shards within reach, so some coded files may be unreadable");
-        add(out->remedy,
-            "start the nodes that are down, and keep their disks: the missing shards may exist only there");
+        add_text(out->problem, " too few shards within reach, so some coded files may be unreadable");
+        add_text(out->remedy,
+                 "start the nodes that are down, and keep their disks: the missing shards may exist only there");
     } else if (few.value > 0 && !maintenance_explains(s)) {
         add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
-        add(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
-        add(out->remedy, "stop no other node until the missing replicas are back");
+        add_text(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
+        add_text(out->remedy, "stop no other node until the missing replicas are back");
     }
     return out->problem[0] != '\0';
 }
 
 static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
-    add(out->problem, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
-        count == 1 ? "chunk waits" : "chunks wait");
+    add_text(out->problem, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
+             count == 1 ? "chunk waits" : "chunks wait");
     return count > 0;
 }
 
@@ -560,9 +593,9 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
     if (nodes >= replicas) {
         return false;
     }
-    add(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
-        nodes == 1 ? "node" : "nodes", replicas);
-    add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
+    add_text(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
+             nodes == 1 ? "node" : "nodes", replicas);
+    add_text(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
     return true;
 }
 
@@ -570,17 +603,18 @@ static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out
     uint64_t differ_ms = s->status->u.status_reply.clocks_differ_ms;
     const struct fact *behind = facts_find(s->facts, FACT_CLOCKS_BEHIND, 0);
     if (differ_ms == 0 && behind) {
-        add(out->problem, "the clocks are ");
+        add_text(out->problem, "the clocks are ");
         add_span(out->problem, behind->value);
-        add(out->problem, " behind the swarm's last known date, and are not trusted");
+        add_text(out->problem, " behind the swarm's last known date, and are not trusted");
         return true;
     }
     if (differ_ms == 0) {
         return false;
     }
-    add(out->problem, "the clocks of the nodes differ by ");
+
+    add_text(out->problem, "the clocks of the nodes differ by ");
     add_span(out->problem, differ_ms);
-    add(out->problem, ", and no majority agrees");
+    add_text(out->problem, ", and no majority agrees");
     return true;
 }
 
@@ -592,7 +626,7 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
     }
     under -= count_short(s);
     add_arcs(s, under, "is", "are", out);
-    add(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
+    add_text(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
     return true;
 }
 
@@ -606,12 +640,13 @@ static bool reason_maintenance(const struct swarm_seen *s, struct verdict_reason
     if (least_ms == UINT64_MAX) {
         return false;
     }
+
     uint32_t count = add_nodes(out->problem, s, in_maintenance);
     add_plural(out->problem, count, " is in maintenance, ", " are in maintenance, the first with ");
     add_span(out->problem, least_ms);
-    add(out->problem, " left");
+    add_text(out->problem, " left");
     if (maintenance_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
-        add(out->problem, ", and coded files have no shard to spare meanwhile");
+        add_text(out->problem, ", and coded files have no shard to spare meanwhile");
     }
     return true;
 }
@@ -622,7 +657,7 @@ static bool reason_electing(const struct swarm_seen *s, struct verdict_reason *o
         return false;
     }
     add_arcs(s, leaderless, "is", "are", out);
-    add(out->problem, " electing %s leader", leaderless == 1 ? "its" : "their");
+    add_text(out->problem, " electing %s leader", leaderless == 1 ? "its" : "their");
     return true;
 }
 
@@ -632,16 +667,17 @@ static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *o
     if (!changing || changing->value > total) {
         return false;
     }
-    add(out->problem, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
-        s->status->u.status_reply.replicas, total - changing->value, total);
+    add_text(out->problem, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
+             s->status->u.status_reply.replicas, total - changing->value, total);
     return true;
 }
 
 static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *small = facts_find(s->facts, FACT_HOST_TOO_SMALL, 0);
     if (small) {
-        add(out->problem, "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
-            small->other);
+        add_text(out->problem,
+                 "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
+                 small->other);
     }
     return small != NULL;
 }
@@ -649,9 +685,9 @@ static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out
 static bool reason_omitted(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *omitted = facts_find(s->facts, FACT_OMITTED, 0);
     if (omitted) {
-        add(out->problem,
-            "the status has reached its size limit, and omits %" PRIu64 " members and %" PRIu64 " details",
-            omitted->value, omitted->other);
+        add_text(out->problem,
+                 "the status has reached its size limit, and omits %" PRIu64 " members and %" PRIu64 " details",
+                 omitted->value, omitted->other);
     }
     return omitted != NULL;
 }
@@ -661,15 +697,16 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
     if (!few) {
         return false;
     }
+
     uint32_t replicas = copies_expected(s);
     if (few->value >= replicas) {
-        add(out->problem, "all nodes are on one host, so its failure affects every replica");
+        add_text(out->problem, "all nodes are on one host, so its failure affects every replica");
     } else {
-        add(out->problem,
-            "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
-            " replicas, and its failure %s",
-            few->value, replicas,
-            2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
+        add_text(out->problem,
+                 "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
+                 " replicas, and its failure %s",
+                 few->value, replicas,
+                 2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
     }
     return true;
 }
@@ -678,21 +715,26 @@ static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out)
     const uint64_t arcs = largest_value(s, FACT_FEW_ZONES);
     const struct fact *worst = NULL;
     uint32_t count = 0;
+
     for (uint32_t i = 0; i < s->facts->count; i++) {
-        const struct fact *f = &s->facts->items[i];
-        count += f->kind == FACT_FEW_ZONES;
-        if (!worst && f->kind == FACT_FEW_ZONES && f->value == arcs) {
-            worst = f;
+        const struct fact *fact = &s->facts->items[i];
+        if (fact->kind != FACT_FEW_ZONES) {
+            continue;
+        }
+        count++;
+        if (!worst && fact->value == arcs) {
+            worst = fact;
         }
     }
     if (!worst) {
         return false;
     }
-    add(out->problem, "if zone %s fails, ", worst->text);
+
+    add_text(out->problem, "if zone %s fails, ", worst->text);
     add_arcs(s, clamp_arcs(s, arcs), "has no quorum", "have no quorum", out);
     if (count > 1) {
-        add(out->problem, "; %" PRIu32 " other %s also needed by some arcs", count - 1,
-            count == 2 ? "zone is" : "zones are");
+        add_text(out->problem, "; %" PRIu32 " other %s also needed by some arcs", count - 1,
+                 count == 2 ? "zone is" : "zones are");
     }
     return true;
 }
@@ -710,10 +752,11 @@ static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out)
             list_append(&low, member->node);
         }
     }
+
     add_list(out->problem, low);
     add_plural(out->problem, low.count, " is low on space", " are low on space");
     if (fit) {
-        add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
+        add_text(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
     }
     return low.count > 0;
 }
@@ -724,6 +767,7 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
     if (count_members(s, disk_is_full) == 0) {
         return false;
     }
+
     uint32_t count = add_nodes(out->problem, s, disk_is_full);
     add_plural(out->problem, count, " has a full disk", " have full disks");
     for (size_t i = 0; i < s->count; i++) {
@@ -737,15 +781,16 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
         }
     }
 
-    add(out->remedy, "free some space");
+    add_text(out->remedy, "free some space");
     if (worst) {
-        add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
+        add_text(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
     }
     if (worst && worst->value > 0) {
-        add(out->remedy, ": delete other programs' files there, or enlarge the file system; until then, the node "
-                         "cannot even remove files");
+        add_text(out->remedy, ": delete other programs' files there, or enlarge the file system; until then, the node "
+                              "cannot even remove files");
     } else {
-        add(out->remedy, " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+        add_text(out->remedy,
+                 " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
     }
     return true;
 }
@@ -878,6 +923,7 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
     if (row->describe && !row->describe(s, out)) {
         return false;
     }
+
     if (row->is) {
         if (count_members(s, row->is) == 0) {
             return false;
@@ -886,7 +932,7 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
         add_plural(out->problem, count, row->one, row->many);
     }
     if (row->remedy) {
-        add(out->remedy, "%s", row->remedy);
+        add_text(out->remedy, "%s", row->remedy);
     }
     return true;
 }

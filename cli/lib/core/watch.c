@@ -32,16 +32,17 @@ static struct client_message resume_request(struct client_watch *w) {
 }
 
 static void start_call(struct client_watch *w) {
-    const struct client_message m = resume_request(w);
-    const struct client_call_params p = {.request = &m, .verb = "watch", .resumes = true, .failover_ms = FAILOVER_MS};
-    (void)client_op_replace(&w->op, &w->call, client_call(w->op.client, &w->op, &p));
+    const struct client_message request = resume_request(w);
+    const struct client_call_params params = {
+        .request = &request, .verb = "watch", .resumes = true, .failover_ms = FAILOVER_MS};
+    (void)client_op_replace(&w->op, &w->call, client_call(w->op.client, &w->op, &params));
 }
 
 static void watch_step(struct client_op *op) {
     struct client_watch *w = (struct client_watch *)op;
     if (client_call_needs_restart(w->call)) {
-        const struct client_message m = resume_request(w);
-        client_call_restart(w->call, &m);
+        const struct client_message request = resume_request(w);
+        client_call_restart(w->call, &request);
     } else if (w->call->status < 0) {
         client_op_fail_as(op, w->call);
     } else {
@@ -76,19 +77,19 @@ static void leave_cut_off_node(struct client_watch *w) {
 
 int client_watch_next(struct client_op *op, struct space_response *ret_batch, struct rows_reader *ret_rows) {
     struct client_watch *w = (struct client_watch *)op;
-    const struct client_message *m;
+    const struct client_message *message;
     if (op->status != CLIENT_PENDING) {
         return op->status;
     }
-    int rc = client_call_next(w->call, &m, ret_rows);
-    if (rc == CLIENT_DONE || (rc == 0 && m->kind != CLIENT_CHANGES)) {
+    int rc = client_call_next(w->call, &message, ret_rows);
+    if (rc == CLIENT_DONE || (rc == 0 && message->kind != CLIENT_CHANGES)) {
         client_op_fail_protocol(op);
     }
     if (rc != 0 || op->status != CLIENT_PENDING) {
         return op->status; /* the step handles a restart or a failure of the call */
     }
 
-    *ret_batch = m->u.answer;
+    *ret_batch = message->u.answer;
     if (ret_batch->status != 0) {
         ret_rows->left = 0;
         leave_cut_off_node(w);
@@ -99,6 +100,7 @@ int client_watch_next(struct client_op *op, struct space_response *ret_batch, st
                        w->range.space);
         return op->status;
     }
+
     w->revision = ret_batch->revision;
     w->incarnation = ret_batch->incarnation;
     w->listing = ret_batch->held && ret_batch->more;

@@ -20,7 +20,9 @@ struct cached_block *block_find(const struct mount_file *file, uint64_t index) {
 
 void block_used(struct cached_block *block) {
     struct mount *mount = block->file->mount;
-    mount->now.blocks_ahead -= block->is_ahead;
+    if (block->is_ahead) {
+        mount->now.blocks_ahead--;
+    }
     block->is_ahead = false;
     TAILQ_REMOVE(&mount->cached, block, link);
     TAILQ_INSERT_TAIL(&mount->cached, block, link);
@@ -30,10 +32,13 @@ void block_free(struct cached_block *block) {
     if (!block) {
         return;
     }
+
     struct mount *mount = block->file->mount;
     CHECK(mount->now.cached_bytes >= block->cost);
     mount->now.cached_bytes -= block->cost;
-    mount->now.blocks_ahead -= block->is_ahead;
+    if (block->is_ahead) {
+        mount->now.blocks_ahead--;
+    }
     TAILQ_REMOVE(&mount->cached, block, link);
     LIST_REMOVE(block, file_link);
     client_op_free(block->load);
@@ -46,12 +51,15 @@ struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t c
     struct cached_block *block = TAILQ_FIRST(&mount->cached);
     struct cached_block *next;
     cost += sizeof(*block);
+
+    /* Evict the least recently used blocks, except those that are still loading. */
     for (; block && mount->now.cached_bytes + cost > CACHED_BYTES_MAX; block = next) {
         next = TAILQ_NEXT(block, link);
         if (block->is_loaded) {
             block_free(block);
         }
     }
+
     block = calloc(1, sizeof(*block));
     if (!block) {
         return NULL;
@@ -69,6 +77,7 @@ void block_update(struct cached_block *block, struct space_bytes patches) {
         block_free(block); /* its response may be from before the commit */
         return;
     }
+
     struct mount *mount = block->file->mount;
     if (block->load) {
         buf_append(&block->copy, block->patches.bytes, block->patches.size);
@@ -95,15 +104,15 @@ void blocks_drop(struct mount_file *file) {
 /* ---- inodes ---- */
 
 struct mount_slot *slot_find(const struct mount *mount, uint64_t number) {
-    struct mount_slot *s = &mount->slots[number % MOUNT_SLOTS];
-    if (number == 0 || s->inode.number != number) {
+    struct mount_slot *slot = &mount->slots[number % MOUNT_SLOTS];
+    if (number == 0 || slot->inode.number != number) {
         return NULL;
     }
-    return s;
+    return slot;
 }
 
 const struct fs_inode *call_cached_inode(const struct mount_call *call) {
-    if (call->is_asking) {
+    if (call->is_requesting) {
         return NULL;
     }
     const struct mount_slot *slot = slot_find(call->mount, call->in.inode);
@@ -126,23 +135,27 @@ static void file_learn(struct mount_file *file, const struct fs_inode *inode, un
 }
 
 /* A slot stays with its inode while the caller may have a name of that, because an open needs it. */
-struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t asked_ms, unsigned own) {
+struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t sent_ms, unsigned own) {
     const struct fs_inode learned = *inode; /* dropping a block may free the response */
     struct mount_file *file = file_find(mount, learned.number);
-    struct mount_slot *s = &mount->slots[learned.number % MOUNT_SLOTS];
+    struct mount_slot *slot = &mount->slots[learned.number % MOUNT_SLOTS];
     if (file) {
         file_learn(file, &learned, own);
     }
     const struct fs_inode *newest = file ? &file->inode : &learned;
-    if (learned.number == 0 || (s->inode.number != learned.number && s->named_until_ms > mount_now_ms(mount))) {
+    if (learned.number == 0) {
         return *newest;
     }
-    if (s->inode.number != learned.number) {
-        *s = (struct mount_slot){0};
+    if (slot->inode.number != learned.number && slot->named_until_ms > mount_now_ms(mount)) {
+        return *newest;
     }
-    if (newest->change >= s->inode.change) {
-        s->inode = *newest;
+
+    if (slot->inode.number != learned.number) {
+        *slot = (struct mount_slot){0};
     }
-    s->valid_until_ms = MAX(asked_ms + MOUNT_VALID_MS, s->valid_until_ms);
-    return s->inode;
+    if (newest->change >= slot->inode.change) {
+        slot->inode = *newest;
+    }
+    slot->valid_until_ms = MAX(sent_ms + MOUNT_VALID_MS, slot->valid_until_ms);
+    return slot->inode;
 }

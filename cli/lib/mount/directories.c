@@ -24,7 +24,7 @@ void opendir_step(struct mount_call *call) {
 static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
     const struct fs_request request = {
         .op = FS_READDIR, .inode = handle->directory.number, .name = fs_bytes_of(&handle->cursor)};
-    if (!call->is_asking) {
+    if (!call->is_requesting) {
         call->done = call->mount->changes;
     }
     if (!call_get(call, &request)) {
@@ -40,7 +40,7 @@ static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
     handle->directory.parent = response->inode.parent;
     handle->page_offset += handle->page_count;
     handle->page_count = response->number;
-    handle->page_ms = call->asked_ms;
+    handle->page_ms = call->sent_ms;
     handle->page_changes = call->done;
     handle->has_more = response->more;
     if (!handle->has_page) {
@@ -50,9 +50,9 @@ static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
 }
 
 static void add_entry(struct mount_call *call, struct space_bytes name, const struct shoal_fs_stat *stat) {
-    struct shoal_fs_entry e = {.stat = *stat};
-    memcpy(e.name, name.bytes, name.size);
-    buf_append(&call->out, &e, sizeof(e));
+    struct shoal_fs_entry entry = {.stat = *stat};
+    memcpy(entry.name, name.bytes, name.size);
+    buf_append(&call->out, &entry, sizeof(entry));
     call->result.number++;
 }
 
@@ -60,7 +60,7 @@ static void add_entry(struct mount_call *call, struct space_bytes name, const st
 static int add_entries(struct mount_call *call, const struct shoal_fs_handle *handle) {
     struct mount *mount = call->mount;
     struct rows_reader rows = fs_rows(&fs_entry_schema, fs_bytes_of(&handle->page), handle->page_count);
-    struct fs_entry e;
+    struct fs_entry entry;
     for (uint64_t at = call->in.offset; at < DOTS && call->result.number < call->in.length; at++) {
         const uint64_t inode = at == 0 ? handle->directory.number : handle->directory.parent;
         add_entry(call, space_bytes_from(at == 0 ? "." : ".."),
@@ -68,16 +68,19 @@ static int add_entries(struct mount_call *call, const struct shoal_fs_handle *ha
     }
 
     for (uint64_t at = DOTS + handle->page_offset; rows.left > 0 && call->result.number < call->in.length; at++) {
-        if (rows_next(&rows, &e) != 0 || !fs_name_valid(e.name)) {
+        if (rows_next(&rows, &entry) != 0) {
+            return EIO;
+        }
+        if (!fs_name_valid(entry.name)) {
             return EIO;
         }
         if (at >= call->in.offset) {
-            struct shoal_fs_stat stat = {.inode = e.inode.number, .mode = e.inode.mode};
+            struct shoal_fs_stat stat = {.inode = entry.inode.number, .mode = entry.inode.mode};
             if (handle->page_changes == mount->changes) {
-                const struct fs_inode inode = mount_learn(mount, &e.inode, handle->page_ms, 0);
-                mount_describe(mount, &inode, inode.moves == e.inode.moves, &stat);
+                const struct fs_inode inode = mount_learn(mount, &entry.inode, handle->page_ms, 0);
+                mount_describe(mount, &inode, inode.moves == entry.inode.moves, &stat);
             }
-            add_entry(call, e.name, &stat);
+            add_entry(call, entry.name, &stat);
         }
     }
     return call->out.error ? ENOMEM : 0;
@@ -86,8 +89,10 @@ static int add_entries(struct mount_call *call, const struct shoal_fs_handle *ha
 void readdir_step(struct mount_call *call) {
     struct shoal_fs_handle *handle = call->in.handle;
     const uint64_t wanted = call->in.offset > DOTS ? call->in.offset - DOTS : 0;
-    const bool is_first_step = call->stage++ == 0;
+    const bool is_first_step = call->stage == 0;
     const bool rewinds = call->in.offset == 0 || !handle->has_page || wanted < handle->page_offset;
+
+    call->stage++;
     if (is_first_step && rewinds) {
         handle->has_page = false;
         handle->page_offset = handle->page_count = 0;
@@ -98,6 +103,7 @@ void readdir_step(struct mount_call *call) {
             return;
         }
     }
+
     int rc = add_entries(call, handle);
     call->result.entries = (const void *)call->out.bytes;
     call_finish(call, rc);

@@ -27,9 +27,9 @@ void handle_free(struct shoal_fs_handle *handle) {
 /* It runs while the file's requests still exist, unlike a release function. */
 static void file_stop(struct client_op *op) {
     struct mount_file *file = (struct mount_file *)op;
-    struct mount_slot *s = slot_find(file->mount, file->inode.number);
-    if (s) {
-        s->paged = file->paged;
+    struct mount_slot *slot = slot_find(file->mount, file->inode.number);
+    if (slot) {
+        slot->paged = file->paged;
     }
     batch_clear(file, file->dirty);
     batch_clear(file, file->flushing);
@@ -38,6 +38,7 @@ static void file_stop(struct client_op *op) {
         next = LIST_NEXT(handle, link);
         handle_free(handle);
     }
+
     for (struct lock_owner *owner = LIST_FIRST(&file->owners), *next; owner; owner = next) {
         next = LIST_NEXT(owner, link);
         free(owner);
@@ -49,7 +50,7 @@ static void file_stop(struct client_op *op) {
 
 struct mount_file *file_get(struct mount *mount, const struct fs_inode *inode) {
     static const struct client_op_type type = {.step = file_step, .stop = file_stop};
-    const struct mount_slot *s = slot_find(mount, inode->number);
+    const struct mount_slot *slot = slot_find(mount, inode->number);
     struct mount_file *file = file_find(mount, inode->number);
     if (file) {
         file->refs++;
@@ -60,17 +61,19 @@ struct mount_file *file_get(struct mount *mount, const struct fs_inode *inode) {
     if (!file) {
         return NULL;
     }
+
     file->mount = mount;
     file->refs = 1;
     file->inode = *inode;
-    file->paged = s ? s->paged : 0;
+    file->paged = slot ? slot->paged : 0;
     file->dirty = &file->batches[0];
     file->flushing = &file->batches[1];
     TAILQ_INIT(&file->dirty->blocks);
     TAILQ_INIT(&file->flushing->blocks);
     LIST_INSERT_HEAD(&mount->files, file, link);
     LIST_INSERT_HEAD(&mount->buckets[inode->number % MOUNT_FILE_BUCKETS], file, bucket_link);
-    if (mount->now.files++ == 0) {
+    mount->now.files++;
+    if (mount->now.files == 1) {
         client_op_schedule(&mount->op);
     }
     return file;
@@ -78,7 +81,8 @@ struct mount_file *file_get(struct mount *mount, const struct fs_inode *inode) {
 
 void file_put(struct mount_file *file) {
     CHECK(file->refs > 0);
-    if (--file->refs == 0) {
+    file->refs--;
+    if (file->refs == 0) {
         client_op_free(&file->op);
     }
 }
@@ -107,7 +111,7 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     }
 
     const uint64_t now = mount_now_ms(mount);
-    struct mount_slot *s = slot_find(mount, current.number);
+    struct mount_slot *slot = slot_find(mount, current.number);
     *out = (struct shoal_fs_stat){.inode = current.number,
                                   .mode = current.mode,
                                   .links = current.links,
@@ -122,15 +126,15 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
                                   .change = current.change,
                                   .content = current.content,
                                   .xattr_bytes = current.xattr_bytes};
-    if (!s || s->valid_until_ms <= now) {
+    if (!slot || slot->valid_until_ms <= now) {
         return;
     }
 
-    out->valid_ms = (uint32_t)(s->valid_until_ms - now);
-    if (is_named && (s->named_until_ms <= now || s->named_moves == current.moves)) {
+    out->valid_ms = (uint32_t)(slot->valid_until_ms - now);
+    if (is_named && (slot->named_until_ms <= now || slot->named_moves == current.moves)) {
         out->name_valid_ms = out->valid_ms;
-        s->named_moves = current.moves;
-        s->named_until_ms = s->valid_until_ms + NAMED_MARGIN_MS;
+        slot->named_moves = current.moves;
+        slot->named_until_ms = slot->valid_until_ms + NAMED_MARGIN_MS;
     }
 }
 
@@ -150,7 +154,7 @@ void getattr_step(struct mount_call *call) {
         call_describe(call, cached, false);
         call_finish(call, 0);
     } else if (call_get(call, &request)) {
-        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->asked_ms, 0);
+        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
         call_describe(call, &inode, false);
         call_finish(call, 0);
     }
@@ -196,16 +200,19 @@ void setattr_step(struct mount_call *call) {
         call_finish(call, 0);
         return;
     }
+
     if (file && has_size) {
         request.lease = file->lease;
     }
-    if (file && !call->request && !call_sync(call, file)) {
-        return;
+    if (file && !call->request) {
+        if (!call_sync(call, file)) {
+            return;
+        }
     }
 
     while (call_get(call, &request)) {
         const bool is_own = has_size && !(request.set.parts & FS_SET_AT_LEAST); /* which may have changed nothing */
-        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->asked_ms, is_own);
+        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, is_own);
         if (file && has_size) {
             blocks_drop(file);
         }
@@ -230,7 +237,7 @@ void mount_end_retry(struct mount *mount, uint32_t thread) {
 static bool is_stale(struct mount_call *call, const struct fs_inode *inode) {
     struct mount *mount = call->mount;
     const uint32_t at = call->in.thread % MOUNT_RETRIES;
-    const bool repeats = mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->asked_ms;
+    const bool repeats = mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms;
     mount_end_retry(mount, call->in.thread);
     if (repeats || call->done >= inode->moves) {
         return false;
@@ -254,11 +261,13 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
         free(handle);
         return ENOMEM;
     }
+
     handle->file = file;
     handle->writes = call->in.kind == SHOAL_FS_CREATE || (call->in.flags & SHOAL_FS_WRITES);
     LIST_INSERT_HEAD(&file->handles, handle, link);
+
     /* The file may have been removed after this response was sent, and before the last list was made. */
-    mount->keep.has_orphans |= inode->links == 0 || call->asked_ms <= mount->keep.listed_ms;
+    mount->keep.has_orphans |= inode->links == 0 || call->sent_ms <= mount->keep.listed_ms;
     call->result.handle = handle;
     return 0;
 }
@@ -273,6 +282,7 @@ static void keep_content(struct mount_file *file, const struct fs_response *resp
     if (!block) {
         return;
     }
+
     buf_append(&block->copy, response->data.bytes, response->data.size);
     block->patches = fs_bytes_of(&block->copy);
     block->is_loaded = true;
@@ -283,7 +293,7 @@ static void keep_content(struct mount_file *file, const struct fs_response *resp
 
 /* Returns a value of errno. */
 static int open_responded(struct mount_call *call) {
-    const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->asked_ms, 0);
+    const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
     if ((inode.mode & FS_TYPE) != FS_FILE) {
         return EINVAL;
     }
@@ -293,6 +303,7 @@ static int open_responded(struct mount_call *call) {
     if (call->response->number != 0 && !(call->in.flags & SHOAL_FS_RAW)) {
         return EACCES;
     }
+
     TRY(call_open(call, &inode));
     keep_content(call->result.handle->file, call->response);
     call_describe(call, &inode, false);
@@ -302,13 +313,14 @@ static int open_responded(struct mount_call *call) {
 void open_step(struct mount_call *call) {
     struct fs_request request = call_request(call, FS_GETATTR);
     request.flags = FS_WITH_DATA;
-    if (!call->is_asking) { /* While it waits, the caller may learn another name of the inode. */
-        const struct mount_slot *s = slot_find(call->mount, request.inode);
-        const bool is_named = s && s->named_until_ms > mount_now_ms(call->mount);
-        call->done = is_named ? s->named_moves : UINT64_MAX;
+    if (!call->is_requesting) { /* While it waits, the caller may learn another name of the inode. */
+        const struct mount_slot *slot = slot_find(call->mount, request.inode);
+        const bool is_named = slot && slot->named_until_ms > mount_now_ms(call->mount);
+        call->done = is_named ? slot->named_moves : UINT64_MAX;
     }
     if (call_get(call, &request)) {
-        call_finish(call, open_responded(call));
+        const int error = open_responded(call);
+        call_finish(call, error);
     }
 }
 
@@ -353,6 +365,7 @@ void sync_step(struct mount_call *call) {
             error = file_error(file);
         }
     }
+
     call->waits = !is_done;
     if (is_done) {
         call_finish(call, error);

@@ -13,6 +13,7 @@
 #define FILE_MODE 0644u
 #define FOLDER_MODE 0755u
 #define ACCESS_BITS 0777u
+#define NS_PER_MS 1000000
 
 struct flat_inodes {
     LIST_HEAD(, flat_inode) table[TABLE_SIZE];
@@ -23,24 +24,24 @@ struct flat_inodes {
     uint64_t changes;
 };
 
-static struct flat_kind *kind_of(struct flat_inodes *all, const struct flat_inode *n) {
-    return flat_is_folder(n) ? &all->folders : &all->files;
+static struct flat_kind *kind_of(struct flat_inodes *all, const struct flat_inode *node) {
+    return flat_is_folder(node) ? &all->folders : &all->files;
 }
 
 static struct flat_inode *find(const struct flat_inodes *all, uint64_t number) {
-    struct flat_inode *n = LIST_FIRST(&all->table[number % TABLE_SIZE]);
-    while (n && n->inode.number != number) {
-        n = LIST_NEXT(n, table_link);
+    struct flat_inode *node = LIST_FIRST(&all->table[number % TABLE_SIZE]);
+    while (node && node->inode.number != number) {
+        node = LIST_NEXT(node, table_link);
     }
-    return n;
+    return node;
 }
 
 /* The folders above it count as used too, because a walk of a tree returns to them. */
-static void mark_used(struct flat_inodes *all, struct flat_inode *n) {
-    for (; n; n = find(all, n->inode.parent)) {
-        TAILQ_REMOVE(&kind_of(all, n)->used, n, link);
-        TAILQ_INSERT_TAIL(&kind_of(all, n)->used, n, link);
-        if (n->inode.number == FS_ROOT) {
+static void mark_used(struct flat_inodes *all, struct flat_inode *node) {
+    for (; node; node = find(all, node->inode.parent)) {
+        TAILQ_REMOVE(&kind_of(all, node)->used, node, link);
+        TAILQ_INSERT_TAIL(&kind_of(all, node)->used, node, link);
+        if (node->inode.number == FS_ROOT) {
             return;
         }
     }
@@ -55,17 +56,17 @@ static bool is_open(const struct mount *mount, uint64_t number) {
 }
 
 static void evict(struct mount *mount, struct flat_kind *kind) {
-    struct flat_inode *n = TAILQ_FIRST(&kind->used);
+    struct flat_inode *node = TAILQ_FIRST(&kind->used);
     struct flat_inode *next;
-    for (unsigned tries = 0; n && tries < EVICTION_TRIES && kind->bytes > KIND_BYTES_MAX; tries++, n = next) {
-        next = TAILQ_NEXT(n, link);
-        TAILQ_REMOVE(&kind->used, n, link);
-        if (is_open(mount, n->inode.number)) {
-            TAILQ_INSERT_TAIL(&kind->used, n, link);
+    for (unsigned tries = 0; node && tries < EVICTION_TRIES && kind->bytes > KIND_BYTES_MAX; tries++, node = next) {
+        next = TAILQ_NEXT(node, link);
+        TAILQ_REMOVE(&kind->used, node, link);
+        if (is_open(mount, node->inode.number)) {
+            TAILQ_INSERT_TAIL(&kind->used, node, link);
         } else {
-            kind->bytes -= sizeof(*n) + n->key_size;
-            LIST_REMOVE(n, table_link);
-            free(n);
+            kind->bytes -= sizeof(*node) + node->key_size;
+            LIST_REMOVE(node, table_link);
+            free(node);
         }
     }
 }
@@ -89,7 +90,7 @@ static void describe_file(const struct client *client, const struct client_entry
     inode->mode = is_link ? FS_SYMLINK : FS_FILE;
     inode->mode |= has_mode ? mode & ACCESS_BITS : FILE_MODE;
     inode->size = inode->stored = size;
-    inode->changed_ns = (int64_t)(entry->modified_ms * 1000000);
+    inode->changed_ns = (int64_t)(entry->modified_ms * NS_PER_MS);
     inode->modified_ns = entry->attributes.changed_ns ? (int64_t)entry->attributes.changed_ns : inode->changed_ns;
     inode->accessed_ns = inode->modified_ns;
 }
@@ -100,41 +101,41 @@ const struct flat_inode *flat_inode_add(struct mount *mount, uint64_t parent, st
     struct flat_inodes *all = mount->flat;
     const uint8_t *version = file ? file->version : no_version;
     const uint64_t number = number_of(key, version);
-    struct flat_inode *n = find(all, number);
+    struct flat_inode *node = find(all, number);
     CHECK(key.size <= NAME_KEY_MAX);
-    if (!n) {
+    if (!node) {
         struct flat_kind *kind = file ? &all->files : &all->folders;
         evict(mount, kind);
-        n = calloc(1, sizeof(*n) + key.size);
-        if (!n) {
+        node = calloc(1, sizeof(*node) + key.size);
+        if (!node) {
             return NULL;
         }
-        n->inode = (struct fs_inode){.number = number,
-                                     .mode = file ? FS_FILE : FS_DIRECTORY | FOLDER_MODE,
-                                     .uid = mount->options.uid,
-                                     .gid = mount->options.gid,
-                                     .content = 1,
-                                     .parent = parent};
-        n->key_size = key.size;
-        memcpy(n->key, key.bytes, key.size);
-        memcpy(n->version, version, sizeof(n->version));
-        LIST_INSERT_HEAD(&all->table[number % TABLE_SIZE], n, table_link);
-        TAILQ_INSERT_TAIL(&kind->used, n, link);
-        kind->bytes += sizeof(*n) + key.size;
+        node->inode = (struct fs_inode){.number = number,
+                                        .mode = file ? FS_FILE : FS_DIRECTORY | FOLDER_MODE,
+                                        .uid = mount->options.uid,
+                                        .gid = mount->options.gid,
+                                        .content = 1,
+                                        .parent = parent};
+        node->key_size = key.size;
+        memcpy(node->key, key.bytes, key.size);
+        memcpy(node->version, version, sizeof(node->version));
+        LIST_INSERT_HEAD(&all->table[number % TABLE_SIZE], node, table_link);
+        TAILQ_INSERT_TAIL(&kind->used, node, link);
+        kind->bytes += sizeof(*node) + key.size;
     }
     if (file) {
-        describe_file(mount->op.client, file, &n->inode);
+        describe_file(mount->op.client, file, &node->inode);
     }
-    n->inode.links = 1; /* for a folder, this tells find(1) that the number of subfolders is unknown */
-    n->inode.change = ++all->changes;
-    mark_used(all, n);
-    return n;
+    node->inode.links = 1; /* for a folder, this tells find(1) that the number of subfolders is unknown */
+    node->inode.change = ++all->changes;
+    mark_used(all, node);
+    return node;
 }
 
 struct flat_inode *flat_inode_find(struct mount *mount, uint64_t number) {
-    struct flat_inode *n = find(mount->flat, number);
-    mark_used(mount->flat, n);
-    return n;
+    struct flat_inode *node = find(mount->flat, number);
+    mark_used(mount->flat, node);
+    return node;
 }
 
 void flat_inode_unlink(struct mount *mount, struct flat_inode *n) {
@@ -158,9 +159,9 @@ void flat_release(struct mount *mount) {
         return;
     }
     for (size_t i = 0; i < TABLE_SIZE; i++) {
-        for (struct flat_inode *n = LIST_FIRST(&mount->flat->table[i]), *next; n; n = next) {
-            next = LIST_NEXT(n, table_link);
-            free(n);
+        for (struct flat_inode *node = LIST_FIRST(&mount->flat->table[i]), *next; node; node = next) {
+            next = LIST_NEXT(node, table_link);
+            free(node);
         }
     }
     free(mount->flat);

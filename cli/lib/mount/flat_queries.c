@@ -72,14 +72,16 @@ static int has_folder(struct flat_query *q, const char *name, bool *ret_has) {
     struct client_listed first;
     struct flat_path path;
     path_below(q, name, "/", &path);
-    const struct client_list_params p = {.scope = LISTING_FILES, .prefix = path.name, .page_size = 1, .any_one = true};
+    const struct client_list_params params = {
+        .scope = LISTING_FILES, .prefix = path.name, .page_size = 1, .any_one = true};
     int rc = CLIENT_DONE;
     if (path.key.size <= NAME_KEY_MAX) {
-        rc = list_next(q, &p, &first);
+        rc = list_next(q, &params, &first);
     }
     if (rc != 0 && rc != CLIENT_DONE) {
         return rc;
     }
+
     *ret_has = rc == 0;
     end_child(q);
     return 0;
@@ -87,7 +89,7 @@ static int has_folder(struct flat_query *q, const char *name, bool *ret_has) {
 
 /* Sets *ret_file to the current version, or to NULL if there is none. */
 static int stat_file(struct flat_query *q, const char *name, uint64_t parent, const struct flat_inode **ret_file) {
-    const struct client_message *m = NULL;
+    const struct client_message *message = NULL;
     struct flat_path path;
     path_below(q, name, "", &path);
     const struct client_message request = {.kind = CLIENT_STAT, .u.get.name = path.name};
@@ -99,15 +101,15 @@ static int stat_file(struct flat_query *q, const char *name, uint64_t parent, co
     if (!q->child) {
         return ERR_NOMEM;
     }
-    const int rc = client_file_response(q->child, &m);
+    const int rc = client_file_response(q->child, &message);
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
 
-    struct client_entry entry = {.size = m->u.stat_reply.size,
-                                 .modified_ms = m->u.stat_reply.modified_ms,
-                                 .attributes = m->u.stat_reply.attributes};
-    memcpy(entry.version, m->u.stat_reply.version, sizeof(entry.version));
+    struct client_entry entry = {.size = message->u.stat_reply.size,
+                                 .modified_ms = message->u.stat_reply.modified_ms,
+                                 .attributes = message->u.stat_reply.attributes};
+    memcpy(entry.version, message->u.stat_reply.version, sizeof(entry.version));
     *ret_file = flat_inode_add(q->mount, parent, path.key, &entry);
     return *ret_file ? 0 : ERR_NOMEM;
 }
@@ -115,7 +117,7 @@ static int stat_file(struct flat_query *q, const char *name, uint64_t parent, co
 /* ---- inodes and content ---- */
 
 static int lookup(struct flat_query *q) {
-    const struct flat_inode *n = NULL;
+    const struct flat_inode *node = NULL;
     struct flat_path path;
     struct name parsed;
     bool is_folder = false;
@@ -123,37 +125,39 @@ static int lookup(struct flat_query *q) {
     if (!fs_name_valid(q->request.name) || name_parse(path.name.bytes, path.name.size, &parsed) != 0) {
         return refuse(q, FS_NO_ENTRY);
     }
+
     if (!q->is_second_stage) {
         TRY(has_folder(q, q->name, &is_folder));
         q->is_second_stage = true;
     }
     if (is_folder) {
         path_below(q, q->name, "/", &path);
-        n = flat_inode_add(q->mount, q->request.inode, path.key, NULL);
-        if (!n) {
+        node = flat_inode_add(q->mount, q->request.inode, path.key, NULL);
+        if (!node) {
             return ERR_NOMEM;
         }
     } else {
-        TRY(stat_file(q, q->name, q->request.inode, &n));
-        if (!n) {
+        TRY(stat_file(q, q->name, q->request.inode, &node));
+        if (!node) {
             return refuse(q, FS_NO_ENTRY);
         }
     }
-    q->response.inode = n->inode;
+    q->response.inode = node->inode;
     return 0;
 }
 
 static int read_block(struct flat_query *q) {
-    struct client_message m = {
+    struct client_message request = {
         .kind = CLIENT_GET,
         .u.get = {.name = {q->path, q->path_size}, .offset = q->request.offset * FS_BLOCK, .length = FS_BLOCK}};
     const uint8_t *bytes = NULL;
     size_t size = 0;
     int rc;
+
     if (!q->child) {
-        memcpy(m.u.get.version, q->version, sizeof(q->version));
+        memcpy(request.u.get.version, q->version, sizeof(q->version));
         buf_clear(&q->data);
-        q->child = client_get(q->op.client, &q->op, &(const struct client_get_params){.request = &m});
+        q->child = client_get(q->op.client, &q->op, &(const struct client_get_params){.request = &request});
     }
     if (!q->child) {
         return ERR_NOMEM;
@@ -181,15 +185,16 @@ static int getattr(struct flat_query *q) {
     if (type == FS_SYMLINK) {
         return read_block(q);
     }
+
     TRY(stat_file(q, "", q->response.inode.parent, &current));
-    struct flat_inode *n = flat_inode_find(q->mount, q->request.inode);
-    if (!n) {
+    struct flat_inode *node = flat_inode_find(q->mount, q->request.inode);
+    if (!node) {
         return refuse(q, FS_NO_INODE);
     }
-    if (n != current) {
-        flat_inode_unlink(q->mount, n);
+    if (node != current) {
+        flat_inode_unlink(q->mount, node);
     }
-    q->response.inode = n->inode;
+    q->response.inode = node->inode;
     q->response.more = true;
     return 0;
 }
@@ -203,18 +208,18 @@ static int seek(struct flat_query *q) {
 }
 
 static int usage(struct flat_query *q) {
-    struct client_bucket b = {0};
+    struct client_bucket bucket = {0};
     if (!q->child) {
         q->child = client_buckets(q->op.client, &q->op, q->mount->bucket);
     }
     if (!q->child) {
         return ERR_NOMEM;
     }
-    const int rc = client_buckets_next(q->child, &b);
+    const int rc = client_buckets_next(q->child, &bucket);
     if (rc != 0 && rc != CLIENT_DONE && rc != ERR_NOT_FOUND) {
         return rc;
     }
-    schema_encode(&fs_usage_schema, &(const struct fs_usage){.inodes = b.names, .bytes = b.bytes}, &q->data);
+    schema_encode(&fs_usage_schema, &(const struct fs_usage){.inodes = bucket.names, .bytes = bucket.bytes}, &q->data);
     return 0;
 }
 
@@ -227,7 +232,8 @@ static int take_listed(struct flat_query *q, const struct client_listed *listed)
     const size_t key_at = slash ? (size_t)(slash + 1 - name.bytes) : 0;
     const size_t folder_size = q->path_size - q->key_at;
     const struct client_text key = {name.bytes + key_at, name.size - key_at};
-    if (key.size < folder_size + listed->is_folder || key.size > NAME_KEY_MAX) {
+    const size_t slash_size = listed->is_folder ? 1 : 0;
+    if (key.size < folder_size + slash_size || key.size > NAME_KEY_MAX) {
         return ERR_PROTOCOL;
     }
 
@@ -235,16 +241,16 @@ static int take_listed(struct flat_query *q, const struct client_listed *listed)
     memcpy(q->name, key.bytes + folder_size, size);
     q->name[size] = '\0';
     q->listed++;
-    if (!fs_name_valid((struct space_bytes){(const uint8_t *)q->name, size - listed->is_folder})) {
+    if (!fs_name_valid((struct space_bytes){(const uint8_t *)q->name, size - slash_size})) {
         return 0;
     }
 
-    const struct flat_inode *n =
+    const struct flat_inode *node =
         flat_inode_add(q->mount, q->request.inode, key, listed->is_folder ? NULL : &listed->entry);
-    if (!n) {
+    if (!node) {
         return ERR_NOMEM;
     }
-    struct page_entry entry = {.inode = n->inode};
+    struct page_entry entry = {.inode = node->inode};
     memcpy(entry.name, q->name, size);
     buf_append(&q->page, &entry, sizeof(entry));
     return q->page.error;
@@ -254,18 +260,20 @@ static int list_page(struct flat_query *q) {
     struct client_listed listed;
     struct flat_path after;
     int rc;
+
     path_below(q, q->name, "", &after);
-    const struct client_list_params p = {.scope = LISTING_FILES,
-                                         .prefix = {q->path, q->path_size},
-                                         .delimiter = {"/", 1},
-                                         .after = {after.key.bytes, q->name[0] ? after.key.size : 0},
-                                         .page_size = FS_PAGE_MAX + 1};
-    while ((rc = list_next(q, &p, &listed)) == 0 && q->listed < FS_PAGE_MAX) {
+    const struct client_list_params params = {.scope = LISTING_FILES,
+                                              .prefix = {q->path, q->path_size},
+                                              .delimiter = {"/", 1},
+                                              .after = {after.key.bytes, q->name[0] ? after.key.size : 0},
+                                              .page_size = FS_PAGE_MAX + 1};
+    while ((rc = list_next(q, &params, &listed)) == 0 && q->listed < FS_PAGE_MAX) {
         rc = take_listed(q, &listed);
         if (rc != 0) {
             break;
         }
     }
+
     q->response.more = rc == 0;
     q->response.name = space_bytes_from(q->name);
     return rc == CLIENT_DONE ? 0 : rc;
@@ -296,14 +304,16 @@ static int read_folder(struct flat_query *q) {
         end_child(q);
         q->is_second_stage = true;
     }
+
     const struct page_entry *entries = (const void *)q->page.bytes;
     for (const size_t count = q->page.size / sizeof(*entries); q->decided < count; q->decided++) {
-        const struct page_entry *e = &entries[q->decided];
-        const bool is_folder = (e->inode.mode & FS_TYPE) == FS_DIRECTORY;
-        const struct fs_entry row = {{(const uint8_t *)e->name, strlen(e->name) - is_folder}, e->inode};
+        const struct page_entry *entry = &entries[q->decided];
+        const bool is_folder = (entry->inode.mode & FS_TYPE) == FS_DIRECTORY;
+        const size_t slash_size = is_folder ? 1 : 0;
+        const struct fs_entry row = {{(const uint8_t *)entry->name, strlen(entry->name) - slash_size}, entry->inode};
         bool hidden = false;
         if (!is_folder) {
-            TRY(is_hidden(q, e, entries + count, &hidden));
+            TRY(is_hidden(q, entry, entries + count, &hidden));
         }
         if (!hidden) {
             schema_encode(&fs_entry_schema, &row, &q->data);
@@ -315,11 +325,12 @@ static int read_folder(struct flat_query *q) {
 
 /* ---- the operation ---- */
 
-static int answer(struct flat_query *q) {
+static int run_query(struct flat_query *q) {
     const bool is_folder = (q->response.inode.mode & FS_TYPE) == FS_DIRECTORY;
     if (q->response.inode.number == 0) {
         return refuse(q, FS_NO_INODE);
     }
+
     switch (q->request.op) {
     case FS_LOOKUP:
         if (!is_folder) {
@@ -354,21 +365,25 @@ static void query_step(struct client_op *op) {
     if (now < q->retry_at_ms) {
         return;
     }
-    int rc = answer(q);
+    int rc = run_query(q);
     if (rc == 0) {
         rc = q->data.error;
     }
+    if (rc > 0) {
+        return;
+    }
+
     if (rc == 0) {
         end_child(q);
         q->response.data = fs_bytes_of(&q->data);
         client_op_finish(op);
-    } else if (rc < 0 && client_is_node_failure(rc) && now < q->give_up_ms) {
+    } else if (client_is_node_failure(rc) && now < q->give_up_ms) {
         end_child(q);
         q->retry_at_ms = now + RETRY_EVERY_MS;
         client_op_schedule_at(op, q->retry_at_ms);
-    } else if (rc < 0 && q->child && q->child->status < 0) {
+    } else if (q->child && q->child->status < 0) {
         client_op_fail_as(op, q->child);
-    } else if (rc < 0) {
+    } else {
         client_op_fail(op, rc, "%s: %s", q->path, err_text(rc));
     }
 }
@@ -381,7 +396,7 @@ static void query_release(struct client_op *op) {
 struct client_op *flat_request(struct mount *mount, struct client_op *parent, const struct fs_request *request,
                                uint64_t retry_ms) {
     static const struct client_op_type type = {.step = query_step, .release = query_release};
-    const struct flat_inode *n = flat_inode_find(mount, request->op == FS_USAGE ? FS_ROOT : request->inode);
+    const struct flat_inode *node = flat_inode_find(mount, request->op == FS_USAGE ? FS_ROOT : request->inode);
     struct flat_query *q = client_op_new(mount->op.client, parent, &type, sizeof(*q));
     if (!q) {
         return NULL;
@@ -396,11 +411,12 @@ struct client_op *flat_request(struct mount *mount, struct client_op *parent, co
     if (request->name.size > 0) {
         q->request.name.bytes = memcpy(q->name, request->name.bytes, request->name.size);
     }
-    if (n) {
-        q->response.inode = n->inode;
+    if (node) {
+        q->response.inode = node->inode;
         q->key_at = strlen(mount->bucket) + 1;
-        q->path_size = (size_t)snprintf(q->path, sizeof(q->path), "%s/%.*s", mount->bucket, (int)n->key_size, n->key);
-        memcpy(q->version, n->version, sizeof(q->version));
+        q->path_size =
+            (size_t)snprintf(q->path, sizeof(q->path), "%s/%.*s", mount->bucket, (int)node->key_size, node->key);
+        memcpy(q->version, node->version, sizeof(q->version));
     }
     return &q->op;
 }

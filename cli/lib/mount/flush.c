@@ -73,7 +73,10 @@ struct fs_inode file_inode(const struct mount_file *file) {
 
 /* Returns the number of the batch that has the last write. */
 static uint64_t want_flush(struct mount_file *file) {
-    const uint64_t batch = file->started + (file->dirty->count > 0);
+    uint64_t batch = file->started;
+    if (file->dirty->count > 0) {
+        batch++;
+    }
     if (batch > file->wanted) {
         file->wanted = batch;
         client_op_schedule(&file->op);
@@ -82,6 +85,7 @@ static uint64_t want_flush(struct mount_file *file) {
 }
 
 bool call_sync(struct mount_call *call, struct mount_file *file) {
+    /* The call keeps the number of its batch plus one, because 0 means that it has none yet. */
     if (!call->batch) {
         call->batch = 1 + want_flush(file);
     }
@@ -98,6 +102,7 @@ static bool has_space(struct mount_file *file, const struct dirty_block *block) 
         }
         return false;
     }
+
     bool is_full;
     if (block) {
         is_full = fs_patches_count(fs_bytes_of(&block->patches)) >= FS_PATCHES_MAX;
@@ -140,6 +145,7 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
     if (!has_space(file, block)) {
         return EAGAIN;
     }
+
     if (batch->count == 0) {
         batch->since_ms = mount_now_ms(file->mount);
         client_op_schedule_at(&file->op, batch->since_ms + BATCH_AGE_MS);
@@ -186,8 +192,11 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
             handle->error = handle->status = 0;
         }
     }
+
     file->mount->has_dropped_writes = true;
-    file->started += file->dirty->count > 0;
+    if (file->dirty->count > 0) {
+        file->started++;
+    }
     file->ended = file->started;
     file->paged = 0;
     batch_clear(file, file->flushing);
@@ -200,10 +209,16 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
 /* The group checks that the block has no bytes beyond these, so a wrong guess costs only time. */
 static bool seems_whole(const struct mount_file *file, const struct dirty_block *block) {
     struct space_bytes rest = fs_bytes_of(&block->patches);
-    struct fs_patch p = {0};
-    CHECK(fs_patches_next(&rest, &p));
-    return p.size == FS_BLOCK || (!block->must_fold && p.offset == 0 && rest.size == 0 &&
-                                  block->index * FS_BLOCK + p.size >= file->inode.size);
+    struct fs_patch patch = {0};
+    const bool has_patch = fs_patches_next(&rest, &patch);
+    CHECK(has_patch);
+    if (patch.size == FS_BLOCK) {
+        return true;
+    }
+
+    const bool is_only_patch = patch.offset == 0 && rest.size == 0;
+    const bool reaches_end = block->index * FS_BLOCK + patch.size >= file->inode.size;
+    return !block->must_fold && is_only_patch && reaches_end;
 }
 
 /* A change of a part of a block stays a patch for longer, because its chunk would be read and stored again. */
@@ -266,17 +281,24 @@ static bool stores_step(struct mount_file *file) {
     struct dirty_block *block;
     bool ready = true;
     TAILQ_FOREACH(block, &file->flushing->blocks, link) {
-        if (block->store && !store_step(file, block)) {
+        if (!block->store) {
+            continue;
+        }
+        if (!store_step(file, block)) {
             return false;
         }
     }
+
     TAILQ_FOREACH(block, &file->flushing->blocks, link) {
         if (is_ready(file, block)) {
             continue;
         }
         ready = false;
         const bool may_start = !block->store && (file->stores == 0 || file->mount->now.stores < STORES_MAX);
-        if (may_start && !store_step(file, block)) {
+        if (!may_start) {
+            continue;
+        }
+        if (!store_step(file, block)) {
             return false;
         }
     }
@@ -294,11 +316,14 @@ static void commit_begin(struct mount_file *file) {
     file->committing = 0;
     TAILQ_FOREACH(block, &batch->blocks, link) {
         const struct fs_extent patched = {.index = block->index, .patches = fs_bytes_of(&block->patches)};
-        const struct fs_extent *e = block->stored.chunk.size > 0 ? &block->stored : &patched;
-        if (!is_ready(file, block) || data.size + e->patches.size + EXTENT_OVERHEAD > FS_DATA_MAX) {
+        const struct fs_extent *extent = block->stored.chunk.size > 0 ? &block->stored : &patched;
+        if (!is_ready(file, block)) {
             break;
         }
-        schema_encode(&fs_extent_schema, e, &data);
+        if (data.size + extent->patches.size + EXTENT_OVERHEAD > FS_DATA_MAX) {
+            break;
+        }
+        schema_encode(&fs_extent_schema, extent, &data);
         file->committing++;
     }
 
@@ -343,8 +368,8 @@ static bool prepare_retry(struct mount_file *file, const struct fs_response *res
 static void commit_succeeded(struct mount_file *file, const struct fs_response *response) {
     CHECK(file->committing <= file->flushing->count);
     /* A block that was loaded after a later commit must not get these writes again. */
-    const bool is_last =
-        mount_learn(file->mount, &response->inode, file->flushing->since_ms, 1).content == response->inode.content;
+    const struct fs_inode newest = mount_learn(file->mount, &response->inode, file->flushing->since_ms, 1);
+    const bool is_last = newest.content == response->inode.content;
     for (struct dirty_block *block = TAILQ_FIRST(&file->flushing->blocks), *next; file->committing-- > 0;
          block = next) {
         next = TAILQ_NEXT(block, link);
@@ -354,6 +379,7 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
         block_update(block_find(file, block->index), fs_bytes_of(&block->patches));
         dirty_block_free(file, file->flushing, block);
     }
+
     if (file->flushing->count == 0) {
         file->ended++;
     }
@@ -396,6 +422,7 @@ void flush_step(struct mount_file *file) {
     if (!stores_step(file)) {
         return;
     }
+
     commit_begin(file);
     if (!file->commit || file->commit->status != CLIENT_PENDING) {
         commit_ended(file);

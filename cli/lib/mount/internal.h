@@ -164,9 +164,9 @@ struct mount_call {
     uint64_t resume_ms;
 
     struct client_op *request;
-    bool is_asking;
-    uint64_t asked_ms;
-    struct fs_request asked;            /* without its names and data */
+    bool is_requesting;
+    uint64_t sent_ms;
+    struct fs_request sent;             /* without its names and data */
     const struct fs_response *response; /* of the last request that has ended */
 
     struct shoal_fs_result result;
@@ -202,7 +202,7 @@ void mount_lease_ended(struct mount *mount, uint64_t lease);
 void call_finish(struct mount_call *call, int error);
 void call_fail(struct mount_call *call, int status);
 /* Sends the request, unless it has been sent. Returns true once, when call->response has arrived. */
-bool call_ask(struct mount_call *call, const struct fs_request *request);
+bool call_send(struct mount_call *call, const struct fs_request *request);
 /* The same, but a refusal ends the call. */
 bool call_get(struct mount_call *call, const struct fs_request *request);
 /* A request with the call's time, inodes and names. */
@@ -215,7 +215,7 @@ struct mount_slot *slot_find(const struct mount *mount, uint64_t number); /* NUL
 const struct fs_inode *call_cached_inode(const struct mount_call *call);
 /* Records an inode from a response to a request of that time, and returns the newest one known. `own` is 1 if the
  * request has changed its content. */
-struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t asked_ms, unsigned own);
+struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t sent_ms, unsigned own);
 struct cached_block *block_find(const struct mount_file *file, uint64_t index);
 struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t cost); /* NULL if memory runs out */
 void block_used(struct cached_block *block);

@@ -24,10 +24,13 @@ static bool has_locks(const struct mount *mount) {
 static void lease_responded(struct mount *mount) {
     const struct fs_response *response = NULL;
     int rc = mount_response(mount, mount->lease.request, &response);
+
     if (mount->lease.is_wanted) {
         mount->lease.is_wanted = false;
         mount->lease.id = rc == 0 ? response->number : 0;
-        mount->lease.failures += mount->lease.id == 0;
+        if (mount->lease.id == 0) {
+            mount->lease.failures++;
+        }
         mount->lease.status = rc;
         mount_wake(mount);
     } else if (rc != 0) {
@@ -53,6 +56,7 @@ uint64_t lease_step(struct mount *mount) {
     if (!mount->lease.is_wanted && now < mount->lease.due_ms) {
         return mount->lease.due_ms;
     }
+
     if (has_locks(mount)) {
         mount->lease.used_ms = now;
     }
@@ -77,11 +81,14 @@ static bool call_has_lease(struct mount_call *call) {
     if (mount->lease.id != 0) {
         return true;
     }
+
+    /* A call that waits keeps the count of failures plus one in `done`, and ends with the next failure. */
     if (call->done != 0 && call->done != 1 + mount->lease.failures) {
         call->result.status = mount->lease.status;
         call_finish(call, ENOLCK);
         return false;
     }
+
     if (!mount->lease.is_wanted) {
         client_op_free(mount->lease.request); /* the renewal of a lease that has ended */
         mount->lease.request = NULL;
@@ -115,21 +122,22 @@ static void owner_remove(struct mount_file *file, struct lock_owner *owner) {
 
 /* A lock that the mount cannot record could never be released, so it gives up the lease instead. */
 static int owner_add(struct mount_call *call) {
-    const struct fs_lock *l = &call->asked.lock;
+    const struct fs_lock *lock = &call->sent.lock;
     struct mount_file *file = call->file;
-    struct lock_owner *owner = owner_find(file, l->owner, l->is_flock);
+    struct lock_owner *owner = owner_find(file, lock->owner, lock->is_flock);
+
     if (!owner) {
         owner = calloc(1, sizeof(*owner));
         if (!owner) {
-            mount_lease_ended(call->mount, l->lease);
+            mount_lease_ended(call->mount, lock->lease);
             return ENOLCK;
         }
         LIST_INSERT_HEAD(&file->owners, owner, link);
     }
-    owner->owner = l->owner;
-    owner->is_flock = l->is_flock;
+    owner->owner = lock->owner;
+    owner->is_flock = lock->is_flock;
     owner->handle = call->in.handle;
-    file->lease = l->lease;
+    file->lease = lock->lease;
     return 0;
 }
 
@@ -139,7 +147,7 @@ static bool has_turn(struct mount_call *call) {
     const struct mount_call *other;
     LIST_FOREACH(other, &call->mount->calls, link) {
         const bool releases = other->in.kind == SHOAL_FS_RELEASE && other->in.handle->calls == 1;
-        const bool locks = other->in.kind == SHOAL_FS_LOCK && other->is_asking && other->asked.op == FS_LOCK;
+        const bool locks = other->in.kind == SHOAL_FS_LOCK && other->is_requesting && other->sent.op == FS_LOCK;
         const bool conflicts = call->in.kind == SHOAL_FS_LOCK ? releases : locks;
         if (other->file == call->file && conflicts) {
             call->waits = true;
@@ -168,12 +176,12 @@ static struct fs_request lock_request(const struct mount_call *call, enum fs_op 
 void test_lock_step(struct mount_call *call) {
     const struct fs_request request = lock_request(call, FS_TEST_LOCK, &call->in.lock);
     if (call_get(call, &request)) {
-        const struct fs_lock *l = &call->response->lock;
-        call->result.lock = (struct shoal_fs_lock){.first = l->first,
-                                                   .last = l->last,
-                                                   .pid = l->lease == call->asked.lock.lease ? l->pid : 0,
-                                                   .mode = l->mode,
-                                                   .is_flock = l->is_flock};
+        const struct fs_lock *lock = &call->response->lock;
+        call->result.lock = (struct shoal_fs_lock){.first = lock->first,
+                                                   .last = lock->last,
+                                                   .pid = lock->lease == call->sent.lock.lease ? lock->pid : 0,
+                                                   .mode = lock->mode,
+                                                   .is_flock = lock->is_flock};
         call_finish(call, 0);
     }
 }
@@ -182,25 +190,26 @@ void test_lock_step(struct mount_call *call) {
 static bool unlock(struct mount_call *call, const struct shoal_fs_lock *lock) {
     struct mount_file *file = call->file;
     const struct fs_request request = lock_request(call, FS_LOCK, lock);
-    if (!call->is_asking && !owner_find(file, lock->owner, lock->is_flock)) {
+
+    if (!call->is_requesting && !owner_find(file, lock->owner, lock->is_flock)) {
         return true;
     }
     if (!call_sync(call, file)) {
         return false;
     }
-    if (!call->is_asking && file->lease == 0) {
+    if (!call->is_requesting && file->lease == 0) {
         return true;
     }
-    if (!call_ask(call, &request)) {
+    if (!call_send(call, &request)) {
         return false;
     }
     if (call->response->refusal == FS_LEASE_ENDED) {
-        mount_lease_ended(call->mount, call->asked.lease);
+        mount_lease_ended(call->mount, call->sent.lease);
     } else if (call->response->refusal != FS_OK && call->response->refusal != FS_NO_INODE) {
         call_finish(call, mount_errno(0, call->response->refusal));
         return false;
-    } else if (call->asked.lock.first == 0 && call->asked.lock.last >= INT64_MAX) {
-        owner_remove(file, owner_find(file, call->asked.lock.owner, call->asked.lock.is_flock));
+    } else if (call->sent.lock.first == 0 && call->sent.lock.last >= INT64_MAX) {
+        owner_remove(file, owner_find(file, call->sent.lock.owner, call->sent.lock.is_flock));
     }
     return true;
 }
@@ -214,9 +223,10 @@ static void pause_waiter(struct mount_call *call) {
 
 static void lock_responded(struct mount_call *call) {
     const struct fs_response *response = call->response;
-    const bool has_ended = response->refusal == FS_LEASE_ENDED || call->asked.lease != call->mount->lease.id;
+    const bool has_ended = response->refusal == FS_LEASE_ENDED || call->sent.lease != call->mount->lease.id;
+
     if (has_ended) {
-        mount_lease_ended(call->mount, call->asked.lease);
+        mount_lease_ended(call->mount, call->sent.lease);
         call->done = 0;
         client_op_schedule(&call->op);
     } else if (response->refusal == FS_LOCKED && (call->in.flags & SHOAL_FS_WAIT)) {
@@ -224,9 +234,10 @@ static void lock_responded(struct mount_call *call) {
     } else if (response->refusal != FS_OK) {
         call_finish(call, mount_errno(0, response->refusal));
     } else {
-        const struct fs_inode inode = mount_learn(call->mount, &response->inode, call->asked_ms, 0);
+        const struct fs_inode inode = mount_learn(call->mount, &response->inode, call->sent_ms, 0);
         call_describe(call, &inode, false);
-        call_finish(call, owner_add(call));
+        const int error = owner_add(call);
+        call_finish(call, error);
     }
 }
 
@@ -268,14 +279,20 @@ void lock_step(struct mount_call *call) {
         }
         return;
     }
-    if (call->resume_ms != 0 && !wait_for_lock(call)) {
-        return;
+
+    if (call->resume_ms != 0) {
+        if (!wait_for_lock(call)) {
+            return;
+        }
     }
-    if (!call->is_asking && !prepare_lock(call)) {
-        return;
+    if (!call->is_requesting) {
+        if (!prepare_lock(call)) {
+            return;
+        }
     }
+
     const struct fs_request request = lock_request(call, FS_LOCK, &call->in.lock);
-    if (call_ask(call, &request)) {
+    if (call_send(call, &request)) {
         mount_wake(call->mount);
         lock_responded(call);
     }
@@ -286,8 +303,10 @@ void lock_step(struct mount_call *call) {
 void close_step(struct mount_call *call) {
     enum { UNLOCKING, SYNCING };
     const struct shoal_fs_lock all = {.owner = call->in.lock.owner, .last = UINT64_MAX};
-    if (call->stage == UNLOCKING && !unlock(call, &all)) {
-        return;
+    if (call->stage == UNLOCKING) {
+        if (!unlock(call, &all)) {
+            return;
+        }
     }
     call->stage = SYNCING;
     if (call->in.handle->writes) {
@@ -308,14 +327,19 @@ static const struct lock_owner *owner_of_handle(const struct shoal_fs_handle *ha
 /* Commits the handle's writes and releases its locks. Returns false while it waits, and after a failure. */
 static bool prepare_release(struct mount_call *call) {
     const struct shoal_fs_handle *handle = call->in.handle;
-    if (handle->writes && !call_sync(call, handle->file)) {
-        return false;
+    if (handle->writes) {
+        if (!call_sync(call, handle->file)) {
+            return false;
+        }
     }
-    if (!call->is_asking && !has_turn(call)) {
-        return false;
+    if (!call->is_requesting) {
+        if (!has_turn(call)) {
+            return false;
+        }
     }
+
     for (;;) {
-        if (!call->is_asking) {
+        if (!call->is_requesting) {
             const struct lock_owner *owner = owner_of_handle(handle);
             if (!owner) {
                 return true;
@@ -338,8 +362,11 @@ void release_step(struct mount_call *call) {
     if (call->waits) {
         return;
     }
-    if (file && !prepare_release(call)) {
-        return;
+
+    if (file) {
+        if (!prepare_release(call)) {
+            return;
+        }
     }
     const int error = handle->error;
     call->result.status = handle->status;

@@ -30,6 +30,7 @@ static void send_keep(struct mount *mount) {
         put_u64(number, file->inode.number);
         buf_append(&list, number, sizeof(number));
     }
+
     const struct fs_request request = {.op = FS_KEEP, .data = fs_bytes_of(&list)};
     if (!list.error) {
         mount->keep.request = mount_request(mount, &mount->op, &request);
@@ -44,6 +45,7 @@ static void keep_responded(struct mount *mount) {
     const struct fs_response *response = NULL;
     struct fs_usage usage = {0};
     int rc = mount_response(mount, mount->keep.request, &response);
+
     if (mount->keep.is_change && rc == 0) {
         mount->keep.has_orphans |= response->number > 0;
     } else if (mount->keep.is_change) {
@@ -52,6 +54,7 @@ static void keep_responded(struct mount *mount) {
         mount->keep.has_orphans |= usage.orphanings != mount->keep.orphanings;
         mount->keep.orphanings = usage.orphanings;
     }
+
     client_op_free(mount->keep.request);
     mount->keep.request = NULL;
     mount->keep.is_change = !mount->keep.is_change && mount->keep.has_orphans && mount->now.files > 0;
@@ -72,6 +75,7 @@ static uint64_t keep_step(struct mount *mount) {
         mount->keep.due_ms = 0;
         return CLIENT_NEVER;
     }
+
     if (mount->keep.due_ms != 0 && now >= mount->keep.due_ms) {
         mount->keep.is_change = false;
         mount->keep.request = mount_request(mount, &mount->op, &(const struct fs_request){.op = FS_USAGE});
@@ -116,7 +120,12 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
     TAILQ_INIT(&mount->cached);
     mount->options = *options;
     mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
-    if (!mount->slots || (options->is_flat && !flat_init(mount))) {
+    bool has_memory = mount->slots != NULL;
+    if (has_memory && options->is_flat) {
+        has_memory = flat_init(mount);
+    }
+
+    if (!has_memory) {
         client_op_fail_as(&mount->op, NULL);
     } else if (name_set_bucket(&name, bucket, strlen(bucket)) != 0) {
         client_op_fail(&mount->op, ERR_INVALID, "invalid bucket name: use at most 63 of a-z, 0-9, '.' and '-'");
@@ -210,8 +219,10 @@ static bool lacks_locks(const struct shoal_fs_call *in) {
 
 /* Returns a value of errno. */
 static int check_call(const struct mount *mount, const struct shoal_fs_call *in) {
-    if (in->kind >= sizeof(kinds) / sizeof(kinds[0]) || in->lock.mode > SHOAL_FS_EXCLUSIVE ||
-        (in->data_size > 0 && !in->data)) {
+    if (in->kind >= sizeof(kinds) / sizeof(kinds[0]) || in->lock.mode > SHOAL_FS_EXCLUSIVE) {
+        return EINVAL;
+    }
+    if (in->data_size > 0 && !in->data) {
         return EINVAL;
     }
     if (needs(in, NEEDS_HANDLE) && !has_valid_handles(in)) {
@@ -245,10 +256,15 @@ static void call_stop(struct client_op *op) {
     struct shoal_fs_handle *const handles[] = {call->in.handle, call->in.to_handle};
     LIST_REMOVE(call, link);
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++) {
-        if (handles[i] && --handles[i]->calls == 1) {
+        if (!handles[i]) {
+            continue;
+        }
+        handles[i]->calls--;
+        if (handles[i]->calls == 1) {
             mount_wake(call->mount); /* the other call may be the handle's release */
         }
     }
+
     if (call->in.kind == SHOAL_FS_LOCK || call->in.kind == SHOAL_FS_RELEASE || call->in.kind == SHOAL_FS_READ) {
         mount_wake(call->mount); /* another one may have waited for its turn */
     }
@@ -298,6 +314,7 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
     LIST_INSERT_HEAD(&m->calls, c, link);
     buf_init(&c->data, SIZE_MAX);
     buf_init(&c->out, SIZE_MAX);
+
     int rc = check_call(m, call);
     if (mount->status != CLIENT_PENDING) {
         client_op_fail_as(&c->op, mount);

@@ -5,9 +5,9 @@
 
 /* Returns the inode of the response. */
 static struct fs_inode learn_all(struct mount_call *call) {
-    (void)mount_learn(call->mount, &call->response->directory, call->asked_ms, 0);
-    (void)mount_learn(call->mount, &call->response->replaced, call->asked_ms, 0);
-    return mount_learn(call->mount, &call->response->inode, call->asked_ms, 0);
+    (void)mount_learn(call->mount, &call->response->directory, call->sent_ms, 0);
+    (void)mount_learn(call->mount, &call->response->replaced, call->sent_ms, 0);
+    return mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
 }
 
 /* If the inode has lost a name since the response, it may be this one. */
@@ -30,14 +30,19 @@ void readlink_step(struct mount_call *call) {
     struct fs_request request = call_request(call, FS_GETATTR);
     struct fs_patch target = {0};
     request.flags = FS_WITH_DATA;
-    if (call_get(call, &request)) {
-        struct space_bytes patches = call->response->data;
-        const bool is_link = (call->response->inode.mode & FS_TYPE) == FS_SYMLINK && fs_patches_valid(patches) &&
-                             fs_patches_next(&patches, &target);
-        call->result.data = target.bytes;
-        call->result.data_size = target.size;
-        call_finish(call, is_link ? 0 : EINVAL);
+    if (!call_get(call, &request)) {
+        return;
     }
+
+    struct space_bytes patches = call->response->data;
+    const bool is_link = (call->response->inode.mode & FS_TYPE) == FS_SYMLINK;
+    bool has_target = false;
+    if (is_link && fs_patches_valid(patches)) {
+        has_target = fs_patches_next(&patches, &target);
+    }
+    call->result.data = target.bytes;
+    call->result.data_size = target.size;
+    call_finish(call, has_target ? 0 : EINVAL);
 }
 
 void make_step(struct mount_call *call) {
@@ -53,6 +58,7 @@ void make_step(struct mount_call *call) {
     if (!call_get(call, &request)) {
         return;
     }
+
     const struct fs_inode inode = learn_all(call);
     if (opens) {
         const int rc = call_open(call, &inode);
@@ -82,9 +88,9 @@ void link_step(struct mount_call *call) {
 
 /* The caller updates its own names after its own change. */
 static void note_own_move(struct mount *mount, const struct fs_inode *inode) {
-    struct mount_slot *s = slot_find(mount, inode->number);
-    if (s && s->named_moves + 1 == inode->moves) {
-        s->named_moves++;
+    struct mount_slot *slot = slot_find(mount, inode->number);
+    if (slot && slot->named_moves + 1 == inode->moves) {
+        slot->named_moves++;
     }
 }
 
@@ -106,7 +112,7 @@ void remove_step(struct mount_call *call) {
 /* A file's writes are committed before it gets its new name, because many programs rename without fsync. For the same
  * reason, their failure ends the call. */
 static bool source_is_committed(struct mount_call *call) {
-    if (!call->file || call->is_asking) {
+    if (!call->file || call->is_requesting) {
         return true;
     }
     if (!call_sync(call, call->file)) {

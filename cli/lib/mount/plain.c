@@ -10,8 +10,8 @@ void read_xattr_step(struct mount_call *call) {
     const struct fs_inode *cached = call_cached_inode(call);
     if (cached && cached->xattr_bytes == 0) {
         call_finish(call, lists ? 0 : ENODATA);
-    } else if (call_ask(call, &request)) {
-        (void)mount_learn(call->mount, &call->response->inode, call->asked_ms, 0);
+    } else if (call_send(call, &request)) {
+        (void)mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
         call->result.data = call->response->data.bytes;
         call->result.data_size = call->response->data.size;
         call_finish(call, mount_errno(0, call->response->refusal));
@@ -25,19 +25,19 @@ void change_xattr_step(struct mount_call *call) {
     if (request.data.size > FS_XATTR_VALUE_MAX) {
         call_finish(call, E2BIG);
     } else if (call_get(call, &request)) {
-        (void)mount_learn(call->mount, &call->response->inode, call->asked_ms, 0);
+        (void)mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
         call_finish(call, 0);
     }
 }
 
 void usage_step(struct mount_call *call) {
-    struct fs_usage u = {0};
+    struct fs_usage usage = {0};
     if (call_get(call, &(const struct fs_request){.op = FS_USAGE})) {
-        int rc = schema_decode(&fs_usage_schema, call->response->data.bytes, call->response->data.size, &u);
-        call->result.usage.inodes = u.inodes;
-        call->result.usage.bytes = u.bytes;
-        call->result.usage.inodes_max = u.inodes_max;
-        call->result.usage.bytes_max = u.bytes_max;
+        int rc = schema_decode(&fs_usage_schema, call->response->data.bytes, call->response->data.size, &usage);
+        call->result.usage.inodes = usage.inodes;
+        call->result.usage.bytes = usage.bytes;
+        call->result.usage.inodes_max = usage.inodes_max;
+        call->result.usage.bytes_max = usage.bytes_max;
         call_finish(call, rc ? EIO : 0);
     }
 }
@@ -64,12 +64,14 @@ void snapshots_step(struct mount_call *call) {
         return;
     }
     struct rows_reader rows = fs_rows(&fs_snapshot_schema, call->response->data, call->response->number);
-    for (; rows_next(&rows, &row) == 0; call->result.number++) {
-        struct shoal_fs_snapshot s = {
+    while (rows_next(&rows, &row) == 0) {
+        struct shoal_fs_snapshot snapshot = {
             .number = row.epoch, .created_ms = row.created_ms, .inodes = row.inodes, .bytes = row.bytes};
-        memcpy(s.name, row.name, sizeof(s.name));
-        buf_append(&call->out, &s, sizeof(s));
+        memcpy(snapshot.name, row.name, sizeof(snapshot.name));
+        buf_append(&call->out, &snapshot, sizeof(snapshot));
+        call->result.number++;
     }
+
     call->result.snapshots = (const void *)call->out.bytes;
     if (call->out.error) {
         call_finish(call, ENOMEM);

@@ -29,7 +29,7 @@ static struct cached_block *load(struct mount_file *file, uint64_t index) {
 
 /* If the response shows a newer content, the file's other blocks are dropped. While a commit runs, the next content is
  * taken to be its own; its response will show otherwise. */
-static void loaded(struct cached_block *block) {
+static void block_loaded(struct cached_block *block) {
     struct mount_file *file = block->file;
     const struct fs_response *response = NULL;
     int rc = mount_response(file->mount, block->load, &response);
@@ -48,8 +48,11 @@ static void loaded(struct cached_block *block) {
         return;
     }
     block->patches = response->data;
-    if (response->inode.number == file->inode.number &&
-        response->inode.content > file->inode.content + (file->commit != NULL)) {
+
+    const uint64_t own_changes = file->commit ? 1 : 0;
+    if (response->inode.number == file->inode.number && response->inode.content > file->inode.content + own_changes) {
+        /* Outside the list, this block survives the drop. */
+
         LIST_REMOVE(block, file_link);
         (void)mount_learn(file->mount, &response->inode, 0, 0);
         LIST_INSERT_HEAD(&file->cached, block, file_link);
@@ -59,7 +62,7 @@ static void loaded(struct cached_block *block) {
 void loads_step(struct mount_file *file) {
     for (struct cached_block *block = LIST_FIRST(&file->cached); block; block = LIST_NEXT(block, file_link)) {
         if (!block->is_loaded && block->load->status != CLIENT_PENDING) {
-            loaded(block);
+            block_loaded(block);
             mount_wake(file->mount);
         }
     }

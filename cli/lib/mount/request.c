@@ -16,33 +16,36 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
     if (mount->flat) {
         return flat_request(mount, parent, request, retry_ms);
     }
+
     struct client_message message = {.u.fs = {client_text_of(mount->bucket), *request}};
-    struct client_call_params p = {
+    struct client_call_params params = {
         .request = &message, .verb = "bucket", .borrows_body = request->op == FS_STORE, .retry_ms = retry_ms};
     if (fs_is_query(request) || request->op == FS_READ) {
         message.kind = CLIENT_FS_QUERY;
-        p.effect = CLIENT_EFFECT_NONE;
+        params.effect = CLIENT_EFFECT_NONE;
     } else {
         message.kind = request->op == FS_STORE ? CLIENT_FS_STORE : CLIENT_FS_CHANGE;
-        p.effect = fs_is_change(request) ? CLIENT_EFFECT_ONCE : CLIENT_EFFECT_IDEMPOTENT;
-        p.body_bytes = &request->data;
+        params.effect = fs_is_change(request) ? CLIENT_EFFECT_ONCE : CLIENT_EFFECT_IDEMPOTENT;
+        params.body_bytes = &request->data;
     }
 
     message.u.fs.request.data = (struct space_bytes){0};
     message.u.fs.request.snapshot = mount->options.snapshot;
     if (request->op == FS_RENEW) {
         const struct client_timeouts brief = client_lease_timeouts(FS_LEASE_MS);
-        p.idle_timeout_ms = brief.idle_timeout_ms;
-        p.failover_ms = brief.failover_ms;
-        p.retry_ms = brief.retry_ms;
+        params.idle_timeout_ms = brief.idle_timeout_ms;
+        params.failover_ms = brief.failover_ms;
+        params.retry_ms = brief.retry_ms;
     }
     if (request->op == FS_REMOVE) {
         mount->space_due_ms = mount_now_ms(mount) + FREED_MS;
     } else {
-        p.space_due_ms = mount->space_due_ms;
+        params.space_due_ms = mount->space_due_ms;
     }
-    mount->changes += fs_is_change(request);
-    return client_call(mount->op.client, parent, &p);
+    if (fs_is_change(request)) {
+        mount->changes++;
+    }
+    return client_call(mount->op.client, parent, &params);
 }
 
 static int take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
@@ -54,12 +57,15 @@ static int take_response(struct mount *mount, struct client_op *request, const s
         *ret_response = flat_response(request);
         return 0;
     }
+
     const struct client_message *message = NULL;
     TRY(client_call_next(request, &message, NULL));
     if (message->kind != CLIENT_FS_REPLY) {
         return ERR_PROTOCOL;
     }
-    mount->changes += request->changes;
+    if (request->changes) {
+        mount->changes++;
+    }
     *ret_response = &message->u.fs_response;
     return 0;
 }
@@ -114,9 +120,11 @@ void mount_wake(struct mount *mount) {
 void mount_lease_ended(struct mount *mount, uint64_t lease) {
     struct mount_file *file;
     struct shoal_fs_handle *handle;
+
     if (mount->lease.id == lease) {
         mount->lease.id = 0;
     }
+
     LIST_FOREACH(file, &mount->files, link) {
         if (lease == 0 || file->lease != lease) {
             continue;
@@ -150,21 +158,22 @@ void call_fail(struct mount_call *call, int status) {
     call_finish(call, mount_errno(status, FS_OK));
 }
 
-bool call_ask(struct mount_call *call, const struct fs_request *request) {
-    if (!call->is_asking) {
+bool call_send(struct mount_call *call, const struct fs_request *request) {
+    if (!call->is_requesting) {
         client_op_free(call->request);
         call->request = mount_request(call->mount, &call->op, request);
-        call->is_asking = true;
-        call->asked = *request;
-        call->asked_ms = mount_now_ms(call->mount);
+        call->is_requesting = true;
+        call->sent = *request;
+        call->sent_ms = mount_now_ms(call->mount);
     }
     if (call->request && call->request->status == CLIENT_PENDING) {
         return false;
     }
-    call->is_asking = false;
+
+    call->is_requesting = false;
     int rc = mount_response(call->mount, call->request, &call->response);
     if (client_is_node_failure(rc)) {
-        mount_lease_ended(call->mount, call->asked.lease);
+        mount_lease_ended(call->mount, call->sent.lease);
     }
     if (rc != 0) {
         call_fail(call, rc);
@@ -173,7 +182,7 @@ bool call_ask(struct mount_call *call, const struct fs_request *request) {
 }
 
 bool call_get(struct mount_call *call, const struct fs_request *request) {
-    if (!call_ask(call, request)) {
+    if (!call_send(call, request)) {
         return false;
     }
     if (call->response->refusal != FS_OK) {

@@ -27,7 +27,8 @@ static bool buffer(struct mount_call *call, uint64_t offset, const uint8_t *byte
 }
 
 void write_step(struct mount_call *call) {
-    const bool is_first_step = call->stage++ == 0;
+    const bool is_first_step = call->stage == 0;
+    call->stage++;
     if (is_first_step && (call->in.flags & SHOAL_FS_APPEND)) {
         const uint64_t end = file_inode(call->file).size;
         call->result.stat.inode = call->in.inode;
@@ -42,21 +43,27 @@ void write_step(struct mount_call *call) {
 }
 
 static void content_changed(struct mount_call *call, struct mount_file *file, bool is_changed) {
-    (void)mount_learn(call->mount, &call->response->inode, call->asked_ms, is_changed);
+    (void)mount_learn(call->mount, &call->response->inode, call->sent_ms, is_changed);
     blocks_drop(file);
 }
 
 /* Writes zeros to a range within one block. */
 static bool zero(struct mount_call *call, uint64_t from, uint64_t to) {
-    if (from < to && call->data.size == 0 && buf_extend(&call->data, FS_BLOCK)) {
-        memset(call->data.bytes, 0, FS_BLOCK);
+    if (from < to && call->data.size == 0) {
+        uint8_t *zeros = buf_extend(&call->data, FS_BLOCK);
+        if (zeros) {
+            memset(zeros, 0, FS_BLOCK);
+        }
     }
     if (call->data.error) {
         call_finish(call, ENOMEM);
         return false;
     }
-    if (from < to && !buffer(call, from, call->data.bytes, to - from)) {
-        return false;
+
+    if (from < to) {
+        if (!buffer(call, from, call->data.bytes, to - from)) {
+            return false;
+        }
     }
     call->done = 0;
     return true;
@@ -71,6 +78,7 @@ void punch_step(struct mount_call *call) {
     const uint64_t first = (from + FS_BLOCK - 1) / FS_BLOCK * FS_BLOCK;
     const uint64_t end = to / FS_BLOCK * FS_BLOCK;
     struct fs_request request = call_request(call, FS_PUNCH);
+
     request.lease = call->file->lease;
     request.offset = first;
     request.length = end > first ? end - first : 0;
@@ -116,10 +124,13 @@ void copy_step(struct mount_call *call) {
                                        .to_inode = call->file->inode.number,
                                        .to_offset = call->in.offset,
                                        .length = call->in.length};
-    if (request.offset % FS_BLOCK != 0 || request.to_offset % FS_BLOCK != 0 || target == call->file) {
+    const bool is_unaligned = request.offset % FS_BLOCK != 0 || request.to_offset % FS_BLOCK != 0;
+
+    if (is_unaligned || target == call->file) {
         call_finish(call, request.to_offset >= file_inode(call->file).size ? 0 : EOPNOTSUPP);
         return;
     }
+
     if (call->stage == SYNCING_SOURCE) {
         if (!call_sync(call, call->file)) {
             return;
@@ -130,6 +141,7 @@ void copy_step(struct mount_call *call) {
     if (!call_sync(call, target)) {
         return;
     }
+
     if (call_get(call, &request)) {
         content_changed(call, target, call->response->number > 0);
         call->result.number = call->response->number;
