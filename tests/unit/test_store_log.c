@@ -703,6 +703,16 @@ static void test_the_row_of_gaps_keeps_its_layout_and_may_be_missing(void **stat
     store_close(p->store);
     open_corrupt(p->dir, 0, 0, &p->store);
     expect_one(p->store, TABLE_LOG, "first", "1");
+    store_close(p->store);
+
+    /* Such a release also leaves an existing row outdated. Its loss is then reported again, until it is settled. */
+    assert_int_equal(open_lmdb(p->dir, MAP_SIZE, &p->store), 0);
+    put_one(p->store, TABLE_LOG, "gaps", "");
+    store_close(p->store);
+    open_corrupt(p->dir, 2, 3, &p->store);
+    settle_and_close(p->store);
+    open_corrupt(p->dir, 0, 0, &p->store);
+    expect_one(p->store, TABLE_LOG, "first", "1");
 }
 
 static void test_two_files_of_one_segment_are_reported(void **state) {
