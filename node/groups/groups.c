@@ -22,7 +22,9 @@ static void review_chunks(struct timer *timer) {
 }
 
 static void review_replicas(struct timer *timer) {
-    log_length_review(CONTAINER(timer, struct groups, membership.timer));
+    struct groups *g = CONTAINER(timer, struct groups, membership.timer);
+    admission_review(g);
+    log_length_review(g);
     membership_fire(timer);
 }
 

@@ -650,10 +650,12 @@ void watch_begin(struct groups *g, enum watch_kind kind);
 enum disk_level admission_level_of(const struct groups *g, uint32_t node);
 /* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
+/* Resigns the leadership of each group whose quorum has no space for the entries that this node has accepted. */
+void admission_review(struct groups *g);
 /* Returns how many entries of an append the follower has space for. */
 uint32_t admission_entries(struct replica *r, const struct raft_message *message);
-/* Whether the reachable voters have no majority without this follower, and its disk has more than the reserve of
- * purges. It must then catch up, or the group could not even remove files. */
+/* Whether the voters that accept entries have no majority without this follower, and its disk has more than the reserve
+ * of purges. It must then catch up, or the group could not even remove files. */
 bool admission_is_indispensable(const struct replica *r);
 
 /* replica_request.c. replica_query_new returns NULL if it is out of memory. */

@@ -2,8 +2,8 @@
  * once the client has acknowledged it or has been idle for a day. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/apply_internal.h"
 #include "crypto/minmax.h"
+#include "node/machine/command_row_internal.h"
 
 #define CLIENT_IDLE_MS (24ull * 60 * 60 * 1000) /* The rows of a client that is idle for longer may be deleted. */
 #define RESPONSES_DROP_MAX 1024 /* Limit on the results that one command deletes; later commands delete the rest. */
@@ -151,3 +151,24 @@ int machine_client_record(struct apply_context *context, const struct command *c
     }
     return 0;
 }
+
+/* ---- WITHDRAW ---- */
+
+/* It takes the client and seq of a command that the disks have no space for. If an attempt of that command was applied,
+ * this one counts as its retry, and gets its result. Otherwise this refusal becomes the result of all later attempts.
+ */
+static int withdraw(struct apply_context *context, const struct command *command, struct command_result *result) {
+    (void)context;
+    (void)command;
+    result->status = ERR_NO_SPACE;
+    return 0;
+}
+
+static bool withdraw_belongs(const struct machine_arc *arc, const struct command *command) {
+    return !arc->root && command->client != 0;
+}
+
+static const struct field withdraw_fields[] = {F_UINT(struct command, u.withdrawn)};
+
+const struct command_row command_withdraw = {COMMAND_FIELDS(withdraw_fields), .belongs = withdraw_belongs,
+                                             .apply = withdraw};

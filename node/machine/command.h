@@ -122,7 +122,8 @@ enum name_removal {
     X(FEED, feed)                     /* starts, trims or stops one partition's part of a feed; idempotent */          \
     X(FS, fs)                         /* changes the tree of a bucket with the layout fs */                            \
     X(CLIENT_SET, client_set)         /* replaces the rights of a remote client */                                     \
-    X(CLIENT_SEEN, client_seen)       /* notes that a remote client is connected; idempotent */
+    X(CLIENT_SEEN, client_seen)       /* notes that a remote client is connected; idempotent */                        \
+    X(WITHDRAW, withdraw)             /* refuses the command with the same client and seq, unless it was applied */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -262,6 +263,7 @@ struct command {
             uint64_t bytes_max;
             bool removes; /* Remove the space, which must be empty. */
         } space_set;
+        uint32_t withdrawn;        /* WITHDRAW: the kind of the other command, for readers of the log. */
         uint32_t era;              /* SPACE_ERA and ERA_RAISE. For SPACE_ERA it must exceed all earlier eras. */
         struct fence_entry loaded; /* FENCE_LOAD */
         struct feed_request feed;

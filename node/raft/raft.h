@@ -169,6 +169,7 @@ enum raft_event_kind {
     RAFT_EV_TOMBSTONED,    /* a replica's node reports that the replica is tombstoned; see below */
     RAFT_EV_MISSING,       /* this replica's missing state has changed; see below */
     RAFT_EV_TRANSFER,      /* transfers leadership to a replica (thesis §3.10); see below */
+    RAFT_EV_RESIGN,        /* steps down in favour of a replica whose log may be shorter; see below */
     RAFT_EV_CAMPAIGN       /* starts an election at once; for a new single-voter group, and tests */
 };
 
@@ -196,6 +197,10 @@ enum raft_event_kind {
  * the target is another voter. A leader with missing state need not be settled: a committed entry of its term and no
  * other transfer suffice. Proposals get ERR_BUSY until the target has caught up and campaigned, or an election timeout
  * has passed.
+ *
+ * RAFT_EV_RESIGN: the leader makes the voter `transfer` campaign at once, and becomes a follower. That voter wins only
+ * if a majority has no newer log (§5.4.1), and then replaces the uncommitted entries that it lacks. Fails with
+ * ERR_NOT_LEADER, and with ERR_INVALID unless the target is another voter.
  */
 struct raft_event {
     enum raft_event_kind kind;

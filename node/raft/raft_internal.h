@@ -288,6 +288,7 @@ void raft_on_snapshot_sent(struct raft *r, uint64_t replica, uint64_t index, boo
 void raft_on_unreachable(struct raft *r, uint32_t node);
 int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_update *out);
 int raft_on_transfer(struct raft *r, uint64_t to);
+int raft_on_resign(struct raft *r, uint64_t to, struct raft_update *out);
 int raft_leader_tick(struct raft *r, struct raft_update *out);
 bool raft_leader_settled(const struct raft *r); /* see RAFT_EV_CONFIG in raft.h */
 void raft_leader_rest(struct raft *r);          /* stops the heartbeat timer if the group is idle, or restarts it */

@@ -379,6 +379,18 @@ static void send_timeout_now(struct raft *r, const struct raft_peer *peer, struc
     r->lease_void = true; /* this message overrides leader stickiness, however late it arrives */
 }
 
+int raft_on_resign(struct raft *r, uint64_t to, struct raft_update *out) {
+    if (r->role != RAFT_LEADER) {
+        return ERR_NOT_LEADER;
+    }
+    if (to == r->self || !raft_config_voter(raft_chain_effective(&r->chain), to)) {
+        return ERR_INVALID;
+    }
+    send_timeout_now(r, peer_of(r, to), out);
+    raft_become_follower(r, r->hard.term, 0, 0);
+    return 0;
+}
+
 bool raft_leader_must_resign(const struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     return r->role == RAFT_LEADER && config == &r->chain.committed->config && !raft_config_joint(config) &&

@@ -268,6 +268,8 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
         return raft_on_missing(r, event->missing.missing, event->missing.index, out);
     case RAFT_EV_TRANSFER:
         return raft_on_transfer(r, event->transfer);
+    case RAFT_EV_RESIGN:
+        return raft_on_resign(r, event->transfer, out);
     case RAFT_EV_CAMPAIGN:
         if (r->role == RAFT_LEADER) {
             return 0;

@@ -51,6 +51,7 @@
     X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights") \
     X(FORWARDING, 10, "replicas that forward chunks")                      \
     X(STAGED_GAPS, 11, "staging the differences of a snapshot")            \
+    X(WITHDRAWALS, 11, "withdrawing a write from full disks")              \
     X(DISK_LEVELS, 11, "reporting the free space of followers")            \
     X(CLOCK_JUMPS, 11, "expiry by measured time")                          \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \

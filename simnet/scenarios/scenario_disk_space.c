@@ -456,12 +456,16 @@ void scenario_removal_burst(struct script *s) {
     fixture_end(d);
 }
 
-/* The quorum needs both followers for more puts than they have space for. Purges in other groups must still work. */
+/* The quorum needs a follower for more puts than it has space for. Purges in other groups must still work. Odd seeds
+ * stop the other follower, so that the leader cannot resign. */
 void scenario_put_burst(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     char name[USER_NAME_SIZE];
     fixture_run_for(d, SOON_MS);
     const uint32_t leader = fixture_leader(d, fixture_group(d, "burst 0"));
+    if (s->seed % 2 == 1) {
+        fixture_crash(d, fixture_other(d, leader, 0), SIM_CRASH_PROCESS);
+    }
     d->stage.swarm.low_on_disk = true;
     for (uint32_t node = 1; node <= 3; node++) {
         sim_disk_fill(fixture_host(d, node), node == leader ? SIM_DISK_EMPTY : NO_PURGES + MIB / 4);
@@ -509,6 +513,114 @@ void scenario_full_election(struct script *s) {
                   "the puts block the group: commit %" PRIu64 " after %" PRIu64, fixture_info(d, full, group).commit,
                   commit);
     fixture_start(d, lost);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* Finds the next name in the group. *number counts the names that were tried. */
+static void next_name_in(struct sim_fixture *d, uint32_t group, int *number, char out[USER_NAME_SIZE]) {
+    do {
+        snprintf(out, USER_NAME_SIZE, "burst %d", (*number)++);
+    } while (!d->script->failed && fixture_group(d, out) != group);
+}
+
+/* A put has either stored its file, or reported full disks and stored nothing. */
+static void expect_true_outcome(struct sim_fixture *d, const struct fixture_call *put) {
+    if (!fixture_wait_response(d, put, 60000)) {
+        script_expect(d->script, false, "a put to full disks gets no response");
+        return;
+    }
+    const int status = put->result.status;
+    script_expect(d->script, status == 0 || status == ERR_NO_SPACE, "a put to full disks returns %s", err_name(status));
+    const int rc = fixture_get(d, put->node, put->request.name);
+    script_expect(d->script, rc == (status == 0 ? 0 : ERR_NOT_FOUND), "a put returns %s, and a get then %s",
+                  err_name(status), err_name(rc));
+}
+
+/* Other programs fill a majority of the disks, and the leader accepts more puts than even their reserves hold. Even
+ * seeds have five replicas, of which a second one stores the puts. */
+void scenario_full_overrun(struct script *s) {
+    const uint32_t nodes = s->seed % 2 == 0 ? 5 : 3;
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = nodes, .replicas = nodes, .bits = 2});
+    const struct fixture_call *puts[FILES_MAX / 2];
+    char name[USER_NAME_SIZE];
+    script_require(s, fixture_put(d, 1, "first", SMALL) == 0, "a file is stored");
+    fixture_run_for(d, SOON_MS);
+    fill_all(d, NO_CHUNKS); /* The stores return their spare pages. */
+    const uint32_t group = fixture_group(d, "first"), leader = fixture_leader(d, group);
+    for (uint32_t i = 0; i <= nodes / 2; i++) {
+        sim_disk_fill(fixture_host(d, (leader + i) % nodes + 1), NO_PURGES + MIB / 2);
+    }
+    for (int i = 0, number = 0; i < FILES_MAX / 2; i++) {
+        next_name_in(d, group, &number, name);
+        puts[i] = fixture_send(d, leader, USER_PUT, name, BURST_SIZE, CLIENT_ANY);
+    }
+    fixture_run_for(d, 500);
+
+    script_expect(s, remove_one(d, leader, "first") == 0, "puts that the followers cannot store block a removal");
+    for (int i = 0; i < FILES_MAX / 2; i++) {
+        expect_true_outcome(d, puts[i]);
+    }
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* A full follower has refused a put, and then the other follower has no space even for purges. */
+void scenario_full_in_turn(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    fixture_run_for(d, SOON_MS);
+    const uint32_t leader = fixture_leader(d, fixture_group(d, "a")), full = leader % 3 + 1, fuller = full % 3 + 1;
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 40 * MIB);
+    script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails although a majority has space");
+    sim_disk_fill(fixture_host(d, fuller), NO_PURGES / 2);
+    script_expect(s, remove_one(d, leader, "a") == 0, "a put that a full follower has refused blocks a removal");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* One follower has space for puts, but not for the snapshot that it needs first. Then the other one fills up. */
+void scenario_full_lagging(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    fixture_run_for(d, SOON_MS);
+    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
+    const uint32_t lagging = leader % 3 + 1, full = lagging % 3 + 1;
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, lagging), NO_LOGS);
+    for (int i = 0, number = 0; i < FILES_MAX; i++) {
+        next_name_in(d, group, &number, name);
+        script_expect(s, fixture_put(d, leader, name, BURST_SIZE) == 0, "a put fails although a majority has space");
+    }
+    sim_disk_fill(fixture_host(d, leader), 100 * MIB); /* It has no space for a backlog. */
+    fixture_run_for(d, 3 * SOON_MS);
+    sim_disk_fill(fixture_host(d, lagging), 96 * MIB + MIB / 2);
+    sim_disk_fill(fixture_host(d, full), NO_LOGS);
+    fixture_run_for(d, 2000);
+
+    const int rc = fixture_put(d, leader, "a", SMALL);
+    script_expect(s, rc == ERR_NO_SPACE, "a put that only a reserve can hold returns %s", err_name(rc));
+    script_expect(s, remove_one(d, leader, name) == 0, "nothing can be removed from full disks");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* The first attempts wait for slow states until they time out, and the disks fill up meanwhile. */
+void scenario_full_retry(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_require(s, fixture_put(d, 1, "first", CHUNKY) == 0, "a file is stored");
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_hang_one(d, node, DISK_META, 5000);
+    }
+    const struct fixture_call *small = fixture_send(d, 1, USER_PUT, "small", SMALL, CLIENT_ABSENT);
+    const struct fixture_call *large = fixture_send(d, 1, USER_PUT, "large", CHUNKY, CLIENT_ANY);
+    fixture_run_for(d, 1000);
+    fill_all(d, NO_NAMES);
+
+    expect_true_outcome(d, small);
+    expect_true_outcome(d, large);
+    script_require(s, s->failed || small->result.status == 0, "the first attempt is applied");
     fill_all(d, SIM_DISK_EMPTY);
     fixture_end(d);
 }

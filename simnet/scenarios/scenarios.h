@@ -72,6 +72,10 @@
     X(removal_burst, "removal-burst", "a full follower applies many removals in commits that fit (I21)")               \
     X(put_burst, "put-burst", "followers that the quorum needs keep the space for purges (I21)")                       \
     X(full_election, "full-election", "a new leader commits its old entries with a nearly full follower (I21)")        \
+    X(full_overrun, "full-overrun", "puts that can never fit on the followers block no removal (I21)")                 \
+    X(full_in_turn, "full-in-turn", "a full follower catches up when the other one becomes even fuller (I21)")         \
+    X(full_lagging, "full-lagging", "no put waits for a follower whose snapshot does not fit (I21)")                   \
+    X(full_retry, "full-retry", "the disks fill up between two attempts of a put, which reports its outcome")          \
     X(last_reserve, "last-reserve", "purges and tickets work when other removals no longer fit (I21)")                 \
     X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \

@@ -32,10 +32,6 @@ fill() { # FOLDER SIZE...
             head -c $((4000000 / $#)) /dev/urandom | split -b "$size" -a 3 - "$work/batch/$size-"
         done
         run shoal 1 put -r "$work/batch" "$folder/$batch/"
-        # If a slow attempt is repeated and the disks are full by then, its outcome is unknown. A new put has a clear one.
-        if grep -q 'no quorum responded' "$work/stderr"; then
-            run shoal 1 put -r "$work/batch" "$folder/$batch/"
-        fi
         if [ "$status" -ne 0 ]; then
             grep -q 'disk full' "$work/stderr" || fail "a put fails for another reason: $(tail -n 3 "$work/stderr")"
             return

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 16)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 17)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -185,6 +185,7 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_TICKET_ADD,
          .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
         {.kind = COMMAND_ERA_RAISE, .u.era = 3},
+        {.kind = COMMAND_WITHDRAW, .u.withdrawn = COMMAND_FS},
         {.kind = COMMAND_NAME_UPDATE,
          .u.update = {named("b/k"), versioned(1), true, {.parts = UPDATE_LEGAL_HOLD, .to.system.revision = 4}}},
         {.kind = COMMAND_BUCKET_CHANGE,
@@ -437,6 +438,8 @@ static void check_late_kind(const struct command *a, const struct command *b) {
     } else if (a->kind == COMMAND_FS) {
         check_name(&a->u.fs.name, &b->u.fs.name);
         assert_true(a->u.fs.request.op == b->u.fs.request.op && a->u.fs.request.data.size == b->u.fs.request.data.size);
+    } else if (a->kind == COMMAND_WITHDRAW) {
+        assert_int_equal(a->u.withdrawn, b->u.withdrawn);
     } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {

@@ -151,6 +151,9 @@ static void golden_space_commands(struct golden *g) {
                          .u.space_set = {.name = {"locks/a", 7}, .bytes_max = 1 << 20, .removes = true}};
     golden_command(g, "space-set", &c);
     golden_command(g, "space-era", &(const struct command){.kind = COMMAND_SPACE_ERA, .u.era = 300});
+    golden_command(
+        g, "withdraw",
+        &(const struct command){.kind = COMMAND_WITHDRAW, .client = 7, .seq = 300, .u.withdrawn = COMMAND_FS});
     golden_command(g, "era-raise", &(const struct command){.kind = COMMAND_ERA_RAISE, .u.era = 300});
     c = (struct command){.kind = COMMAND_FENCE_LOAD,
                          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.token = 7}}};
@@ -624,7 +627,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 114);
+    assert_int_equal(g.count, 115);
     assert_int_equal(g.faults, 0);
 }
 
@@ -632,7 +635,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 114);
+    assert_int_equal(g.count, 115);
 }
 
 int main(void) {

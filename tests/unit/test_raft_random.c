@@ -289,7 +289,7 @@ static void disturb(struct history *h, uint64_t id) {
 
 static void transfer(struct history *h, uint64_t id) {
     const struct raft_config *config = raft_config(h->c->replicas[id].raft);
-    struct raft_event event = {.kind = RAFT_EV_TRANSFER};
+    struct raft_event event = {.kind = below(h, 4) == 0 ? RAFT_EV_RESIGN : RAFT_EV_TRANSFER};
     if (config->count > 0) {
         event.transfer = config->replicas[below(h, config->count)].id;
         h->transfers += cluster_step(h->c, id, event) == 0;

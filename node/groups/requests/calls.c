@@ -6,6 +6,7 @@
  *      │ unreachable or timed out: forget the leader, and try the next candidate after a pause
  *      │   (a leader that steps down also returns a timeout; the attempt may have succeeded)
  *      │ its node is suspected, or a newer leader is known: retry elsewhere at once
+ *      │ disk full, after an attempt that may have succeeded: see enum when_full
  *      └ deadline: ERR_UNAVAILABLE */
 #include <stdlib.h>
 
@@ -17,6 +18,13 @@
 #define WAIT_BACKOFF_MAX_MS 160
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
 #define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
+
+/* How a call continues if full disks refuse its retry, while an earlier attempt may have been applied or still be. */
+enum when_full {
+    FULL_IS_UNSURE, /* It ends with ERR_UNAVAILABLE. */
+    FULL_FAILS,     /* It ends with ERR_NO_SPACE, because the earlier attempt is harmless. */
+    FULL_WITHDRAWS  /* COMMAND_WITHDRAW, which still fits, decides the outcome. */
+};
 
 struct group_call {
     TAILQ_ENTRY(group_call) link;
@@ -35,6 +43,11 @@ struct group_call {
     bool querying;
     bool unsure; /* An earlier attempt may have been applied, so a later refusal does not prove failure. */
     int status;  /* A local error that ends the call instead of the next attempt. */
+    enum when_full when_full;
+    struct {
+        enum command_kind kind;
+        uint64_t client, seq, ack_below;
+    } head; /* Of the command, for its withdrawal. */
     groups_cb *cb;
     groups_command_cb *command_cb; /* If set, it is called instead of `cb`, with the decoded result. */
     void *ctx;
@@ -172,6 +185,42 @@ static void call_redirect(struct group_call *c, const uint8_t *body, size_t size
     call_pause(c);
 }
 
+/* Replaces the command with its withdrawal, and sends that at once. */
+static void call_withdraw(struct group_call *c) {
+    struct groups *g = c->groups;
+    const struct command withdrawal = {.kind = COMMAND_WITHDRAW,
+                                       .client = c->head.client,
+                                       .seq = c->head.seq,
+                                       .ack_below = c->head.ack_below,
+                                       .u.withdrawn = c->head.kind};
+    struct buf command;
+    buf_init(&command, PEER_BODY_MAX);
+    command_encode(&withdrawal, &command);
+    const struct group_request req = {.group = c->group, .again = true, .bytes = command.bytes, .size = command.size};
+    buf_clear(&c->body);
+    group_request_encode(&req, &c->body);
+    if (command.error || c->body.error) {
+        c->status = ERR_UNAVAILABLE;
+    }
+    buf_release(&command);
+
+    c->when_full = FULL_IS_UNSURE; /* The disks may refuse even this. */
+    timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
+}
+
+static void call_refused(struct group_call *c, int status) {
+    if (!c->unsure || c->op != OP_PROPOSE) {
+        call_finish(c, status, NULL, NULL, 0);
+        return;
+    }
+    if (status == ERR_NO_SPACE && c->when_full == FULL_WITHDRAWS) {
+        call_withdraw(c);
+        return;
+    }
+    const bool is_final = status == ERR_NO_SPACE && c->when_full == FULL_FAILS;
+    call_finish(c, is_final ? status : ERR_UNAVAILABLE, NULL, NULL, 0);
+}
+
 static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) {
     struct group_call *c = ctx;
     CHECK(c->querying); /* A cancelled attempt gets no response. */
@@ -210,10 +259,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
         call_pause(c);
         break;
     default:
-        if (c->unsure && c->op == OP_PROPOSE) {
-            status = ERR_UNAVAILABLE;
-        }
-        call_finish(c, status, NULL, NULL, 0);
+        call_refused(c, status);
     }
 }
 
@@ -310,6 +356,30 @@ void groups_propose(struct groups *g, uint32_t group, const struct buf *command,
     (void)call_begin(g, OP_PROPOSE, group, command, timeout_ms, cb, ctx);
 }
 
+/* A withdrawal is final for its idempotency key. Mounts and the clients of spaces reuse their key once there is space
+ * again, so their commands are not withdrawn. */
+static enum when_full when_full_of(const struct groups *g, const struct command *command) {
+    if (command->kind == COMMAND_REF_ADD) {
+        return FULL_FAILS; /* Its put fails, and settlement drops the reference. */
+    }
+    if (command->client == 0 || !groups_has_feature(g, FEATURE_WITHDRAWALS)) {
+        return FULL_IS_UNSURE;
+    }
+    switch (command->kind) {
+    case COMMAND_NAME_PUT:
+    case COMMAND_NAME_RM:
+    case COMMAND_NAME_RESTORE:
+        return FULL_WITHDRAWS;
+    case COMMAND_FS:
+        if (command->client == g->calls.client || command->u.fs.request.op == FS_PATH_CHANGE) {
+            return FULL_WITHDRAWS;
+        }
+        return FULL_IS_UNSURE;
+    default:
+        return FULL_IS_UNSURE;
+    }
+}
+
 static struct group_call *command_begin(struct groups *g, uint32_t group, const struct command *command,
                                         uint64_t timeout_ms, groups_command_cb *cb, void *ctx) {
     struct buf b;
@@ -317,6 +387,11 @@ static struct group_call *command_begin(struct groups *g, uint32_t group, const 
     command_encode(command, &b);
     struct group_call *call = call_begin(g, OP_PROPOSE, group, &b, timeout_ms, NULL, ctx);
     call->command_cb = cb;
+    call->when_full = when_full_of(g, command);
+    call->head.kind = command->kind;
+    call->head.client = command->client;
+    call->head.seq = command->seq;
+    call->head.ack_below = command->ack_below;
     buf_release(&b);
     return call;
 }

@@ -2,13 +2,17 @@
  *
  * A log is applied in order, so an entry that a quorum cannot store would block the removals behind it. A leader
  * therefore accepts a command only if a quorum reports space for it. A follower in the minority refuses such entries
- * before they use up its reserve. It then catches up with a snapshot, which leaves out the files that were removed. */
+ * before they use up its reserve. It then catches up with a snapshot, which leaves out the files that were removed.
+ *
+ * Reports lag behind the disks, so a leader may still accept too much. It then resigns in favour of a follower that
+ * lacks those entries, and the election discards them. If no such follower can win, the followers use their reserve. */
 #include "node/groups/internal.h"
 
 #define SPACE_OF_STATE 2
 /* Multiple of its size that an entry needs: in the log, in the state, and as table overhead. */
 #define SPACE_OF_ENTRY 3
-#define NEEDED_AFTER_MS 1000 /* If a refused entry is not committed in this time, the quorum needs this follower. */
+#define NEEDED_AFTER_MS 1000   /* If a refused entry is not committed in this time, the quorum needs this follower. */
+#define RESIGNED_AFTER_MS 6000 /* The leader runs admission_review twice in this time. */
 
 /* Returns the level from which a command with these traits is refused. */
 static enum disk_level refusal_level(unsigned traits, bool leading) {
@@ -21,6 +25,17 @@ static enum disk_level refusal_level(unsigned traits, bool leading) {
     return DISK_LEVEL_NO_ENTRIES;
 }
 
+static unsigned entry_traits(const struct raft_entry *entry) {
+    if (entry->kind != RAFT_ENTRY_COMMAND || entry->size <= STAMP_SIZE) {
+        return 0;
+    }
+    return command_traits(entry->data + STAMP_SIZE, entry->size - STAMP_SIZE);
+}
+
+static bool is_reachable(const struct groups *g, uint32_t node) {
+    return node == g->self || peers_alive(g->params.peers, node);
+}
+
 enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
     if (node == g->self) {
         return disk_level(g->params.disk, 0);
@@ -31,23 +46,38 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
 
 /* ---- on the leader ----------------------------------------------------------------------------------------------- */
 
+/* Such a follower may report free space, but it has too little to catch up. */
+static bool snapshot_was_refused(const struct replica *r, uint64_t follower) {
+    struct raft_status status;
+    if (r->refusals == 0) {
+        return false;
+    }
+    raft_status(r->raft, &status);
+    const struct raft_progress *progress = replica_progress_of(&status, follower);
+    return progress && progress->snapshot;
+}
+
 /* Returns whether the voters with this flag have a reachable majority only with nodes at `level` or beyond. */
 static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_level level) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
-    uint32_t voters = 0, reachable = 0, full = 0;
+    uint32_t voters = 0, accepting = 0, full = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         const uint32_t node = config->replicas[i].node;
         if (!(config->replicas[i].flags & flag)) {
             continue;
         }
         voters++;
-        if (node == g->self || peers_alive(g->params.peers, node)) {
-            reachable++;
-            full += admission_level_of(g, node) >= level;
+        if (!is_reachable(g, node)) {
+            continue;
+        }
+        if (admission_level_of(g, node) >= level) {
+            full++;
+        } else if (level == DISK_LEVEL_NO_ENTRIES || !snapshot_was_refused(r, config->replicas[i].id)) {
+            accepting++;
         }
     }
-    return full > 0 && 2 * (reachable - full) <= voters;
+    return full > 0 && 2 * accepting <= voters;
 }
 
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size) {
@@ -71,6 +101,60 @@ enum disk_env admission_full_env(const struct replica *r, const uint8_t *command
         return adds ? DISK_META : DISK_LOG;
     }
     return DISK_ENVS;
+}
+
+/* Returns whether the follower would win an election without the leader's vote (Raft §5.4.1). */
+static bool can_win(const struct raft_status *status, const struct raft_progress *candidate) {
+    uint32_t voters = 1, votes = 0;
+    for (uint32_t i = 0; i < status->progress_count; i++) {
+        const struct raft_progress *other = &status->progress[i];
+        if (!(other->flags & RAFT_VOTER)) {
+            continue;
+        }
+        voters++;
+        if (other->active && other->match <= candidate->match) {
+            votes++;
+        }
+    }
+    return 2 * votes > voters;
+}
+
+/* Returns whether the follower could lead removals, and its log ends just before an entry that blocks them. */
+static bool can_unblock(const struct replica *r, const struct raft_progress *follower) {
+    const bool can_lead = (follower->flags & RAFT_VOTER) && follower->active && follower->missing == RAFT_INTACT;
+    if (!can_lead || admission_level_of(r->groups, follower->node) == DISK_LEVEL_NO_ENTRIES) {
+        return false;
+    }
+    const struct raft_entry *next = raft_entry_at(r->raft, follower->match + 1);
+    if (!next || next->index <= r->commit) {
+        return false;
+    }
+    const enum disk_level level = refusal_level(entry_traits(next), false);
+    return admission_level_of(r->groups, follower->node) >= level && quorum_is_full(r, RAFT_VOTER, level);
+}
+
+/* A wrong guess costs only an election, because no winner can lack a committed entry. */
+static void resign_if_blocked(struct replica *r) {
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    for (uint32_t i = 0; i < status.progress_count; i++) {
+        const struct raft_progress *follower = &status.progress[i];
+        if (can_unblock(r, follower) && can_win(&status, follower)) {
+            struct raft_event ev = {.kind = RAFT_EV_RESIGN, .transfer = follower->id};
+            (void)replica_step(r, &ev);
+            return;
+        }
+    }
+}
+
+void admission_review(struct groups *g) {
+    for (uint32_t i = 0; i < g->count; i++) {
+        struct replica *r = g->replicas[i];
+        const bool has_uncommitted = replica_is_leader(r) && raft_entry_at(r->raft, r->commit + 1);
+        if (has_uncommitted && !raft_config_joint(raft_config(r->raft))) {
+            resign_if_blocked(r);
+        }
+    }
 }
 
 /* ---- on a follower ----------------------------------------------------------------------------------------------- */
@@ -112,24 +196,40 @@ static bool entry_fits(const struct disk *disk, const struct raft_entry *entry, 
     if (entry->kind == RAFT_ENTRY_NOOP) {
         return true;
     }
-    const bool has_command = entry->kind != RAFT_ENTRY_CONFIG && entry->size > STAMP_SIZE;
-    unsigned traits = 0;
-    if (has_command) {
-        traits = command_traits(entry->data + STAMP_SIZE, entry->size - STAMP_SIZE);
-    }
+    const unsigned traits = entry_traits(entry);
     const enum disk_level level = disk_level(disk, traits & COMMAND_ADDS_BYTES ? pending_bytes : 0);
     return level < refusal_level(traits, false) || level < lowest;
 }
 
+/* Returns whether the full followers are a majority, so that their leader can resign in favour of one. */
+static bool leader_can_resign(const struct replica *r, uint64_t leader) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    uint32_t voters = 0, full = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (!(row->flags & RAFT_VOTER)) {
+            continue;
+        }
+        voters++;
+        const bool is_full = admission_level_of(g, row->node) >= DISK_LEVEL_NO_REPLICATION;
+        if (row->id != leader && is_reachable(g, row->node) && is_full) {
+            full++;
+        }
+    }
+    return 2 * full > voters && !raft_config_joint(config);
+}
+
 /* The leader may have accepted entries before it learned that this disk is full. */
-static bool quorum_waits_for(struct replica *r, uint64_t index, uint64_t commit) {
+static bool quorum_waits_for(struct replica *r, uint64_t index, const struct raft_message *append) {
     const uint64_t now = clock_now_ms(r->groups->params.clock);
     if (r->slow.replica != r->id || r->slow.match != index - 1) {
         r->slow.replica = r->id;
         r->slow.match = index - 1;
         r->slow.ms = now;
     }
-    return index > commit && now - r->slow.ms >= NEEDED_AFTER_MS;
+    const uint64_t wait_ms = leader_can_resign(r, append->from) ? RESIGNED_AFTER_MS : NEEDED_AFTER_MS;
+    return index > append->commit && now - r->slow.ms >= wait_ms;
 }
 
 bool admission_is_indispensable(const struct replica *r) {
@@ -138,9 +238,12 @@ bool admission_is_indispensable(const struct replica *r) {
     uint32_t voters = 0, others = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         const uint32_t node = config->replicas[i].node;
-        if (config->replicas[i].flags & RAFT_VOTER) {
-            voters++;
-            others += node != g->self && peers_alive(g->params.peers, node);
+        if (!(config->replicas[i].flags & RAFT_VOTER)) {
+            continue;
+        }
+        voters++;
+        if (node != g->self && is_reachable(g, node) && admission_level_of(g, node) < DISK_LEVEL_NO_ENTRIES) {
+            others++;
         }
     }
     return voters > 0 && 2 * others <= voters && disk_level(g->params.disk, g->log.excess) < DISK_LEVEL_ONLY_PURGES;
@@ -183,7 +286,7 @@ uint32_t admission_entries(struct replica *r, const struct raft_message *message
         return count;
     }
     const struct raft_entry *refused = message->entries[count];
-    if (!quorum_waits_for(r, refused->index, message->commit)) {
+    if (!quorum_waits_for(r, refused->index, message)) {
         return count;
     }
     /* Entries of an earlier term commit only with the leader's first entry, which follows them (Raft §5.4.2). Waiting
