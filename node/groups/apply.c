@@ -104,18 +104,19 @@ int groups_replay(struct txn *txn, const struct machine_arc *arc, const struct g
 /* Ends the batch at an entry that found corruption. The earlier entries stay applied, and this entry's result and
  * effects are discarded. The state is marked as corrupt, so nothing more is applied to it. If no other replica is
  * intact and the state returns to service, the entry is applied again. */
-static int give_up(struct txn *txn, struct apply_op *batch, const struct applied_row *before, size_t effects, int rc) {
+static int stop_at_corruption(struct txn *txn, struct apply_op *batch, const struct applied_row *before, size_t effects,
+                              int rc) {
     batch->corrupt = true;
     batch->count = (uint32_t)(before->index - batch->first);
     batch->results.size = batch->slots[batch->count].result_at;
     batch->effects.count = effects;
     batch->row = *before;
     batch->row.missing = RAFT_CORRUPT;
-    int put = applied_row_put(txn, batch->group, &batch->row);
-    if (put && rc == ERR_CORRUPT) {
+    int put_rc = applied_row_put(txn, batch->group, &batch->row);
+    if (put_rc && rc == ERR_CORRUPT) {
         return rc; /* It may concern the store's structure, not only one row. */
     }
-    return put;
+    return put_rc;
 }
 
 static int apply_run(struct txn *txn, struct disk_op *op) {
@@ -133,7 +134,7 @@ static int apply_run(struct txn *txn, struct disk_op *op) {
         int rc = apply_entry(txn, batch, batch->slots[i].entry);
         batch->slots[i].verdict = batch->effects.verdict;
         if (state_is_corruption(rc)) {
-            return give_up(txn, batch, &before, effects, rc);
+            return stop_at_corruption(txn, batch, &before, effects, rc);
         }
         if (rc) {
             return rc;
@@ -237,17 +238,23 @@ static void advance_replica(struct replica *r, struct apply_op *batch) {
     membership_applied(r, &before);
 }
 
+/* Returns whether the replica still runs, and still has the state to which the batch was applied. */
+static bool batch_is_current(const struct apply_op *batch) {
+    const struct replica *r = batch->replica;
+    return r->role != REPLICA_REMOVED && !r->groups->stopped && batch->generation == r->generation;
+}
+
 static void apply_ran(struct disk_op *op) {
     struct apply_op *batch = (struct apply_op *)op;
     struct replica *r = batch->replica;
-    bool ours = r->role != REPLICA_REMOVED && !r->groups->stopped && batch->generation == r->generation;
+    const bool is_current = batch_is_current(batch);
     CHECK(r->apply == APPLY_RUNNING);
     replica_set_apply(r, APPLY_IDLE);
 
-    if (ours && batch->row.index > r->applied) {
+    if (is_current && batch->row.index > r->applied) {
         advance_replica(r, batch);
     }
-    if (ours && r->role != REPLICA_REMOVED && batch->corrupt) {
+    if (is_current && r->role != REPLICA_REMOVED && batch->corrupt) {
         (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while applying an entry");
     }
     liveness_watch_end(r->groups, WATCH_STATE);
@@ -257,13 +264,13 @@ static void apply_ran(struct disk_op *op) {
 static void apply_done(struct disk_op *op, int status) {
     struct apply_op *batch = (struct apply_op *)op;
     struct replica *r = batch->replica;
-    bool ours = r->role != REPLICA_REMOVED && !r->groups->stopped && batch->generation == r->generation;
+    const bool is_current = batch_is_current(batch);
     uint64_t index = batch->row.index;
     CHECK(status == 0);
     release_results(batch); /* Needed if the operation was returned without running. */
     free(batch);
     replica_op_done(r);
-    if (ours && index > r->saved) {
+    if (is_current && index > r->saved) {
         CHECK(index <= r->applied);
         r->saved = index;
         struct raft_event ev = {.kind = RAFT_EV_APPLIED, .index = r->saved};
@@ -313,6 +320,7 @@ static void apply_start(struct replica *r) {
                                       .stamp_ms = r->applied_time.stamp_ms,
                                       .wall_ms = r->applied_time.wall_ms,
                                       .config = r->applied_config};
+
     buf_init(&batch->results, APPLY_RESULTS_MAX);
     for (uint32_t i = 0; i < count; i++) {
         struct raft_entry *entry = raft_entry_at(r->raft, r->applied + 1 + i);
@@ -326,6 +334,7 @@ static void apply_start(struct replica *r) {
     batch->compares = compares;
     batch->generation = r->generation;
     batch->alone = rebuild_is_last_copy(r);
+
     replica_set_apply(r, APPLY_RUNNING);
     r->ops++;
     watch_begin(g, WATCH_STATE);

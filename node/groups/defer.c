@@ -29,8 +29,8 @@ void defer_balance_soon(struct groups *g) {
 
 void defer_reconcile_soon(struct groups *g) {
     uint64_t now = clock_now_ms(g->params.clock);
-    if (g->running && !TAILQ_EMPTY(&g->reconcile.queue) &&
-        (g->reconcile.timer.slot == 0 || g->reconcile.timer.at_ms > now)) {
+    const bool is_due = g->reconcile.timer.slot != 0 && g->reconcile.timer.at_ms <= now;
+    if (g->running && !TAILQ_EMPTY(&g->reconcile.queue) && !is_due) {
         timer_start(g->params.timers, &g->reconcile.timer, now);
     }
 }
@@ -67,7 +67,7 @@ bool replica_can_apply(const struct replica *r) {
 
 /* Only its proposer waits for a deferrable entry, and can be answered at commit. Other entries have effects that are
  * awaited on every replica. */
-static bool deferrable(const struct raft_entry *entry) {
+static bool is_deferrable(const struct raft_entry *entry) {
     if (entry->kind != RAFT_ENTRY_COMMAND || entry->size < STAMP_SIZE) {
         return entry->kind == RAFT_ENTRY_NOOP;
     }
@@ -78,8 +78,11 @@ static bool deferrable(const struct raft_entry *entry) {
 static bool may_wait(struct replica *r) {
     uint64_t upto = replica_applicable_index(r);
     const struct pending *pending;
-    if (!TAILQ_EMPTY(&r->reads) || upto - r->applied >= r->groups->params.tuning.apply_max / 2) {
+    if (!TAILQ_EMPTY(&r->reads)) {
         return false;
+    }
+    if (upto - r->applied >= r->groups->params.tuning.apply_max / 2) {
+        return false; /* The batch is large enough. */
     }
 
     TAILQ_FOREACH_REVERSE(pending, &r->pending, pending_list, link) {
@@ -93,7 +96,7 @@ static bool may_wait(struct replica *r) {
 
     while (r->peeked < upto) {
         r->peeked++;
-        if (!deferrable(raft_entry_at(r->raft, r->peeked))) {
+        if (!is_deferrable(raft_entry_at(r->raft, r->peeked))) {
             return false;
         }
     }
@@ -107,7 +110,7 @@ void defer_apply_cancel(struct replica *r) {
     }
 }
 
-static void put_on(struct replica *r, struct replica_list *list) {
+static void move_to_list(struct replica *r, struct replica_list *list) {
     defer_apply_cancel(r);
     r->apply_list = list;
     TAILQ_INSERT_TAIL(list, r, apply_link);
@@ -122,10 +125,10 @@ void defer_apply(struct replica *r) {
         r->peeked = r->applied;
     }
     if (!may_wait(r)) {
-        put_on(r, &g->apply.now);
+        move_to_list(r, &g->apply.now);
         defer_flush(g);
     } else if (!r->apply_list) {
-        put_on(r, &g->apply.later);
+        move_to_list(r, &g->apply.later);
         if (g->apply.timer.slot == 0) {
             timer_start(g->params.timers, &g->apply.timer, clock_now_ms(g->params.clock) + GROUPS_APPLY_DELAY_MS);
         }
@@ -135,7 +138,7 @@ void defer_apply(struct replica *r) {
 void defer_apply_fire(struct timer *timer) {
     struct groups *g = CONTAINER(timer, struct groups, apply.timer);
     while (!TAILQ_EMPTY(&g->apply.later)) {
-        put_on(TAILQ_FIRST(&g->apply.later), &g->apply.now);
+        move_to_list(TAILQ_FIRST(&g->apply.later), &g->apply.now);
     }
     defer_flush(g);
 }

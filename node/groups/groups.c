@@ -5,6 +5,8 @@
 #include "node/groups/health/coded.h"
 #include "node/groups/internal.h"
 
+#define RECORD_NUMBER_MAX (UINT64_MAX / 2) /* A higher number is ignored, so that counting on never overflows. */
+
 static void flush_fire(struct timer *timer) {
     struct groups *g = CONTAINER(timer, struct groups, flush);
     if (g->routing.changed) {
@@ -33,6 +35,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     if (!g) {
         return ERR_NOMEM;
     }
+
     g->params = *params;
     g->flush.fire = flush_fire;
     g->reconcile.timer.fire = reconcile_fire;
@@ -58,6 +61,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     TAILQ_INIT(&g->snapshots.running);
     TAILQ_INIT(&g->snapshots.waiting);
     TAILQ_INIT(&g->calls.open_seq_order);
+
     if (raft_nodes_new(&g->nodes)) {
         free(g);
         return ERR_NOMEM;
@@ -91,7 +95,7 @@ void groups_stop(struct groups *g) {
 }
 
 void groups_free(struct groups *g) {
-    struct open_seq *s, *next;
+    struct open_seq *seq, *next;
     if (!g) {
         return;
     }
@@ -114,9 +118,9 @@ void groups_free(struct groups *g) {
         free(g->disks[i].backlog);
     }
 
-    HASH_ITER(hh, g->calls.open_seqs, s, next) {
-        HASH_DEL(g->calls.open_seqs, s);
-        free(s);
+    HASH_ITER(hh, g->calls.open_seqs, seq, next) {
+        HASH_DEL(g->calls.open_seqs, seq);
+        free(seq);
     }
     journal_release(&g->log.journal);
     routes_free(g->routes);
@@ -135,15 +139,15 @@ int groups_record_get(struct txn *txn, uint64_t *ret_count) {
 }
 
 void groups_record_raise(struct groups *g, uint64_t count) {
-    if (count > g->log.record && count < UINT64_MAX / 2) {
+    if (count > g->log.record && count < RECORD_NUMBER_MAX) {
         g->log.record = count;
     }
 }
 
 int groups_record_put(struct txn *txn, uint64_t count) {
-    uint64_t now;
-    TRY(record_number_get(txn, &now));
-    if (count <= now || count >= UINT64_MAX / 2) {
+    uint64_t stored;
+    TRY(record_number_get(txn, &stored));
+    if (count <= stored || count >= RECORD_NUMBER_MAX) {
         return 0;
     }
     return record_number_put(txn, count);
@@ -181,24 +185,25 @@ void groups_set_placement(struct groups *g, const struct members *members, const
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-static void (*const group_served[PEER_OPS])(struct groups *, struct peers_call *, const struct group_request *) = {
+static void (*const group_handlers[PEER_OPS])(struct groups *, struct peers_call *, const struct group_request *) = {
     [OP_PROPOSE] = serve_propose, [OP_QUERY] = serve_query};
 
-static void (*const replica_served[PEER_OPS])(struct groups *, struct peers_call *, const struct replica_request *) = {
+static void (*const replica_handlers[PEER_OPS])(struct groups *, struct peers_call *,
+                                                const struct replica_request *) = {
     [OP_REPLICA_CREATE] = serve_replica_create,  [OP_REPLICA_REMOVE] = serve_replica_remove,
     [OP_REPLICA_CHUNKS] = serve_replica_chunks,  [OP_REPLICA_QUERY] = serve_replica_query,
     [OP_REPLICA_DEAD] = serve_replica_dead,      [OP_REPLICA_DIGEST] = serve_replica_digest,
     [OP_REPLICA_DIFFERS] = serve_replica_differs};
 
 static int serve(struct groups *g, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
-    if (group_served[op]) {
+    if (group_handlers[op]) {
         struct group_request req;
         TRY(group_request_decode(body, size, &req));
-        group_served[op](g, call, &req);
-    } else if (replica_served[op]) {
+        group_handlers[op](g, call, &req);
+    } else if (replica_handlers[op]) {
         struct replica_request req;
         TRY(replica_request_decode(body, size, &req));
-        replica_served[op](g, call, &req);
+        replica_handlers[op](g, call, &req);
     } else if (op == OP_BACKLOG) {
         struct backlog_piece piece;
         TRY(backlog_piece_decode(body, size, &piece));
@@ -301,6 +306,7 @@ void groups_measure(struct groups *g) {
     uint32_t led, healthy, under;
     groups_health(g, &led, &healthy, &under);
     groups_coded_summary(g, &coded);
+
     m->chunks_coded = coded.chunks;
     m->chunks_coded_bytes = coded.bytes;
     m->arcs_without_spare_shard = coded.arcs_at_k + coded.arcs_below_k;

@@ -32,7 +32,8 @@ static void deliver_message(struct groups *g, uint32_t from, uint32_t group, str
     if (replica_step(r, &ev) != 0) {
         return; /* The message was dropped. */
     }
-    if ((message->kind == RAFT_APPEND || message->kind == RAFT_HEARTBEAT) && message->term >= raft_hard(r->raft).term) {
+    const bool is_from_leader = message->kind == RAFT_APPEND || message->kind == RAFT_HEARTBEAT;
+    if (is_from_leader && message->term >= raft_hard(r->raft).term) {
         r->led_ms = clock_now_ms(g->params.clock);
         if (message->floor != 0) {
             r->floor = message->floor;
@@ -44,7 +45,10 @@ void groups_raft(struct groups *g, uint32_t from, const uint8_t *frame, size_t s
     struct raft_batch_reader *reader;
     struct raft_message *message;
     uint32_t group;
-    if (!g->running || g->stopped || raft_batch_open(frame, size, &reader)) {
+    if (!g->running || g->stopped) {
+        return;
+    }
+    if (raft_batch_open(frame, size, &reader) != 0) {
         return;
     }
     while (raft_batch_next(reader, &group, &message) == 0) {
@@ -56,7 +60,7 @@ void groups_raft(struct groups *g, uint32_t from, const uint8_t *frame, size_t s
 /* ---- entries from a backlog -------------------------------------------------------------------------------------- */
 
 /* Returns 0 if the replica can take entries now. */
-static int readiness(const struct replica *r) {
+static int check_ready(const struct replica *r) {
     if (r->install != INSTALL_NONE) {
         return ERR_IN_USE;
     }
@@ -81,7 +85,7 @@ static int take_append(const struct backlog_input *in, struct raft_message *mess
     if (message->kind != RAFT_APPEND) {
         return ERR_PROTOCOL;
     }
-    TRY(readiness(r));
+    TRY(check_ready(r));
 
     message->from = in->piece->from;
     message->to = r->id;
@@ -127,7 +131,7 @@ static int take_piece(struct replica *r, uint32_t node, const struct backlog_pie
     if (!sender_is_valid(r, node, piece->from, piece->term)) {
         return ERR_BUSY;
     }
-    TRY(readiness(r));
+    TRY(check_ready(r));
     if (piece->size == 0) {
         return 0;
     }

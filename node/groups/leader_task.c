@@ -25,7 +25,7 @@ struct leader_task_walk {
     struct leader_task_page *page; /* Of a struct walk_cursor, or NULL. */
     struct leader_task *task;
     UT_hash_handle hh;
-    TAILQ_ENTRY(leader_task_walk) link; /* In task->line, unless WAITING. */
+    TAILQ_ENTRY(leader_task_walk) link; /* In task->queue, unless WAITING. */
     struct timer timer;                 /* Runs while WAITING. */
     enum walk_state state;
     bool more;   /* More pages follow. */
@@ -35,9 +35,9 @@ struct leader_task_walk {
 
 struct leader_task {
     struct leader_task_params params;
-    struct leader_task_walk *walks;      /* Hashed by group. */
-    TAILQ_HEAD(, leader_task_walk) line; /* The running walks, followed by the QUEUED ones. */
-    uint32_t page_count;                 /* Number of walks that are READING or WORKING. */
+    struct leader_task_walk *walks;       /* Hashed by group. */
+    TAILQ_HEAD(, leader_task_walk) queue; /* The running walks, followed by the QUEUED ones. */
+    uint32_t page_count;                  /* Number of walks that are READING or WORKING. */
     uint32_t command_count;
 };
 
@@ -48,49 +48,49 @@ static bool is_led(const struct leader_task *task, uint32_t group) {
     return replica_is_leader(r);
 }
 
-static void leave_line(struct leader_task_walk *w) {
-    if (w->state == WALK_WAITING) {
+static void walk_dequeue(struct leader_task_walk *walk) {
+    if (walk->state == WALK_WAITING) {
         return;
     }
-    TAILQ_REMOVE(&w->task->line, w, link);
-    if (w->state != WALK_QUEUED) {
-        CHECK(w->task->page_count > 0);
-        w->task->page_count--;
+    TAILQ_REMOVE(&walk->task->queue, walk, link);
+    if (walk->state != WALK_QUEUED) {
+        CHECK(walk->task->page_count > 0);
+        walk->task->page_count--;
     }
-    w->state = WALK_WAITING;
+    walk->state = WALK_WAITING;
 }
 
-static void item_free(struct leader_task_walk *w, struct leader_task_item *item) {
-    TAILQ_REMOVE(&w->page->items, item, link);
-    if (w->task->params.over) {
-        w->task->params.over(item);
+static void item_free(struct leader_task_walk *walk, struct leader_task_item *item) {
+    TAILQ_REMOVE(&walk->page->items, item, link);
+    if (walk->task->params.over) {
+        walk->task->params.over(item);
     }
     free(item);
 }
 
-static void walk_free(struct leader_task_walk *w) {
-    leave_line(w);
-    timer_stop(w->task->params.groups->params.timers, &w->timer);
-    while (w->page && !TAILQ_EMPTY(&w->page->items)) {
-        item_free(w, TAILQ_FIRST(&w->page->items));
+static void walk_free(struct leader_task_walk *walk) {
+    walk_dequeue(walk);
+    timer_stop(walk->task->params.groups->params.timers, &walk->timer);
+    while (walk->page && !TAILQ_EMPTY(&walk->page->items)) {
+        item_free(walk, TAILQ_FIRST(&walk->page->items));
     }
-    HASH_DEL(w->task->walks, w);
-    free(w->page);
-    free(w);
+    HASH_DEL(walk->task->walks, walk);
+    free(walk->page);
+    free(walk);
 }
 
-static void walk_after(struct leader_task_walk *w, uint64_t pause_ms) {
-    const struct groups *g = w->task->params.groups;
-    CHECK(w->state == WALK_WAITING);
-    timer_start(g->params.timers, &w->timer, clock_now_ms(g->params.clock) + pause_ms);
+static void walk_after(struct leader_task_walk *walk, uint64_t pause_ms) {
+    const struct groups *g = walk->task->params.groups;
+    CHECK(walk->state == WALK_WAITING);
+    timer_start(g->params.timers, &walk->timer, clock_now_ms(g->params.clock) + pause_ms);
 }
 
 static void walk_fire(struct timer *timer) {
-    struct leader_task_walk *w = CONTAINER(timer, struct leader_task_walk, timer);
-    CHECK(w->state == WALK_WAITING);
-    w->state = WALK_QUEUED;
-    TAILQ_INSERT_TAIL(&w->task->line, w, link);
-    leader_task_work(w->task);
+    struct leader_task_walk *walk = CONTAINER(timer, struct leader_task_walk, timer);
+    CHECK(walk->state == WALK_WAITING);
+    walk->state = WALK_QUEUED;
+    TAILQ_INSERT_TAIL(&walk->task->queue, walk, link);
+    leader_task_work(walk->task);
 }
 
 /* ---- items ------------------------------------------------------------------------------------------------------ */
@@ -124,7 +124,7 @@ static void command_done(void *ctx, int status, const struct raft_config *config
     leader_task_resume(item);
 }
 
-static bool give_command(struct leader_task *task, struct leader_task_item *item) {
+static bool send_next_command(struct leader_task *task, struct leader_task_item *item) {
     struct command command = {0};
     uint32_t group = item->page->group;
     if (!task->params.next(task->params.ctx, item, &command, &group)) {
@@ -135,131 +135,131 @@ static bool give_command(struct leader_task *task, struct leader_task_item *item
     return true;
 }
 
-static void item_work(struct leader_task_walk *w, struct leader_task_item *item) {
-    struct leader_task *task = w->task;
-    bool more = !item->failed && is_led(task, w->group);
+static void item_work(struct leader_task_walk *walk, struct leader_task_item *item) {
+    struct leader_task *task = walk->task;
+    bool more = !item->failed && is_led(task, walk->group);
     while (more && task->command_count < task->params.commands_max) {
-        more = give_command(task, item);
+        more = send_next_command(task, item);
     }
     if (!more && item->waiting == 0) {
         if (item->failed) {
-            w->failed = true;
+            walk->failed = true;
         }
-        item_free(w, item);
+        item_free(walk, item);
     }
 }
 
 /* ---- pages ------------------------------------------------------------------------------------------------------ */
 
-static struct leader_task_page *cursor_new(const struct leader_task_walk *w) {
-    struct walk_cursor *c = calloc(1, sizeof(*c));
-    CHECK(c && !w->page);
-    c->task = w->task;
-    c->page.group = w->group;
-    TAILQ_INIT(&c->page.items);
-    return &c->page;
+static struct leader_task_page *cursor_new(const struct leader_task_walk *walk) {
+    struct walk_cursor *cursor = calloc(1, sizeof(*cursor));
+    CHECK(cursor && !walk->page);
+    cursor->task = walk->task;
+    cursor->page.group = walk->group;
+    TAILQ_INIT(&cursor->page.items);
+    return &cursor->page;
 }
 
-static void read_rows(struct leader_task_walk *w, int rc, bool more) {
-    const struct leader_task_params *params = &w->task->params;
+static void read_rows(struct leader_task_walk *walk, int rc, bool more) {
+    const struct leader_task_params *params = &walk->task->params;
     struct leader_task_item *item;
-    while (rc == 0 && (params->build_query || TAILQ_EMPTY(&w->page->items))) {
-        rc = params->row(params->ctx, w->page);
+    while (rc == 0 && (params->build_query || TAILQ_EMPTY(&walk->page->items))) {
+        rc = params->row(params->ctx, walk->page);
     }
-    TAILQ_FOREACH(item, &w->page->items, link) {
-        item->page = w->page;
+    TAILQ_FOREACH(item, &walk->page->items, link) {
+        item->page = walk->page;
     }
-    w->state = WALK_WORKING;
-    w->more = rc == 0 || (rc == ERR_NOT_FOUND && more);
+    walk->state = WALK_WORKING;
+    walk->more = rc == 0 || (rc == ERR_NOT_FOUND && more);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
-        w->failed = true;
+        walk->failed = true;
     }
 }
 
 static void page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct leader_task_walk *w = ctx;
+    struct leader_task_walk *walk = ctx;
     (void)config;
-    CHECK(w->state == WALK_READING);
+    CHECK(walk->state == WALK_READING);
     if (status == 0) {
-        status = page_open(result, size, &w->page->rows);
+        status = page_open(result, size, &walk->page->rows);
     }
-    const bool more = status == 0 && w->page->rows.more && w->page->rows.left > 0;
-    read_rows(w, status, more);
-    leader_task_work(w->task);
+    const bool more = status == 0 && walk->page->rows.more && walk->page->rows.left > 0;
+    read_rows(walk, status, more);
+    leader_task_work(walk->task);
 }
 
 /* Reads from the local tables, which may lag. A row that they do not show yet makes the group due when it is applied. A
  * row that is already obsolete only causes an idempotent command to be repeated. */
-static void read_page(struct leader_task_walk *w) {
-    struct leader_task *task = w->task;
-    struct query q = {.from_start = !w->more};
-    if (!w->more) {
-        w->again = w->failed = false;
-        w->page = cursor_new(w);
+static void read_page(struct leader_task_walk *walk) {
+    struct leader_task *task = walk->task;
+    struct query q = {.from_start = !walk->more};
+    if (!walk->more) {
+        walk->again = walk->failed = false;
+        walk->page = cursor_new(walk);
     }
-    CHECK(task->page_count < task->params.pages_max && TAILQ_EMPTY(&w->page->items));
-    w->state = WALK_READING;
+    CHECK(task->page_count < task->params.pages_max && TAILQ_EMPTY(&walk->page->items));
+    walk->state = WALK_READING;
     task->page_count++;
-    if (!w->more && task->params.wanted && !task->params.wanted(task->params.ctx, w->group)) {
-        read_rows(w, ERR_NOT_FOUND, false);
+    if (!walk->more && task->params.wanted && !task->params.wanted(task->params.ctx, walk->group)) {
+        read_rows(walk, ERR_NOT_FOUND, false);
         return;
     }
     if (!task->params.build_query) {
-        read_rows(w, 0, false);
+        read_rows(walk, 0, false);
         return;
     }
-    task->params.build_query(task->params.ctx, w->page, &q);
-    groups_query_local(task->params.groups, w->group, &q, page_read, w);
+    task->params.build_query(task->params.ctx, walk->page, &q);
+    groups_query_local(task->params.groups, walk->group, &q, page_read, walk);
 }
 
-static void page_over(struct leader_task_walk *w) {
-    const struct leader_task_params *params = &w->task->params;
-    leave_line(w);
-    if (w->more) {
-        walk_after(w, params->pause_ms);
+static void page_finish(struct leader_task_walk *walk) {
+    const struct leader_task_params *params = &walk->task->params;
+    walk_dequeue(walk);
+    if (walk->more) {
+        walk_after(walk, params->pause_ms);
         return;
     }
-    const bool is_urgent = w->page && w->page->is_urgent;
-    free(w->page);
-    w->page = NULL;
-    if (w->failed || is_urgent) {
-        walk_after(w, params->retry_ms);
-    } else if (w->again) {
-        walk_after(w, params->delay_ms);
+    const bool is_urgent = walk->page && walk->page->is_urgent;
+    free(walk->page);
+    walk->page = NULL;
+    if (walk->failed || is_urgent) {
+        walk_after(walk, params->retry_ms);
+    } else if (walk->again) {
+        walk_after(walk, params->delay_ms);
     } else if (params->every_ms > 0) {
-        walk_after(w, params->every_ms);
+        walk_after(walk, params->every_ms);
     } else {
-        walk_free(w);
+        walk_free(walk);
     }
 }
 
-static void walk_work(struct leader_task_walk *w) {
+static void walk_work(struct leader_task_walk *walk) {
     struct leader_task_item *item, *next;
-    for (item = TAILQ_FIRST(&w->page->items); item; item = next) {
+    for (item = TAILQ_FIRST(&walk->page->items); item; item = next) {
         next = TAILQ_NEXT(item, link);
-        item_work(w, item);
+        item_work(walk, item);
     }
-    if (TAILQ_EMPTY(&w->page->items)) {
-        page_over(w);
+    if (TAILQ_EMPTY(&walk->page->items)) {
+        page_finish(walk);
     }
 }
 
 static void leader_task_work(struct leader_task *task) {
-    struct leader_task_walk *w, *next;
-    for (w = TAILQ_FIRST(&task->line); w && !task->params.groups->stopped; w = next) {
-        next = TAILQ_NEXT(w, link);
-        if (w->state == WALK_QUEUED && !is_led(task, w->group)) {
-            walk_free(w);
+    struct leader_task_walk *walk, *next;
+    for (walk = TAILQ_FIRST(&task->queue); walk && !task->params.groups->stopped; walk = next) {
+        next = TAILQ_NEXT(walk, link);
+        if (walk->state == WALK_QUEUED && !is_led(task, walk->group)) {
+            walk_free(walk);
             continue;
         }
-        if (w->state == WALK_QUEUED && task->page_count == task->params.pages_max) {
+        if (walk->state == WALK_QUEUED && task->page_count == task->params.pages_max) {
             break;
         }
-        if (w->state == WALK_QUEUED) {
-            read_page(w);
+        if (walk->state == WALK_QUEUED) {
+            read_page(walk);
         }
-        if (w->state == WALK_WORKING) {
-            walk_work(w);
+        if (walk->state == WALK_WORKING) {
+            walk_work(walk);
         }
     }
 }
@@ -271,40 +271,40 @@ bool leader_task_busy(const struct leader_task *task) {
 }
 
 void leader_task_due(struct leader_task *task, uint32_t group) {
-    struct leader_task_walk *w;
+    struct leader_task_walk *walk;
     CHECK(group < task->params.groups->count);
-    HASH_FIND(hh, task->walks, &group, sizeof(group), w);
-    if (w) {
-        w->again = true;
+    HASH_FIND(hh, task->walks, &group, sizeof(group), walk);
+    if (walk) {
+        walk->again = true;
         return;
     }
     if (!is_led(task, group)) {
         return;
     }
-    w = calloc(1, sizeof(*w));
-    CHECK(w); /* There is at most one walk per group. */
-    w->group = group;
-    w->task = task;
-    w->timer.fire = walk_fire;
-    HASH_ADD(hh, task->walks, group, sizeof(w->group), w);
-    walk_after(w, task->params.every_ms + task->params.delay_ms);
+    walk = calloc(1, sizeof(*walk));
+    CHECK(walk); /* There is at most one walk per group. */
+    walk->group = group;
+    walk->task = task;
+    walk->timer.fire = walk_fire;
+    HASH_ADD(hh, task->walks, group, sizeof(walk->group), walk);
+    walk_after(walk, task->params.every_ms + task->params.delay_ms);
 }
 
-static void walk_expedite(struct leader_task_walk *w) {
-    w->again = true;
-    if (w->state == WALK_WAITING && !w->more) {
-        walk_after(w, w->task->params.delay_ms);
+static void walk_expedite(struct leader_task_walk *walk) {
+    walk->again = true;
+    if (walk->state == WALK_WAITING && !walk->more) {
+        walk_after(walk, walk->task->params.delay_ms);
     }
 }
 
 void leader_task_expedite(struct leader_task *task, uint32_t group) {
-    struct leader_task_walk *w;
-    HASH_FIND(hh, task->walks, &group, sizeof(group), w);
-    if (w) {
-        walk_expedite(w);
+    struct leader_task_walk *walk;
+    HASH_FIND(hh, task->walks, &group, sizeof(group), walk);
+    if (walk) {
+        walk_expedite(walk);
     }
-    for (w = task->walks; w && group == GROUPS_ROOT; w = w->hh.next) {
-        walk_expedite(w);
+    for (walk = task->walks; walk && group == GROUPS_ROOT; walk = walk->hh.next) {
+        walk_expedite(walk);
     }
 }
 
@@ -315,7 +315,7 @@ int leader_task_new(const struct leader_task_params *params, struct leader_task 
     }
     CHECK(params->pages_max > 0 && params->commands_max > 0);
     task->params = *params;
-    TAILQ_INIT(&task->line);
+    TAILQ_INIT(&task->queue);
     *ret_task = task;
     return 0;
 }

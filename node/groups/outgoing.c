@@ -21,8 +21,11 @@ static struct outgoing *outgoing_to(struct groups *g, uint32_t node) {
 }
 
 void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *message) {
-    if (message->to_node == 0 || message->to_node == g->self || groups_disk_stuck(g)) {
+    if (message->to_node == 0 || message->to_node == g->self) {
         return;
+    }
+    if (groups_disk_stuck(g)) {
+        return; /* A node with a stalled disk must appear unreachable. */
     }
     if (!peers_control(g->params.peers, message->to_node)) {
         return;
@@ -39,6 +42,7 @@ void outgoing_message(struct groups *g, uint32_t group, const struct raft_messag
         g->outgoing.queued = o;
     }
 
+    /* If the open frame is full, the second attempt starts a new one. */
     for (int attempt = 0; attempt < 2; attempt++) {
         if (!o->open) {
             peer_raft_begin(&o->batch, &o->frames);
@@ -84,10 +88,10 @@ static void announce_flush(struct groups *g) {
     }
     buf_init(&frames, OUTGOING_MAX);
     struct routes_writer writer = {.out = &frames};
-    const struct replica *news;
-    TAILQ_FOREACH(news, &g->outgoing.announce, announce_link) {
-        if (replica_is_leader(news)) {
-            announce(&writer, news);
+    struct replica *r;
+    TAILQ_FOREACH(r, &g->outgoing.announce, announce_link) {
+        if (replica_is_leader(r)) {
+            announce(&writer, r);
         }
     }
 
@@ -95,7 +99,7 @@ static void announce_flush(struct groups *g) {
     peers_broadcast(g->params.peers, &frames);
     buf_release(&frames);
     while (!TAILQ_EMPTY(&g->outgoing.announce)) {
-        struct replica *r = TAILQ_FIRST(&g->outgoing.announce);
+        r = TAILQ_FIRST(&g->outgoing.announce);
         TAILQ_REMOVE(&g->outgoing.announce, r, announce_link);
         r->announced = false;
     }
@@ -142,10 +146,10 @@ void outgoing_release(struct groups *g) {
 /* ---- snapshots --------------------------------------------------------------------------------------------------- */
 
 static struct snapshot_out *find_snapshot(const struct snapshot_list *list, const struct replica *r, uint64_t to) {
-    struct snapshot_out *s;
-    TAILQ_FOREACH(s, list, link) {
-        if (s->group == r->group && s->from == r->id && s->to == to && !s->overtaken) {
-            return s;
+    struct snapshot_out *transfer;
+    TAILQ_FOREACH(transfer, list, link) {
+        if (transfer->group == r->group && transfer->from == r->id && transfer->to == to && !transfer->overtaken) {
+            return transfer;
         }
     }
     return NULL;
@@ -166,17 +170,17 @@ void outgoing_snapshot(struct replica *r, uint64_t to) {
     const struct raft_replica *row = raft_config_find(raft_config(r->raft), to);
     CHECK(row);
 
-    struct snapshot_out *s = calloc(1, sizeof(*s));
-    CHECK(s);
-    s->groups = g;
-    s->piece_bytes = g->params.tuning.piece_bytes;
-    s->group = r->group;
-    s->from = r->id;
-    s->to = to;
-    s->node = row->node;
-    groups_arc(g, r->group, &s->arc);
-    machine_cursor_init(&s->cursor);
-    buf_init(&s->piece, PEER_BODY_MAX);
-    TAILQ_INSERT_TAIL(&g->snapshots.waiting, s, link);
+    struct snapshot_out *transfer = calloc(1, sizeof(*transfer));
+    CHECK(transfer);
+    transfer->groups = g;
+    transfer->piece_bytes = g->params.tuning.piece_bytes;
+    transfer->group = r->group;
+    transfer->from = r->id;
+    transfer->to = to;
+    transfer->node = row->node;
+    groups_arc(g, r->group, &transfer->arc);
+    machine_cursor_init(&transfer->cursor);
+    buf_init(&transfer->piece, PEER_BODY_MAX);
+    TAILQ_INSERT_TAIL(&g->snapshots.waiting, transfer, link);
     defer_flush(g);
 }

@@ -67,6 +67,8 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
     STAILQ_INIT(&r->held);
     TAILQ_INIT(&r->pending);
     TAILQ_INIT(&r->reads);
+
+    const uint64_t random = random_u64(g->params.random);
     struct raft_start start = {.self = hard->replica,
                                .timing = g->params.tuning.timing,
                                .nodes = g->nodes,
@@ -80,12 +82,13 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
                                .entries = entries,
                                .entry_count = count,
                                .now_ms = clock_now_ms(g->params.clock),
-                               .random = random_u64(g->params.random)};
+                               .random = random};
     *ret = raft_new(&start, &r->raft);
     if (*ret) {
         free(r);
         return NULL;
     }
+
     stamps_loaded(r, r->applied_time);
     count_log(r, raft_log_bytes(r->raft));
     timer_start(g->params.timers, &r->timer, raft_wake_ms(r->raft));
@@ -148,6 +151,7 @@ static void role_changed(struct replica *r) {
     if (leading == replica_is_leader(r)) {
         return;
     }
+
     replica_leads(r, leading);
     r->precedents_after = status.last;
     if (leading) {
@@ -264,6 +268,7 @@ int replica_step(struct replica *r, struct raft_event *event) {
     count_log(r, raft_log_bytes(r->raft));
     do_update(r, &g->step.update);
     g->step.running = false;
+
     uint64_t wake = raft_wake_ms(r->raft);
     if (wake == UINT64_MAX || r->activity == REPLICA_PASSIVE) {
         timer_stop(g->params.timers, &r->timer);

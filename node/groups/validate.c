@@ -16,7 +16,7 @@
 
 #define TERM_STEP (1u << 16)
 
-static bool stands_in(const struct raft_config *config, uint32_t node, uint64_t id) {
+static bool lists_replica(const struct raft_config *config, uint32_t node, uint64_t id) {
     const struct raft_replica *row = raft_config_find(config, id);
     return row && row->node == node;
 }
@@ -27,13 +27,13 @@ static bool was_removed(const struct replica *r, uint64_t id) {
 }
 
 static bool is_known_sender(struct replica *r, uint32_t node, uint64_t id) {
-    const struct raft_config *now = raft_config(r->raft);
+    const struct raft_config *effective = raft_config(r->raft);
     const struct raft_config *committed = raft_config_committed(r->raft);
     char name[GROUP_NAME_SIZE];
-    if (stands_in(now, node, id) || stands_in(committed, node, id)) {
+    if (lists_replica(effective, node, id) || lists_replica(committed, node, id)) {
         return true;
     }
-    if (raft_config_find(now, id) || was_removed(r, id)) {
+    if (raft_config_find(effective, id) || was_removed(r, id)) {
         return false; /* The id belongs to another node, or was removed. */
     }
     if (id > REPLICA_ID_MAX) {
@@ -54,7 +54,7 @@ static bool is_known_sender(struct replica *r, uint32_t node, uint64_t id) {
     return false;
 }
 
-static bool is_plausible(struct replica *r, uint32_t node, uint64_t term) {
+static bool term_is_plausible(struct replica *r, uint32_t node, uint64_t term) {
     uint64_t own = raft_hard(r->raft).term;
     char name[GROUP_NAME_SIZE];
     if (term <= own || term - own <= TERM_STEP) {
@@ -91,5 +91,5 @@ bool sender_is_valid(struct replica *r, uint32_t node, uint64_t id, uint64_t ter
     if (!is_known_sender(r, node, id)) {
         return false;
     }
-    return is_plausible(r, node, term);
+    return term_is_plausible(r, node, term);
 }

@@ -4,6 +4,9 @@
 #include "node/base/codec.h"
 #include "node/raft/raft_internal.h"
 
+#define CONFIG_ITEMS 2  /* next id, replicas */
+#define REPLICA_ITEMS 3 /* id, node, flags */
+
 static unsigned voter_flags(const struct raft_replica *row) {
     return row->flags & (RAFT_VOTER | RAFT_VOTER_OLD);
 }
@@ -134,11 +137,11 @@ bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint
 
 void raft_config_encode(const struct raft_config *c, struct buf *out) {
     CHECK(c->count <= RAFT_REPLICAS_MAX);
-    cbor_put_array(out, 2);
+    cbor_put_array(out, CONFIG_ITEMS);
     cbor_put_uint(out, c->next_id);
     cbor_put_array(out, c->count);
     for (uint32_t i = 0; i < c->count; i++) {
-        cbor_put_array(out, 3);
+        cbor_put_array(out, REPLICA_ITEMS);
         cbor_put_uint(out, c->replicas[i].id);
         cbor_put_uint(out, c->replicas[i].node);
         cbor_put_uint(out, c->replicas[i].flags);
@@ -149,12 +152,12 @@ int raft_config_decode(const uint8_t *bytes, size_t size, uint64_t index, struct
     struct raft_config c = {.index = index};
     struct cbor_reader reader;
     cbor_reader_init(&reader, bytes, size);
-    cbor_expect_array(&reader, 2);
+    cbor_expect_array(&reader, CONFIG_ITEMS);
     c.next_id = cbor_get_uint(&reader, UINT64_MAX);
     c.count = (uint32_t)cbor_get_array(&reader, RAFT_REPLICAS_MAX);
     CHECK(c.count <= RAFT_REPLICAS_MAX);
     for (uint32_t i = 0; i < c.count && reader.error == 0; i++) {
-        cbor_expect_array(&reader, 3);
+        cbor_expect_array(&reader, REPLICA_ITEMS);
         c.replicas[i].id = cbor_get_uint(&reader, UINT64_MAX);
         c.replicas[i].node = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
         c.replicas[i].flags = (uint8_t)cbor_get_uint(&reader, UINT8_MAX);

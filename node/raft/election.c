@@ -246,7 +246,7 @@ static bool up_to_date(const struct raft *r, const struct raft_message *m) { /* 
 }
 
 /* A leader that requests a pre-vote for a later term has stepped down. */
-static void leader_gave_up(struct raft *r) {
+static void forget_leader(struct raft *r) {
     r->leader = 0;
     r->leader_node = 0;
     r->contact_ms = 0;
@@ -271,7 +271,7 @@ static void yield_to(struct raft *r, uint64_t id) {
 
 int raft_on_prevote(struct raft *r, const struct raft_message *message, struct raft_update *out) {
     if (r->role == RAFT_FOLLOWER && message->from == r->leader && message->term > r->hard.term) {
-        leader_gave_up(r);
+        forget_leader(r);
     }
     struct raft_peer *peer = NULL;
     if (r->role == RAFT_LEADER && r->nodes) {

@@ -16,8 +16,10 @@ static int check_entries(const struct raft_message *message) {
     size_t bytes = 0;
     for (uint32_t i = 0; i < message->entry_count; i++) {
         const struct raft_entry *entry = message->entries[i];
-        if (entry->index != message->index + 1 + i || entry->term < term || entry->term > message->term ||
-            entry->term == 0) {
+        if (entry->index != message->index + 1 + i) {
+            return ERR_PROTOCOL;
+        }
+        if (entry->term < term || entry->term > message->term || entry->term == 0) {
             return ERR_PROTOCOL;
         }
         if (entry->kind > RAFT_ENTRY_CONFIG || entry->size > RAFT_ENTRY_MAX) {
@@ -39,16 +41,16 @@ static int check_entries(const struct raft_message *message) {
 /* A correct leader never contradicts committed entries, or entries that it has already sent in its term. */
 static int check_against_log(const struct raft *r, const struct raft_message *message) {
     uint64_t base = r->log.base_index;
-    uint64_t sure = r->commit;
+    uint64_t fixed = r->commit;
     if (message->term == r->hard.term) {
-        sure = MAX(sure, r->verified);
+        fixed = MAX(fixed, r->verified);
     }
-    CHECK(sure <= raft_log_last(&r->log));
-    if (message->index >= base && message->index <= sure &&
+    CHECK(fixed <= raft_log_last(&r->log));
+    if (message->index >= base && message->index <= fixed &&
         !raft_log_matches(&r->log, message->index, message->log_term)) {
         return ERR_PROTOCOL;
     }
-    for (uint32_t i = 0; i < message->entry_count && message->entries[i]->index <= sure; i++) {
+    for (uint32_t i = 0; i < message->entry_count && message->entries[i]->index <= fixed; i++) {
         const struct raft_entry *entry = message->entries[i];
         if (entry->index >= base && !raft_log_matches(&r->log, entry->index, entry->term)) {
             return ERR_PROTOCOL;
@@ -147,23 +149,27 @@ static void accept_commit(struct raft *r, uint64_t commit) {
 }
 
 static void owe_ack(struct raft *r, uint64_t to, uint32_t node, uint64_t need, uint64_t context) {
-    struct raft_pending_replies *p = &r->pending_replies;
-    bool more = p->ack_to == to && p->ack_need > need;
-    p->ack_to = to;
-    p->ack_node = node;
-    if (!more) {
-        p->ack_need = need;
+    struct raft_pending_replies *pending = &r->pending_replies;
+    bool owes_more = pending->ack_to == to && pending->ack_need > need;
+    pending->ack_to = to;
+    pending->ack_node = node;
+    if (!owes_more) {
+        pending->ack_need = need;
     }
-    p->ack_context = MAX(context, p->ack_context);
+    pending->ack_context = MAX(context, pending->ack_context);
 }
 
 int raft_on_append(struct raft *r, const struct raft_message *message, struct raft_update *out) {
-    if (check_append(r, message) != 0 || rival_leader(r, message)) {
+    if (check_append(r, message) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (rival_leader(r, message)) {
         return ERR_PROTOCOL;
     }
     if (message->term < r->hard.term) { /* the reply's term informs a deposed leader */
-        raft_send(r, out, RAFT_APPEND_REPLY, message->from, raft_node_of(r, message->from, message->from_node))
-            ->reject = true;
+        const uint32_t node = raft_node_of(r, message->from, message->from_node);
+        struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, message->from, node);
+        reply->reject = true;
         return 0;
     }
 
@@ -246,6 +252,7 @@ static int install(struct raft *r, uint64_t index, uint64_t term, const struct r
     raft_chain_release(&r->chain);
     TAILQ_INSERT_TAIL(&r->chain.links, only, links);
     r->chain.committed = only;
+
     raft_log_reset(&r->log, index, term);
     raft_durable_reset(&r->durable);
     r->commit = index;
@@ -283,7 +290,8 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
     bool sane = index > 0 && index <= RAFT_INDEX_MAX && term <= leader_term && leader_term <= RAFT_TERM_MAX &&
                 config->index <= index && raft_config_check(config) == 0;
     bool held = index <= r->commit || raft_log_matches(&r->log, index, term);
-    if (!sane || (!held && leader_term <= r->hard.term && index <= r->verified)) {
+    bool contradicts_leader = !held && leader_term <= r->hard.term && index <= r->verified;
+    if (!sane || contradicts_leader) {
         return ERR_PROTOCOL;
     }
     if (leader_term > r->hard.term) {
@@ -315,29 +323,29 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
  * acknowledgement stays pending until all of it is durable.
  */
 void raft_send_durable_replies(struct raft *r, struct raft_update *out) {
-    struct raft_pending_replies *p = &r->pending_replies;
+    struct raft_pending_replies *pending = &r->pending_replies;
     if (!raft_durable_hard(&r->durable)) {
         return;
     }
-    if (p->vote_to != 0) {
-        CHECK(r->hard.vote == p->vote_to);
-        (void)raft_send(r, out, RAFT_VOTE_REPLY, p->vote_to, p->vote_node);
-        p->vote_to = 0;
+    if (pending->vote_to != 0) {
+        CHECK(r->hard.vote == pending->vote_to);
+        (void)raft_send(r, out, RAFT_VOTE_REPLY, pending->vote_to, pending->vote_node);
+        pending->vote_to = 0;
     }
-    if (p->ack_to == 0) {
+    if (pending->ack_to == 0) {
         return;
     }
 
     uint64_t match = MIN(r->verified, r->durable.index);
-    if (match >= p->ack_need || match > p->ack_sent) {
-        struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, p->ack_to, p->ack_node);
+    if (match >= pending->ack_need || match > pending->ack_sent) {
+        struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, pending->ack_to, pending->ack_node);
         reply->index = match;
-        reply->context = p->ack_context;
+        reply->context = pending->ack_context;
         reply->commit = r->commit;
         reply->missing = (uint8_t)raft_missing_reported(r);
-        p->ack_sent = match;
-        if (match >= p->ack_need) {
-            p->ack_to = 0;
+        pending->ack_sent = match;
+        if (match >= pending->ack_need) {
+            pending->ack_to = 0;
         }
     }
 }

@@ -4,8 +4,10 @@
 #include "node/raft/raft_internal.h"
 
 static int load_entry(struct raft *r, struct raft_entry *entry) {
-    if (entry->index != raft_log_last(&r->log) + 1 || entry->term < raft_log_last_term(&r->log) ||
-        entry->term > r->hard.term) {
+    if (entry->index != raft_log_last(&r->log) + 1) {
+        return ERR_CORRUPT;
+    }
+    if (entry->term < raft_log_last_term(&r->log) || entry->term > r->hard.term) {
         return ERR_CORRUPT;
     }
     if (entry->kind > RAFT_ENTRY_CONFIG || entry->size > RAFT_ENTRY_MAX) {

@@ -23,20 +23,21 @@ static void check_log(const struct raft *r) {
 }
 
 static void check_durable(const struct raft *r) {
-    const struct raft_durable *d = &r->durable;
-    CHECK(d->done <= d->seq);
-    CHECK(d->hard_seq <= d->seq);
-    CHECK(d->index <= raft_log_last(&r->log));
-    CHECK(r->install_seq <= d->seq);
+    const struct raft_durable *durable = &r->durable;
+    CHECK(durable->done <= durable->seq);
+    CHECK(durable->hard_seq <= durable->seq);
+    CHECK(durable->index <= raft_log_last(&r->log));
+    CHECK(r->install_seq <= durable->seq);
     CHECK((r->install_index != 0) == (r->install_seq != 0));
-    for (size_t i = 0; i < d->count; i++) {
-        CHECK(d->runs[i].seq > d->done && d->runs[i].seq <= d->seq);
-        CHECK(d->runs[i].last <= raft_log_last(&r->log));
-        CHECK(i == 0 || (d->runs[i - 1].seq < d->runs[i].seq && d->runs[i - 1].last <= d->runs[i].last));
+    for (size_t i = 0; i < durable->count; i++) {
+        CHECK(durable->runs[i].seq > durable->done && durable->runs[i].seq <= durable->seq);
+        CHECK(durable->runs[i].last <= raft_log_last(&r->log));
+        CHECK(i == 0 ||
+              (durable->runs[i - 1].seq < durable->runs[i].seq && durable->runs[i - 1].last <= durable->runs[i].last));
     }
     /* Every entry is durable or in a pending batch. */
-    uint64_t covered = d->count > 0 ? d->runs[d->count - 1].last : d->index;
-    CHECK(covered == raft_log_last(&r->log) || d->index == raft_log_last(&r->log));
+    uint64_t covered = durable->count > 0 ? durable->runs[durable->count - 1].last : durable->index;
+    CHECK(covered == raft_log_last(&r->log) || durable->index == raft_log_last(&r->log));
 }
 
 static void check_chain(const struct raft *r) {
@@ -69,17 +70,18 @@ static void check_peer(const struct raft *r, const struct raft_peer *peer) {
     CHECK(peer->round <= r->round);
     CHECK(peer->mark_round <= r->round);
     CHECK(peer->commit_known <= last);
-    const struct raft_inflight *f = peer->flights;
-    CHECK(!f || f->count == 0 || peer->state == RAFT_PEER_REPLICATE);
+
+    const struct raft_inflight *window = peer->flights;
+    CHECK(!window || window->count == 0 || peer->state == RAFT_PEER_REPLICATE);
     uint64_t before = peer->match;
     uint64_t bytes = 0;
-    for (uint32_t i = 0; f && i < f->count; i++) {
-        uint64_t index = f->slots[(f->head + i) % RAFT_INFLIGHT_MAX].last;
+    for (uint32_t i = 0; window && i < window->count; i++) {
+        uint64_t index = window->slots[(window->head + i) % RAFT_INFLIGHT_MAX].last;
         CHECK(index > before && index < peer->next);
         before = index;
-        bytes += f->slots[(f->head + i) % RAFT_INFLIGHT_MAX].bytes;
+        bytes += window->slots[(window->head + i) % RAFT_INFLIGHT_MAX].bytes;
     }
-    CHECK(!f || f->bytes == bytes);
+    CHECK(!window || window->bytes == bytes);
 }
 
 static void check_leader(const struct raft *r) {

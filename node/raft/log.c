@@ -6,6 +6,7 @@
 #include "node/raft/raft_internal.h"
 
 #define LOG_CAPACITY_MIN 8
+#define SHRINK_FACTOR 4 /* the array shrinks once it is this many times too large */
 
 static size_t entry_bytes(const struct raft_entry *entry) {
     return sizeof(*entry) + entry->size;
@@ -120,7 +121,7 @@ static void log_shrink(struct raft_log *log) {
         free(log->slots);
         log->slots = NULL;
         log->head = log->capacity = 0;
-    } else if (log->capacity > 4 * log->count && log->capacity > 4 * LOG_CAPACITY_MIN) {
+    } else if (log->capacity > SHRINK_FACTOR * log->count && log->capacity > SHRINK_FACTOR * LOG_CAPACITY_MIN) {
         (void)log_resize(log, 2 * log->count);
     }
 }

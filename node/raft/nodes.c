@@ -35,7 +35,7 @@ void raft_nodes_free(struct raft_nodes *nodes) {
 }
 
 /* Returns the position of the first row whose id is at least `node`. */
-static size_t nodes_place(const struct raft_nodes *nodes, uint32_t node) {
+static size_t nodes_lower_bound(const struct raft_nodes *nodes, uint32_t node) {
     size_t low = 0;
     size_t high = nodes->count;
     while (low < high) {
@@ -50,7 +50,7 @@ static size_t nodes_place(const struct raft_nodes *nodes, uint32_t node) {
 }
 
 static const struct raft_node *nodes_find(const struct raft_nodes *nodes, uint32_t node) {
-    size_t at = nodes_place(nodes, node);
+    size_t at = nodes_lower_bound(nodes, node);
     if (at >= nodes->count || nodes->rows[at].node != node) {
         return NULL;
     }
@@ -69,7 +69,7 @@ static int nodes_grow(struct raft_nodes *nodes) {
 }
 
 int raft_nodes_set(struct raft_nodes *nodes, uint32_t node, bool alive, uint64_t since_ms) {
-    size_t at = nodes_place(nodes, node);
+    size_t at = nodes_lower_bound(nodes, node);
     if (at == nodes->count || nodes->rows[at].node != node) {
         if (nodes->count == nodes->capacity) {
             TRY(nodes_grow(nodes));

@@ -48,28 +48,28 @@ bool raft_peer_window_open(struct raft_peer *p) {
     if (!p->flights) {
         p->flights = calloc(1, sizeof(*p->flights));
     }
-    const struct raft_inflight *f = p->flights;
-    return f && f->count < RAFT_INFLIGHT_MAX && f->bytes < RAFT_INFLIGHT_BYTES_MAX;
+    const struct raft_inflight *window = p->flights;
+    return window && window->count < RAFT_INFLIGHT_MAX && window->bytes < RAFT_INFLIGHT_BYTES_MAX;
 }
 
 void raft_peer_sent(struct raft_peer *p, uint64_t last, size_t bytes) {
-    struct raft_inflight *f = p->flights;
-    CHECK(f && f->count < RAFT_INFLIGHT_MAX);
+    struct raft_inflight *window = p->flights;
+    CHECK(window && window->count < RAFT_INFLIGHT_MAX);
     CHECK(bytes <= UINT32_MAX);
-    uint32_t at = (f->head + f->count) % RAFT_INFLIGHT_MAX;
-    f->slots[at].last = last;
-    f->slots[at].bytes = (uint32_t)bytes;
-    f->count++;
-    f->bytes += bytes;
+    uint32_t at = (window->head + window->count) % RAFT_INFLIGHT_MAX;
+    window->slots[at].last = last;
+    window->slots[at].bytes = (uint32_t)bytes;
+    window->count++;
+    window->bytes += bytes;
 }
 
 static void inflight_acknowledge(struct raft_peer *p, uint64_t match) {
-    struct raft_inflight *f = p->flights;
-    while (f && f->count > 0 && f->slots[f->head].last <= match) {
-        CHECK(f->bytes >= f->slots[f->head].bytes);
-        f->bytes -= f->slots[f->head].bytes;
-        f->head = (f->head + 1) % RAFT_INFLIGHT_MAX;
-        f->count--;
+    struct raft_inflight *window = p->flights;
+    while (window && window->count > 0 && window->slots[window->head].last <= match) {
+        CHECK(window->bytes >= window->slots[window->head].bytes);
+        window->bytes -= window->slots[window->head].bytes;
+        window->head = (window->head + 1) % RAFT_INFLIGHT_MAX;
+        window->count--;
     }
 }
 

@@ -116,7 +116,7 @@ static bool needs_quorum(const struct raft_reads *reads) {
     return false;
 }
 
-static void response_by_lease(struct raft *r) {
+static void complete_by_lease(struct raft *r) {
     struct raft_reads *reads = &r->reads;
     for (size_t i = reads->completed + reads->waiting; i < reads->count; i++) {
         reads->slots[i].index = r->commit;
@@ -146,7 +146,7 @@ void raft_reads_settle(struct raft *r) {
     struct raft_reads *reads = &r->reads;
     renew_lease(r);
     if (lease_holds(r) && raft_own_term_committed(r) && !needs_quorum(reads)) {
-        response_by_lease(r);
+        complete_by_lease(r);
         return;
     }
     if (reads->waiting > 0) {

@@ -124,11 +124,11 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *message) 
     }
     if (peer->mark_round != 0 && message->context >= peer->mark_round) {
         peer->mark_round = 0;
-        uint64_t has = MAX(message->index, peer->match);
-        if (has < peer->mark) {
+        uint64_t held = MAX(message->index, peer->match);
+        if (held < peer->mark) {
             pause_resend(r, peer);
             raft_peer_replicate(peer);
-            peer->next = has + 1;
+            peer->next = held + 1;
         }
         if (peer->match < peer->mark) {
             peer->poke = true;
@@ -182,7 +182,7 @@ void raft_on_unreachable(struct raft *r, uint32_t node) {
 
 /* ---- time ------------------------------------------------------------------------------------------------------- */
 
-static bool living(const struct raft *r, const struct raft_peer *peer) {
+static bool is_reachable(const struct raft *r, const struct raft_peer *peer) {
     return !r->nodes || raft_nodes_alive(r->nodes, peer->node);
 }
 
@@ -194,8 +194,8 @@ static bool at_rest(const struct raft *r, const struct raft_peer *peer) {
 }
 
 bool raft_peer_active(const struct raft *r, const struct raft_peer *peer) {
-    bool lately = raft_ms_since(r, peer->contact_ms) < r->timing.election_max_ms;
-    return living(r, peer) && (lately || (r->nodes && at_rest(r, peer)));
+    bool has_responded = raft_ms_since(r, peer->contact_ms) < r->timing.election_max_ms;
+    return is_reachable(r, peer) && (has_responded || (r->nodes && at_rest(r, peer)));
 }
 
 static const struct raft_peer *peer_of(const struct raft *r, uint64_t id) {
@@ -206,7 +206,7 @@ static const struct raft_peer *peer_of(const struct raft *r, uint64_t id) {
 
 static bool is_active(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
-    return id == r->self || living(r, peer_of(r, id));
+    return id == r->self || is_reachable(r, peer_of(r, id));
 }
 
 static bool responded_recently(void *ctx, uint64_t id) {
@@ -219,7 +219,7 @@ static bool responded_recently(void *ctx, uint64_t id) {
         return raft_peer_active(r, peer);
     }
     uint64_t since_ms = raft_nodes_since_ms(r->nodes, peer->node);
-    return living(r, peer) || r->now_ms < since_ms + r->timing.election_min_ms;
+    return is_reachable(r, peer) || r->now_ms < since_ms + r->timing.election_min_ms;
 }
 
 /* Check-quorum (thesis §6.2). Followers that trust this node run no timer, so a pre-vote informs them at once. */
@@ -245,7 +245,7 @@ static void pause_beats(const struct raft *r, struct raft_peer *peer) {
     }
 }
 
-static void beat(struct raft *r, struct raft_peer *peer) {
+static void schedule_heartbeat(struct raft *r, struct raft_peer *peer) {
     pause_beats(r, peer);
     peer->want_heartbeat = true;
     if (peer->state == RAFT_PEER_PROBE && peer->probe_sent) {
@@ -276,11 +276,11 @@ int raft_leader_tick(struct raft *r, struct raft_update *out) {
     for (size_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *peer = &r->peers[i];
         bool idle = r->nodes && r->reads.waiting == 0 && at_rest(r, peer);
-        if (!living(r, peer) || idle) {
+        if (!is_reachable(r, peer) || idle) {
             continue;
         }
         if (r->now_ms >= peer->beat_ms) {
-            beat(r, peer);
+            schedule_heartbeat(r, peer);
         }
         next_ms = MIN(peer->beat_ms, next_ms);
     }
@@ -330,7 +330,7 @@ static bool quiescent(struct raft *r) {
     }
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *peer = &r->peers[i];
-        if (living(r, peer) && !at_rest(r, peer)) {
+        if (is_reachable(r, peer) && !at_rest(r, peer)) {
             return false;
         }
     }
@@ -403,7 +403,7 @@ void raft_leader_resign(struct raft *r, struct raft_update *out) {
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *peer = &r->peers[i];
         bool voter = raft_config_voter(raft_chain_effective(&r->chain), peer->id);
-        if (voter && living(r, peer) && (!best || peer->match > best->match)) {
+        if (voter && is_reachable(r, peer) && (!best || peer->match > best->match)) {
             best = peer;
         }
     }
@@ -505,7 +505,7 @@ static void send_snapshot_beside_log(const struct raft *r, struct raft_peer *pee
     }
 }
 
-static uint32_t slice(const struct raft *r, uint64_t from, uint32_t count_max, size_t *ret_bytes) {
+static uint32_t count_for_append(const struct raft *r, uint64_t from, uint32_t count_max, size_t *ret_bytes) {
     uint32_t count = 0;
     size_t bytes = 0;
     while (count < count_max) {
@@ -548,7 +548,7 @@ static void send_append(struct raft *r, struct raft_peer *peer, bool bare, struc
     message->context = r->round;
     size_t bytes = 0;
     if (!bare) {
-        message->entry_count = slice(r, peer->next, entries_allowed(r, peer), &bytes);
+        message->entry_count = count_for_append(r, peer->next, entries_allowed(r, peer), &bytes);
     }
     if (message->entry_count > 0) {
         message->entries = &r->log.slots[r->log.head + (size_t)(previous - r->log.base_index)];
@@ -613,8 +613,8 @@ void raft_leader_send(struct raft *r, struct raft_update *out) {
         unsigned sent = send_entries(r, peer, out);
         send_snapshot_beside_log(r, peer, out);
         uint64_t visible = MIN(peer->match, r->commit);
-        bool news = sent == 0 && visible > peer->commit_sent; /* send a new commit index without delay */
-        if (peer->want_heartbeat || news) {
+        bool has_new_commit = sent == 0 && visible > peer->commit_sent; /* send a new commit index without delay */
+        if (peer->want_heartbeat || has_new_commit) {
             send_heartbeat(r, peer, visible, out);
         }
         if (peer->id == r->transfer_to && !r->transfer_sent && peer->match == raft_log_last(&r->log)) {

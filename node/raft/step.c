@@ -9,7 +9,7 @@
 #include "node/raft/raft_internal.h"
 
 void raft_set_role(struct raft *r, enum raft_role role) {
-    static const bool allowed[4][4] = {
+    static const bool allowed[RAFT_LEADER + 1][RAFT_LEADER + 1] = {
         [RAFT_FOLLOWER] = {[RAFT_FOLLOWER] = true, [RAFT_PRECANDIDATE] = true},
         [RAFT_PRECANDIDATE] = {[RAFT_FOLLOWER] = true, [RAFT_PRECANDIDATE] = true, [RAFT_CANDIDATE] = true},
         [RAFT_CANDIDATE] = {[RAFT_FOLLOWER] = true, [RAFT_PRECANDIDATE] = true, [RAFT_LEADER] = true},
@@ -114,12 +114,12 @@ static int on_tick(struct raft *r, struct raft_update *out) {
 }
 
 static int on_message(struct raft *r, const struct raft_message *message, struct raft_update *out) {
-    bool request = message->kind == RAFT_PREVOTE || message->kind == RAFT_VOTE || message->kind == RAFT_APPEND ||
-                   message->kind == RAFT_HEARTBEAT || message->kind == RAFT_TIMEOUT_NOW;
+    bool is_request = message->kind == RAFT_PREVOTE || message->kind == RAFT_VOTE || message->kind == RAFT_APPEND ||
+                      message->kind == RAFT_HEARTBEAT || message->kind == RAFT_TIMEOUT_NOW;
     if (message->to != r->self || message->from == 0 || message->from == r->self) {
         return ERR_PROTOCOL;
     }
-    if (message->term > RAFT_TERM_MAX || (request && message->term == 0)) {
+    if (message->term > RAFT_TERM_MAX || (is_request && message->term == 0)) {
         return ERR_PROTOCOL;
     }
 
@@ -155,9 +155,11 @@ static int on_propose(struct raft *r, const void *data, size_t size, struct raft
     if (size > RAFT_ENTRY_MAX) {
         return ERR_TOO_LARGE;
     }
-    if (r->transfer_to != 0 || raft_log_last(&r->log) - r->commit >= RAFT_PENDING_MAX ||
-        r->pending_bytes + size > RAFT_PENDING_BYTES_MAX) {
+    if (r->transfer_to != 0) {
         return ERR_BUSY;
+    }
+    if (raft_log_last(&r->log) - r->commit >= RAFT_PENDING_MAX || r->pending_bytes + size > RAFT_PENDING_BYTES_MAX) {
+        return ERR_BUSY; /* too many entries are uncommitted */
     }
     int rc = raft_append_own(r, RAFT_ENTRY_COMMAND, data, size);
     out->ret_index = raft_log_last(&r->log);
@@ -298,7 +300,7 @@ bool raft_event_is_report(enum raft_event_kind kind) {
 
 /* ---- the update ------------------------------------------------------------------------------------------------- */
 
-static void begin(struct raft *r, const struct raft_event *event, struct raft_update *out) {
+static void step_begin(struct raft *r, const struct raft_event *event, struct raft_update *out) {
     /* The messages are the bulk of an update, and each is written whole by raft_send. */
     memset(out, 0, offsetof(struct raft_update, messages));
     memset((char *)out + offsetof(struct raft_update, read_count), 0,
@@ -314,8 +316,8 @@ static void begin(struct raft *r, const struct raft_event *event, struct raft_up
 }
 
 static int gather_durable(struct raft *r, struct raft_update *out) {
-    bool entries = r->change.append_from != 0;
-    if (!r->change.hard && !entries && !r->change.install) {
+    bool has_entries = r->change.append_from != 0;
+    if (!r->change.hard && !has_entries && !r->change.install) {
         return 0;
     }
     uint64_t seq = ++r->durable.seq;
@@ -328,17 +330,17 @@ static int gather_durable(struct raft *r, struct raft_update *out) {
     if (r->change.install) {
         r->install_seq = seq;
     }
-    if (entries) {
+    if (has_entries) {
         out->append_from = r->change.append_from;
         out->append_to = raft_log_last(&r->log);
     }
-    if (!entries && !r->change.install) {
+    if (!has_entries && !r->change.install) {
         return 0;
     }
     return raft_durable_note(&r->durable, seq, raft_log_last(&r->log));
 }
 
-static int finish(struct raft *r, struct raft_update *out) {
+static int step_finish(struct raft *r, struct raft_update *out) {
     if (r->role == RAFT_LEADER) {
         TRY(raft_leader_settle(r));
     }
@@ -353,6 +355,7 @@ static int finish(struct raft *r, struct raft_update *out) {
     } else if (r->role == RAFT_LEADER) {
         raft_leader_rest(r);
     }
+
     out->commit = r->commit;
     out->restore = r->change.restore;
     out->role_changed = r->role != r->change.role_before;
@@ -363,9 +366,9 @@ static int finish(struct raft *r, struct raft_update *out) {
 }
 
 int raft_step(struct raft *r, const struct raft_event *event, struct raft_update *out) {
-    begin(r, event, out);
+    step_begin(r, event, out);
     TRY(dispatch(r, event, out));
-    return finish(r, out);
+    return step_finish(r, out);
 }
 
 uint64_t raft_wake_ms(const struct raft *r) {

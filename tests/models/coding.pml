@@ -128,7 +128,7 @@ proctype leader() {
     do
     :: d_step { needs_whole -> needs_whole = false; since++ } /* ref_class */
     :: d_step { config == OLD -> config = JOINT }
-    :: d_step { /* with_joint, shard_guard_may_leave */
+    :: d_step { /* advance_joint, shard_guard_may_leave */
         config == JOINT && TWO(COMPLETE & NEW) && (!marked || (held & BIT(3)) || !HOLDS(RULE_ARRIVAL_IS_COMPLETE)) ->
         config = NEW; held = held & NEW; copies = copies & NEW
     }

@@ -30,8 +30,8 @@ static bool keeps_up(const struct replica *r, const struct raft_status *status, 
     return replica_caught_up(status, row->id) || (steady && is_near(status, replica_progress_of(status, row->id)));
 }
 
-static bool goes_on(const struct replica *r, const struct raft_status *status, uint8_t flag,
-                    struct member_domain without) {
+static bool has_fit_majority(const struct replica *r, const struct raft_status *status, uint8_t flag,
+                             struct member_domain without) {
     const struct raft_config *config = raft_config(r->raft);
     uint32_t voters = 0, fit = 0;
     for (uint32_t i = 0; i < config->count; i++) {
@@ -55,7 +55,7 @@ static bool goes_on(const struct replica *r, const struct raft_status *status, u
 bool reconcile_goes_on(const struct replica *r, struct member_domain without) {
     struct raft_status status;
     raft_status(r->raft, &status);
-    return goes_on(r, &status, RAFT_VOTER, without) && goes_on(r, &status, RAFT_VOTER_OLD, without);
+    return has_fit_majority(r, &status, RAFT_VOTER, without) && has_fit_majority(r, &status, RAFT_VOTER_OLD, without);
 }
 
 /* A new leader knows nothing of a follower's log before its first response. */
@@ -84,7 +84,10 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
         if (!(row->flags & RAFT_VOTER) || !groups_places(r->groups, r->group, row->node)) {
             return false;
         }
-        if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group) || !current) {
+        if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group)) {
+            return false;
+        }
+        if (!current) {
             return false;
         }
     }

@@ -24,7 +24,7 @@ static bool is_stuck(const struct replica *r) {
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t *goal;
     unsigned count = groups_placed(r->groups, r->group, &goal);
-    bool dead = false;
+    bool has_unreachable = false;
     for (unsigned i = 0; i < count; i++) {
         const struct raft_replica *row = raft_config_find_node(config, goal[i]);
         bool alive = peers_alive(r->groups->params.peers, goal[i]);
@@ -32,10 +32,10 @@ static bool is_stuck(const struct replica *r) {
             return false;
         }
         if (!alive) {
-            dead = true;
+            has_unreachable = true;
         }
     }
-    return dead;
+    return has_unreachable;
 }
 
 static void count_group(const struct replica *r, struct member_domain about, struct census *out) {

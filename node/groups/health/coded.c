@@ -42,7 +42,7 @@ void coded_note_effects(struct replica *r, const struct machine_effects *effects
     }
 }
 
-static void read_next(struct groups *g, uint32_t after);
+static void read_next_stale(struct groups *g, uint32_t after);
 
 static void marks_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct groups *g = ctx;
@@ -56,10 +56,10 @@ static void marks_read(void *ctx, int status, const struct raft_config *config, 
     } else if (r) {
         r->marks_fresh = false;
     }
-    read_next(g, group);
+    read_next_stale(g, group);
 }
 
-static void read_next(struct groups *g, uint32_t after) {
+static void read_next_stale(struct groups *g, uint32_t after) {
     g->marks.reading = GROUPS_ROOT;
     for (uint32_t group = after + 1; group < g->count; group++) {
         struct replica *r = g->replicas[group];
@@ -74,7 +74,7 @@ static void read_next(struct groups *g, uint32_t after) {
 
 void coded_refresh(struct groups *g) {
     if (g->marks.reading == GROUPS_ROOT && peers_has_feature(g->params.peers, FEATURE_CODED_CHUNKS)) {
-        read_next(g, GROUPS_ROOT);
+        read_next_stale(g, GROUPS_ROOT);
     }
 }
 
@@ -103,8 +103,10 @@ static uint32_t count_complete(const struct replica *r, struct member_domain wit
     uint32_t count = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        if (!(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) ||
-            members_in_domain(r->groups->members, without, row->node)) {
+        if (!(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD))) {
+            continue;
+        }
+        if (members_in_domain(r->groups->members, without, row->node)) {
             continue;
         }
         if (is_readable(r->groups, row->node) && !missing_chunks_at(r->groups, row->node, r->group)) {

@@ -216,6 +216,7 @@ void groups_update_required_peers(struct groups *g) {
     unsigned observer_count = groups_placed(g, GROUPS_ROOT, &observers);
     g->liveness.needs_steps = g->step.count;
     peers_set_observers(g->params.peers, observers, observer_count);
+
     peers_need_none(g->params.peers);
     need_group(g, GROUPS_ROOT);
     for (uint32_t i = 0; !needs_all && i < g->count; i++) {
@@ -234,11 +235,11 @@ void groups_update_required_peers(struct groups *g) {
 /* Records the completion of a disk operation. If that ends a stall, resends the messages that were suppressed during it
  * (see outgoing_message and missing_chunks_send). */
 void liveness_watch_end(struct groups *g, enum watch_kind kind) {
-    struct watch *w = &g->watches[kind];
+    struct watch *watch = &g->watches[kind];
     bool was_stuck = groups_disk_stuck(g);
-    CHECK(w->under_way > 0);
-    w->under_way--;
-    w->ms = clock_now_ms(g->params.clock);
+    CHECK(watch->under_way > 0);
+    watch->under_way--;
+    watch->ms = clock_now_ms(g->params.clock);
     bool works_again = was_stuck && !groups_disk_stuck(g);
     if (!works_again || !g->members) {
         return;
@@ -303,9 +304,13 @@ void groups_receive_led(struct groups *g, uint32_t from, const uint8_t *frame, s
     struct led_reader rows;
     uint32_t group = 0;
     uint64_t term = 0;
-    if (!g->running || g->stopped || peer_led_open(frame, size, &rows)) {
+    if (!g->running || g->stopped) {
         return;
     }
+    if (peer_led_open(frame, size, &rows) != 0) {
+        return;
+    }
+
     bool more = peer_led_next(&rows, &group, &term) == 0;
     for (uint32_t i = rows.first; i < g->count && i <= rows.last; i++) {
         const bool listed = more && group == i;

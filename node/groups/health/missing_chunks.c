@@ -29,7 +29,12 @@ static bool bit_of(const uint8_t *bits, uint32_t group) {
 }
 
 static void bit_set(uint8_t *bits, uint32_t group, bool set) {
-    bits[group / 8] = (uint8_t)((bits[group / 8] & ~(1u << (group % 8))) | (unsigned)set << (group % 8));
+    const uint8_t mask = (uint8_t)(1u << (group % 8));
+    if (set) {
+        bits[group / 8] |= mask;
+    } else {
+        bits[group / 8] &= (uint8_t)~mask;
+    }
 }
 
 static bool is_zero(const uint8_t *bits, size_t size) {
@@ -62,7 +67,7 @@ bool missing_chunks_any(const struct groups *g) {
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-static bool concerns(const struct groups *g, uint32_t group, uint32_t node) {
+static bool is_listed_for(const struct groups *g, uint32_t group, uint32_t node) {
     const struct replica *r = g->replicas[group];
     return r && g->missing.reported && bit_of(g->missing.reported, group) &&
            raft_config_find_node(raft_config(r->raft), node);
@@ -81,7 +86,7 @@ void missing_chunks_send(struct groups *g, uint32_t node) {
 
     peer_missing_chunks_begin(&batch, out, 0);
     for (uint32_t i = 1; i < g->count; i++) {
-        if (!concerns(g, i, node)) {
+        if (!is_listed_for(g, i, node)) {
             continue;
         }
         if (!peer_led_add(&batch, i, 1)) {
@@ -105,6 +110,7 @@ static bool update_local_list(struct groups *g) {
     for (uint32_t i = 1; any && i < g->count; i++) {
         bit_set(bits, i, g->replicas[i] && missing_here(g, i));
     }
+
     bool same = g->missing.reported && memcmp(bits, g->missing.reported, bits_size(g)) == 0;
     free(g->missing.reported);
     g->missing.reported = bits;
@@ -120,8 +126,8 @@ void missing_chunks_fire(struct timer *timer) {
     struct groups *g = CONTAINER(timer, struct groups, missing.timer);
     uint64_t now = clock_now_ms(g->params.clock);
     bool changed = update_local_list(g);
-    bool again = g->missing.reported && now - g->missing.reported_ms >= GROUPS_LED_LIST_MS;
-    if (changed || again) {
+    bool is_resend_due = g->missing.reported && now - g->missing.reported_ms >= GROUPS_LED_LIST_MS;
+    if (changed || is_resend_due) {
         g->missing.reported_ms = now;
         for (size_t i = 0; g->members && i < members_count(g->members); i++) {
             missing_chunks_send(g, members_at(g->members, i)->node);
@@ -148,9 +154,13 @@ void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *fram
     struct led_reader rows;
     uint32_t group = 0;
     uint64_t term = 0;
-    if (!g->running || g->stopped || peer_missing_chunks_open(frame, size, &rows)) {
+    if (!g->running || g->stopped) {
         return;
     }
+    if (peer_missing_chunks_open(frame, size, &rows) != 0) {
+        return;
+    }
+
     struct missing_report *report = missing_report_of(g, from);
     report->contact_ms = clock_now_ms(g->params.clock);
     bool more = peer_led_next(&rows, &group, &term) == 0;

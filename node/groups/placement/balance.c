@@ -44,7 +44,7 @@ static bool is_ready(const struct groups *g, const struct raft_status *status, c
 }
 
 /* Returns any voter that can take over now, or 0. */
-static uint64_t stand_in(const struct replica *r, const struct raft_status *status) {
+static uint64_t any_ready_voter(const struct replica *r, const struct raft_status *status) {
     const struct raft_config *config = raft_config(r->raft);
     for (uint32_t i = 0; i < config->count; i++) {
         if (is_eligible(r->groups, &config->replicas[i]) && is_ready(r->groups, status, &config->replicas[i])) {
@@ -55,7 +55,7 @@ static uint64_t stand_in(const struct replica *r, const struct raft_status *stat
 }
 
 /* Returns whether another replica should lead. *ret_successor is its id, or 0 if it is not ready yet. */
-static bool should_go(const struct replica *r, const struct raft_status *status, uint64_t *ret_successor) {
+static bool should_transfer(const struct replica *r, const struct raft_status *status, uint64_t *ret_successor) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
@@ -73,7 +73,7 @@ static bool should_go(const struct replica *r, const struct raft_status *status,
         *ret_successor = 0;
         return false;
     }
-    *ret_successor = stand_in(r, status);
+    *ret_successor = any_ready_voter(r, status);
     return true;
 }
 
@@ -88,7 +88,7 @@ static uint64_t successor(const struct replica *r, const struct raft_status *sta
             return row->id;
         }
     }
-    return stand_in(r, status);
+    return any_ready_voter(r, status);
 }
 
 uint32_t groups_hand_over(struct groups *g) {
@@ -137,7 +137,11 @@ bool balance_give_up(struct replica *r) {
             ev.transfer = row->id;
         }
     }
-    if (groups_disk_state(g) != DISK_FULL || 2 * below_limit <= voters || !has_successor) {
+
+    if (groups_disk_state(g) != DISK_FULL) {
+        return false;
+    }
+    if (2 * below_limit <= voters || !has_successor) {
         return false;
     }
     if (ev.transfer != 0 && !status.handing_over) {
@@ -146,33 +150,33 @@ bool balance_give_up(struct replica *r) {
     return true;
 }
 
-enum handover { STAYS, WAITS, GOES };
+enum handover { HANDOVER_NONE, HANDOVER_WAITING, HANDOVER_RUNNING };
 
 static enum handover balance(struct replica *r, bool may_start) {
     struct raft_status status;
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER};
     raft_status(r->raft, &status);
     if (status.handing_over) {
-        return GOES;
+        return HANDOVER_RUNNING;
     }
     if (!may_start || r->needs_reconcile) {
-        return WAITS;
+        return HANDOVER_WAITING;
     }
-    if (!should_go(r, &status, &ev.transfer)) {
-        return STAYS;
+    if (!should_transfer(r, &status, &ev.transfer)) {
+        return HANDOVER_NONE;
     }
     if (ev.transfer == 0) {
-        return WAITS;
+        return HANDOVER_WAITING;
     }
     if (replica_step(r, &ev) != 0) {
-        return WAITS;
+        return HANDOVER_WAITING;
     }
-    return GOES;
+    return HANDOVER_RUNNING;
 }
 
 /* Returns the delay until the next review. Most relevant changes call defer_balance_soon, but clock changes do not. */
-static uint64_t pause_ms(const struct groups *g, uint32_t going, uint32_t waiting) {
-    if (going > 0) {
+static uint64_t pause_ms(const struct groups *g, uint32_t transferring, uint32_t waiting) {
+    if (transferring > 0) {
         return GROUPS_HANDING_MS;
     }
     if (waiting > 0 || g->log.excess > 0) {
@@ -183,7 +187,7 @@ static uint64_t pause_ms(const struct groups *g, uint32_t going, uint32_t waitin
 
 void balance_fire(struct timer *timer) {
     struct groups *g = CONTAINER(timer, struct groups, balance.timer);
-    uint32_t going = 0, waiting = 0;
+    uint32_t transferring = 0, waiting = 0;
     for (uint32_t k = 0; k < g->count; k++) {
         struct replica *r = g->replicas[k];
         if (!r) {
@@ -199,15 +203,16 @@ void balance_fire(struct timer *timer) {
         }
         if (r->missing != RAFT_INTACT) {
             rebuild_transfer_leadership(r);
-            going++;
+            transferring++;
             continue;
         }
-        enum handover handover = balance(r, going < GROUPS_TRANSFERS_MAX);
-        if (handover == GOES) {
-            going++;
-        } else if (handover == WAITS) {
+        enum handover handover = balance(r, transferring < GROUPS_TRANSFERS_MAX);
+        if (handover == HANDOVER_RUNNING) {
+            transferring++;
+        } else if (handover == HANDOVER_WAITING) {
             waiting++;
         }
     }
-    timer_start(g->params.timers, &g->balance.timer, clock_now_ms(g->params.clock) + pause_ms(g, going, waiting));
+    timer_start(g->params.timers, &g->balance.timer,
+                clock_now_ms(g->params.clock) + pause_ms(g, transferring, waiting));
 }

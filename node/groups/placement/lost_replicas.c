@@ -68,14 +68,15 @@ static bool query_another(struct replica_query *query) {
     return false;
 }
 
-static void missed_response(void *ctx, int status, const uint8_t *body, size_t size) {
+/* ERR_STALE means that the responder knows the replica as a voter. The first such node needs confirmation. */
+static void absence_report_done(void *ctx, int status, const uint8_t *body, size_t size) {
     struct replica_query *query = ctx;
     struct groups *g = query->groups;
     (void)body;
     (void)size;
-    bool sure = false;
+    bool is_confirmed = false;
     if (query->first != 0) {
-        sure = status == ERR_STALE;
+        is_confirmed = status == ERR_STALE;
         if (status != ERR_MOVED) {
             query->contested = true;
         }
@@ -83,13 +84,13 @@ static void missed_response(void *ctx, int status, const uint8_t *body, size_t s
         query->first = query->node;
     }
 
-    if (!sure && query->first != 0) {
+    if (!is_confirmed && query->first != 0) {
         if (query_another(query)) {
             return;
         }
-        sure = !query->contested && (!g->replicas[query->group] || groups_other_members(g) < 2);
+        is_confirmed = !query->contested && (!g->replicas[query->group] || groups_other_members(g) < 2);
     }
-    if (sure) {
+    if (is_confirmed) {
         tombstone_lost_replica(g, query->group, query->target);
     }
     replica_query_free(query);
@@ -121,7 +122,7 @@ static void report_absent_replica(struct replica_query *query, uint32_t node) {
     uint64_t tombstone = tombstone_for(g, query->group, query->target);
     struct replica_request req = {.group = query->group, .replica = query->target, .index = tombstone};
     query->node = node;
-    replica_query_send(g, node, OP_REPLICA_DEAD, &req, GROUPS_ATTEMPT_MS, missed_response, query);
+    replica_query_send(g, node, OP_REPLICA_DEAD, &req, GROUPS_ATTEMPT_MS, absence_report_done, query);
 }
 
 /* Handles the request that membership_missed sends; req->index is the sender's tombstone. Returns ERR_STALE if the
@@ -179,7 +180,7 @@ static bool is_placed_with_one(const struct replica *r) {
 static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool ahead) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
-    uint32_t others = 0, away = 0;
+    uint32_t others = 0, unreachable = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
         if (row->id == r->id || !(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD))) {
@@ -191,13 +192,13 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
         others++;
         /* Tolerates sessions that break repeatedly. */
         if (!peers_contacted_within(g->params.peers, row->node, GROUPS_LED_LIST_MS)) {
-            away++;
+            unreachable++;
         }
     }
     if (others == 0 || r->led_elsewhere || ahead) {
         return true;
     }
-    if (away > 0) {
+    if (unreachable > 0) {
         return gone;
     }
     bool pair = others == 1 || is_placed_with_one(r);

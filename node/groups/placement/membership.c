@@ -67,7 +67,7 @@ void membership_discard(struct replica *r, struct peers_call *call) {
     unregister_replica(r, false);
 }
 
-static void create(struct groups *g, struct peers_call *call, uint32_t group, uint64_t id) {
+static void create_replica(struct groups *g, struct peers_call *call, uint32_t group, uint64_t id) {
     struct hard_row hard = {.replica = id, .tombstone = g->tombstones[group]};
     struct applied_row applied = {0};
     int rc = 0;
@@ -97,7 +97,7 @@ static void removal_judged(struct replica *r, const struct removal_claim *remova
                   name, r->id, from ? from : g->self, from ? "reports" : "found by its own check");
         if (removal->create) {
             membership_destroy(r, NULL);
-            create(g, removal->call, group, removal->create);
+            create_replica(g, removal->call, group, removal->create);
         } else {
             membership_destroy(r, removal->call);
         }
@@ -153,7 +153,7 @@ void serve_replica_create(struct groups *g, struct peers_call *call, const struc
     if (r) {
         membership_discard(r, NULL);
     }
-    create(g, call, req->group, req->replica);
+    create_replica(g, call, req->group, req->replica);
 }
 
 /* An unknown replica needs no removal. It gets no new tombstone either, because that would make one node's report
@@ -191,19 +191,21 @@ void serve_replica_chunks(struct groups *g, struct peers_call *call, const struc
     struct replica *r = groups_replica(g, req->group);
     if (!r || r->id != req->replica) {
         peers_reply(call, ERR_MOVED, NULL, 0);
-    } else if (r->missing != RAFT_INTACT || r->applied < req->index ||
-               !hooks->complete(hooks->ctx, r->group, req->index)) {
-        peers_reply(call, ERR_BUSY, NULL, 0);
-    } else {
-        peers_reply(call, 0, NULL, 0);
+        return;
     }
+    if (r->missing != RAFT_INTACT || r->applied < req->index) {
+        peers_reply(call, ERR_BUSY, NULL, 0); /* The state does not show all references yet. */
+        return;
+    }
+    const bool is_complete = hooks->complete(hooks->ctx, r->group, req->index);
+    peers_reply(call, is_complete ? 0 : ERR_BUSY, NULL, 0);
 }
 
 /* A replica that applies its own removal has learned it only from its leader, so this also needs confirmation. */
 void membership_applied(struct replica *r, const struct raft_config *before) {
     if (!raft_config_joint(&r->applied_config) && inquiry_proves_removal(&r->applied_config, r->id)) {
-        bool was = raft_config_find(before, r->id) != NULL;
-        query_removal(r, was ? before : NULL, 0, 0, NULL);
+        bool was_listed = raft_config_find(before, r->id) != NULL;
+        query_removal(r, was_listed ? before : NULL, 0, 0, NULL);
     }
 }
 

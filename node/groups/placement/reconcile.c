@@ -85,8 +85,8 @@ static bool is_wanted(const struct replica *r, const struct raft_config *config,
 }
 
 /* Returns whether an unreachable learner is blocking another node that could take a replica. */
-static bool in_the_way(const struct replica *r, const struct raft_config *config, const struct raft_replica *learner,
-                       const struct goal *goal) {
+static bool learner_blocks_others(const struct replica *r, const struct raft_config *config,
+                                  const struct raft_replica *learner, const struct goal *goal) {
     uint32_t other;
     if (peers_alive(r->groups->params.peers, learner->node)) {
         return false;
@@ -98,10 +98,10 @@ static bool in_the_way(const struct replica *r, const struct raft_config *config
 }
 
 static void forget_removed(struct replica *r, uint64_t id) {
-    struct move *m = &r->move;
-    for (uint32_t i = 0; i < m->removed_count; i++) {
-        if (m->removed[i].id == id) {
-            m->removed[i] = m->removed[--m->removed_count];
+    struct move *move = &r->move;
+    for (uint32_t i = 0; i < move->removed_count; i++) {
+        if (move->removed[i].id == id) {
+            move->removed[i] = move->removed[--move->removed_count];
             return;
         }
     }
@@ -112,7 +112,7 @@ static void forget_removed(struct replica *r, uint64_t id) {
 _Static_assert(RAFT_REPLICAS_MAX <= 32, "a row has a bit in move.whole");
 
 /* Records that a replica holds all chunks, unless the configuration has changed since the request. */
-static void joint_whole(struct replica *r, uint64_t id) {
+static void note_whole(struct replica *r, uint64_t id) {
     const struct raft_config *config = raft_config(r->raft);
     const struct raft_replica *row = raft_config_find(config, id);
     if (row && raft_config_joint(config) && config->index == r->move.marks_for) {
@@ -130,7 +130,7 @@ static bool is_whole(void *ctx, uint64_t id) {
 /* Records that the queried replica holds all chunks referenced at the query's index. */
 static void note_complete(struct replica *r, const struct replica_query *query) {
     if (query->index == r->move.whole_at && raft_config_joint(raft_config(r->raft))) {
-        joint_whole(r, query->target);
+        note_whole(r, query->target);
     } else if (r->move.deciding == query->target && r->move.decided_at == query->index) {
         r->move.complete = true;
     }
@@ -160,7 +160,7 @@ static void note_response(struct replica *r, const struct replica_query *query, 
     }
 }
 
-static void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
+static void request_done(void *ctx, int status, const uint8_t *body, size_t size) {
     struct replica_query *query = ctx;
     struct replica *r = query->groups->replicas[query->group];
     (void)body;
@@ -199,7 +199,7 @@ static void send_request(struct replica *r, uint32_t node, enum peer_op op, uint
     struct replica_request req = {.group = r->group, .replica = target, .index = index};
     r->move.querying = true;
     r->move.requested_ms = now;
-    replica_query_send(g, node, op, &req, GROUPS_ATTEMPT_MS, on_response, query);
+    replica_query_send(g, node, op, &req, GROUPS_ATTEMPT_MS, request_done, query);
 }
 
 static bool propose(struct replica *r, const struct raft_config *config) {
@@ -213,9 +213,9 @@ static bool propose(struct replica *r, const struct raft_config *config) {
 }
 
 static void note_removed(struct replica *r, const struct raft_replica *row) {
-    struct move *m = &r->move;
-    if (m->removed_count < GROUPS_REMOVED_MAX) {
-        m->removed[m->removed_count++] = (struct removed_replica){.id = row->id, .node = row->node};
+    struct move *move = &r->move;
+    if (move->removed_count < GROUPS_REMOVED_MAX) {
+        move->removed[move->removed_count++] = (struct removed_replica){.id = row->id, .node = row->node};
     }
 }
 
@@ -267,6 +267,9 @@ static bool swap_voters(struct replica *r, const struct raft_config *now, uint64
     return true;
 }
 
+/* The reasons for a voter to leave. Each outweighs all lower ones together. */
+enum { RANK_FOLLOWER = 1, RANK_DRAINING = 2, RANK_SAME_HOST = 4, RANK_UNREACHABLE = 8 };
+
 /* Of the voters outside the placement, the one with the highest rank leaves first. A voter on the host of the node
  * `arriving` (0 if none) leaves in the same step, so that a move never puts more replicas on a host. */
 static unsigned leaving_rank(const struct replica *r, const struct raft_replica *row, uint32_t arriving) {
@@ -276,11 +279,25 @@ static unsigned leaving_rank(const struct replica *r, const struct raft_replica 
     bool dead = !peers_alive(g->params.peers, row->node);
     bool same_host = own && other && members_share_host(own, other);
     bool draining = own && own->state == MEMBER_DRAINING;
-    return 8u * dead + 4u * same_host + 2u * draining + (row->id != r->id);
+
+    unsigned rank = 0;
+    if (dead) {
+        rank |= RANK_UNREACHABLE;
+    }
+    if (same_host) {
+        rank |= RANK_SAME_HOST;
+    }
+    if (draining) {
+        rank |= RANK_DRAINING;
+    }
+    if (row->id != r->id) {
+        rank |= RANK_FOLLOWER;
+    }
+    return rank;
 }
 
-static const struct raft_replica *surplus(const struct replica *r, const struct raft_config *config,
-                                          const struct goal *goal, uint32_t arriving) {
+static const struct raft_replica *surplus_voter(const struct replica *r, const struct raft_config *config,
+                                                const struct goal *goal, uint32_t arriving) {
     const struct raft_replica *found = NULL;
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
@@ -295,13 +312,13 @@ static const struct raft_replica *surplus(const struct replica *r, const struct 
 }
 
 static uint32_t voter_count(const struct raft_config *config) {
-    uint32_t n = 0;
+    uint32_t voters = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
-            n++;
+            voters++;
         }
     }
-    return n;
+    return voters;
 }
 
 /* Returns the voter that leaves when the learner on node `arriving` is promoted, or NULL. */
@@ -311,20 +328,20 @@ static const struct raft_replica *replaced_voter(const struct replica *r, const 
         return NULL;
     }
     if (goal_has(goal, arriving)) {
-        return surplus(r, config, goal, arriving);
+        return surplus_voter(r, config, goal, arriving);
     }
     return substitute_leaver(r->groups, config);
 }
 
-static void with_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
-                         const struct raft_replica *learner, const struct goal *goal) {
+static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
+                            const struct raft_replica *learner, const struct goal *goal) {
     const struct raft_progress *progress = replica_progress_of(status, learner->id);
     /* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index
      * for it is too high, so it must be replaced. */
     bool inactive = !progress || !progress->active;
     bool lost_state = progress && progress->match > 0 && progress->missing == RAFT_EMPTY;
-    if (!is_wanted(r, config, goal, learner->node) || r->move.refused == learner->id || lost_state ||
-        in_the_way(r, config, learner, goal)) {
+    bool is_unusable = r->move.refused == learner->id || lost_state;
+    if (!is_wanted(r, config, goal, learner->node) || is_unusable || learner_blocks_others(r, config, learner, goal)) {
         (void)drop_learner(r, config, learner); /* A tombstone is permanent, so a new learner gets another id. */
         return;
     }
@@ -353,7 +370,7 @@ static void with_learner(struct replica *r, const struct raft_status *status, co
  * which need not include any that stay, so the leaving voters may hold the last copy. The group therefore stays joint
  * until a majority of the new voters holds all those chunks. Chunks referenced since are on majorities of both halves.
  * Coded chunks need more; see shard_guard.c. */
-static void with_joint(struct replica *r, const struct raft_config *config) {
+static void advance_joint(struct replica *r, const struct raft_config *config) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     struct raft_config final;
     if (!shard_guard_ready(r)) {
@@ -362,7 +379,7 @@ static void with_joint(struct replica *r, const struct raft_config *config) {
 
     const uint64_t index = r->move.whole_at;
     if (r->missing == RAFT_INTACT && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
-        joint_whole(r, r->id);
+        note_whole(r, r->id);
     }
     raft_config_leave(config, &final);
     if (raft_config_quorum_without(&final, r->move.dead, is_whole, r) && shard_guard_may_leave(r, is_whole, r)) {
@@ -443,7 +460,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return MOVING;
     }
     if (raft_config_joint(config)) {
-        with_joint(r, config);
+        advance_joint(r, config);
         return MOVING;
     }
 
@@ -463,7 +480,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return begin_removal(r, config, dead->id, may_start);
     }
     if (learner) {
-        with_learner(r, &status, config, learner, &goal);
+        advance_learner(r, &status, config, learner, &goal);
         return alive ? MOVING : WAITING;
     }
     if (goal_missing(r, config, &goal, &missing)) {
@@ -476,7 +493,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return begin_addition(r, config, missing, may_start);
     }
 
-    const struct raft_replica *extra = surplus(r, config, &goal, 0);
+    const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
         if (!shard_guard_may_drop(r, extra)) {
             return WAITING;
@@ -532,12 +549,12 @@ static uint32_t start_moves(struct groups *g, uint32_t reachable, uint32_t *movi
 void reconcile_fire(struct timer *timer) {
     struct groups *g = CONTAINER(timer, struct groups, reconcile.timer);
     uint64_t now = clock_now_ms(g->params.clock);
-    bool again = now >= g->reconcile.full_pass_ms + GROUPS_RECONCILE_MS;
+    bool is_full_pass = now >= g->reconcile.full_pass_ms + GROUPS_RECONCILE_MS;
     uint32_t moving = 0, ready = 0;
     struct replica *r, *next;
     for (r = TAILQ_FIRST(&g->reconcile.queue); r; r = next) {
         next = TAILQ_NEXT(r, reconcile_link);
-        if (replica_is_leader(r) && r->move.reachable > 0 && !again) {
+        if (replica_is_leader(r) && r->move.reachable > 0 && !is_full_pass) {
             ready++;
             continue;
         }
@@ -555,7 +572,7 @@ void reconcile_fire(struct timer *timer) {
             defer_reconcile_cancel(r);
         }
     }
-    if (again) {
+    if (is_full_pass) {
         g->reconcile.full_pass_ms = now;
     }
 

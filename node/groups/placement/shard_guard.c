@@ -12,14 +12,14 @@
 /* A replica that is complete at the commit index has also rebuilt the chunks whose marks this read no longer saw. */
 static void note_marks(struct replica *r, uint8_t k) {
     struct raft_status status;
-    struct move *m = &r->move;
-    if (m->marks_for != raft_config(r->raft)->index || m->marks_k != k) {
+    struct move *move = &r->move;
+    if (move->marks_for != raft_config(r->raft)->index || move->marks_k != k) {
         raft_status(r->raft, &status);
-        m->marks_for = raft_config(r->raft)->index;
-        m->marks_k = k;
-        m->whole_at = status.commit;
-        m->whole = 0;
-        m->decoding_requested = false;
+        move->marks_for = raft_config(r->raft)->index;
+        move->marks_k = k;
+        move->whole_at = status.commit;
+        move->whole = 0;
+        move->decoding_requested = false;
     }
 }
 
@@ -73,19 +73,19 @@ static void read_marks(struct replica *r) {
 /* Rereads the marks once a second, because decoding removes them. */
 bool shard_guard_ready(struct replica *r) {
     struct groups *g = r->groups;
-    struct move *m = &r->move;
+    struct move *move = &r->move;
     const uint64_t config_index = raft_config(r->raft)->index;
     const uint8_t second = (uint8_t)(clock_now_ms(g->params.clock) / 1000);
-    const bool outdated = m->marks_for != config_index || m->marks_second != second;
+    const bool outdated = move->marks_for != config_index || move->marks_second != second;
     if (r->group == GROUPS_ROOT) {
         note_marks(r, 0);
     } else if (r->missing != RAFT_INTACT) {
         note_marks(r, SHARD_K_MAX); /* The corrupt state cannot be read, so assume the worst. */
-    } else if (r->applied >= config_index && !m->marks_reading && outdated) {
-        m->marks_second = second;
+    } else if (r->applied >= config_index && !move->marks_reading && outdated) {
+        move->marks_second = second;
         read_marks(r);
     }
-    return m->marks_for == config_index;
+    return move->marks_for == config_index;
 }
 
 /* ---- the rules ---- */

@@ -23,19 +23,19 @@ struct neighbours {
 
 static struct neighbours count_neighbours(const struct groups *g, const struct raft_config *config,
                                           const struct member *candidate) {
-    struct neighbours n = {0};
+    struct neighbours count = {0};
     for (uint32_t i = 0; i < config->count; i++) {
         const struct member *member = members_find(g->members, config->replicas[i].node);
         if (member && member_serves(member) && (config->replicas[i].flags & RAFT_VOTER)) {
             if (members_share_host(member, candidate)) {
-                n.on_host++;
+                count.on_host++;
             }
             if (strcmp(member->zone, candidate->zone) == 0) {
-                n.in_zone++;
+                count.in_zone++;
             }
         }
     }
-    return n;
+    return count;
 }
 
 bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node) {

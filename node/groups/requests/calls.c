@@ -16,6 +16,7 @@
 #include "node/groups/requests/idempotency.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
+#define PROMPT_REDIRECTS_MAX 4  /* Later redirects are followed after a pause, because they may form a cycle. */
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
 #define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
 
@@ -55,15 +56,15 @@ struct group_call {
 
 static void deliver_result(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
-    struct command_result r = {0};
+    struct command_result decoded = {0};
     if (status == 0) {
-        status = command_result_decode(result, size, &r);
+        status = command_result_decode(result, size, &decoded);
     }
     if (status) {
-        c->command_cb(c->ctx, status, config, &r);
+        c->command_cb(c->ctx, status, config, &decoded);
         return;
     }
-    c->command_cb(c->ctx, r.status, config, &r);
+    c->command_cb(c->ctx, decoded.status, config, &decoded);
 }
 
 static void call_finish(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
@@ -88,7 +89,7 @@ static void call_finish(struct group_call *c, int status, const struct raft_conf
 /* Chooses the node for the next attempt: the known leader, or else the nodes of the route and of the placement in turn.
  * Other members are tried only if both are unknown, because reports from a node that does not serve the group are
  * ignored. Returns 0 if no candidate is reachable. */
-static uint32_t candidate(struct group_call *c) {
+static uint32_t choose_node(struct group_call *c) {
     struct groups *g = c->groups;
     const struct route *route = routes_get(g->routes, c->group);
     const uint32_t *placed = NULL;
@@ -136,7 +137,7 @@ static void call_wait(struct group_call *c) {
 
 /* Returns whether a cross-group transaction blocked the command, which then changed nothing and can be retried.
  * Commands that belong to such a transaction are excluded, because their coordinator resolves the conflict. */
-static bool is_to_wait(const struct group_call *c, const struct propose_reply *reply) {
+static bool is_blocked_by_txn(const struct group_call *c, const struct propose_reply *reply) {
     struct group_request req;
     struct command_result result;
     if (command_result_decode(reply->result, reply->result_size, &result) != 0 || result.status != ERR_BUSY) {
@@ -153,7 +154,7 @@ static void finish_propose(struct group_call *c, const uint8_t *body, size_t siz
     int rc = propose_reply_decode(body, size, &reply);
     if (rc) {
         call_finish(c, rc, NULL, NULL, 0);
-    } else if (is_to_wait(c, &reply)) {
+    } else if (is_blocked_by_txn(c, &reply)) {
         call_wait(c);
     } else {
         call_finish(c, 0, &reply.config, reply.result, reply.result_size);
@@ -173,11 +174,11 @@ static void call_redirect(struct group_call *c, const uint8_t *body, size_t size
     struct group_route reported;
     uint64_t now = clock_now_ms(g->params.clock);
     forget_tried(c);
-    if (group_route_decode(body, size, &reported) == 0 && reported.group == c->group &&
-        reported.route.leader != c->tried) {
+    const int rc = group_route_decode(body, size, &reported);
+    if (rc == 0 && reported.group == c->group && reported.route.leader != c->tried) {
         groups_deny_route(g, c->group, &reported.route, c->tried);
         groups_learn_route(g, c->group, &reported.route, c->tried);
-        if (reported.route.leader && c->attempts < 4) {
+        if (reported.route.leader && c->attempts < PROMPT_REDIRECTS_MAX) {
             timer_start(g->params.timers, &c->timer, now);
             return;
         }
@@ -298,7 +299,7 @@ static void call_fire(struct timer *timer) {
     }
 
     const struct route *route = routes_get(g->routes, c->group);
-    uint32_t node = candidate(c);
+    uint32_t node = choose_node(c);
     if (c->attempts > 0 && c->op == OP_PROPOSE) {
         mark_as_retry(c);
     }
@@ -330,11 +331,13 @@ static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t
     c->deadline_ms = now + timeout_ms;
     c->backoff_ms = GROUPS_BACKOFF_MIN_MS;
     c->timer.fire = call_fire;
+
     buf_init(&c->body, PEER_BODY_MAX);
     struct group_request req = {.group = group, .bytes = bytes->bytes, .size = bytes->size};
     /* A leader of release 0.4.0 acknowledges a first attempt even if an encrypted bucket will refuse it. */
     req.again = op == OP_PROPOSE && groups_has_feature(g, FEATURE_ENCRYPTION) && !groups_has_feature(g, FEATURE_KINDS);
     group_request_encode(&req, &c->body);
+
     c->status = c->body.error;
     if (bytes->error) {
         c->status = bytes->error;
@@ -345,6 +348,7 @@ static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t
     if (g->calls.count >= GROUPS_CALLS_MAX) {
         c->status = ERR_BUSY;
     }
+
     g->calls.count++;
     TAILQ_INSERT_TAIL(&g->calls.list, c, link);
     timer_start(g->params.timers, &c->timer, now);
@@ -382,17 +386,17 @@ static enum when_full when_full_of(const struct groups *g, const struct command 
 
 static struct group_call *command_begin(struct groups *g, uint32_t group, const struct command *command,
                                         uint64_t timeout_ms, groups_command_cb *cb, void *ctx) {
-    struct buf b;
-    buf_init(&b, PEER_BODY_MAX);
-    command_encode(command, &b);
-    struct group_call *call = call_begin(g, OP_PROPOSE, group, &b, timeout_ms, NULL, ctx);
+    struct buf encoded;
+    buf_init(&encoded, PEER_BODY_MAX);
+    command_encode(command, &encoded);
+    struct group_call *call = call_begin(g, OP_PROPOSE, group, &encoded, timeout_ms, NULL, ctx);
     call->command_cb = cb;
     call->when_full = when_full_of(g, command);
     call->head.kind = command->kind;
     call->head.client = command->client;
     call->head.seq = command->seq;
     call->head.ack_below = command->ack_below;
-    buf_release(&b);
+    buf_release(&encoded);
     return call;
 }
 
@@ -403,17 +407,17 @@ void groups_command(struct groups *g, uint32_t group, const struct command *comm
 
 void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
                   void *ctx) {
-    struct buf b;
-    buf_init(&b, PEER_BODY_MAX);
-    query_encode(query, &b);
-    (void)call_begin(g, OP_QUERY, group, &b, timeout_ms, cb, ctx);
-    buf_release(&b);
+    struct buf encoded;
+    buf_init(&encoded, PEER_BODY_MAX);
+    query_encode(query, &encoded);
+    (void)call_begin(g, OP_QUERY, group, &encoded, timeout_ms, cb, ctx);
+    buf_release(&encoded);
 }
 
 /* ---- leader changes ---------------------------------------------------------------------------------------------- */
 
 /* Cancels the current attempt, whose outcome stays unknown, and retries at once. */
-static void call_again(struct group_call *c) {
+static void call_retry_now(struct group_call *c) {
     struct groups *g = c->groups;
     peers_cancel(g->params.peers, c->request);
     c->querying = false;
@@ -426,7 +430,7 @@ void calls_peer_suspected(struct groups *g, uint32_t node) {
     TAILQ_FOREACH(c, &g->calls.list, link) {
         if (c->querying && c->tried == node) {
             forget_tried(c);
-            call_again(c);
+            call_retry_now(c);
         }
     }
 }
@@ -436,13 +440,16 @@ void calls_reconsider(struct groups *g) {
     g->routing.changed = false;
     TAILQ_FOREACH(c, &g->calls.list, link) {
         const struct route *route = routes_get(g->routes, c->group);
-        bool other = route->leader != c->tried && route->term >= c->tried_term;
-        bool again = !c->querying && route->term > c->tried_term;
-        if (route->leader == 0 || (!other && !again) || !peers_reaches(g->params.peers, route->leader)) {
+        bool has_moved = route->leader != c->tried && route->term >= c->tried_term;
+        bool is_reelected = !c->querying && route->term > c->tried_term;
+        if (!has_moved && !is_reelected) {
+            continue;
+        }
+        if (route->leader == 0 || !peers_reaches(g->params.peers, route->leader)) {
             continue;
         }
         if (c->querying) {
-            call_again(c);
+            call_retry_now(c);
         } else if (c->attempts > 0) {
             timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
         }
@@ -462,34 +469,34 @@ void calls_release(struct groups *g) {
 /* ---- exactly once ----------------------------------------------------------------------------------------------- */
 
 void groups_sequence(struct groups *g, struct command *command) {
-    struct open_seq *s = calloc(1, sizeof(*s));
-    CHECK(s);
-    s->seq = g->calls.next_seq++;
-    HASH_ADD(hh, g->calls.open_seqs, seq, sizeof(s->seq), s);
-    TAILQ_INSERT_TAIL(&g->calls.open_seq_order, s, link);
+    struct open_seq *open = calloc(1, sizeof(*open));
+    CHECK(open);
+    open->seq = g->calls.next_seq++;
+    HASH_ADD(hh, g->calls.open_seqs, seq, sizeof(open->seq), open);
+    TAILQ_INSERT_TAIL(&g->calls.open_seq_order, open, link);
     command->client = g->calls.client;
-    command->seq = s->seq;
+    command->seq = open->seq;
     command->ack_below = TAILQ_FIRST(&g->calls.open_seq_order)->seq;
 }
 
 void groups_sequence_done(struct groups *g, uint64_t seq) {
-    struct open_seq *s;
-    HASH_FIND(hh, g->calls.open_seqs, &seq, sizeof(seq), s);
-    CHECK(s);
-    HASH_DEL(g->calls.open_seqs, s);
-    TAILQ_REMOVE(&g->calls.open_seq_order, s, link);
-    free(s);
+    struct open_seq *open;
+    HASH_FIND(hh, g->calls.open_seqs, &seq, sizeof(seq), open);
+    CHECK(open);
+    HASH_DEL(g->calls.open_seqs, open);
+    TAILQ_REMOVE(&g->calls.open_seq_order, open, link);
+    free(open);
 }
 
 static int adds_bytes(const struct command *command, bool *ret_adds) {
-    struct buf b;
-    buf_init(&b, PEER_BODY_MAX);
-    command_encode(command, &b);
-    int rc = b.error;
+    struct buf encoded;
+    buf_init(&encoded, PEER_BODY_MAX);
+    command_encode(command, &encoded);
+    int rc = encoded.error;
     if (rc == 0) {
-        *ret_adds = (command_traits(b.bytes, b.size) & COMMAND_ADDS_BYTES) != 0;
+        *ret_adds = (command_traits(encoded.bytes, encoded.size) & COMMAND_ADDS_BYTES) != 0;
     }
-    buf_release(&b);
+    buf_release(&encoded);
     return rc;
 }
 

@@ -9,11 +9,13 @@
 
 #include "node/groups/internal.h"
 
+#define HASH_MULTIPLIER 31
+
 /* The partitions of one bucket never share a slot. */
 static struct precedent *slot_of(struct groups *g, const struct machine_likeness *likeness) {
     size_t hash = 0;
     for (const char *at = likeness->bucket; *at != '\0'; at++) {
-        hash = hash * 31 + (uint8_t)*at;
+        hash = hash * HASH_MULTIPLIER + (uint8_t)*at;
     }
     return &g->early.precedents[(hash * NAME_PARTITIONS + likeness->partition) % GROUPS_PRECEDENTS];
 }

@@ -28,7 +28,7 @@ static struct relayed_route *relayed_of(struct groups *g, uint32_t group) {
     return &g->routing.relayed[group];
 }
 
-static bool relays(const struct groups *g, uint32_t node) {
+static bool is_relay(const struct groups *g, uint32_t node) {
     return peers_has_feature(g->params.peers, FEATURE_NEIGHBOURS) && groups_places(g, GROUPS_ROOT, node);
 }
 
@@ -48,7 +48,7 @@ static void add_voters(const struct groups *g, uint32_t group, struct routes_wri
 
 void route_relay_send_all(struct groups *g, uint32_t node) {
     struct routes_writer writer = {0};
-    if (relays(g, g->self)) {
+    if (is_relay(g, g->self)) {
         writer.out = peers_control(g->params.peers, node);
     }
     for (uint32_t i = 0; writer.out && i < g->count; i++) {
@@ -57,7 +57,7 @@ void route_relay_send_all(struct groups *g, uint32_t node) {
     routes_writer_end(&writer);
 }
 
-static void request(struct groups *g, uint32_t node) {
+static void request_routes(struct groups *g, uint32_t node) {
     struct buf *out = peers_control(g->params.peers, node);
     struct raft_batch empty;
     if (out) {
@@ -67,8 +67,8 @@ static void request(struct groups *g, uint32_t node) {
 }
 
 void route_relay_request(struct groups *g, uint32_t node) {
-    if (relays(g, node)) {
-        request(g, node);
+    if (is_relay(g, node)) {
+        request_routes(g, node);
     }
 }
 
@@ -81,14 +81,14 @@ void route_relay_request_missing(struct groups *g) {
     g->routing.requested = true;
     for (size_t i = 0; i < members_count(g->members); i++) {
         const uint32_t node = members_at(g->members, i)->node;
-        if (!has_observers || relays(g, node)) {
-            request(g, node);
+        if (!has_observers || is_relay(g, node)) {
+            request_routes(g, node);
         }
     }
 }
 
 void route_relay_changed(struct groups *g) {
-    if (g->routing.relay_timer.slot == 0 && !g->stopped && relays(g, g->self)) {
+    if (g->routing.relay_timer.slot == 0 && !g->stopped && is_relay(g, g->self)) {
         timer_start(g->params.timers, &g->routing.relay_timer, clock_now_ms(g->params.clock) + RELAY_DELAY_MS);
     }
 }
@@ -122,14 +122,17 @@ static bool is_repeated_by(const struct route *first, const struct route *report
 bool route_relay_confirms(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const uint32_t *nodes = NULL;
     const bool only_voters = reported->leader == 0 && reported->term == 0;
-    if (!only_voters || reported->config <= routes_get(g->routes, group)->config || !relays(g, from)) {
+    if (!only_voters || reported->config <= routes_get(g->routes, group)->config || !is_relay(g, from)) {
         return false;
     }
     struct route *reports = relayed_of(g, group)->reports;
-    if (is_repeated_by(&reports[0], reported, from) || is_repeated_by(&reports[1], reported, from) ||
-        groups_placed(g, GROUPS_ROOT, &nodes) == 1) {
+    if (is_repeated_by(&reports[0], reported, from) || is_repeated_by(&reports[1], reported, from)) {
         return true;
     }
+    if (groups_placed(g, GROUPS_ROOT, &nodes) == 1) {
+        return true; /* No second node could confirm it. */
+    }
+
     /* A report replaces that of the same node, or else the older one. */
     struct route *slot = &reports[0];
     if (reports[0].leader != from && (reports[1].leader == from || reports[1].config < reports[0].config)) {

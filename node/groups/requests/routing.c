@@ -19,11 +19,11 @@ static bool may_report_route(const struct groups *g, uint32_t group, uint32_t no
     return false;
 }
 
-static bool leads_here(const struct groups *g, const struct route *reported) {
+static bool leader_is_reachable(const struct groups *g, const struct route *reported) {
     return reported->leader != 0 && (reported->leader == g->self || raft_nodes_alive(g->nodes, reported->leader));
 }
 
-static void adopt(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
+static void adopt_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     if (routes_learn(g->routes, group, reported)) {
         g->routing.from[group] = from;
         g->routing.changed = true;
@@ -34,14 +34,17 @@ static void adopt(struct groups *g, uint32_t group, const struct route *reported
 
 void groups_learn_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
-    if (!may_report_route(g, group, from) || reported->term > ROUTE_TERM_MAX || reported->config > ROUTE_CONFIG_MAX) {
+    if (!may_report_route(g, group, from)) {
+        return;
+    }
+    if (reported->term > ROUTE_TERM_MAX || reported->config > ROUTE_CONFIG_MAX) {
         return;
     }
     bool older = reported->term < own->term || reported->config < own->config;
-    if (older && from == g->self && g->routing.from[group] != g->self && leads_here(g, reported)) {
+    if (older && from == g->self && g->routing.from[group] != g->self && leader_is_reachable(g, reported)) {
         routes_forget(g->routes, group); /* The local replica's view wins, even with lower numbers. */
     }
-    adopt(g, group, reported, from);
+    adopt_route(g, group, reported, from);
 }
 
 void groups_deny_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
@@ -72,8 +75,11 @@ void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node) {
 }
 
 static void receive_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
-    if (group >= g->count || (reported->leader != 0 && reported->leader != from)) {
+    if (group >= g->count) {
         return;
+    }
+    if (reported->leader != 0 && reported->leader != from) {
+        return; /* A node may announce only itself. */
     }
     if (reported->leader == from && !may_report_route(g, group, from)) {
         g->routing.requested = false; /* The local table may be outdated, and the leader does not repeat it. */
@@ -85,14 +91,17 @@ static void receive_route(struct groups *g, uint32_t group, const struct route *
         return;
     }
     if (route_relay_confirms(g, group, reported, from)) {
-        adopt(g, group, reported, from);
+        adopt_route(g, group, reported, from);
     }
 }
 
 void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
     struct rows_reader reader;
     struct group_route reported;
-    if (!g->running || peer_routes_open(frame, size, &reader)) {
+    if (!g->running) {
+        return;
+    }
+    if (peer_routes_open(frame, size, &reader) != 0) {
         return;
     }
     if (reader.left == 0) {

@@ -18,7 +18,7 @@ static void serve_missing(struct replica *r, struct peers_call *call) {
 }
 
 /* Returns the replica that may serve the request. Otherwise responds with an error or a redirect, and returns NULL. */
-static struct replica *serving(struct groups *g, struct peers_call *call, uint32_t group) {
+static struct replica *find_leader_or_reply(struct groups *g, struct peers_call *call, uint32_t group) {
     if (group >= g->count) {
         peers_reply(call, ERR_INVALID, NULL, 0);
         return NULL;
@@ -48,7 +48,7 @@ static void refuse(struct groups *g, struct peers_call *call, int status, uint32
 }
 
 void serve_propose(struct groups *g, struct peers_call *call, const struct group_request *req) {
-    struct replica *r = serving(g, call, req->group);
+    struct replica *r = find_leader_or_reply(g, call, req->group);
     if (!r) {
         return;
     }
@@ -124,14 +124,14 @@ static int query_run(struct txn *txn, struct disk_op *op) {
 
 /* Returns whether the queried replica still exists. If it was removed, the query may have run after its rows were
  * wiped, and the result is meaningless. While it exists, no wipe has been submitted. */
-static bool still_here(const struct read *read) {
+static bool replica_still_exists(const struct read *read) {
     const struct replica *r = read->groups->replicas[read->group];
     return r && r->id == read->replica;
 }
 
 /* Returns the status for a finished query. Once any reader has found corruption, the replica serves nothing, including
  * queries that were already running and succeeded. */
-static int judge(const struct read *read, int status) {
+static int query_status(const struct read *read, int status) {
     struct replica *r = read->groups->replicas[read->group];
     if (!r) {
         return status;
@@ -164,14 +164,14 @@ static void query_done(struct disk_op *op, int status) {
     if (read->groups->stopped) {
         goto done;
     }
-    if (read->call && !still_here(read)) {
+    if (read->call && !replica_still_exists(read)) {
         query_respond(read, ERR_MOVED);
         goto done;
     }
     if (state_job_repeats(read)) {
         return;
     }
-    query_respond(read, judge(read, status));
+    query_respond(read, query_status(read, status));
 done:
     read_free(read);
 }
@@ -204,7 +204,7 @@ static int receive_query(struct groups *g, const struct group_request *req) {
 }
 
 void serve_query(struct groups *g, struct peers_call *call, const struct group_request *req) {
-    struct replica *r = serving(g, call, req->group);
+    struct replica *r = find_leader_or_reply(g, call, req->group);
     if (!r) {
         return;
     }

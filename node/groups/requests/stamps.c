@@ -53,7 +53,7 @@ uint32_t stamp_read(const struct raft_entry *entry, struct machine_time *out) {
 }
 
 /* Records a stamp from the log or the state. `timed` means that it arrived just now; at startup its age is unknown. */
-static void learn(struct replica *r, struct machine_time at, bool timed) {
+static void note_stamp(struct replica *r, struct machine_time at, bool timed) {
     struct replica_time *t = &r->time;
     if (at.stamp_ms == 0 && at.wall_ms == 0) {
         return;
@@ -75,7 +75,7 @@ void stamps_loaded(struct replica *r, struct machine_time applied) {
     for (uint64_t i = base + 1; i <= status.last; i++) {
         const struct raft_entry *entry = raft_entry_at(r->raft, i);
         if (entry) {
-            learn(r, entry_time(entry), false);
+            note_stamp(r, entry_time(entry), false);
         }
     }
     dates_loaded(r->groups, r->time.last.wall_ms);
@@ -86,7 +86,7 @@ void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
     for (uint64_t i = to; i >= from; i--) {
         const struct raft_entry *entry = raft_entry_at(r->raft, i);
         if (entry && entry->kind == RAFT_ENTRY_COMMAND) {
-            learn(r, entry_time(entry), true);
+            note_stamp(r, entry_time(entry), true);
             dates_appended(r->groups, r->time.last.wall_ms);
             return;
         }
@@ -94,7 +94,7 @@ void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
 }
 
 void stamps_installed(struct replica *r, struct machine_time at) {
-    learn(r, at, true);
+    note_stamp(r, at, true);
 }
 
 static uint64_t add_saturating(uint64_t a, uint64_t b) {

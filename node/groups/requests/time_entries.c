@@ -22,7 +22,13 @@ static void begin_round_if_due(struct groups *g) {
 
 /* A date in the future is replaced at once, because it would make the next start distrust correct clocks. */
 static bool needs_entry(const struct replica *r) {
-    if (!replica_is_leader(r) || r->missing != RAFT_INTACT || r->time.last.wall_ms == 0 || replica_backpressured(r)) {
+    if (!replica_is_leader(r) || r->missing != RAFT_INTACT) {
+        return false;
+    }
+    if (r->time.last.wall_ms == 0) {
+        return false;
+    }
+    if (replica_backpressured(r)) {
         return false;
     }
     return r->time.at_ms < r->groups->dates.round_ms || r->time.last.wall_ms > stamps_now(r).wall_ms + DATES_BEHIND_MS;

@@ -105,18 +105,18 @@ void read_fail(struct replica *r, struct read *read, int status) {
 }
 
 void read_indexed(struct replica *r, const struct raft_read *read) {
-    struct read *rd = (struct read *)(uintptr_t)read->handle;
-    CHECK(rd->replica == r->id);
-    rd->index = read->index;
+    struct read *query = (struct read *)(uintptr_t)read->handle;
+    CHECK(query->replica == r->id);
+    query->index = read->index;
     if (read->status) {
-        read_fail(r, rd, read->status);
+        read_fail(r, query, read->status);
     } else if (r->missing != RAFT_INTACT) {
-        read_fail(r, rd, ERR_NOT_LEADER);
+        read_fail(r, query, ERR_NOT_LEADER);
     } else if (read->index > r->applied) {
         defer_apply(r); /* read_ready resumes the query. */
     } else {
-        TAILQ_REMOVE(&r->reads, rd, link);
-        read_submit(rd);
+        TAILQ_REMOVE(&r->reads, query, link);
+        read_submit(query);
     }
 }
 

@@ -145,9 +145,10 @@ bool backlog_is_over_budget(const struct replica *r) {
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 static int write_run(struct txn *txn, struct disk_op *op) {
-    struct backlog_op *w = (struct backlog_op *)op;
-    TRY(backlog_rows_trim(txn, w->group, &w->span, w->floor));
-    return backlog_rows_append(txn, w->group, &w->span, w->term, w->entries, w->count, w->row_bytes);
+    struct backlog_op *write = (struct backlog_op *)op;
+    TRY(backlog_rows_trim(txn, write->group, &write->span, write->floor));
+    return backlog_rows_append(txn, write->group, &write->span, write->term, write->entries, write->count,
+                               write->row_bytes);
 }
 
 static void write_ran(struct disk_op *op) {
@@ -155,19 +156,19 @@ static void write_ran(struct disk_op *op) {
 }
 
 static void write_done(struct disk_op *op, int status) {
-    struct backlog_op *w = (struct backlog_op *)op;
-    struct groups *g = w->groups;
-    const uint32_t group = w->group;
+    struct backlog_op *write = (struct backlog_op *)op;
+    struct groups *g = write->groups;
+    const uint32_t group = write->group;
     struct backlog *b = g->disks[group].backlog;
     CHECK(status == 0 && b && b->writing && g->log.backlog_bytes >= b->span.bytes);
-    g->log.backlog_bytes += w->span.bytes - b->span.bytes;
-    w->span.replica = b->span.replica;
-    *b = (struct backlog){.span = w->span};
-    for (size_t i = 0; i < w->count; i++) {
-        raft_entry_unref(w->entries[i]);
+    g->log.backlog_bytes += write->span.bytes - b->span.bytes;
+    write->span.replica = b->span.replica;
+    *b = (struct backlog){.span = write->span};
+    for (size_t i = 0; i < write->count; i++) {
+        raft_entry_unref(write->entries[i]);
     }
 
-    free(w);
+    free(write);
     if (b->span.bytes == 0) {
         g->disks[group].backlog = NULL;
         free(b);
@@ -182,17 +183,17 @@ static void write_done(struct disk_op *op, int status) {
 
 static struct backlog_op *write_new(struct groups *g, uint32_t group, uint64_t floor, size_t count) {
     struct backlog *b = g->disks[group].backlog;
-    struct backlog_op *w = calloc(1, sizeof(*w) + count * sizeof(w->entries[0]));
-    CHECK(w && !b->writing);
-    w->op = (struct disk_op){.run = write_run, .ran = write_ran, .done = write_done};
-    w->groups = g;
-    w->group = group;
-    w->span = b->span;
-    w->floor = floor;
-    w->row_bytes = g->params.tuning.piece_bytes;
-    w->count = count;
+    struct backlog_op *write = calloc(1, sizeof(*write) + count * sizeof(write->entries[0]));
+    CHECK(write && !b->writing);
+    write->op = (struct disk_op){.run = write_run, .ran = write_ran, .done = write_done};
+    write->groups = g;
+    write->group = group;
+    write->span = b->span;
+    write->floor = floor;
+    write->row_bytes = g->params.tuning.piece_bytes;
+    write->count = count;
     b->writing = true;
-    return w;
+    return write;
 }
 
 void backlog_discard(struct groups *g, uint32_t group) {
@@ -202,27 +203,27 @@ void backlog_discard(struct groups *g, uint32_t group) {
     }
     b->span.replica = 0;
     if (!b->writing) {
-        struct backlog_op *w = write_new(g, group, UINT64_MAX, 0);
-        disk_write_lazy(g->params.disk, DISK_META, &w->op);
+        struct backlog_op *write = write_new(g, group, UINT64_MAX, 0);
+        disk_write_lazy(g->params.disk, DISK_META, &write->op);
     }
 }
 
 /* Deletes rows up to the floor, and stores the entries (from, upto]. */
 static void write_entries(struct replica *r, uint64_t from, uint64_t upto) {
     const size_t count = upto > from ? (size_t)(upto - from) : 0;
-    struct backlog_op *w = write_new(r->groups, r->group, r->floor, count);
+    struct backlog_op *write = write_new(r->groups, r->group, r->floor, count);
     const struct raft_entry *previous = raft_entry_at(r->raft, from);
     const struct raft_config *config;
     uint64_t base;
-    raft_base(r->raft, &base, &w->term, &config);
-    CHECK(w->count == 0 || ((previous || from == base) && upto <= r->saved));
+    raft_base(r->raft, &base, &write->term, &config);
+    CHECK(write->count == 0 || ((previous || from == base) && upto <= r->saved));
     if (previous) {
-        w->term = previous->term;
+        write->term = previous->term;
     }
-    for (size_t i = 0; i < w->count; i++) {
-        w->entries[i] = raft_entry_ref(raft_entry_at(r->raft, from + 1 + i));
+    for (size_t i = 0; i < write->count; i++) {
+        write->entries[i] = raft_entry_ref(raft_entry_at(r->raft, from + 1 + i));
     }
-    disk_write_lazy(r->groups->params.disk, DISK_META, &w->op);
+    disk_write_lazy(r->groups->params.disk, DISK_META, &write->op);
 }
 
 uint64_t backlog_keep(struct replica *r, uint64_t upto) {
@@ -242,7 +243,9 @@ uint64_t backlog_keep(struct replica *r, uint64_t upto) {
         return MIN(upto, r->floor);
     }
     if (!b) {
-        b = backlog_new(g, r->group, &(const struct backlog_span){r->id, r->floor, r->floor, r->floor, 0});
+        b = backlog_new(g, r->group,
+                        &(const struct backlog_span){
+                            .replica = r->id, .base = r->floor, .oldest_last = r->floor, .last = r->floor});
     }
 
     const uint64_t from = MAX(r->floor, b->span.last);

@@ -11,6 +11,9 @@
 #define KEY_SIZE 32
 #define TRIM_ROWS_MAX 1024
 
+/* Offsets in a key, which begins with the group. */
+enum { KEY_REPLICA_AT = 4, KEY_LAST_AT = 12, KEY_PREVIOUS_AT = 20, KEY_ROW_SIZE_AT = 28 };
+
 struct backlog_key {
     uint32_t group;
     uint64_t replica, last, previous;
@@ -20,10 +23,10 @@ struct backlog_key {
 
 static struct slice key_encode(struct backlog_key *key) {
     put_u32(key->bytes, key->group);
-    put_u64(key->bytes + 4, key->replica);
-    put_u64(key->bytes + 12, key->last);
-    put_u64(key->bytes + 20, key->previous);
-    put_u32(key->bytes + 28, key->size);
+    put_u64(key->bytes + KEY_REPLICA_AT, key->replica);
+    put_u64(key->bytes + KEY_LAST_AT, key->last);
+    put_u64(key->bytes + KEY_PREVIOUS_AT, key->previous);
+    put_u32(key->bytes + KEY_ROW_SIZE_AT, key->size);
     return (struct slice){key->bytes, KEY_SIZE};
 }
 
@@ -34,10 +37,10 @@ static int next_row(struct txn *txn, struct backlog_key *key, struct slice *ret_
     if (found.size != KEY_SIZE || get_u32(found.bytes) != key->group) {
         return ERR_NOT_FOUND;
     }
-    key->replica = get_u64(found.bytes + 4);
-    key->last = get_u64(found.bytes + 12);
-    key->previous = get_u64(found.bytes + 20);
-    key->size = get_u32(found.bytes + 28);
+    key->replica = get_u64(found.bytes + KEY_REPLICA_AT);
+    key->last = get_u64(found.bytes + KEY_LAST_AT);
+    key->previous = get_u64(found.bytes + KEY_PREVIOUS_AT);
+    key->size = get_u32(found.bytes + KEY_ROW_SIZE_AT);
     return 0;
 }
 

@@ -17,6 +17,11 @@
  * take it beyond that size. */
 #define BATCH_READ_MAX (256u * 1024 * 1024)
 
+/* Offsets of the fields after the first: in a key, in the head of a run, and in that of an entry. */
+enum { KEY_PART_AT = 8 };
+enum { RUN_REPLICA_AT = 4, RUN_CUT_AT = 12, RUN_FIRST_AT = 20, RUN_COUNT_AT = 28 };
+enum { ENTRY_KIND_AT = 8, ENTRY_SIZE_AT = 9 };
+
 _Static_assert(BATCH_READ_MAX / JOURNAL_PART < UINT16_MAX, "a part has a number of two bytes");
 
 void journal_init(struct journal *j) {
@@ -89,7 +94,7 @@ uint64_t journal_run_bytes(struct raft_entry *const *entries, uint32_t count) {
 
 static struct slice key_of(uint8_t key[KEY_SIZE], uint64_t batch, uint16_t part) {
     put_u64(key, batch);
-    put_u16(key + 8, part);
+    put_u16(key + KEY_PART_AT, part);
     return (struct slice){.bytes = key, .size = KEY_SIZE};
 }
 
@@ -109,7 +114,7 @@ static void flush_part(struct journal_writer *w) {
     w->used = 0;
 }
 
-static void put(struct journal_writer *w, const uint8_t *bytes, size_t size) {
+static void write_bytes(struct journal_writer *w, const uint8_t *bytes, size_t size) {
     while (size > 0 && !w->error) {
         size_t free_space = JOURNAL_PART - w->used;
         size_t n = MIN(size, free_space);
@@ -127,20 +132,20 @@ void journal_write_run(struct journal_writer *w, uint32_t group, uint64_t replic
                        struct raft_entry *const *entries, uint32_t count) {
     uint8_t head[RUN_HEAD];
     put_u32(head, group);
-    put_u64(head + 4, replica);
-    put_u64(head + 12, cut);
-    put_u64(head + 20, first);
-    put_u32(head + 28, count);
-    put(w, head, sizeof(head));
+    put_u64(head + RUN_REPLICA_AT, replica);
+    put_u64(head + RUN_CUT_AT, cut);
+    put_u64(head + RUN_FIRST_AT, first);
+    put_u32(head + RUN_COUNT_AT, count);
+    write_bytes(w, head, sizeof(head));
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_entry *e = entries[i];
         uint8_t entry[ENTRY_HEAD];
         CHECK(e->index == first + i);
         put_u64(entry, e->term);
-        entry[8] = e->kind;
-        put_u32(entry + 9, e->size);
-        put(w, entry, sizeof(entry));
-        put(w, e->data, e->size);
+        entry[ENTRY_KIND_AT] = e->kind;
+        put_u32(entry + ENTRY_SIZE_AT, e->size);
+        write_bytes(w, entry, sizeof(entry));
+        write_bytes(w, e->data, e->size);
     }
 }
 
@@ -173,15 +178,16 @@ struct reading {
 };
 
 static int read_entry(const struct reading *r, const struct journal_run *run, uint64_t index, size_t *at) {
-    const uint8_t *p = r->bytes.bytes + *at;
+    const uint8_t *head = r->bytes.bytes + *at;
     if (r->bytes.size - *at < ENTRY_HEAD) {
         return ERR_CORRUPT;
     }
-    uint32_t size = get_u32(p + 9);
-    if (p[8] > RAFT_ENTRY_CONFIG || size > RAFT_ENTRY_MAX || size > r->bytes.size - *at - ENTRY_HEAD) {
+    uint32_t size = get_u32(head + ENTRY_SIZE_AT);
+    if (head[ENTRY_KIND_AT] > RAFT_ENTRY_CONFIG || size > RAFT_ENTRY_MAX || size > r->bytes.size - *at - ENTRY_HEAD) {
         return ERR_CORRUPT;
     }
-    struct raft_entry *entry = raft_entry_new(index, get_u64(p), (enum raft_entry_kind)p[8], p + ENTRY_HEAD, size);
+    struct raft_entry *entry =
+        raft_entry_new(index, get_u64(head), (enum raft_entry_kind)head[ENTRY_KIND_AT], head + ENTRY_HEAD, size);
     *at += ENTRY_HEAD + size;
     if (!entry) {
         return ERR_NOMEM;
@@ -190,19 +196,21 @@ static int read_entry(const struct reading *r, const struct journal_run *run, ui
 }
 
 static int read_run(const struct reading *r, struct journal_batch *batch, size_t *at) {
-    const uint8_t *p = r->bytes.bytes + *at;
+    const uint8_t *head = r->bytes.bytes + *at;
     size_t begin = *at;
     if (r->bytes.size - begin < RUN_HEAD) {
         return ERR_CORRUPT;
     }
-    uint32_t count = get_u32(p + 28);
-    uint64_t cut = get_u64(p + 12);
-    struct journal_run run = {.group = get_u32(p), .replica = get_u64(p + 4), .first = get_u64(p + 20)};
+    uint32_t count = get_u32(head + RUN_COUNT_AT);
+    uint64_t cut = get_u64(head + RUN_CUT_AT);
+    struct journal_run run = {
+        .group = get_u32(head), .replica = get_u64(head + RUN_REPLICA_AT), .first = get_u64(head + RUN_FIRST_AT)};
     if (run.first == 0 || run.first > UINT64_MAX - count) {
         return ERR_CORRUPT;
     }
     run.last = run.first + count - 1;
     *at += RUN_HEAD;
+
     TRY(r->visitor->run(r->visitor->ctx, &run, cut));
     for (uint32_t i = 0; i < count; i++) {
         TRY(read_entry(r, &run, run.first + i, at));
@@ -255,7 +263,7 @@ static int read_part(struct reading *r, struct slice key, const struct slice *pa
     }
 
     r->batch = batch;
-    if (r->batch_lost || !part || get_u16(key.bytes + 8) != r->parts) {
+    if (r->batch_lost || !part || get_u16(key.bytes + KEY_PART_AT) != r->parts) {
         lose_batch(r);
         return 0;
     }

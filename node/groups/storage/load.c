@@ -143,7 +143,7 @@ static bool holds_replica(const struct load_row *row, enum load_verdict verdict)
     return row->hard.base_index > 0 && (verdict == LOAD_REPLICA || verdict == LOAD_REBASED || verdict == LOAD_CORRUPT);
 }
 
-static int begin(struct groups *g, uint32_t group, struct load_row *row) {
+static int begin_group(struct groups *g, uint32_t group, struct load_row *row) {
     enum load_verdict verdict = load_row_resolve(row, disk_report(g->params.disk, DISK_LOG)->last_record > 0);
     if (row->guessed || row->salvaged) {
         g->startup.lost_state = true;
@@ -227,7 +227,7 @@ static int begin_all(struct groups *g, struct groups_load *l) {
         if (l->rows[i].job != MACHINE_DONE) {
             state_discard_stage(g, i); /* First, so that an untrusted job never meets a new APPLIED row. */
         }
-        int rc = begin(g, i, &l->rows[i]);
+        int rc = begin_group(g, i, &l->rows[i]);
         backlog_adopt(g, i, &l->rows[i].backlog);
         if (rc) {
             return rc;
@@ -414,6 +414,7 @@ void groups_start(struct groups *g, unsigned bits, uint32_t self, void (*started
     g->self = self;
     g->count = count;
     g->log.compact_bytes = compact_bytes(&g->params.tuning, count);
+
     g->replicas = calloc(count, sizeof(struct replica *));
     g->tombstones = calloc(count, sizeof(uint64_t));
     g->disks = calloc(count, sizeof(g->disks[0]));
@@ -421,6 +422,7 @@ void groups_start(struct groups *g, unsigned bits, uint32_t self, void (*started
     g->routing.from = calloc(count, sizeof(uint32_t));
     int rc = routes_new(count, &g->routes);
     CHECK(l && g->replicas && g->tombstones && g->disks && g->membership.missed_ms && g->routing.from && rc == 0);
+
     l->op = (struct disk_op){.run = state_run, .done = state_done};
     l->groups = g;
     l->lossy = disk_report(g->params.disk, DISK_LOG)->last_record > 0;

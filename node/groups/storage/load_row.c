@@ -4,6 +4,8 @@
 #include "crypto/minmax.h"
 #include "node/groups/storage/load_internal.h"
 
+#define ENTRIES_CAPACITY_MIN 16
+
 void load_row_truncate(struct load_row *row, uint64_t keep) {
     while (row->count > keep) {
         struct raft_entry *entry = row->entries[--row->count];
@@ -14,7 +16,7 @@ void load_row_truncate(struct load_row *row, uint64_t keep) {
 }
 
 int load_row_grow(struct load_row *row, uint64_t count) {
-    size_t capacity = row->capacity ? row->capacity : 16;
+    size_t capacity = row->capacity ? row->capacity : ENTRIES_CAPACITY_MIN;
     while (capacity < count) {
         capacity *= 2;
     }
@@ -217,7 +219,7 @@ void load_row_describe(const struct load_row *row, struct groups_row *out) {
 
 /* ---- rescue: continuing alone ------------------------------------------------------------------------------------ */
 
-static int append(struct load_row *row, enum raft_entry_kind kind, const struct buf *data) {
+static int append_entry(struct load_row *row, enum raft_entry_kind kind, const struct buf *data) {
     uint64_t index = row->hard.base_index + row->count + 1;
     if (data->error) {
         return ERR_NOMEM;
@@ -238,29 +240,29 @@ static int append(struct load_row *row, enum raft_entry_kind kind, const struct 
 /* Appends a configuration with this replica as its only member. */
 static int append_config(const struct groups *g, struct load_row *row, const struct raft_config *before) {
     struct raft_config own = {.count = 1, .next_id = before->next_id};
-    struct buf b;
+    struct buf encoded;
     if (own.next_id <= row->hard.replica) {
         own.next_id = row->hard.replica + 1;
     }
     own.replicas[0] = (struct raft_replica){.id = row->hard.replica, .node = g->self, .flags = RAFT_VOTER};
-    buf_init(&b, RAFT_ENTRY_MAX);
-    raft_config_encode(&own, &b);
-    int rc = append(row, RAFT_ENTRY_CONFIG, &b);
-    buf_release(&b);
+    buf_init(&encoded, RAFT_ENTRY_MAX);
+    raft_config_encode(&own, &encoded);
+    int rc = append_entry(row, RAFT_ENTRY_CONFIG, &encoded);
+    buf_release(&encoded);
     return rc;
 }
 
 static int append_command(struct load_row *row, const struct command *command) {
-    struct buf b;
-    buf_init(&b, RAFT_ENTRY_MAX);
-    uint8_t *head = buf_extend(&b, STAMP_SIZE);
+    struct buf encoded;
+    buf_init(&encoded, RAFT_ENTRY_MAX);
+    uint8_t *head = buf_extend(&encoded, STAMP_SIZE);
     if (head) {
         put_u64(head, row->applied.stamp_ms);
         put_u64(head + sizeof(row->applied.stamp_ms), row->applied.wall_ms);
     }
-    command_encode(command, &b);
-    int rc = append(row, RAFT_ENTRY_COMMAND, &b);
-    buf_release(&b);
+    command_encode(command, &encoded);
+    int rc = append_entry(row, RAFT_ENTRY_COMMAND, &encoded);
+    buf_release(&encoded);
     return rc;
 }
 

@@ -35,8 +35,8 @@ static const struct raft_progress *slowest_voter(struct replica *r, const struct
 
 static bool misses_most(const struct raft_status *status, uint64_t match) {
     uint64_t base = status->first - 1;
-    uint64_t has = match > base ? match - base : 0;
-    return has < (status->last - base) / 2;
+    uint64_t held = match > base ? match - base : 0;
+    return held < (status->last - base) / 2;
 }
 
 /* Returns whether the follower's match index has advanced within `within_ms`, or tracking began that recently. */
@@ -57,12 +57,12 @@ bool replica_held_up(struct replica *r) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
     uint64_t bytes = raft_log_bytes(r->raft);
-    bool together = g->log.excess > tuning->logs_bytes_max / 2 && bytes > g->log.compact_bytes;
+    bool long_together = g->log.excess > tuning->logs_bytes_max / 2 && bytes > g->log.compact_bytes;
     struct raft_status status;
     if (backlog_is_over_budget(r)) {
         return true;
     }
-    if (!replica_is_leader(r) || (bytes <= tuning->log_bytes_max / 2 && !together)) {
+    if (!replica_is_leader(r) || (bytes <= tuning->log_bytes_max / 2 && !long_together)) {
         return false;
     }
     raft_status(r->raft, &status);
@@ -141,17 +141,19 @@ static uint64_t compactable(struct replica *r, const struct raft_status *status)
     }
 
     uint64_t stretch = voter_is_catching_up(r, status) ? GROUPS_LOG_STRETCH : 1;
-    bool small = status->log_bytes / stretch < tuning->log_bytes_max && g->log.excess < tuning->logs_bytes_max;
-    for (uint32_t i = 0; i < status->progress_count && small; i++) {
+    bool may_wait = status->log_bytes / stretch < tuning->log_bytes_max && g->log.excess < tuning->logs_bytes_max;
+    for (uint32_t i = 0; i < status->progress_count && may_wait; i++) {
         const struct raft_progress *progress = &status->progress[i];
         if (progress->active && progress->match < upto) {
             upto = progress->match;
         }
     }
+
     bool follows_floor = !replica_is_leader(r) && groups_has_feature(g, FEATURE_BACKLOG) && r->floor >= base;
-    if (small && follows_floor && r->floor < upto && all_reachable(r, 0)) {
+    if (may_wait && follows_floor && r->floor < upto && all_reachable(r, 0)) {
         upto = r->floor;
     }
+
     if (status->log_bytes / GROUPS_LOG_STRETCH < tuning->log_bytes_max) {
         const uint64_t keeps = snapshot_send_keeps(r);
         upto = MIN(upto, keeps);

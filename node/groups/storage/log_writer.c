@@ -24,15 +24,15 @@ static bool in_journal(const struct persist_item *item) {
 /* ---- on the writer thread ---------------------------------------------------------------------------------------- */
 
 static int write_batch(struct txn *txn, const struct log_op *write) {
-    struct journal_writer w;
+    struct journal_writer writer;
     const struct persist_item *item;
-    journal_write_begin(&w, txn, write->batch);
+    journal_write_begin(&writer, txn, write->batch);
     STAILQ_FOREACH(item, &write->items, link) {
         if (in_journal(item)) {
-            journal_write_run(&w, item->group, item->id, item->cut, item->first, item->entries, item->count);
+            journal_write_run(&writer, item->group, item->id, item->cut, item->first, item->entries, item->count);
         }
     }
-    return journal_write_end(&w);
+    return journal_write_end(&writer);
 }
 
 static int log_op_run(struct txn *txn, struct disk_op *op) {
@@ -57,7 +57,7 @@ static int log_op_run(struct txn *txn, struct disk_op *op) {
 
 static void item_done(struct groups *g, struct persist_item *item) {
     struct replica *r = item->replica;
-    bool dead = r && r->role == REPLICA_REMOVED;
+    bool is_removed = r && r->role == REPLICA_REMOVED;
     if (item->call && !g->stopped) {
         peers_reply(item->call, 0, NULL, 0);
     }
@@ -66,7 +66,7 @@ static void item_done(struct groups *g, struct persist_item *item) {
     }
 
     replica_op_done(r);
-    if (dead || g->stopped) {
+    if (is_removed || g->stopped) {
         return;
     }
     if (item->install) {
@@ -120,7 +120,7 @@ static bool batch_needed(const struct groups *g, struct journal_batch *batch) {
 
 /* Adds the run's live entries to `write` for rewriting. Returns false if they are currently unavailable, or exceed the
  * rewrite credit. */
-static bool write_again(struct groups *g, struct log_op *write, const struct journal_run *run) {
+static bool rewrite_run(struct groups *g, struct log_op *write, const struct journal_run *run) {
     uint64_t first, last;
     bool needed = run_needed(g, run, &first, &last);
     CHECK(needed);
@@ -153,47 +153,47 @@ fail:
 
 /* On a small disk, the obsolete batches must fit into the reserve (I21). Small batches are mostly padding. */
 static bool is_sparse(const struct groups *g) {
-    const struct journal *j = &g->log.journal;
+    const struct journal *journal = &g->log.journal;
     const uint32_t share = g->params.tuning.logs_bytes_max / 4;
     const uint64_t slack = MIN(share, JOURNAL_KEEP_BYTES);
-    const uint64_t padding = (j->next - STAILQ_FIRST(&j->batches)->number) * BATCH_PADDING;
-    return journal_is_sparse(j, g->log.bytes, slack) || padding > slack + 2 * g->log.bytes;
+    const uint64_t padding = (journal->next - STAILQ_FIRST(&journal->batches)->number) * BATCH_PADDING;
+    return journal_is_sparse(journal, g->log.bytes, slack) || padding > slack + 2 * g->log.bytes;
 }
 
 /* Deletes obsolete batches. They are deleted in order, so a few entries of idle groups can pin all later batches. When
  * the journal becomes sparse, those entries are rewritten run by run, because a whole batch may exceed the credit. The
  * credit comes from new writes, so rewriting at most doubles the bytes written. */
 static void trim(struct groups *g, struct log_op *write) {
-    struct journal *j = &g->log.journal;
+    struct journal *journal = &g->log.journal;
     struct journal_batch *batch;
-    while ((batch = STAILQ_FIRST(&j->batches)) != NULL) {
+    while ((batch = STAILQ_FIRST(&journal->batches)) != NULL) {
         while (batch_needed(g, batch)) {
             if (!is_sparse(g)) {
                 return;
             }
-            if (!write_again(g, write, &batch->runs[batch->dead])) {
+            if (!rewrite_run(g, write, &batch->runs[batch->dead])) {
                 return;
             }
-            write->batch = j->next;
+            write->batch = journal->next;
             batch->dead++;
         }
         if (write->drop_first == 0) {
             write->drop_first = batch->number;
         }
         write->drop_last = batch->number;
-        journal_drop_oldest(j);
+        journal_drop_oldest(journal);
     }
 }
 
 static void note_batch(struct groups *g, struct log_op *write) {
-    struct journal *j = &g->log.journal;
-    struct journal_batch *batch = journal_add(j, write->batch);
+    struct journal *journal = &g->log.journal;
+    struct journal_batch *batch = journal_add(journal, write->batch);
     const struct persist_item *item;
     STAILQ_FOREACH(item, &write->items, link) {
         if (in_journal(item)) {
             struct journal_run run = {
                 .group = item->group, .replica = item->id, .first = item->first, .last = item->first + item->count - 1};
-            journal_add_run(j, batch, &run, journal_run_bytes(item->entries, item->count));
+            journal_add_run(journal, batch, &run, journal_run_bytes(item->entries, item->count));
         }
     }
 }

@@ -33,7 +33,7 @@ static void submit(struct groups *g, struct persist_item *item) {
 }
 
 /* Holds the item back while a snapshot is being installed: entries that follow it must not be durable before it. */
-static void submit_in_turn(struct replica *r, struct persist_item *item) {
+static void submit_or_hold(struct replica *r, struct persist_item *item) {
     if (r->install == INSTALL_STATE) {
         STAILQ_INSERT_TAIL(&r->held, item, link);
     } else {
@@ -86,8 +86,9 @@ void persist_update(struct replica *r, const struct raft_update *update) {
         CHECK(entry && entry->index == update->append_from + i);
         item->entries[i] = raft_entry_ref(entry);
     }
+
     if (update->install) {
-        item->cut = 1;
+        item->cut = 1; /* The snapshot replaces the whole log. */
         item->install = true;
         r->stored_last = item->hard.base_index;
         r->recovered = MIN(r->recovered, r->stored_last);
@@ -100,7 +101,7 @@ void persist_update(struct replica *r, const struct raft_update *update) {
         CHECK(update->append_from <= r->stored_last + 1); /* The stored log has no gap. */
         r->stored_last = update->append_to;
     }
-    submit_in_turn(r, item);
+    submit_or_hold(r, item);
 }
 
 /* Compaction is not urgent, so this schedules no flush and goes out with the next write. */
@@ -131,10 +132,10 @@ void persist_create(struct replica *r, struct peers_call *call) {
     struct persist_item *item = item_new(r, 0);
     fill_hard(r, item);
     item->call = call;
-    submit_in_turn(r, item);
+    submit_or_hold(r, item);
 }
 
-static void tombstone(struct groups *g, struct persist_item *item) {
+static void fill_tombstone(struct groups *g, struct persist_item *item) {
     item->write_hard = true;
     item->hard = (struct hard_row){.tombstone = g->tombstones[item->group]};
 }
@@ -144,14 +145,14 @@ static void tombstone(struct groups *g, struct persist_item *item) {
 void persist_remove(struct replica *r, struct peers_call *call) {
     persist_held(r, true);
     struct persist_item *item = item_new(r, 0);
-    tombstone(r->groups, item);
+    fill_tombstone(r->groups, item);
     item->call = call;
     submit(r->groups, item);
 }
 
 void persist_tombstone(struct groups *g, uint32_t group, struct peers_call *call) {
     struct persist_item *item = persist_item_new(group, 0);
-    tombstone(g, item);
+    fill_tombstone(g, item);
     item->call = call;
     submit(g, item);
 }
