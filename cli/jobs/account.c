@@ -1,3 +1,4 @@
+/* Resolves the user of an agent's jobs, and tests what that user can reach. */
 #include "cli/jobs/account.h"
 
 #include <grp.h>
@@ -33,6 +34,7 @@ static bool resolve(const char *text, struct job_account *out) {
     const char *colon = strchr(text, ':');
     uint64_t number = 0;
     int count = ACCOUNT_GROUPS_MAX;
+
     *out = (struct job_account){0};
     (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)strcspn(text, ":"), text);
     const bool is_number = parse_count(out->name, 0, ID_MAX, &number) == 0;
@@ -46,6 +48,7 @@ static bool resolve(const char *text, struct job_account *out) {
         cli_error("agent: there is no user '%s'; create one with 'useradd --system NAME', or give a number", out->name);
         return false;
     }
+
     out->uid = (uid_t)number;
     out->gid = (gid_t)number;
     if (user) {
@@ -80,6 +83,7 @@ bool account_adopt(const char *text, struct job_account *out) {
     if (!resolve(text, out)) {
         return false;
     }
+
     const struct group *node_group = getgrnam(NODE_ACCOUNT);
     out->is_own = out->uid == geteuid();
     if (out->uid == 0 || has_group(out, 0)) {
@@ -90,7 +94,11 @@ bool account_adopt(const char *text, struct job_account *out) {
         cli_error("agent: jobs never run as the node's user or in its group '" NODE_ACCOUNT "'; use another --user");
         return false;
     }
-    if (!out->is_own && (geteuid() != 0 || setgroups(out->group_count, out->groups) != 0)) {
+    if (out->is_own) {
+        return true;
+    }
+
+    if (geteuid() != 0 || setgroups(out->group_count, out->groups) != 0) {
         cli_error("agent: only root can run jobs as the user %s; start the agent as root", out->name);
         return false;
     }
@@ -117,14 +125,25 @@ void account_leave(const struct job_account *a) {
     }
 }
 
+static bool become_account(const struct job_account *a) {
+    if (a->is_own) {
+        return true;
+    }
+    if (setresgid(a->gid, a->gid, a->gid) != 0) {
+        return false;
+    }
+    return setresuid(a->uid, a->uid, a->uid) == 0;
+}
+
 /* A child with the real ids does the test, because access(2) ignores the file system ids on kernels before 5.8. */
 bool account_may(const struct job_account *a, const char *path, int mode) {
     int status = -1;
     const pid_t child = fork();
     if (child == 0) {
-        const bool changed =
-            a->is_own || (setresgid(a->gid, a->gid, a->gid) == 0 && setresuid(a->uid, a->uid, a->uid) == 0);
-        _exit(changed && access(path, mode) == 0 ? 0 : 1);
+        if (!become_account(a)) {
+            _exit(1);
+        }
+        _exit(access(path, mode) == 0 ? 0 : 1);
     }
     CHECK(child > 0);
     CHECK(waitpid(child, &status, 0) == child);
@@ -132,16 +151,29 @@ bool account_may(const struct job_account *a, const char *path, int mode) {
 }
 
 /* In a sticky directory, such as /tmp, only its owner can replace an entry. */
+static bool controls_entry(const struct job_account *a, const char *path, bool is_parent) {
+    struct stat st;
+    if (stat(path, &st) != 0) {
+        return false;
+    }
+    if (st.st_uid == a->uid) {
+        return true;
+    }
+    if (is_parent && (st.st_mode & S_ISVTX)) {
+        return false;
+    }
+    return account_may(a, path, W_OK);
+}
+
 bool account_controls(const struct job_account *a, const char *path) {
     char at[PATH_MAX];
     if (!realpath(path, at)) {
         return false;
     }
+
     for (bool is_parent = false;; is_parent = true) {
         const char *current = at[0] != '\0' ? at : "/";
-        struct stat st;
-        if (stat(current, &st) == 0 &&
-            (st.st_uid == a->uid || (!(is_parent && (st.st_mode & S_ISVTX)) && account_may(a, current, W_OK)))) {
+        if (controls_entry(a, current, is_parent)) {
             return true;
         }
         char *slash = strrchr(at, '/');

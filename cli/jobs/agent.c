@@ -1,3 +1,4 @@
+/* The process of an agent: it turns the library's events into orders for runners, and reports their results. */
 #include "cli/jobs/agent.h"
 
 #include <errno.h>
@@ -77,7 +78,10 @@ static uint64_t check_disk(struct agent *a) {
     char message[JOB_MESSAGE_SIZE];
     if (shoal_now_ms() >= a->check_at_ms) {
         a->check_at_ms = shoal_now_ms() + CHECK_INTERVAL_MS;
-        const bool is_usable = site_has_space(&a->site, message) && sync_marks(a, message);
+        bool is_usable = site_has_space(&a->site, message);
+        if (is_usable) {
+            is_usable = sync_marks(a, message);
+        }
         set_fault(a, is_usable ? NULL : message);
     }
     return a->metrics.broken ? a->check_at_ms : SHOAL_FOREVER;
@@ -102,18 +106,30 @@ static void note_start(struct agent *a, const struct slot_end *end) {
 static void end_attempt(struct runners *runners, struct shoal_attempt *attempt, const struct slot_end *end) {
     struct agent *a = (struct agent *)runners;
     struct shoal_attempt_result result = end->result;
-    struct agent_metrics *m = &a->metrics;
+    struct agent_metrics *metrics = &a->metrics;
     const bool succeeded = !result.failed && result.unsignalled && result.exit_status == 0;
     const bool stopped = result.lost || (!result.unsignalled && (!result.failed || result.not_started));
+
     result.size = sizeof(result);
     result.message = end->message;
-    m->attempts_running--;
-    m->attempts_succeeded_total += succeeded;
-    m->attempts_stopped_total += stopped;
-    m->attempts_failed_total += !succeeded && !stopped;
-    m->start_failures_total += result.not_started && !stopped;
-    m->out_of_memory_total += end->out_of_memory;
-    m->log_bytes_total += result.log_size;
+    metrics->attempts_running--;
+    if (succeeded) {
+        metrics->attempts_succeeded_total++;
+    }
+    if (stopped) {
+        metrics->attempts_stopped_total++;
+    }
+    if (!succeeded && !stopped) {
+        metrics->attempts_failed_total++;
+    }
+    if (result.not_started && !stopped) {
+        metrics->start_failures_total++;
+    }
+    if (end->out_of_memory) {
+        metrics->out_of_memory_total++;
+    }
+
+    metrics->log_bytes_total += result.log_size;
     if (result.failed && (!stopped || result.lost)) {
         site_log("warning", "job %s, task %" PRIu64 ": %s", attempt->spec->name, attempt->task, end->message);
     }
@@ -126,7 +142,12 @@ static void start_attempt(struct agent *a, struct shoal_attempt *attempt) {
     a->metrics.attempts_running++;
     a->metrics.attempts_started_total++;
     failure.is_fault = !sync_marks(a, failure.message);
-    if (failure.is_fault || !runners_start(&a->runners, attempt, &failure)) {
+    if (failure.is_fault) {
+        end_attempt(&a->runners, attempt, &failure);
+        return;
+    }
+
+    if (!runners_start(&a->runners, attempt, &failure)) {
         end_attempt(&a->runners, attempt, &failure);
     } else if (attempt->item[0] == '\0') { /* a long task list would flood the log */
         site_log("info", "job %s, task %" PRIu64 ": starting %s, signed by the key %02x%02x%02x%02x",
@@ -143,7 +164,7 @@ static void stop_attempt(const struct shoal_agent_event *event) {
 
 /* ---- the library's events ---------------------------------------------------------------------------------------- */
 
-static void joined(struct agent *a, uint64_t lease) {
+static void pool_joined(struct agent *a, uint64_t lease) {
     a->lease = lease;
     lease_record_store(&a->site, a->options->pool, lease);
     a->metrics.joins_total++;
@@ -167,7 +188,7 @@ static void handle_event(struct agent *a, const struct shoal_agent_event *event)
     } else if (event->kind == SHOAL_AGENT_SAVE) {
         marks_change(&a->marks, event->bytes, event->size, event->replace);
     } else if (event->kind == SHOAL_AGENT_JOINED) {
-        joined(a, event->lease);
+        pool_joined(a, event->lease);
     } else if (event->kind == SHOAL_AGENT_NOTICE) {
         a->metrics.notices_total++;
         site_log("warning", "%s", event->message);
@@ -175,13 +196,15 @@ static void handle_event(struct agent *a, const struct shoal_agent_event *event)
 }
 
 static void take_events(struct agent *a) {
-    const struct shoal_agent_event *e;
+    const struct shoal_agent_event *event;
     int rc;
     (void)shoal_run(a->shoal, 0);
-    while ((rc = shoal_agent_next(a->membership, &e)) == 0) {
-        handle_event(a, e);
+    while ((rc = shoal_agent_next(a->membership, &event)) == 0) {
+        handle_event(a, event);
     }
-    if (a->marks.durable_size != a->marks.content.size && a->marks.content.size > 0 && !a->metrics.broken) {
+
+    const bool has_unsynced_marks = a->marks.durable_size != a->marks.content.size && a->marks.content.size > 0;
+    if (has_unsynced_marks && !a->metrics.broken) {
         (void)marks_sync(&a->marks); /* the next start reports a failure */
     }
     if (rc != SHOAL_PENDING && a->exit_at_ms == SHOAL_FOREVER) {
@@ -197,10 +220,17 @@ static void take_events(struct agent *a) {
 
 /* ---- the loop ---------------------------------------------------------------------------------------------------- */
 
+static bool load_trust(const struct agent *a, bool may_be_empty, struct trust *out) {
+    if (!site_may_trust(&a->site.account, a->options->trust)) {
+        return false;
+    }
+    return trust_load(a->options->trust, may_be_empty, out);
+}
+
 static void reload_trust(const struct agent *a) {
     struct trust trust;
     const char *path = a->options->trust;
-    const bool loaded = site_may_trust(&a->site.account, path) && trust_load(path, true, &trust);
+    const bool loaded = load_trust(a, true, &trust);
     int rc = SHOAL_ERR_INVALID;
     if (loaded) {
         rc = shoal_agent_trust(a->membership, trust.keys, trust.count);
@@ -220,7 +250,7 @@ static void restart(const struct agent *a) {
         return;
     }
     struct trust trust;
-    if (!site_may_trust(&a->site.account, a->options->trust) || !trust_load(a->options->trust, false, &trust)) {
+    if (!load_trust(a, false, &trust)) {
         site_log("warning", "not restarting: the trust file is unusable");
         return;
     }
@@ -242,6 +272,7 @@ static void take_signal(struct agent *a) {
         restart(a);
         return;
     }
+
     site_log("info",
              a->leaving ? "stopping all attempts" : "leaving the pool; a second signal stops all attempts at once");
     notify("STOPPING=1");
@@ -292,16 +323,25 @@ static void wait_once(struct agent *a, uint64_t due_ms) {
     free(fds);
 }
 
+/* Returns when it is due again. */
+static uint64_t do_periodic_work(struct agent *a) {
+    uint64_t due_ms = a->exit_at_ms;
+    if (a->exit_at_ms == SHOAL_FOREVER) {
+        const uint64_t disk_ms = check_disk(a);
+        const uint64_t runners_ms = runners_step(&a->runners);
+        due_ms = earlier_ms(disk_ms, runners_ms);
+    }
+
+    const uint64_t metrics_ms = write_metrics(a);
+    const uint64_t extension_ms = extend_stop_timeout(a);
+    return earlier_ms(due_ms, earlier_ms(metrics_ms, extension_ms));
+}
+
 static void serve(struct agent *a) {
     take_events(a);
     while (a->exit_at_ms == SHOAL_FOREVER || (a->runners.count > 0 && shoal_now_ms() < a->exit_at_ms)) {
-        uint64_t due_ms;
-        if (a->exit_at_ms == SHOAL_FOREVER) {
-            due_ms = earlier_ms(runners_step(&a->runners), check_disk(a));
-        } else {
-            due_ms = a->exit_at_ms;
-        }
-        wait_once(a, earlier_ms(earlier_ms(due_ms, extend_stop_timeout(a)), write_metrics(a)));
+        const uint64_t due_ms = do_periodic_work(a);
+        wait_once(a, due_ms);
         take_events(a);
     }
     a->metrics_at_ms = 0;
@@ -324,8 +364,8 @@ static sigset_t block_signals(bool has_joined) {
 }
 
 static int join(struct agent *a, const struct trust *trust) {
-    const struct agent_options *o = a->options;
-    const int error = marks_load(&a->marks, a->site.dir_fd, o->pool);
+    const struct agent_options *options = a->options;
+    const int error = marks_load(&a->marks, a->site.dir_fd, options->pool);
     if (error != 0) {
         cli_error("agent: cannot read %s/%s: %s", a->site.dir, a->marks.name, strerror(error));
         return CLI_FAILED;
@@ -334,17 +374,21 @@ static int join(struct agent *a, const struct trust *trust) {
     if (rc != 0) {
         return cli_report_last(rc);
     }
+
     const sigset_t signals = block_signals(true);
     a->signal_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
     CHECK(a->signal_fd >= 0);
     shoal_protect_sse(a->shoal, true); /* for the outputs that it publishes */
-    a->membership = a->runners.membership = polled(shoal_agent_join(
-        a->shoal, o->pool,
-        SHOAL_OPTIONS(shoal_agent_options, .name = o->name, .host = a->site.host, .zone = a->offer.zone,
-                      .labels = o->labels, .features = a->offer.features, .cpu_milli = o->cpu_milli,
-                      .memory_bytes = o->memory_bytes, .trusted = trust->keys, .trusted_count = trust->count,
-                      .marks = a->marks.content.bytes, .marks_size = a->marks.content.size, .ttl_ms = o->ttl_ms,
-                      .lease = lease_record_load(&a->site, o->pool), .deadline_at_ms = a->runners.deadline_at_ms)));
+    const uint64_t lease = lease_record_load(&a->site, options->pool);
+    a->membership = polled(shoal_agent_join(
+        a->shoal, options->pool,
+        SHOAL_OPTIONS(shoal_agent_options, .name = options->name, .host = a->site.host, .zone = a->offer.zone,
+                      .labels = options->labels, .features = a->offer.features, .cpu_milli = options->cpu_milli,
+                      .memory_bytes = options->memory_bytes, .trusted = trust->keys, .trusted_count = trust->count,
+                      .marks = a->marks.content.bytes, .marks_size = a->marks.content.size, .ttl_ms = options->ttl_ms,
+                      .lease = lease, .deadline_at_ms = a->runners.deadline_at_ms)));
+    a->runners.membership = a->membership;
+
     const size_t adopted = runners_adopt(&a->runners);
     a->metrics.attempts_running += adopted;
     if (adopted > 0) {
@@ -364,6 +408,7 @@ int agent_serve(const struct agent_options *options) {
     if (!trust_load(options->trust, false, &trust)) {
         return CLI_USAGE;
     }
+
     umask(022); /* jobs must be able to enter their directories */
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
     (void)block_signals(false);

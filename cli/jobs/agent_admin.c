@@ -1,3 +1,4 @@
+/* Lists the agents of a pool, and drains one. */
 #include "cli/jobs/agent_admin.h"
 
 #include <inttypes.h>
@@ -12,6 +13,7 @@
 #define VIEW_TIMEOUT_MS 30000
 #define MILLI 1000.0
 #define CELL_SIZE 48
+#define COLUMN_GAP 2
 
 static const char *state_of(const struct shoal_agent_info *agent) {
     if (agent->drain == SHOAL_DRAIN_NONE) {
@@ -33,7 +35,7 @@ void agent_print_json(struct json_writer *writer, const struct shoal_agent_info 
 static void print_cell(const char *text, int width) {
     const int size = (int)strlen(text);
     format_name(stdout, text, (size_t)size);
-    printf("%*s", size < width ? width - size + 2 : 2, "");
+    printf("%*s", MAX(width - size, 0) + COLUMN_GAP, "");
 }
 
 static void print_line(const struct shoal_agent_info *agent, int name_width, int host_width) {
@@ -53,41 +55,44 @@ static void print_line(const struct shoal_agent_info *agent, int name_width, int
 }
 
 static void print_table(struct shoal_op *view) {
-    const struct shoal_agent_info *a;
+    const struct shoal_agent_info *agent;
     int name_width = (int)strlen("NAME"), host_width = (int)strlen("HOST");
-    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-        name_width = MAX(name_width, (int)strlen(a->name));
-        host_width = MAX(host_width, (int)strlen(a->host));
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &agent) == 0; i++) {
+        name_width = MAX(name_width, (int)strlen(agent->name));
+        host_width = MAX(host_width, (int)strlen(agent->host));
     }
     printf("%-*s  %-*s  %-8s  %5s  %9s  %19s  LABELS\n", name_width, "NAME", host_width, "HOST", "STATE", "TASKS",
            "CPUS", "MEMORY");
-    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-        print_line(a, name_width, host_width);
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &agent) == 0; i++) {
+        print_line(agent, name_width, host_width);
     }
+
     (void)fflush(stdout);
-    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-        if (a->fault) {
-            cli_error("agent %s takes no tasks: %s", a->name, a->fault);
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &agent) == 0; i++) {
+        if (agent->fault) {
+            cli_error("agent %s takes no tasks: %s", agent->name, agent->fault);
         }
     }
 }
 
 int agent_admin_list(struct shoal *shoal, const char *pool, bool json) {
-    const struct shoal_agent_info *a;
+    const struct shoal_agent_info *agent;
     struct shoal_op *view = shoal_op_set_timeout(shoal_pool_watch(shoal, pool), VIEW_TIMEOUT_MS);
     const int exit_code = cli_report(view, shoal_pool_next(view, NULL));
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     if (json) {
         struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-        for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-            agent_print_json(&list, a);
+        for (size_t i = 0; shoal_pool_agent(view, NULL, i, &agent) == 0; i++) {
+            agent_print_json(&list, agent);
         }
         json_end(&list);
     } else {
         print_table(view);
     }
+
 done:
     shoal_op_free(view);
     if (exit_code != CLI_DONE) {
@@ -98,10 +103,10 @@ done:
 
 /* Returns NULL if the agent is not registered. */
 static const struct shoal_agent_info *find_agent(struct shoal_op *view, const char *name) {
-    const struct shoal_agent_info *a;
-    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-        if (strcmp(a->name, name) == 0) {
-            return a;
+    const struct shoal_agent_info *agent;
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &agent) == 0; i++) {
+        if (strcmp(agent->name, name) == 0) {
+            return agent;
         }
     }
     return NULL;
@@ -116,8 +121,9 @@ static void print_outcome(const char *name, const char *state, uint32_t attempts
 }
 
 int agent_admin_drain(struct shoal *shoal, const char *pool, const char *name, int drain, uint64_t wait_ms, bool json) {
-    const struct shoal_agent_info *a = NULL;
+    const struct shoal_agent_info *agent = NULL;
     int exit_code;
+
     TRY(cli_finish(shoal_agent_drain(shoal, pool, name, drain)));
     const bool waits = drain != SHOAL_DRAIN_NONE && wait_ms > 0;
     const uint64_t began_ms = shoal_now_ms();
@@ -126,27 +132,34 @@ int agent_admin_drain(struct shoal *shoal, const char *pool, const char *name, i
     if (rc == SHOAL_PENDING) {
         rc = SHOAL_ERR_TIMEOUT;
     }
+
     while (rc >= 0) {
-        a = find_agent(view, name);
-        const bool is_draining = a && a->attempts > 0 && a->drain != SHOAL_DRAIN_NONE;
-        if (!waits || !is_draining || shoal_now_ms() - began_ms >= wait_ms) {
+        agent = find_agent(view, name);
+        const bool is_draining = agent && agent->attempts > 0 && agent->drain != SHOAL_DRAIN_NONE;
+        if (!waits || !is_draining) {
             break;
         }
-        rc = shoal_pool_next(shoal_op_set_wait(view, wait_ms - earlier_ms(wait_ms, shoal_now_ms() - began_ms)), NULL);
+        if (shoal_now_ms() - began_ms >= wait_ms) {
+            break;
+        }
+        const uint64_t left_ms = wait_ms - earlier_ms(wait_ms, shoal_now_ms() - began_ms);
+        shoal_op_set_wait(view, left_ms);
+        rc = shoal_pool_next(view, NULL);
     }
+
     if (rc < 0) {
         cli_error("agent drain %s: the request is stored, but its progress is unknown: %s", name,
                   shoal_status_text(rc));
         exit_code = cli_exit_of(rc);
-    } else if (waits && a && a->drain == SHOAL_DRAIN_NONE) {
+    } else if (waits && agent && agent->drain == SHOAL_DRAIN_NONE) {
         cli_error("agent drain %s: another client has cancelled the drain", name);
         exit_code = CLI_FAILED;
-    } else if (waits && a && a->attempts > 0) {
+    } else if (waits && agent && agent->attempts > 0) {
         cli_error("agent drain %s: timeout; tasks are still running, and the drain continues; --force stops them",
                   name);
         exit_code = CLI_FAILED;
     } else {
-        print_outcome(name, a ? state_of(a) : "gone", a ? a->attempts : 0, json);
+        print_outcome(name, agent ? state_of(agent) : "gone", agent ? agent->attempts : 0, json);
         exit_code = cli_finish_output();
     }
     shoal_op_free(view);

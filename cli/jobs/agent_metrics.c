@@ -1,3 +1,4 @@
+/* Writes an agent's metrics to a file, in the text format of Prometheus. */
 #include "cli/jobs/agent_metrics.h"
 
 #include <errno.h>
@@ -9,11 +10,11 @@
 
 int agent_metrics_write(const struct agent_metrics *m, int directory, const char *pool, const char *agent) {
     struct buf text;
-    struct prometheus p = {.out = &text};
+    struct prometheus writer = {.out = &text};
     buf_init(&text, FILE_SIZE_MAX);
-#define WRITE_METRIC(name, type, help)                        \
-    prometheus_family(&p, "shoal_agent_" #name, #type, help); \
-    prometheus_sample(&p, PROMETHEUS_LABELS("pool", pool, "agent", agent), m->name);
+#define WRITE_METRIC(name, type, help)                             \
+    prometheus_family(&writer, "shoal_agent_" #name, #type, help); \
+    prometheus_sample(&writer, PROMETHEUS_LABELS("pool", pool, "agent", agent), m->name);
     AGENT_METRICS(WRITE_METRIC)
     const struct sys_file file = {.bytes = text.bytes, .size = text.size, .mode = 0644, .no_sync = true};
     int error = 0;

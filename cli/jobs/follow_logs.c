@@ -1,3 +1,4 @@
+/* Prints the output of a job's attempts as it arrives, and finds their stored logs. */
 #include "cli/jobs/follow_logs.h"
 
 #include <errno.h>
@@ -24,8 +25,8 @@ struct followed_attempt {
     struct attempt_id id;
     char label[SHOAL_JOB_NAME_MAX + 1];
     struct log_reader reader;
-    uint64_t log_size;     /* once it has ended; 0 if unknown */
-    struct buf partial[2]; /* the unfinished line of each stream */
+    uint64_t log_size;                     /* once it has ended; 0 if unknown */
+    struct buf partial_out, partial_error; /* the unfinished line of each stream */
 };
 
 struct followed_task {
@@ -36,27 +37,35 @@ struct followed_task {
 
 /* ---- printing ---------------------------------------------------------------------------------------------------- */
 
+static struct buf *partial_line(struct followed_attempt *attempt, enum log_stream stream) {
+    return stream == LOG_STDERR ? &attempt->partial_error : &attempt->partial_out;
+}
+
 static FILE *file_of(enum log_stream stream) {
     return stream == LOG_STDERR ? stderr : stdout;
 }
 
 static void print_line(struct followed_attempt *attempt, enum log_stream stream) {
-    struct buf *line = &attempt->partial[stream == LOG_STDERR];
+    struct buf *line = partial_line(attempt, stream);
+    size_t size = line->size;
+    if (size > 0 && line->bytes[size - 1] == '\r') {
+        size--;
+    }
+
     format_name(file_of(stream), attempt->label, strlen(attempt->label));
     fputs(": ", file_of(stream));
-    format_name(file_of(stream), (const char *)line->bytes,
-                line->size - (line->size > 0 && line->bytes[line->size - 1] == '\r'));
+    format_name(file_of(stream), (const char *)line->bytes, size);
     putc('\n', file_of(stream));
     buf_clear(line);
 }
 
 static void print_lines(struct followed_attempt *attempt, enum log_stream stream, const uint8_t *bytes, size_t size) {
-    struct buf *line = &attempt->partial[stream == LOG_STDERR];
+    struct buf *line = partial_line(attempt, stream);
     while (size > 0) {
         const size_t most = MIN(size, LINE_MAX_SIZE - line->size);
         const uint8_t *end = memchr(bytes, '\n', most);
         const size_t taken = end ? (size_t)(end - bytes) + 1 : most;
-        buf_append(line, bytes, taken - (end != NULL));
+        buf_append(line, bytes, end ? taken - 1 : taken);
         CHECK(line->error == 0);
         if (end || line->size == LINE_MAX_SIZE) {
             print_line(attempt, stream);
@@ -67,31 +76,34 @@ static void print_lines(struct followed_attempt *attempt, enum log_stream stream
 }
 
 static void flush(struct follow *f) {
-    if ((fflush(stdout) != 0 || ferror(stdout)) && f->write_error == 0) {
+    const bool has_failed = fflush(stdout) != 0 || ferror(stdout);
+    if (has_failed && f->write_error == 0) {
         f->write_error = errno != 0 ? errno : EIO;
     }
 }
 
 static bool output_arrived(void *ctx, enum log_stream stream, const uint8_t *bytes, size_t size, uint64_t lost) {
-    struct followed_attempt *a = ctx;
-    struct follow *f = a->follow;
+    struct followed_attempt *attempt = ctx;
+    struct follow *f = attempt->follow;
     if (lost > 0) {
         f->lost_bytes += lost;
         cli_error("task %" PRIu64 ": %" PRIu64 " bytes of output are missing here: the log was full, or the agent "
                   "could not store it; use --out for large results",
-                  a->id.task, lost);
+                  attempt->id.task, lost);
     }
     if (size == 0) {
         return true;
     }
+
     if (f->style == FOLLOW_JSON) {
-        JSON_LINE(stdout, json_text("event", "output"), json_big_uint("task", a->id.task),
-                  json_big_uint("token", a->id.token), json_text("stream", stream == LOG_STDERR ? "stderr" : "stdout"),
+        JSON_LINE(stdout, json_text("event", "output"), json_big_uint("task", attempt->id.task),
+                  json_big_uint("token", attempt->id.token),
+                  json_text("stream", stream == LOG_STDERR ? "stderr" : "stdout"),
                   key_format_value((const char *)bytes, size));
     } else if (f->style == FOLLOW_RAW) {
         (void)fwrite(bytes, 1, size, file_of(stream));
     } else {
-        print_lines(a, stream, bytes, size);
+        print_lines(attempt, stream, bytes, size);
     }
     flush(f);
     return f->write_error == 0;
@@ -106,46 +118,53 @@ void follow_init(struct follow *f, struct shoal *shoal, const char *files, enum 
 }
 
 static struct followed_task *find_task(struct follow *f, uint64_t task) {
-    struct followed_task *t;
-    HASH_FIND(hh, f->tasks, &task, sizeof(task), t);
-    if (!t) {
-        t = calloc(1, sizeof(*t));
-        CHECK(t);
-        t->latest.task = task;
-        HASH_ADD(hh, f->tasks, latest.task, sizeof(task), t);
+    struct followed_task *followed;
+    HASH_FIND(hh, f->tasks, &task, sizeof(task), followed);
+    if (!followed) {
+        followed = calloc(1, sizeof(*followed));
+        CHECK(followed);
+        followed->latest.task = task;
+        HASH_ADD(hh, f->tasks, latest.task, sizeof(task), followed);
     }
-    return t;
+    return followed;
 }
 
 static void open_attempt(struct follow *f, struct followed_task *task, const char *agent) {
     char folder[SHOAL_NAME_MAX + 64];
-    struct followed_attempt *a = task->open = calloc(1, sizeof(*a));
-    CHECK(a);
-    a->follow = f;
-    a->id = task->latest;
+    struct followed_attempt *attempt = calloc(1, sizeof(*attempt));
+    CHECK(attempt);
+    task->open = attempt;
+    attempt->follow = f;
+    attempt->id = task->latest;
     if (f->style == FOLLOW_BY_AGENT && agent) {
-        (void)snprintf(a->label, sizeof(a->label), "%s", agent);
+        (void)snprintf(attempt->label, sizeof(attempt->label), "%s", agent);
     } else {
-        (void)snprintf(a->label, sizeof(a->label), "%" PRIu64, a->id.task);
+        (void)snprintf(attempt->label, sizeof(attempt->label), "%" PRIu64, attempt->id.task);
     }
-    (void)snprintf(folder, sizeof(folder), "%stask/%" PRIu64 "/%016" PRIx64 "/log/", f->files, a->id.task, a->id.token);
-    log_reader_init(&a->reader, folder);
-    buf_init(&a->partial[0], LINE_MAX_SIZE);
-    buf_init(&a->partial[1], LINE_MAX_SIZE);
-    TAILQ_INSERT_TAIL(&f->open, a, link);
+
+    (void)snprintf(folder, sizeof(folder), "%stask/%" PRIu64 "/%016" PRIx64 "/log/", f->files, attempt->id.task,
+                   attempt->id.token);
+    log_reader_init(&attempt->reader, folder);
+    buf_init(&attempt->partial_out, LINE_MAX_SIZE);
+    buf_init(&attempt->partial_error, LINE_MAX_SIZE);
+    TAILQ_INSERT_TAIL(&f->open, attempt, link);
+}
+
+static void close_stream(struct followed_attempt *attempt, enum log_stream stream) {
+    struct buf *line = partial_line(attempt, stream);
+    if (line->size > 0) {
+        print_line(attempt, stream);
+    }
+    buf_release(line);
 }
 
 static void close_attempt(struct follow *f, struct followed_task *task) {
-    struct followed_attempt *a = task->open;
-    for (int i = 0; i < 2; i++) {
-        if (a->partial[i].size > 0) {
-            print_line(a, i == 0 ? LOG_STDOUT : LOG_STDERR);
-        }
-        buf_release(&a->partial[i]);
-    }
+    struct followed_attempt *attempt = task->open;
+    close_stream(attempt, LOG_STDOUT);
+    close_stream(attempt, LOG_STDERR);
     flush(f);
-    TAILQ_REMOVE(&f->open, a, link);
-    free(a);
+    TAILQ_REMOVE(&f->open, attempt, link);
+    free(attempt);
     task->open = NULL;
 }
 
@@ -170,14 +189,14 @@ static int finish_attempt(struct follow *f, struct followed_task *task) {
 }
 
 void follow_release(struct follow *f) {
-    struct followed_task *t = f->tasks;
+    struct followed_task *followed = f->tasks;
     HASH_CLEAR(hh, f->tasks);
-    for (struct followed_task *next; t; t = next) {
-        next = t->hh.next;
-        if (t->open) {
-            close_attempt(f, t);
+    for (struct followed_task *next; followed; followed = next) {
+        next = followed->hh.next;
+        if (followed->open) {
+            close_attempt(f, followed);
         }
-        free(t);
+        free(followed);
     }
 }
 
@@ -193,45 +212,46 @@ static int advance(struct follow *f, struct followed_task *task, uint64_t token,
 }
 
 int follow_attempt(struct follow *f, struct attempt_id id, const char *agent, bool ended) {
-    struct followed_task *t = find_task(f, id.task);
-    TRY(advance(f, t, id.token, agent));
-    if (!t->open || id.token != t->latest.token) {
+    struct followed_task *followed = find_task(f, id.task);
+    TRY(advance(f, followed, id.token, agent));
+    if (!followed->open || id.token != followed->latest.token) {
         return 0;
     }
     if (ended) {
-        return finish_attempt(f, t);
+        return finish_attempt(f, followed);
     }
-    return read_log(f, t->open);
+    return read_log(f, followed->open);
 }
 
 int follow_task(struct follow *f, const struct shoal_task_info *task) {
-    struct followed_task *t = find_task(f, task->task);
-    TRY(advance(f, t, task->token, task->agent));
-    if (!t->open || task->token != t->latest.token || task->state == SHOAL_STATE_RUNNING) {
+    struct followed_task *followed = find_task(f, task->task);
+    TRY(advance(f, followed, task->token, task->agent));
+    if (!followed->open || task->token != followed->latest.token || task->state == SHOAL_STATE_RUNNING) {
         return 0;
     }
+
     if (task->state == SHOAL_STATE_SUCCEEDED || task->state == SHOAL_STATE_FAILED) {
-        t->open->log_size = task->log_size;
+        followed->open->log_size = task->log_size;
     } else {
-        t->open->log_size = 0;
+        followed->open->log_size = 0;
     }
     if (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0) {
-        close_attempt(f, t);
+        close_attempt(f, followed);
     }
-    return finish_attempt(f, t);
+    return finish_attempt(f, followed);
 }
 
 int follow_poll(struct follow *f, uint64_t *ret_next_at_ms) {
-    struct followed_attempt *a;
+    struct followed_attempt *attempt;
     *ret_next_at_ms = SHOAL_FOREVER;
-    TAILQ_FOREACH(a, &f->open, link) {
-        if (a->reader.next_at_ms <= shoal_now_ms()) {
-            TRY(read_log(f, a));
+    TAILQ_FOREACH(attempt, &f->open, link) {
+        if (attempt->reader.next_at_ms <= shoal_now_ms()) {
+            TRY(read_log(f, attempt));
         }
         if (f->write_error) {
             return 0;
         }
-        *ret_next_at_ms = MIN(a->reader.next_at_ms, *ret_next_at_ms);
+        *ret_next_at_ms = MIN(attempt->reader.next_at_ms, *ret_next_at_ms);
     }
     return 0;
 }
@@ -270,19 +290,25 @@ int follow_list(struct follow *f, const char *digits, struct attempt_id **ret_li
     struct attempt_id *list = NULL, id;
     size_t count = 0;
     int rc;
+
     (void)snprintf(prefix, sizeof(prefix), "%stask/%s", f->files, digits);
     struct shoal_op *op = shoal_list(f->shoal, prefix, NULL);
     while ((rc = shoal_file_next(op, &file)) == 0) {
-        if (!parse_id(file->name + strlen(prefix) - strlen(digits), &id) ||
-            (count > 0 && compare_ids(&id, &list[count - 1]) == 0)) {
+        if (!parse_id(file->name + strlen(prefix) - strlen(digits), &id)) {
             continue;
         }
+        if (count > 0 && compare_ids(&id, &list[count - 1]) == 0) {
+            continue;
+        }
+
+        /* The array is full when the count is one below a power of two. */
         if ((count & (count + 1)) == 0) {
             list = reallocarray(list, 2 * count + 2, sizeof(*list));
             CHECK(list);
         }
         list[count++] = id;
     }
+
     if (rc < 0) {
         (void)snprintf(f->error, sizeof(f->error), "%s", shoal_op_error(op));
     } else if (list) {

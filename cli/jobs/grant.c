@@ -1,3 +1,4 @@
+/* Gives an attempt credentials of its own, and revokes them after its end. */
 #include "cli/jobs/grant.h"
 
 #include <errno.h>
@@ -18,13 +19,14 @@
 #define REVOKE_TIMEOUT_MS 5000
 
 static bool write_credentials(const struct workspace *workspace, const char *text) {
-    const struct job_account *a = &workspace->site->account;
+    const struct job_account *account = &workspace->site->account;
     const int fd = openat(workspace->fd, LAUNCH_CREDENTIALS_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
     if (fd < 0) {
         return false;
     }
+
     int error;
-    if (a->is_own || fchown(fd, a->uid, a->gid) == 0) {
+    if (account->is_own || fchown(fd, account->uid, account->gid) == 0) {
         error = file_write(fd, (const uint8_t *)text, strlen(text), false);
     } else {
         error = errno;
@@ -38,9 +40,11 @@ static bool log_in(const struct workspace *workspace, const char *ticket, char m
     char text[SHOAL_CREDENTIALS_SIZE];
     struct shoal *client;
     int rc = shoal_login(ticket, SHOAL_OPTIONS(shoal_login_options, .no_store = true), &client);
+
     if (rc == 0) {
         rc = shoal_export_credentials(client, text, sizeof(text));
     }
+
     bool written = false;
     if (rc != 0) {
         (void)job_fail(message, "cannot create credentials: %s", shoal_error());
@@ -54,6 +58,17 @@ static bool log_in(const struct workspace *workspace, const char *ticket, char m
     return written;
 }
 
+/* The name is durable before the client exists, so that a later agent can revoke it. Returns false with errno. */
+static bool record_client(const struct workspace *workspace, const char *name) {
+    if (symlinkat(name, workspace->fd, CLIENT_RECORD) != 0) {
+        return false;
+    }
+    if (fsync(workspace->fd) != 0) {
+        return false;
+    }
+    return fsync(workspace->site->attempts_fd) == 0;
+}
+
 bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const struct shoal_job_spec *spec,
                  const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
     char name[CLIENT_NAME_SIZE];
@@ -61,10 +76,10 @@ bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const s
     uint64_t unique;
     CHECK(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
     (void)snprintf(name, sizeof(name), "job.%.26s.%016" PRIx64, spec->name, unique);
-    if (symlinkat(name, workspace->fd, CLIENT_RECORD) != 0 || fsync(workspace->fd) != 0 ||
-        fsync(workspace->site->attempts_fd) != 0) {
+    if (!record_client(workspace, name)) {
         return job_fail(message, "cannot write to %s: %s", workspace->path, strerror(errno));
     }
+
     const uint64_t lifetime_ms = settings->timeout_ms ? settings->timeout_ms + spec->grace_ms + LIFETIME_MARGIN_MS : 0;
     struct shoal_op *op =
         shoal_invite(shoal, SHOAL_OPTIONS(shoal_invite_options, .lifetime_ms = TICKET_LIFETIME_MS, .client = true,

@@ -1,3 +1,4 @@
+/* Computes the digests by which a signed job pins its input files and directories. */
 #include "cli/jobs/input_pin.h"
 
 #include <stdio.h>
@@ -25,12 +26,14 @@ int input_fetch(struct shoal *shoal, const char *name, struct shoal_version vers
     int write_error = 0;
     const bool hashes = rc == 0 && needs_hashing(file);
     struct shoal_hasher *hasher = NULL;
+
     if (hashes) {
         hasher = shoal_hasher_new();
     }
     if (rc == 0) {
         *out = file->digest;
     }
+
     while (rc == 0 && write_error == 0) {
         rc = shoal_read(op, &bytes, &size);
         if (rc != 0) {
@@ -41,11 +44,12 @@ int input_fetch(struct shoal *shoal, const char *name, struct shoal_version vers
             write_error = file_write(fd, bytes, size, false);
         }
     }
-    int hashed = 0;
+
+    int hash_status = 0;
     if (hasher) {
-        hashed = shoal_hasher_finish(hasher, out);
+        hash_status = shoal_hasher_finish(hasher, out);
     } else if (hashes) {
-        hashed = SHOAL_ERR_NOMEM;
+        hash_status = SHOAL_ERR_NOMEM;
     }
     if (write_error != 0) {
         rc = SHOAL_ERR_IO;
@@ -53,7 +57,7 @@ int input_fetch(struct shoal *shoal, const char *name, struct shoal_version vers
     } else if (rc != SHOAL_DONE) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
     } else {
-        rc = hashed;
+        rc = hash_status;
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s: %s", name, shoal_status_text(rc));
     }
     shoal_op_free(op);
@@ -77,6 +81,7 @@ int input_pin_stat(struct shoal *shoal, const char *name, struct shoal_op *stat,
         out->version = file->version;
         return input_pin(shoal, name, file, &out->digest, error);
     }
+
     if (rc == SHOAL_ERR_NOT_FOUND) {
         (void)snprintf(error, INPUT_ERROR_SIZE,
                        "the input %s is not in the swarm; store it with 'shoal put', or end a directory with a slash",
@@ -106,16 +111,22 @@ static int list_files(struct shoal *shoal, const char *directory, char ***ret_na
     char **names = NULL;
     size_t count = 0;
     int rc;
+
     while ((rc = shoal_file_next(op, &file)) == 0) {
         if (strlen(file->key) <= key_size || input_is_directory(file->key)) {
             continue;
         }
+
+        /* The array is full when the count is one below a power of two. */
         if ((count & (count + 1)) == 0) {
             names = (char **)reallocarray((void *)names, 2 * count + 2, sizeof(*names));
         }
         CHECK(names);
-        CHECK(asprintf(&names[count++], "%s%s", directory, file->key + key_size) >= 0);
+        const int size = asprintf(&names[count], "%s%s", directory, file->key + key_size);
+        CHECK(size >= 0);
+        count++;
     }
+
     if (rc < 0) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
     } else if (names) {
@@ -123,6 +134,7 @@ static int list_files(struct shoal *shoal, const char *directory, char ***ret_na
     } else {
         (void)snprintf(error, INPUT_ERROR_SIZE, "the directory %s has no files in the swarm", directory);
     }
+
     shoal_op_free(op);
     *ret_names = names;
     *ret_count = count;
@@ -138,6 +150,7 @@ int input_walk(struct shoal *shoal, const char *directory, input_visitor *visit,
     char **names;
     size_t count;
     int rc = list_files(shoal, directory, &names, &count, error);
+
     for (size_t i = 0; i < count; i++) {
         const char *path = names[i] + strlen(directory);
         struct shoal_digest digest = {0};
@@ -148,17 +161,18 @@ int input_walk(struct shoal *shoal, const char *directory, input_visitor *visit,
         shoal_hasher_add(hasher, &digest, sizeof(digest));
         free(names[i]);
     }
+
     free((void *)names);
     CHECK(hasher);
     CHECK(shoal_hasher_finish(hasher, out) == 0);
     return rc;
 }
 
-static int pin_member(void *s, const char *name, const char *path, struct shoal_digest *out,
+static int pin_member(void *shoal, const char *name, const char *path, struct shoal_digest *out,
                       char error[INPUT_ERROR_SIZE]) {
-    struct shoal_op *stat = shoal_stat(s, name, NULL);
+    struct shoal_op *stat = shoal_stat(shoal, name, NULL);
     struct shoal_job_pin pin = {0};
-    const int rc = input_pin_stat(s, name, stat, &pin, error);
+    const int rc = input_pin_stat(shoal, name, stat, &pin, error);
     (void)path;
     *out = pin.digest;
     shoal_op_free(stat);
@@ -172,11 +186,12 @@ int input_pin_directory(struct shoal *shoal, const char *directory, struct shoal
 
 struct input_copies input_copies_of(const char *files, const char *input, const struct shoal_job_pin *pin) {
     char digest[HEX_SIZE(sizeof(pin->digest.bytes))];
-    struct input_copies c;
+    struct input_copies copies;
     hex_encode(pin->digest.bytes, sizeof(pin->digest.bytes), digest);
-    (void)snprintf(c.name, sizeof(c.name), "%sfrom/%s/%s", files, digest, input);
-    (void)snprintf(c.name_0_4, sizeof(c.name_0_4), "%sin/%s%s", files, digest, input_is_directory(input) ? "/" : "");
-    return c;
+    (void)snprintf(copies.name, sizeof(copies.name), "%sfrom/%s/%s", files, digest, input);
+    (void)snprintf(copies.name_0_4, sizeof(copies.name_0_4), "%sin/%s%s", files, digest,
+                   input_is_directory(input) ? "/" : "");
+    return copies;
 }
 
 bool input_is_allowed(const char *name, char error[INPUT_ERROR_SIZE]) {

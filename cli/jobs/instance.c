@@ -1,3 +1,4 @@
+/* The health checks of a running attempt, and its entry in the service registry. */
 #include "cli/jobs/instance.h"
 
 #include <stdio.h>
@@ -32,6 +33,7 @@ void instance_init(struct job_instance *i, struct shoal *shoal, const struct sho
                                .check_at_ms = now_ms + (settings->check ? FIRST_CHECK_MS : UNCHECKED_UPTIME_MS)};
     i->confinement.shares_cgroup = true;
     (void)snprintf(i->address, sizeof(i->address), "%s:%u", launch->workspace->site->host, launch->first_port);
+
     const char *path = NULL;
     if (settings->check) {
         path = job_check_path(settings->check);
@@ -58,6 +60,7 @@ void instance_poll_fds(const struct job_instance *i, struct pollfd out[INSTANCE_
 static void check_finished(struct job_instance *i) {
     const uint64_t now_ms = shoal_now_ms();
     const uint64_t every_ms = i->settings->check_every_ms;
+
     if (i->check.passed) {
         i->failures = 0;
         i->healthy = true;
@@ -68,6 +71,7 @@ static void check_finished(struct job_instance *i) {
             i->healthy = false;
         }
     }
+
     const bool starting = i->passed_ms == 0;
     i->check_at_ms = now_ms + (starting ? earlier_ms(every_ms, (now_ms - i->started_ms) / 2) : every_ms);
     i->hopeless = i->failures >= FAILURES_UNTIL_RESTART && (!starting || now_ms - i->started_ms >= START_PERIOD_MS);
@@ -82,13 +86,17 @@ static void check_finished(struct job_instance *i) {
 
 static uint64_t step_check(struct job_instance *i) {
     const uint64_t every_ms = i->settings->check_every_ms;
-    if (i->check.running && health_check_poll(&i->check, -1, 0)) {
-        check_finished(i);
+    if (i->check.running) {
+        if (health_check_poll(&i->check, -1, 0)) {
+            check_finished(i);
+        }
     }
-    if (!i->check.running && shoal_now_ms() >= i->check_at_ms && !i->settings->check) {
+
+    const bool is_due = !i->check.running && shoal_now_ms() >= i->check_at_ms;
+    if (is_due && !i->settings->check) {
         i->healthy = true;
         i->check_at_ms = SHOAL_FOREVER;
-    } else if (!i->check.running && shoal_now_ms() >= i->check_at_ms) {
+    } else if (is_due) {
         health_check_start(&i->check,
                            &(const struct health_check_params){.check = i->check_text,
                                                                .address = i->address,
@@ -115,6 +123,7 @@ static uint64_t step_registration(struct job_instance *i) {
         i->listed_healthy = i->healthy;
         (void)shoal_service_update(i->registration, i->healthy ? INFO_PASSING : INFO_CRITICAL);
     }
+
     const int rc = shoal_service_state(i->registration, &state);
     i->ready = rc == 0 && i->healthy && (state->published || i->ready);
     if (rc < 0) {
@@ -125,9 +134,11 @@ static uint64_t step_registration(struct job_instance *i) {
 }
 
 uint64_t instance_step(struct job_instance *i) {
-    if (i->leaving && i->registration && shoal_service_leave(i->registration) != SHOAL_PENDING) {
-        instance_release(i);
-        i->left_at_ms = shoal_now_ms() + LEAVE_LINGER_MS;
+    if (i->leaving && i->registration) {
+        if (shoal_service_leave(i->registration) != SHOAL_PENDING) {
+            instance_release(i);
+            i->left_at_ms = shoal_now_ms() + LEAVE_LINGER_MS;
+        }
     }
     if (i->leaving) {
         if (instance_has_left(i)) {
@@ -135,12 +146,14 @@ uint64_t instance_step(struct job_instance *i) {
         }
         return i->left_at_ms;
     }
+
     const uint64_t check_ms = step_check(i);
     if (!i->service) {
         i->ready = i->healthy;
         return check_ms;
     }
-    return earlier_ms(check_ms, step_registration(i));
+    const uint64_t registration_ms = step_registration(i);
+    return earlier_ms(check_ms, registration_ms);
 }
 
 void instance_leave(struct job_instance *i) {

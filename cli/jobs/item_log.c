@@ -1,3 +1,4 @@
+/* Writes the log of a task list: one line with the result of each item. */
 #include "cli/jobs/item_log.h"
 
 #include <errno.h>
@@ -28,7 +29,8 @@ static const char *escape(const char *item, char out[ESCAPED_SIZE]) {
     for (size_t i = 0; i < TASK_ITEM_MAX && item[i] != '\0'; i++) {
         const unsigned char c = (unsigned char)item[i];
         const bool is_outer_space = c == ' ' && (i == 0 || item[i + 1] == '\0'); /* an editor may trim it */
-        if (is_outer_space || c < ' ' || c == 0x7f || c == '\\') {
+        const bool is_control = c < ' ' || c == 0x7f;
+        if (is_outer_space || is_control || c == '\\') {
             to += snprintf(to, sizeof("\\x00"), "\\x%02x", c);
         } else {
             *to++ = item[i];
@@ -43,12 +45,13 @@ static const char *escape(const char *item, char out[ESCAPED_SIZE]) {
 static void write_line(const struct item_log *log, const struct shoal_task_info *task) {
     char item[ESCAPED_SIZE], status[16] = "-", started[FORMAT_TIME_MAX] = "-", seconds[32] = "-";
     if (log->json) {
-        struct json_writer w = json_begin_object(log->out);
-        job_print_task_members(&w, task);
-        JSON_PUT(&w, json_text("item", log->list->items[task->task].text));
-        json_end(&w);
+        struct json_writer writer = json_begin_object(log->out);
+        job_print_task_members(&writer, task);
+        JSON_PUT(&writer, json_text("item", log->list->items[task->task].text));
+        json_end(&writer);
         return;
     }
+
     if (job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED) {
         (void)snprintf(status, sizeof(status), "%d", job_task_exit_code(task));
     }
@@ -74,6 +77,7 @@ static void visit(struct item_log *log, const struct shoal_job_info *job, struct
     } else {
         state = SHOAL_STATE_PENDING;
     }
+
     const struct shoal_task_info unlisted = {.task = sight.task,
                                              .state = state,
                                              .agent = sight.agent,
@@ -83,6 +87,7 @@ static void visit(struct item_log *log, const struct shoal_job_info *job, struct
         write_line(log, task ? task : &unlisted);
         return;
     }
+
     const bool runs = task->state == SHOAL_STATE_RUNNING;
     sight.started_ms = runs ? task->started_ms : 0;
     (void)snprintf(sight.agent, sizeof(sight.agent), "%s", runs ? task->agent : "");
@@ -96,6 +101,7 @@ void item_log_update(struct item_log *log, struct shoal_op *view, const struct s
     struct buf earlier = log->open;
     size_t index = 0;
     int rc = shoal_pool_task(view, job->spec->name, index, &task);
+
     buf_init(&log->open, SIZE_MAX);
     for (size_t at = 0; at < earlier.size || log->next < end; at += sizeof(struct task_sight)) {
         struct task_sight sight = {.task = log->next};
@@ -105,11 +111,14 @@ void item_log_update(struct item_log *log, struct shoal_op *view, const struct s
             log->next++;
         }
         while (rc == 0 && task->task < sight.task) {
-            rc = shoal_pool_task(view, job->spec->name, ++index, &task);
+            index++;
+            rc = shoal_pool_task(view, job->spec->name, index, &task);
         }
         CHECK(rc >= 0);
-        visit(log, job, sight, rc == 0 && task->task == sight.task ? task : NULL);
+        const bool is_listed = rc == 0 && task->task == sight.task;
+        visit(log, job, sight, is_listed ? task : NULL);
     }
+
     CHECK(!log->open.error);
     buf_release(&earlier);
     (void)fflush(log->out);
@@ -125,21 +134,33 @@ bool item_log_open(struct item_log *log, const char *path, bool resumes, struct 
     if (resumes && exists && !S_ISREG(st.st_mode)) {
         return item_log_refuse(path, "--resume needs a regular file");
     }
-    if (has_content && !item_log_read(path, resumes ? list : NULL)) {
-        return false;
+
+    if (has_content) {
+        if (!item_log_read(path, resumes ? list : NULL)) {
+            return false;
+        }
     }
     log->out = fopen(path, "ae");
     if (!log->out) {
         return item_log_refuse(path, strerror(errno));
     }
-    if (!has_content && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0)) {
+    if (has_content) {
+        return true;
+    }
+    if (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0) {
         return item_log_refuse(path, strerror(errno));
     }
     return true;
 }
 
 void item_log_begin(struct item_log *log) {
-    if (log->is_outdated && ftruncate(fileno(log->out), 0) == 0 && fseek(log->out, 0, SEEK_END) == 0) {
+    if (!log->is_outdated) {
+        return;
+    }
+    if (ftruncate(fileno(log->out), 0) != 0) {
+        return;
+    }
+    if (fseek(log->out, 0, SEEK_END) == 0) {
         (void)fputs(HEADER, log->out); /* item_log_close() reports a failure */
     }
 }
@@ -181,9 +202,15 @@ static bool index_list(const struct shoal_job_spec *spec, const struct buf *stor
     }
     out->items = calloc(spec->item_count, sizeof(*out->items));
     CHECK(out->items);
-    for (size_t at = 0;
-         out->count < spec->item_count && at < stored->size && memchr(stored->bytes + at, '\0', stored->size - at);) {
-        const char *text = out->items[out->count++].text = (const char *)stored->bytes + at;
+
+    /* Each item is terminated, and followed by the pins of its inputs. */
+    size_t at = 0;
+    while (out->count < spec->item_count && at < stored->size) {
+        const char *text = (const char *)stored->bytes + at;
+        if (!memchr(text, '\0', stored->size - at)) {
+            break;
+        }
+        out->items[out->count++].text = text;
         at += strlen(text) + 1 + pins_size;
     }
     return out->count == spec->item_count;
@@ -193,6 +220,7 @@ int item_log_print(struct shoal *shoal, struct shoal_op *view, const struct shoa
     struct task_list list = {0};
     struct item_log log = {.out = stdout, .list = &list, .json = json, .lists_all = true};
     struct buf stored;
+
     buf_init(&stored, job->list_size);
     int exit_code = CLI_DONE;
     if (job->list) {
@@ -208,10 +236,12 @@ int item_log_print(struct shoal *shoal, struct shoal_op *view, const struct shoa
         exit_code = CLI_FAILED;
         goto done;
     }
+
     if (!json) {
         fputs(HEADER, stdout);
     }
     item_log_update(&log, view, job);
+
 done:
     task_list_release(&list);
     buf_release(&stored);

@@ -1,3 +1,4 @@
+/* Reads the log of a task list, so that a resumed run skips the items that have succeeded. */
 #include "cli/jobs/item_log_reader.h"
 
 #include <errno.h>
@@ -56,6 +57,7 @@ static enum item_line parse_line(char *line, char **ret_item) {
             return LINE_INVALID;
         }
     }
+
     *ret_item = line;
     if (strcasecmp(columns[COLUMN_TASK], "TASK") == 0 && strcasecmp(columns[COLUMN_STATE], "STATE") == 0) {
         return LINE_HEADER;
@@ -75,6 +77,7 @@ static struct listed_item *find_escaped(const struct log_reading *r, const char 
     uint8_t text[TASK_ITEM_MAX + 1];
     struct listed_item *item;
     size_t size = 0;
+
     for (; *escaped != '\0' && size < sizeof(text); size++) {
         const bool is_escape = strncmp(escaped, "\\x", 2) == 0 && escaped[2] != '\0' &&
                                hex_decode((const char[]){escaped[2], escaped[3], '\0'}, 1, &text[size]) == 0;
@@ -99,8 +102,8 @@ static struct listed_item *find_item(const struct log_reading *r, char *escaped)
 
 static bool begins_unfinished_item(const struct log_reading *r, const struct listed_item *start) {
     for (const struct listed_item *item = r->table; item; item = item->hh.next) {
-        if (item != start && item->succeeded < item->listed &&
-            strncmp(item->text, start->text, strlen(start->text)) == 0) {
+        const bool is_unfinished = item->succeeded < item->listed;
+        if (item != start && is_unfinished && strncmp(item->text, start->text, strlen(start->text)) == 0) {
             return true;
         }
     }
@@ -112,6 +115,7 @@ static bool take_line(struct log_reading *r, char *line, bool has_newline, bool 
     char *escaped = NULL;
     const enum item_line kind = parse_line(line, &escaped);
     struct listed_item *item = NULL;
+
     if (kind == LINE_SUCCESS) {
         item = find_item(r, escaped);
     }
@@ -131,6 +135,7 @@ static bool take_line(struct log_reading *r, char *line, bool has_newline, bool 
                   r->path, r->line);
         return false;
     }
+
     if (item) {
         item->succeeded++;
     } else if (kind == LINE_SUCCESS) {
@@ -149,7 +154,10 @@ static char *next_line(const char **at) {
     const size_t size = strcspn(*at, "\n");
     char *line = strndup(*at, size);
     CHECK(line);
-    *at += size + ((*at)[size] == '\n');
+    *at += size;
+    if (**at == '\n') {
+        (*at)++;
+    }
     return line;
 }
 
@@ -186,6 +194,7 @@ static bool take_lines(struct log_reading *r, const struct text *text, size_t *r
             *ret_size = (size_t)(at - text->bytes);
         }
     }
+
     if (r->unlisted > 0) {
         cli_error("run: warning: %s, line %zu: this successful item is not in the list (%zu in all); an item whose "
                   "text has changed runs again",
@@ -246,6 +255,7 @@ static bool resume(const char *path, const struct sys_file *stored, struct text 
     if (!is_valid) {
         return false;
     }
+
     CHECK(file.size > 0); /* it has a header */
     if (text->bytes[file.size - 1] != '\n') {
         text->bytes[file.size++] = '\n'; /* in place of the terminator */
@@ -263,14 +273,17 @@ static bool read_stored(const char *path, const struct sys_file *stored, struct 
     const char *bytes = stored->bytes;
     size_t size = stored->size;
     struct text text;
+
     /* A power cut can leave zeros at the end of a file. In UTF-16 they belong to the text. */
     while (size > strlen("TASK") && memcmp(bytes, "TASK", strlen("TASK")) == 0 && bytes[size - 1] == '\0') {
         size--;
     }
-    if (text_decode(bytes, size, TEXT_LINES, &text) != 0 || !has_header(&text)) {
+    const int error = text_decode(bytes, size, TEXT_LINES, &text);
+    if (error != 0 || !has_header(&text)) {
         text_release(&text);
         return item_log_refuse(path, "it is another kind of file: a log begins with the header of 'shoal job items'");
     }
+
     bool is_usable = true;
     if (list) {
         is_usable = resume(path, stored, &text, list);
@@ -287,6 +300,7 @@ bool item_log_read(const char *path, struct task_list *list) {
     if (st.st_size > FILE_SIZE_MAX) {
         return item_log_refuse(path, "it is larger than 1 GiB");
     }
+
     char *bytes = malloc((size_t)st.st_size + 1);
     CHECK(bytes);
     const ssize_t size = sys_read_file(AT_FDCWD, path, 0, bytes, (size_t)st.st_size);

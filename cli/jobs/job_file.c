@@ -1,3 +1,4 @@
+/* Prints a job as a JSON file, and turns such a file into the arguments of 'shoal job add'. */
 #include "cli/jobs/job_file.h"
 
 #include <inttypes.h>
@@ -36,6 +37,7 @@ static void print_setting(struct json_writer *writer, shoal_strings settings, co
             submit_list_add(&values, *settings + size + 1, NULL);
         }
     }
+
     if (values.count > 0 && is_flag(name)) {
         JSON_PUT(writer, json_bool(name, true));
     } else if (values.count == 1) {
@@ -47,17 +49,18 @@ static void print_setting(struct json_writer *writer, shoal_strings settings, co
 }
 
 void job_file_print(const struct shoal_job_spec *spec) {
-    struct json_writer w = json_begin_object(stdout);
+    struct json_writer writer = json_begin_object(stdout);
     const bool is_service = spec->kind == SHOAL_SERVICE;
     const bool in_seconds = spec->grace_ms % 1000 == 0;
     char grace[WORD_SIZE];
+
     if (in_seconds) {
         (void)snprintf(grace, sizeof(grace), "%" PRIu64 "s", spec->grace_ms / 1000);
     } else {
         (void)snprintf(grace, sizeof(grace), "%" PRIu64 "ms", spec->grace_ms);
     }
-    json_set_gap(&w, JSON_ONE_PER_LINE);
-    JSON_PUT(&w, json_text("name", spec->name), json_texts("command", spec->command, SIZE_MAX),
+    json_set_gap(&writer, JSON_ONE_PER_LINE);
+    JSON_PUT(&writer, json_text("name", spec->name), json_texts("command", spec->command, SIZE_MAX),
              is_service ? json_uint("count", spec->count) : json_text("cron", spec->schedule),
              json_if(spec->zone && spec->zone[0] != '\0', json_text("time-zone", spec->zone)),
              json_if(!is_service, json_uint("tries", spec->tries)), optional_list("on", spec->selector),
@@ -66,17 +69,20 @@ void job_file_print(const struct shoal_job_spec *spec) {
              json_if(spec->memory_bytes != 0, json_uint("memory", spec->memory_bytes)), json_text("grace", grace),
              json_if(spec->movable, json_bool("movable", true)),
              json_if(spec->exclusive, json_bool("exclusive", true)));
+
     for (shoal_strings name = option_names; *name; name++) {
-        print_setting(&w, spec->settings, *name);
+        print_setting(&writer, spec->settings, *name);
     }
-    json_end(&w);
+    json_end(&writer);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
 static bool add_option(struct submit_list *words, const char *name, const json_t *value) {
     char option[WORD_SIZE], number[WORD_SIZE];
-    if (is_flag(name) ? !json_is_boolean(value) : !json_is_string(value) && !json_is_number(value)) {
+    const bool is_scalar = json_is_string(value) || json_is_number(value);
+    const bool has_right_type = is_flag(name) ? json_is_boolean(value) : is_scalar;
+    if (!has_right_type) {
         return false;
     }
     (void)snprintf(option, sizeof(option), "--%s", name);
@@ -128,6 +134,7 @@ static bool add_job(const char *path, json_t *job, struct submit_list *words) {
         cli_error("%s: expected an object with a valid \"name\", and \"command\" as an array of strings", path);
         return false;
     }
+
     submit_list_add(words, "job", NULL);
     submit_list_add(words, "add", NULL);
     submit_list_add(words, name, NULL);
@@ -141,6 +148,7 @@ static bool add_job(const char *path, json_t *job, struct submit_list *words) {
             return false;
         }
     }
+
     submit_list_add(words, "--", NULL);
     for (size_t i = 0; i < json_array_size(command); i++) {
         submit_list_add(words, json_string_value(json_array_get(command, i)), NULL);
@@ -161,6 +169,7 @@ bool job_file_read(const char *path, struct submit_list *words) {
         cli_error("cannot read the job file %s: %s", path, text_strerror(cause));
         return false;
     }
+
     json_t *job = json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &error);
     bool is_valid = false;
     if (job) {

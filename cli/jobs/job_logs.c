@@ -1,3 +1,4 @@
+/* Prints the stored output of a job, and follows it until the job has finished. */
 #include "cli/jobs/job_logs.h"
 
 #include <inttypes.h>
@@ -68,9 +69,14 @@ static bool is_task_missing(struct job_logs *l, const struct shoal_job_info *job
     const struct shoal_task_info *task;
     struct attempt_id *list;
     size_t count;
-    if (l->task == JOB_ALL_TASKS || (job->spec->kind == SHOAL_PERIODIC ? follows : l->task < job->tasks)) {
+    if (l->task == JOB_ALL_TASKS) {
         return false;
     }
+    const bool is_expected = job->spec->kind == SHOAL_PERIODIC ? follows : l->task < job->tasks;
+    if (is_expected) {
+        return false;
+    }
+
     for (size_t i = 0; shoal_pool_task(l->view, l->name, i, &task) == 0; i++) {
         if (task->task == l->task) {
             return false;
@@ -116,7 +122,10 @@ static int print_current(struct job_logs *l, uint64_t *ret_next_at_ms) {
 static bool is_unfinished(const struct job_logs *l) {
     const struct shoal_job_info *job;
     const int rc = shoal_pool_job(l->view, l->name, 0, &job);
-    return rc == SHOAL_ERR_STALE || (rc == 0 && job->id == l->id && !job_state_is_final(job->state));
+    if (rc == SHOAL_ERR_STALE) {
+        return true;
+    }
+    return rc == 0 && job->id == l->id && !job_state_is_final(job->state);
 }
 
 /* Returns when the job has finished or was removed. */
@@ -130,7 +139,8 @@ static int print_until_finished(struct job_logs *l, uint64_t revision) {
         }
         const uint64_t now_ms = shoal_now_ms();
         const uint64_t wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
-        rc = shoal_pool_next(shoal_op_set_wait(l->view, rc != 0 || wait_ms > RETRY_MS ? RETRY_MS : wait_ms), NULL);
+        shoal_op_set_wait(l->view, rc != 0 || wait_ms > RETRY_MS ? RETRY_MS : wait_ms);
+        rc = shoal_pool_next(l->view, NULL);
         if (rc < 0) {
             (void)snprintf(l->follow.error, sizeof(l->follow.error), "%s", shoal_op_error(l->view));
         }
@@ -160,6 +170,7 @@ int job_logs_print(struct shoal *shoal, struct shoal_op *view, uint64_t revision
                   params->task, params->name);
         return CLI_NOT_FOUND;
     }
+
     const int rc = print_all(&l, revision, params->follow);
     follow_release(&l.follow);
     if (rc != 0) {

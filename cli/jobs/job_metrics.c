@@ -1,3 +1,4 @@
+/* Prints the metrics of a pool's services and schedules, in the text format of Prometheus. */
 #include "cli/jobs/job_metrics.h"
 
 #include <stdio.h>
@@ -26,26 +27,27 @@
     X(skipped_ticks_total, counter, SCHEDULES, job->skipped, "Ticks that found the previous run unfinished.")
 // clang-format on
 
-static void write_family(struct prometheus *p, struct shoal_op *view, const char *pool, unsigned kinds, size_t index) {
+static void write_family(struct prometheus *writer, struct shoal_op *view, const char *pool, unsigned kinds,
+                         size_t index) {
     const struct shoal_job_info *job;
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
         if (kinds & (1U << job->spec->kind)) {
             const struct job_history history = job_history(view, job);
 #define METRIC_VALUE(name, type, kinds, value, help) (value),
             const uint64_t values[] = {JOB_METRICS(METRIC_VALUE)};
-            prometheus_sample(p, PROMETHEUS_LABELS("pool", pool, "name", job->spec->name), values[index]);
+            prometheus_sample(writer, PROMETHEUS_LABELS("pool", pool, "name", job->spec->name), values[index]);
         }
     }
 }
 
 void job_metrics_print(struct shoal_op *view, const char *pool) {
     struct buf text;
-    struct prometheus p = {.out = &text};
+    struct prometheus writer = {.out = &text};
     size_t index = 0;
     buf_init(&text, SIZE_MAX);
-#define WRITE_FAMILY(name, type, kinds, value, help)        \
-    prometheus_family(&p, "shoal_job_" #name, #type, help); \
-    write_family(&p, view, pool, kinds, index++);
+#define WRITE_FAMILY(name, type, kinds, value, help)             \
+    prometheus_family(&writer, "shoal_job_" #name, #type, help); \
+    write_family(&writer, view, pool, kinds, index++);
     JOB_METRICS(WRITE_FAMILY)
     CHECK(!text.error);
     (void)fwrite(text.bytes, 1, text.size, stdout);

@@ -1,3 +1,4 @@
+/* Prints jobs and tasks as tables and as JSON, and derives their results and exit codes. */
 #include "cli/jobs/job_print.h"
 
 #include <inttypes.h>
@@ -11,42 +12,73 @@
 #include "crypto/minmax.h"
 
 #define EXIT_NOT_STARTED 126
+#define EXIT_SIGNAL_BASE 128
+#define EXIT_STATUS_MAX 255
 #define OBSTACLES_SHOWN 5
+#define COLUMN_GAP 2
+#define NOTE_SIZE 48
+#define PROGRESS_SIZE 128
+#define MS_PER_SECOND 1000
+#define MILLI_PER_CPU 1000.0
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=/.,:@%{}"
 
 static const char *kind_name(int kind) {
-    if (kind == SHOAL_SERVICE) {
+    switch (kind) {
+    case SHOAL_SERVICE:
         return "service";
+    case SHOAL_PERIODIC:
+        return "periodic";
+    default:
+        return "batch";
     }
-    return kind == SHOAL_PERIODIC ? "periodic" : "batch";
 }
 
 /* An agent starts a new schedule by the swarm's clock. Until then, the local clock gives an estimate. */
 uint64_t job_next_ms(const struct shoal_job_info *job) {
-    uint64_t next_ms;
-    if (job->next_ms != 0 || job->spec->kind != SHOAL_PERIODIC || job_state_is_final(job->state)) {
+    if (job->next_ms != 0) {
         return job->next_ms;
     }
-    const int rc =
-        shoal_schedule_next(job->spec->schedule, job->spec->zone_rules, (uint64_t)time(NULL) * 1000, &next_ms);
+    if (job->spec->kind != SHOAL_PERIODIC || job_state_is_final(job->state)) {
+        return 0;
+    }
+
+    const uint64_t now_ms = (uint64_t)time(NULL) * MS_PER_SECOND;
+    uint64_t next_ms;
+    const int rc = shoal_schedule_next(job->spec->schedule, job->spec->zone_rules, now_ms, &next_ms);
     return rc == 0 ? next_ms : 0;
 }
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
+/* Leaves `out` empty if the exit explains nothing. */
+static void describe_exit(const struct shoal_task_info *task, bool has_message, char out[NOTE_SIZE]) {
+    out[0] = '\0';
+
+    /* The status of such a task may be that of an earlier attempt. */
+    if (task->state == SHOAL_STATE_LOST || task->unhealthy) {
+        return;
+    }
+    if (task->signal != 0) {
+        const char *name = sigabbrev_np(task->signal);
+        if (name) {
+            (void)snprintf(out, NOTE_SIZE, "killed by SIG%s", name);
+        } else {
+            (void)snprintf(out, NOTE_SIZE, "killed by signal %d", task->signal);
+        }
+        return;
+    }
+
+    const bool is_plain_success = task->exit_status == 0 && !has_message;
+    if (task->exit_status > 0 || is_plain_success) {
+        (void)snprintf(out, NOTE_SIZE, "exit status %d", task->exit_status);
+    }
+}
+
 void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZE]) {
     const char *message = task->message ? task->message : "";
-    const char *name = sigabbrev_np(task->signal);
-    char end[48] = "";
-    if (task->state == SHOAL_STATE_LOST || task->unhealthy) {
-        end[0] = '\0'; /* the status may be that of an earlier attempt */
-    } else if (task->signal != 0 && name) {
-        (void)snprintf(end, sizeof(end), "killed by SIG%s", name);
-    } else if (task->signal != 0) {
-        (void)snprintf(end, sizeof(end), "killed by signal %d", task->signal);
-    } else if (task->exit_status > 0 || (task->exit_status == 0 && message[0] == '\0')) {
-        (void)snprintf(end, sizeof(end), "exit status %d", task->exit_status);
-    }
+    char end[NOTE_SIZE];
+
+    describe_exit(task, message[0] != '\0', end);
     if (message[0] != '\0' && end[0] != '\0') {
         (void)snprintf(out, JOB_RESULT_SIZE, "%s (%s)", message, end);
     } else {
@@ -54,16 +86,31 @@ void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZ
     }
 }
 
+static bool is_completed_run(const struct shoal_task_info *task) {
+    return job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED;
+}
+
+static bool is_failing_instance(const struct shoal_task_info *task) {
+    if (task->ready || job_state_is_final(task->state)) {
+        return false;
+    }
+    return task->failures > 0 || task->unhealthy;
+}
+
 struct job_history job_history(struct shoal_op *view, const struct shoal_job_info *job) {
     struct job_history history = {.state = SHOAL_STATE_PENDING};
     const struct shoal_task_info *task;
-    for (size_t i = 0; job->spec->kind != SHOAL_BATCH && shoal_pool_task(view, job->spec->name, i, &task) == 0; i++) {
-        const bool is_last_run =
-            job->spec->kind == SHOAL_PERIODIC && job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED;
-        const bool is_failing = job->spec->kind == SHOAL_SERVICE && !task->ready && !job_state_is_final(task->state) &&
-                                (task->failures > 0 || task->unhealthy);
-        if (is_last_run || is_failing) {
-            history.state = is_last_run ? task->state : SHOAL_STATE_FAILED;
+    if (job->spec->kind == SHOAL_BATCH) {
+        return history;
+    }
+
+    /* Tasks are listed in order, so the last match decides. */
+    for (size_t i = 0; shoal_pool_task(view, job->spec->name, i, &task) == 0; i++) {
+        if (job->spec->kind == SHOAL_PERIODIC && is_completed_run(task)) {
+            history.state = task->state;
+            job_task_result(task, history.result);
+        } else if (job->spec->kind == SHOAL_SERVICE && is_failing_instance(task)) {
+            history.state = SHOAL_STATE_FAILED;
             job_task_result(task, history.result);
         }
         if (task->state == SHOAL_STATE_SUCCEEDED) {
@@ -73,27 +120,37 @@ struct job_history job_history(struct shoal_op *view, const struct shoal_job_inf
     return history;
 }
 
+static int exit_code_of_state(int state) {
+    switch (state) {
+    case SHOAL_STATE_SUCCEEDED:
+        return CLI_DONE;
+    case SHOAL_STATE_LOST:
+        return CLI_UNSURE;
+    default:
+        return CLI_FAILED;
+    }
+}
+
 int job_task_exit_code(const struct shoal_task_info *task) {
     if (task->state != SHOAL_STATE_FAILED) {
-        if (task->state == SHOAL_STATE_SUCCEEDED) {
-            return CLI_DONE;
-        }
-        return task->state == SHOAL_STATE_LOST ? CLI_UNSURE : CLI_FAILED;
+        return exit_code_of_state(task->state);
     }
-    if (task->signal > 0 && task->signal < 128) {
-        return 128 + task->signal;
+
+    /* A failed command reports its end as it would in a shell. */
+    if (task->signal > 0 && task->signal < EXIT_SIGNAL_BASE) {
+        return EXIT_SIGNAL_BASE + task->signal;
     }
-    if (task->exit_status > 0 && task->exit_status < 256) {
+    if (task->exit_status > 0 && task->exit_status <= EXIT_STATUS_MAX) {
         return task->exit_status;
     }
-    return task->exit_status < 0 ? EXIT_NOT_STARTED : CLI_FAILED;
+    if (task->exit_status < 0) {
+        return EXIT_NOT_STARTED;
+    }
+    return CLI_FAILED;
 }
 
 int job_exit_code(const struct shoal_job_info *job) {
-    if (job->state == SHOAL_STATE_SUCCEEDED) {
-        return CLI_DONE;
-    }
-    return job->state == SHOAL_STATE_LOST ? CLI_UNSURE : CLI_FAILED;
+    return exit_code_of_state(job->state);
 }
 
 bool job_print_obstacles(struct shoal_op *view, const char *name) {
@@ -104,6 +161,7 @@ bool job_print_obstacles(struct shoal_op *view, const char *name) {
             return false;
         }
     }
+
     if (count == 0) {
         cli_error("job %s is waiting: the pool has no agent; start one with 'shoal agent'", name);
     }
@@ -119,7 +177,8 @@ bool job_print_obstacles(struct shoal_op *view, const char *name) {
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
 static struct json_member optional_text(const char *key, const char *text) {
-    return json_text(key, text && text[0] != '\0' ? text : NULL);
+    const bool is_set = text && text[0] != '\0';
+    return json_text(key, is_set ? text : NULL);
 }
 
 static struct json_member optional_time(const char *key, uint64_t ms) {
@@ -136,6 +195,7 @@ void job_print_members(struct json_writer *writer, const struct shoal_job_info *
                     json_big_uint("outdated", job->outdated), json_big_uint("succeeded", job->succeeded),
                     json_big_uint("failed", job->failed), json_big_uint("lost", job->lost),
                     json_big_uint("stopped", job->stopped));
+
     JSON_PUT(writer, optional_text("obstacle", job->obstacle));
     if (spec->kind == SHOAL_SERVICE) {
         JSON_PUT(writer, json_bool("updating", job->updating), json_bool("rolled_back", job->rolled_back),
@@ -158,13 +218,14 @@ static void print_history_members(struct json_writer *writer, struct shoal_op *v
 }
 
 void job_print_task_members(struct json_writer *writer, const struct shoal_task_info *task) {
+    const bool has_exited = task->exit_status >= 0 && task->signal == 0;
     JSON_PUT(writer, json_big_uint("task", task->task), optional_text("state", shoal_job_state_name(task->state)),
              json_bool("ready", task->ready), json_bool("moving", task->moving), optional_text("agent", task->agent),
              json_big_uint("token", task->token), json_big_uint("generation", task->generation),
              optional_time("tick", task->tick_ms), optional_time("started", task->started_ms),
              optional_time("ended", task->ended_ms), json_uint("attempts", task->attempts),
              json_uint("failures", task->failures), json_uint("evictions", task->evictions),
-             json_or_null(task->exit_status >= 0 && task->signal == 0, json_int("exit_status", task->exit_status)),
+             json_or_null(has_exited, json_int("exit_status", task->exit_status)),
              json_or_null(task->signal != 0, json_int("signal", task->signal)),
              optional_text("message", task->message));
 }
@@ -179,10 +240,11 @@ void job_print_detail_members(struct json_writer *writer, struct shoal_op *view,
     JSON_PUT(writer, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
              json_texts("on", spec->selector, SIZE_MAX), json_texts("environment", spec->environment, SIZE_MAX),
              json_texts("inputs", spec->inputs, SIZE_MAX), json_texts("outputs", spec->outputs, SIZE_MAX),
-             json_texts("settings", spec->settings, SIZE_MAX), json_decimal("cpus", spec->cpu_milli / 1000.0),
+             json_texts("settings", spec->settings, SIZE_MAX), json_decimal("cpus", spec->cpu_milli / MILLI_PER_CPU),
              json_big_uint("memory", spec->memory_bytes), json_big_uint("tries", spec->tries),
              json_big_uint("grace_ms", spec->grace_ms), json_bool("movable", spec->movable),
              json_bool("exclusive", spec->exclusive));
+
     json_set_gap(writer, JSON_ONE_PER_LINE);
     json_open_array(writer, "tasks");
     json_set_gap(writer, JSON_ONE_PER_LINE " ");
@@ -192,6 +254,7 @@ void job_print_detail_members(struct json_writer *writer, struct shoal_op *view,
         json_close(writer);
     }
     json_close(writer);
+
     json_open_array(writer, "agents");
     json_set_gap(writer, JSON_ONE_PER_LINE " ");
     for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
@@ -203,47 +266,68 @@ void job_print_detail_members(struct json_writer *writer, struct shoal_op *view,
 
 /* ---- tables ------------------------------------------------------------------------------------------------------ */
 
-/* A width of 0 ends the line. */
-static void cell(const char *text, int width) {
+/* Prints a dash for an empty text. Returns the size of the text. */
+static int print_text(const char *text) {
     if (text[0] == '\0') {
         text = "-";
     }
     format_name(stdout, text, strlen(text));
-    if (width == 0) {
-        putchar('\n');
-    } else {
-        printf("%*s", (int)strlen(text) < width ? width - (int)strlen(text) + 2 : 2, "");
-    }
+    return (int)strlen(text);
 }
 
-static int wider(int width, const char *text) {
+static void print_cell(const char *text, int width) {
+    const int size = print_text(text);
+    printf("%*s", MAX(width - size, 0) + COLUMN_GAP, "");
+}
+
+static void print_last_cell(const char *text) {
+    (void)print_text(text);
+    putchar('\n');
+}
+
+static int widen_to_fit(int width, const char *text) {
     const int size = (int)strnlen(text, SHOAL_JOB_NAME_MAX);
     return MAX(size, width);
+}
+
+static void print_word(const char *word) {
+    const bool is_plain = word[0] != '\0' && word[strspn(word, PLAIN_CHARACTERS)] == '\0';
+    if (is_plain) {
+        fputs(word, stdout);
+        return;
+    }
+
+    putchar('\'');
+    while (*word != '\0') {
+        const size_t size = strcspn(word, "'");
+        format_name(stdout, word, size);
+        word += size;
+        if (*word == '\'') {
+            fputs("'\\''", stdout);
+            word++;
+        }
+    }
+    putchar('\'');
 }
 
 /* Ends the line with words that are quoted as for a shell, so that their boundaries show. */
 static void print_words(shoal_strings words) {
     for (size_t i = 0; words && words[i]; i++) {
-        const char *at = words[i];
-        const char *quote = at[0] == '\0' || at[strspn(at, PLAIN_CHARACTERS)] != '\0' ? "'" : "";
-        printf("%s%s", i > 0 ? " " : "", quote);
-        for (size_t size; *at != '\0'; at += size + (at[size] != '\0')) {
-            size = strcspn(at, "'");
-            format_name(stdout, at, size);
-            if (at[size] != '\0') {
-                fputs("'\\''", stdout);
-            }
+        if (i > 0) {
+            putchar(' ');
         }
-        fputs(quote, stdout);
+        print_word(words[i]);
     }
     putchar('\n');
 }
 
 static void describe_progress(const struct shoal_job_info *job, char *out, size_t size) {
     char next[FORMAT_TIME_MAX];
-    format_time(job_next_ms(job), next);
+
     if (job->spec->kind == SHOAL_PERIODIC) {
-        (void)snprintf(out, size, "next %s", job_next_ms(job) != 0 ? next : "never");
+        const uint64_t next_ms = job_next_ms(job);
+        format_time(next_ms, next);
+        (void)snprintf(out, size, "next %s", next_ms != 0 ? next : "never");
     } else if (job->spec->kind == SHOAL_SERVICE) {
         (void)snprintf(out, size, "%" PRIu64 "/%" PRIu32 " ready", job->ready, job->spec->count);
     } else {
@@ -272,51 +356,74 @@ static const char *history_note(const struct shoal_job_info *job, const struct j
 static void append_problems(struct shoal_op *view, const struct shoal_job_info *job, char *out, size_t size) {
     const struct job_history history = job_history(view, job);
     const size_t used = strlen(out);
-    char outdated[40] = "";
+    char outdated[NOTE_SIZE] = "";
     if (job->outdated > 0 && job->spec->kind == SHOAL_SERVICE) {
         (void)snprintf(outdated, sizeof(outdated), ", %" PRIu64 " outdated", job->outdated);
     }
+    const bool is_blocked = job->obstacle && job->spec->kind != SHOAL_BATCH;
     (void)snprintf(out + used, size - used, "%s%s%s%s", outdated, update_note(job), history_note(job, &history),
-                   job->obstacle && job->spec->kind != SHOAL_BATCH ? ", no agent fits" : "");
+                   is_blocked ? ", no agent fits" : "");
 }
 
+/* Every 'shoal run' leaves a finished batch behind, and these would fill the list. */
 static bool is_listed(const struct shoal_job_info *job, bool all) {
-    return all || job->spec->kind != SHOAL_BATCH || !job_state_is_final(job->state) ||
-           strncmp(job->spec->name, JOB_UNNAMED_PREFIX, strlen(JOB_UNNAMED_PREFIX)) != 0;
+    if (all) {
+        return true;
+    }
+    const bool is_finished_batch = job->spec->kind == SHOAL_BATCH && job_state_is_final(job->state);
+    const bool is_named = strncmp(job->spec->name, JOB_UNNAMED_PREFIX, strlen(JOB_UNNAMED_PREFIX)) != 0;
+    return is_named || !is_finished_batch;
 }
 
-void job_print_list(struct shoal_op *view, bool all, bool json) {
+static void print_list_json(struct shoal_op *view, bool all) {
     const struct shoal_job_info *job;
-    int width = (int)strlen("NAME");
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
+
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
-        if (is_listed(job, all)) {
-            width = wider(width, job->spec->name);
-        }
-    }
-    if (!json) {
-        printf("%-*s  %-8s  %-9s  %-25s  COMMAND\n", width, "NAME", "KIND", "STATE", "PROGRESS");
-    }
-    for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
-        char progress[128];
         if (!is_listed(job, all)) {
             continue;
         }
-        if (json) {
-            json_open_object(&list, NULL);
-            job_print_members(&list, job);
-            print_history_members(&list, view, job);
-            json_close(&list);
-        } else {
-            describe_progress(job, progress, sizeof(progress));
-            append_problems(view, job, progress, sizeof(progress));
-            cell(job->spec->name, width);
-            printf("%-8s  %-9s  %-25s  ", kind_name(job->spec->kind), shoal_job_state_name(job->state), progress);
-            print_words(job->spec->command);
+        json_open_object(&list, NULL);
+        job_print_members(&list, job);
+        print_history_members(&list, view, job);
+        json_close(&list);
+    }
+    json_end(&list);
+}
+
+static void print_list_row(struct shoal_op *view, const struct shoal_job_info *job, int width) {
+    char progress[PROGRESS_SIZE];
+    describe_progress(job, progress, sizeof(progress));
+    append_problems(view, job, progress, sizeof(progress));
+
+    print_cell(job->spec->name, width);
+    printf("%-8s  %-9s  %-25s  ", kind_name(job->spec->kind), shoal_job_state_name(job->state), progress);
+    print_words(job->spec->command);
+}
+
+static void print_list_table(struct shoal_op *view, bool all) {
+    const struct shoal_job_info *job;
+    int width = (int)strlen("NAME");
+
+    for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
+        if (is_listed(job, all)) {
+            width = widen_to_fit(width, job->spec->name);
         }
     }
+
+    printf("%-*s  %-8s  %-9s  %-25s  COMMAND\n", width, "NAME", "KIND", "STATE", "PROGRESS");
+    for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
+        if (is_listed(job, all)) {
+            print_list_row(view, job, width);
+        }
+    }
+}
+
+void job_print_list(struct shoal_op *view, bool all, bool json) {
     if (json) {
-        json_end(&list);
+        print_list_json(view, all);
+    } else {
+        print_list_table(view, all);
     }
 }
 
@@ -330,17 +437,15 @@ static void print_field(const char *name, shoal_strings words) {
 static void print_note(const char *name, const char *start, const char *text) {
     if (text && text[0] != '\0') {
         printf("%-13s%s", name, start);
-        cell(text, 0);
+        print_last_cell(text);
     }
 }
 
-static void print_fields(struct shoal_op *view, const struct shoal_job_info *job) {
+static void print_state(struct shoal_op *view, const struct shoal_job_info *job) {
     const struct shoal_job_spec *spec = job->spec;
-    char progress[64], time[FORMAT_TIME_MAX], memory[FORMAT_SIZE_MAX], key[HEX_SIZE(sizeof(job->key.bytes))];
+    char progress[PROGRESS_SIZE];
+
     describe_progress(job, progress, sizeof(progress));
-    format_time(job->submitted_ms, time);
-    format_size(spec->memory_bytes, memory);
-    hex_encode(job->key.bytes, sizeof(job->key.bytes), key);
     print_field("name:", (const char *[]){spec->name, NULL});
     printf("kind:        %s%s%s\n", kind_name(spec->kind), spec->movable ? ", movable" : "",
            spec->exclusive ? ", exclusive" : "");
@@ -350,14 +455,22 @@ static void print_fields(struct shoal_op *view, const struct shoal_job_info *job
     if (job->outdated > 0) {
         printf("outdated:    %" PRIu64 " of the running tasks\n", job->outdated);
     }
+
     print_note("update:", job->rolled_back ? "rolled back, because " : "failed, because ", job->update_failure);
     if (job->updating && !job->update_failure) {
         print_note("update:", "", "in progress");
     }
     print_note("last result:", "", job_history(view, job).result);
     print_note("obstacle:", "", job->obstacle);
+}
+
+static void print_specification(const struct shoal_job_info *job) {
+    const struct shoal_job_spec *spec = job->spec;
+    const bool has_zone = spec->zone && spec->zone[0] != '\0';
+    char time[FORMAT_TIME_MAX], memory[FORMAT_SIZE_MAX], key[HEX_SIZE(sizeof(job->key.bytes))];
+
     print_field("command:", spec->command);
-    print_field("schedule:", (const char *[]){spec->schedule, spec->zone && spec->zone[0] ? spec->zone : "UTC", NULL});
+    print_field("schedule:", (const char *[]){spec->schedule, has_zone ? spec->zone : "UTC", NULL});
     if (job->skipped > 0) {
         printf("skipped:     %" PRIu64 " ticks, because the previous run had not finished\n", job->skipped);
     }
@@ -366,11 +479,16 @@ static void print_fields(struct shoal_op *view, const struct shoal_job_info *job
     print_field("inputs:", spec->inputs);
     print_field("outputs:", spec->outputs);
     print_field("settings:", spec->settings);
-    printf("reserves:    %g cores", spec->cpu_milli / 1000.0);
+
+    printf("reserves:    %g cores", spec->cpu_milli / MILLI_PER_CPU);
     if (spec->memory_bytes != 0) {
+        format_size(spec->memory_bytes, memory);
         printf(", %s", memory);
     }
     putchar('\n');
+
+    format_time(job->submitted_ms, time);
+    hex_encode(job->key.bytes, sizeof(job->key.bytes), key);
     printf("submitted:   %s, generation %" PRIu64 "\nkey:         %s\n", time, job->generation, key);
 }
 
@@ -394,9 +512,24 @@ static void print_tasks(struct shoal_op *view, const char *name, int width) {
         job_task_result(task, result);
         format_time(task->started_ms, started);
         printf("%-6" PRIu64 "  %-9s  ", task->task, task_state_name(task));
-        cell(task->agent, width);
+        print_cell(task->agent, width);
         printf("%-20s  %-8" PRIu32 "  ", task->started_ms != 0 ? started : "-", task->attempts);
-        cell(result, 0);
+        print_last_cell(result);
+    }
+}
+
+static void print_agents(struct shoal_op *view, const char *name, int width) {
+    const struct shoal_agent_info *agent;
+
+    printf("\n%-*s  CAN TAKE A FURTHER TASK\n", width, "AGENT");
+    for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
+        print_cell(agent->name, width);
+        if (agent->reason) {
+            fputs("no: ", stdout);
+            print_last_cell(agent->reason);
+        } else {
+            print_last_cell("yes");
+        }
     }
 }
 
@@ -405,33 +538,33 @@ void job_print_details(struct shoal_op *view, const char *name, bool json) {
     const struct shoal_agent_info *agent;
     int width = (int)strlen("AGENT");
     size_t count = 0;
+
     if (shoal_pool_job(view, name, 0, &job) != 0) {
         return;
     }
     if (json) {
-        struct json_writer w = json_begin_object(stdout);
-        job_print_detail_members(&w, view, name, job);
-        json_end(&w);
+        struct json_writer writer = json_begin_object(stdout);
+        job_print_detail_members(&writer, view, name, job);
+        json_end(&writer);
         return;
     }
     const bool finished = job_state_is_final(job->state);
-    print_fields(view, job);
+    print_state(view, job);
+    print_specification(job);
+
+    /* Both tables have a column of agents, with the same width. */
+
     for (; shoal_pool_agent(view, name, count, &agent) == 0; count++) {
-        width = wider(width, agent->name);
+        width = widen_to_fit(width, agent->name);
     }
     print_tasks(view, name, width);
-    if (!finished && count == 0) {
+    if (finished) {
+        return;
+    }
+
+    if (count == 0) {
         puts("\nThe pool has no agent.");
-    } else if (!finished) {
-        printf("\n%-*s  CAN TAKE A FURTHER TASK\n", width, "AGENT");
-        for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
-            cell(agent->name, width);
-            if (agent->reason) {
-                fputs("no: ", stdout);
-                cell(agent->reason, 0);
-            } else {
-                cell("yes", 0);
-            }
-        }
+    } else {
+        print_agents(view, name, width);
     }
 }

@@ -1,3 +1,4 @@
+/* Keeps copies of the inputs of a service or a schedule, which must still start after the originals have changed. */
 #include "cli/jobs/kept_inputs.h"
 
 #include <stdio.h>
@@ -41,7 +42,12 @@ void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *
         old = NULL;
     }
     *k = (struct kept_inputs){.may_prune = old && !old->updating, .serves_0_4 = may_have_agent_0_4(view)};
-    for (; old && old->spec->pins && old->spec->inputs[k->old_count]; k->old_count++) {
+    if (!old || !old->spec->pins) {
+        return;
+    }
+
+    /* An input with the same content keeps its pin, so that the job counts as unchanged. */
+    for (; old->spec->inputs[k->old_count]; k->old_count++) {
         const size_t i = k->old_count;
         k->old[i] = old->spec->pins[i];
         if (i < count && memcmp(&pins[i].digest, &k->old[i].digest, sizeof(pins[i].digest)) == 0) {
@@ -68,8 +74,9 @@ static int copy_file(void *ctx, const char *name, const char *path, struct shoal
 
 static bool is_copy_of(const char *name, const char *files, const struct shoal_job_pin *pins, size_t count) {
     for (size_t i = 0; i < count; i++) {
-        const struct input_copies c = input_copies_of(files, "", &pins[i]);
-        if (strncmp(name, c.name, strlen(c.name)) == 0 || strncmp(name, c.name_0_4, strlen(c.name_0_4)) == 0) {
+        const struct input_copies copies = input_copies_of(files, "", &pins[i]);
+        if (strncmp(name, copies.name, strlen(copies.name)) == 0 ||
+            strncmp(name, copies.name_0_4, strlen(copies.name_0_4)) == 0) {
             return true;
         }
     }
@@ -108,7 +115,8 @@ static int keep_input(const struct kept_inputs *k, struct shoal *shoal, const ch
         return SHOAL_ERR_ENCRYPTED;
     }
     const int rc = copy_input(shoal, name, copies->name, error);
-    if (rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID || (rc == 0 && k->serves_0_4)) {
+    const bool is_too_long = rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID;
+    if (is_too_long || (rc == 0 && k->serves_0_4)) {
         return copy_input(shoal, name, copies->name_0_4, error);
     }
     return rc;
@@ -126,6 +134,7 @@ void kept_inputs_store(const struct kept_inputs *k, struct shoal *shoal, const s
                       name, error);
         }
     }
+
     if (k->may_prune && !submission->unchanged) {
         prune(k, shoal, submission->files, "from/", spec->pins, count);
         prune(k, shoal, submission->files, "in/", spec->pins, count);

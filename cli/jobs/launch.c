@@ -1,3 +1,4 @@
+/* Builds the environment and the sandbox of a job's command, and starts it. */
 #include "cli/jobs/launch.h"
 
 #include <ctype.h>
@@ -41,8 +42,11 @@ static void __attribute__((format(printf, 2, 3))) add_word(struct launch_words *
     char **all = reallocarray(words->all, words->count + 2, sizeof(*all));
     CHECK(all);
     va_start(list, format);
-    CHECK(vasprintf(&all[words->count++], format, list) >= 0);
+    const int size = vasprintf(&all[words->count], format, list);
     va_end(list);
+    CHECK(size >= 0);
+
+    words->count++;
     all[words->count] = NULL;
     words->all = all;
 }
@@ -82,6 +86,20 @@ static void drop_overridden(struct launch_words *env) {
     env->all[kept] = NULL;
 }
 
+/* Replaces the address with the one that was bound. Returns false with errno. */
+static bool bind_address(int fd, struct sockaddr *address, socklen_t size, bool reuses) {
+    const int yes = 1;
+    if (reuses) {
+        if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) != 0) {
+            return false;
+        }
+    }
+    if (bind(fd, address, size) != 0) {
+        return false;
+    }
+    return getsockname(fd, address, &size) == 0;
+}
+
 /* Returns a socket that is bound to the port on all addresses, or -1 with errno. The port 0 selects a free one. */
 static int bind_port(uint16_t *port) {
     union {
@@ -89,8 +107,8 @@ static int bind_port(uint16_t *port) {
         struct sockaddr_in v4;
         struct sockaddr_in6 v6;
     } address = {.v6 = {.sin6_family = AF_INET6, .sin6_port = htons(*port)}};
-    const int yes = 1, no = 0;
-    socklen_t size = sizeof(address);
+    const int no = 0;
+
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd >= 0) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof(no));
@@ -101,11 +119,7 @@ static int bind_port(uint16_t *port) {
     if (fd < 0) {
         return -1;
     }
-    int rc = 0;
-    if (*port != 0) {
-        rc = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-    }
-    if (rc != 0 || bind(fd, &address.any, size) != 0 || getsockname(fd, &address.any, &size) != 0) {
+    if (!bind_address(fd, &address.any, sizeof(address), *port != 0)) {
         close(fd);
         return -1;
     }
@@ -117,6 +131,7 @@ static int bind_port(uint16_t *port) {
 static bool add_ports(struct launch *l, const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
     int fds[JOB_PORTS_MAX];
     size_t count = 0;
+
     for (; count < settings->port_count; count++) {
         uint16_t port = settings->ports[count].number;
         fds[count] = bind_port(&port);
@@ -131,6 +146,7 @@ static bool add_ports(struct launch *l, const struct job_settings *settings, cha
             add_word(&l->environment, "PORT=%u", port);
         }
     }
+
     for (size_t i = 0; i < count; i++) {
         close(fds[i]);
     }
@@ -138,22 +154,24 @@ static bool add_ports(struct launch *l, const struct job_settings *settings, cha
 }
 
 static void add_variables(struct launch *l, const struct shoal_attempt *attempt, const struct job_settings *settings) {
-    const struct workspace *w = l->workspace;
+    const struct workspace *workspace = l->workspace;
     struct launch_words *env = &l->environment;
     add_words(env, (const char *const[]){JOB_PATH, "LANG=C.UTF-8", NULL});
-    add_word(env, "USER=%s", w->site->account.name);
+    add_word(env, "USER=%s", workspace->site->account.name);
     add_word(env, "HOME=%s", l->directory);
-    add_word(env, "TMPDIR=%s/tmp", w->path);
+    add_word(env, "TMPDIR=%s/tmp", workspace->path);
     add_words(env, attempt->spec->environment);
+
+    /* The last value of a variable counts, so the job cannot override these. */
     add_word(env, "SHOAL_POOL=%s", attempt->pool);
     add_word(env, "SHOAL_JOB=%s", attempt->spec->name);
-    add_word(env, "SHOAL_AGENT=%s", w->site->name);
-    add_word(env, "SHOAL_HOST=%s", w->site->host);
+    add_word(env, "SHOAL_AGENT=%s", workspace->site->name);
+    add_word(env, "SHOAL_HOST=%s", workspace->site->host);
     add_word(env, "SHOAL_RANK=%" PRIu64, attempt->task);
     add_word(env, "SHOAL_COUNT=%" PRIu64, attempt->task_count);
     add_word(env, "SHOAL_TRY=%" PRIu32, attempt->number);
     add_word(env, "SHOAL_TOKEN=%" PRIu64, attempt->token);
-    add_word(env, "SHOAL_STATE=%s/state", w->path);
+    add_word(env, "SHOAL_STATE=%s/state", workspace->path);
     if (attempt->item[0] != '\0') {
         add_word(env, "SHOAL_ITEM=%s", attempt->item);
     }
@@ -161,7 +179,7 @@ static void add_variables(struct launch *l, const struct shoal_attempt *attempt,
         add_word(env, "SHOAL_TICK=%" PRIu64, attempt->tick_ms / 1000);
     }
     if (settings->grant_count > 0) {
-        add_word(env, "SHOAL_CREDENTIALS_FILE=%s/" LAUNCH_CREDENTIALS_NAME, w->path);
+        add_word(env, "SHOAL_CREDENTIALS_FILE=%s/" LAUNCH_CREDENTIALS_NAME, workspace->path);
     }
 }
 
@@ -169,8 +187,13 @@ static void add_variables(struct launch *l, const struct shoal_attempt *attempt,
 
 static void add_hidden(struct launch *l, const char *start, const char *rest) {
     char path[PATH_MAX], real[PATH_MAX];
-    if (start && start[0] != '\0' && snprintf(path, sizeof(path), "%s%s", start, rest) < PATH_MAX &&
-        realpath(path, real)) {
+    if (!start || start[0] == '\0') {
+        return;
+    }
+    if (snprintf(path, sizeof(path), "%s%s", start, rest) >= PATH_MAX) {
+        return;
+    }
+    if (realpath(path, real)) {
         add_word(&l->hidden, "%s", real);
     }
 }
@@ -220,6 +243,7 @@ static void add_masks(struct launch *l, const char *visible) {
     if (!realpath(visible, real)) {
         return;
     }
+
     const size_t size = strlen(real);
     for (char **secret = l->hidden.all; *secret; secret++) {
         struct stat st;
@@ -285,6 +309,7 @@ static void add_sandbox(struct launch *l) {
         add_masks(l, *dir);
     }
     add_resolver(words);
+
     /* An agent that is not root shares its user with the job, and must be able to trust the workspace's own entries. */
     add_words(words, (const char *const[]){"--tmpfs", path, NULL});
     for (shoal_strings name = workspace_job_directories; *name; name++) {
@@ -298,6 +323,7 @@ static void add_sandbox(struct launch *l) {
         add_word(&l->wrapper_private, "%.*s", size, *variable);
         add_word(&l->wrapper_private, "%s", *variable + size + 1);
     }
+
     add_word(words, "--args");
     add_word(words, "%d", CONFINEMENT_PRIVATE_FD);
     add_words(words, (const char *const[]){"--", "/bin/sh", "-c", sandbox_script, "sandbox", NULL});
@@ -316,7 +342,7 @@ static void release_attempt(struct launch *l) {
 
 bool launch_prepare(struct launch *l, const struct workspace *workspace, const struct shoal_attempt *attempt,
                     const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
-    const struct job_account *a = &workspace->site->account;
+    const struct job_account *account = &workspace->site->account;
     release_attempt(l);
     l->workspace = workspace;
     (void)snprintf(l->directory, sizeof(l->directory), "%s/work", workspace->path);
@@ -324,15 +350,17 @@ bool launch_prepare(struct launch *l, const struct workspace *workspace, const s
     if (!add_ports(l, settings, message)) {
         return false;
     }
+
     drop_overridden(&l->environment);
-    l->confinement = (struct confinement){.uid = a->uid,
-                                          .gid = a->gid,
-                                          .groups = a->groups,
-                                          .group_count = a->group_count,
+    l->confinement = (struct confinement){.uid = account->uid,
+                                          .gid = account->gid,
+                                          .groups = account->groups,
+                                          .group_count = account->group_count,
                                           .environment = l->environment.all,
                                           .directory = l->directory,
                                           .cgroup = workspace->cgroup,
                                           .namespaces = l->confinement.namespaces};
+
     if (l->hidden.count == 0) {
         find_secrets(l);
         if (workspace->site->separates &&
@@ -376,11 +404,13 @@ bool launch_start(const struct launch *l, shoal_strings command, struct supervis
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return job_fail(message, "cannot create a pipe: %s", strerror(errno));
     }
+
     add_words(&argv, command);
     confinement.report_fd = ends[1];
     params.argv = argv.all;
     params.confinement = &confinement;
     params.hold_fd = l->workspace->fd;
+
     int error = 0;
     if (supervisor_start(out, &params) != 0) {
         error = errno;
@@ -399,6 +429,7 @@ bool launch_start(const struct launch *l, shoal_strings command, struct supervis
         supervisor_wait(out);
         return job_fail(message, "%s", report);
     }
+
     supervisor_set_deadline(out, (struct supervisor_deadline){0});
     supervisor_wait(out);
     out->result.status = W_EXITCODE(EXIT_CANNOT_EXECUTE, 0);
@@ -416,6 +447,7 @@ static bool run_with(const struct launch *l, shoal_strings command, const int st
     if (!launch_start(l, command, params, error_fd, &supervisor, message)) {
         return false;
     }
+
     supervisor_wait(&supervisor);
     read_line(error_fd, line);
     if (supervisor.result.status != 0) {

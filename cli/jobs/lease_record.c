@@ -1,3 +1,4 @@
+/* Stores an agent's lease for its next run. The record is valid only for the same boot, directory and settings. */
 #include "cli/jobs/lease_record.h"
 
 #include <inttypes.h>
@@ -30,10 +31,10 @@ uint64_t lease_record_load(const struct site *site, const char *pool) {
     char stored[RECORD_SIZE] = "", expected[RECORD_SIZE];
     (void)(readlinkat(site->dir_fd, RECORD_NAME, stored, sizeof(stored) - 1) > 0);
     const uint64_t lease = strtoull(stored, NULL, 10);
-    if (format_record(site, pool, lease, expected) && strcmp(stored, expected) == 0) {
-        return lease;
+    if (!format_record(site, pool, lease, expected)) {
+        return 0;
     }
-    return 0;
+    return strcmp(stored, expected) == 0 ? lease : 0;
 }
 
 void lease_record_store(const struct site *site, const char *pool, uint64_t lease) {

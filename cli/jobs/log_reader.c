@@ -1,3 +1,4 @@
+/* Reads an attempt's output from its ring of stored segments. */
 #include "cli/jobs/log_reader.h"
 
 #include "cli/jobs/log_format.h"
@@ -38,9 +39,13 @@ static int deliver(struct log_reader *r, const struct buf *file, log_sink *sink,
         const size_t size = get_u32(frame + LOG_AT_SIZE);
         const uint64_t offset = get_u64(frame + LOG_AT_OFFSET);
         at += LOG_FRAME_HEADER_SIZE;
-        if (size > file->size - at || offset > INT64_MAX || (frame[0] != LOG_STDOUT && frame[0] != LOG_STDERR)) {
+        if (size > file->size - at || offset > INT64_MAX) {
             return SHOAL_ERR_PROTOCOL;
         }
+        if (frame[0] != LOG_STDOUT && frame[0] != LOG_STDERR) {
+            return SHOAL_ERR_PROTOCOL;
+        }
+
         if (offset >= r->offset) {
             const uint64_t lost = offset - r->offset;
             r->offset = offset + size;
@@ -54,9 +59,13 @@ static int deliver(struct log_reader *r, const struct buf *file, log_sink *sink,
 }
 
 int log_reader_take(struct log_reader *r, const struct buf *file, log_sink *sink, void *ctx) {
-    if (file->error || file->size < LOG_SEGMENT_HEADER_SIZE || file->bytes[0] != LOG_FORMAT) {
-        return file->error == SHOAL_ERR_NOMEM ? SHOAL_ERR_NOMEM : SHOAL_ERR_PROTOCOL;
+    if (file->error == SHOAL_ERR_NOMEM) {
+        return SHOAL_ERR_NOMEM;
     }
+    if (file->error || file->size < LOG_SEGMENT_HEADER_SIZE || file->bytes[0] != LOG_FORMAT) {
+        return SHOAL_ERR_PROTOCOL;
+    }
+
     const uint64_t segment = get_u64(file->bytes + LOG_AT_SEGMENT);
     if (segment > INT64_MAX || segment % LOG_RING_SEGMENTS != r->segment % LOG_RING_SEGMENTS) {
         return SHOAL_ERR_PROTOCOL;
@@ -68,6 +77,7 @@ int log_reader_take(struct log_reader *r, const struct buf *file, log_sink *sink
         r->segment = segment - LOG_RING_SEGMENTS + 1;
         return 0;
     }
+
     TRY(deliver(r, file, sink, ctx));
     if (!file->bytes[LOG_AT_CLOSED]) {
         return SHOAL_DONE;
@@ -81,6 +91,7 @@ int log_reader_poll(struct log_reader *r, struct shoal *shoal, log_sink *sink, v
     char name[LOG_FILE_NAME_SIZE];
     struct buf file;
     int rc = 0;
+
     buf_init(&file, LOG_SEGMENT_MAX);
     while (rc == 0) {
         log_segment_name(r->folder, r->segment, name);
@@ -96,8 +107,11 @@ int log_reader_poll(struct log_reader *r, struct shoal *shoal, log_sink *sink, v
         }
     }
     buf_release(&file);
+
+    /* A quiet log is polled less and less often. */
     r->delay_ms = r->offset != offset_before ? DELAY_MIN_MS : r->delay_ms + r->delay_ms / 2;
     r->delay_ms = MIN(r->delay_ms, DELAY_MAX_MS);
     r->next_at_ms = shoal_now_ms() + r->delay_ms;
-    return rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
+    const bool is_at_end = rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND;
+    return is_at_end ? 0 : rc;
 }

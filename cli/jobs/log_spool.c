@@ -1,3 +1,4 @@
+/* A ring of frames in a local file, for output that the swarm has not taken yet. When full, it drops the oldest. */
 #include "cli/jobs/log_spool.h"
 
 #include <fcntl.h>
@@ -46,7 +47,8 @@ static size_t oldest_size(const struct log_spool *s) {
         return 0;
     }
     const size_t size = sizeof(header) + get_u32(header + LOG_AT_SIZE);
-    return size <= FRAME_SIZE_MAX && size <= s->tail - s->head ? size : 0;
+    const bool is_valid = size <= FRAME_SIZE_MAX && size <= s->tail - s->head;
+    return is_valid ? size : 0;
 }
 
 /* An empty spool starts again at offset 0, so that the file grows only as far as the backlog does. */

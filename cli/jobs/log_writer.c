@@ -1,3 +1,4 @@
+/* Stores an attempt's output in a ring of segments, without blocking the runner. */
 #include "cli/jobs/log_writer.h"
 
 #include <string.h>
@@ -52,6 +53,7 @@ ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd) {
     if (size <= 0) {
         return size;
     }
+
     if (!has_backlog(w)) {
         w->progress_ms = shoal_now_ms();
         w->due_ms = w->progress_ms + w->params.delay_ms;
@@ -95,8 +97,10 @@ static void poll_request(struct job_log *w) {
     if (rc == SHOAL_PENDING) {
         return;
     }
+
     w->version = rc == 0 ? file->version : (struct shoal_version){0};
-    w->status = !is_put && rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
+    const bool is_unused_name = !is_put && rc == SHOAL_ERR_NOT_FOUND;
+    w->status = is_unused_name ? 0 : rc;
     w->knows_version = w->status == 0;
     shoal_op_free(w->op);
     w->op = NULL;
@@ -122,7 +126,9 @@ uint64_t job_log_step(struct job_log *w) {
     if (!has_backlog(w)) {
         return SHOAL_FOREVER;
     }
-    if (!w->op && (shoal_now_ms() >= w->due_ms || (w->status == 0 && !segment_has_space(w)))) {
+
+    const bool is_urgent = w->status == 0 && !segment_has_space(w);
+    if (!w->op && (shoal_now_ms() >= w->due_ms || is_urgent)) {
         w->due_ms = shoal_now_ms() + (w->knows_version ? RETRY_MS : 0);
         start_request(w);
     }
@@ -146,8 +152,11 @@ bool job_log_flush(struct job_log *w, uint64_t timeout_ms) {
         const uint64_t due_ms = job_log_step(w);
         const uint64_t now_ms = shoal_now_ms();
         const uint64_t end_ms = w->progress_ms + timeout_ms;
-        if (!has_backlog(w) || is_refused(w->status) || now_ms >= end_ms) {
-            return !has_backlog(w);
+        if (!has_backlog(w)) {
+            return true;
+        }
+        if (is_refused(w->status) || now_ms >= end_ms) {
+            return false;
         }
         (void)shoal_run(w->params.shoal, due_ms > now_ms ? earlier_ms(due_ms, end_ms) - now_ms : 0);
     }

@@ -1,3 +1,4 @@
+/* The file in which an agent keeps its marks against replayed jobs. */
 #include "cli/jobs/marks.h"
 
 #include <errno.h>
@@ -25,6 +26,7 @@ int marks_load(struct marks *m, int directory, const char *pool) {
     while ((size = read(fd, block, sizeof(block))) > 0 && !m->content.error) {
         buf_append(&m->content, block, (size_t)size);
     }
+
     int error;
     if (size < 0) {
         error = errno;
@@ -51,8 +53,10 @@ static bool append_new_marks(const struct marks *m) {
     if (fd < 0) {
         return false;
     }
-    const bool written =
-        sys_write_all(fd, m->content.bytes + m->durable_size, m->content.size - m->durable_size) && fdatasync(fd) == 0;
+    bool written = sys_write_all(fd, m->content.bytes + m->durable_size, m->content.size - m->durable_size);
+    if (written) {
+        written = fdatasync(fd) == 0;
+    }
     sys_close(fd);
     return written;
 }
@@ -62,6 +66,7 @@ int marks_sync(struct marks *m) {
     if (m->content.error) {
         return ENOMEM;
     }
+
     bool synced = true;
     if (m->durable_size == SIZE_MAX) {
         synced = sys_replace_file(m->directory, NEW_NAME, m->name, &file);

@@ -1,3 +1,4 @@
+/* Refuses an output in an encrypted bucket, because a node cannot move a file into one. */
 #include "cli/jobs/output_check.h"
 
 #include <stdio.h>
@@ -6,9 +7,13 @@
 int output_check(struct output_check *c, struct shoal *shoal, const char *name) {
     char bucket[SHOAL_BUCKET_MAX + 1];
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(name, "/"), name);
-    if (!strchr(name, '/') || strcmp(bucket, c->plain) == 0) {
+    if (!strchr(name, '/')) {
         return 0;
     }
+    if (strcmp(bucket, c->plain) == 0) {
+        return 0;
+    }
+
     struct shoal_op *op = shoal_check_plain(shoal, name);
     const int rc = shoal_wait(op);
     if (rc == SHOAL_ERR_ENCRYPTED) {

@@ -37,10 +37,11 @@ void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
     }
     const bool finished = job_state_is_final(task->state);
     const bool has_no_output = task->token == 0 || (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0);
+
     /* If an agent is lost while it publishes outputs, the task is pending although its attempt has succeeded. */
     const bool will_repeat = task->state == SHOAL_STATE_PENDING && task->exit_status != 0;
     b->tasks[task->task] = (struct batch_task){.open_in = finished ? 0 : b->view,
-                                               .token = task->token + will_repeat,
+                                               .token = will_repeat ? task->token + 1 : task->token,
                                                .log_size = task->log_size,
                                                .state = task->state,
                                                .has_result = finished,
@@ -55,20 +56,22 @@ static int find_logs(struct run_batch *b, struct follow *follow, uint64_t end) {
     char digits[24] = "";
     struct attempt_id *list;
     size_t count;
+
     if (end - b->printed == 1) {
         (void)snprintf(digits, sizeof(digits), "%" PRIu64 "/", b->printed);
     } else if (b->printed >= GROUP) {
         (void)snprintf(digits, sizeof(digits), "%" PRIu64, b->printed / GROUP);
     }
+
     const int rc = follow_list(follow, digits, &list, &count);
     for (size_t i = 0; i < count; i++) {
         if (list[i].task < b->printed || list[i].task >= end) {
             continue;
         }
-        struct batch_task *t = &b->tasks[list[i].task];
-        if (!t->has_result && list[i].token >= t->token) {
-            t->token = list[i].token;
-            t->has_log = true;
+        struct batch_task *entry = &b->tasks[list[i].task];
+        if (!entry->has_result && list[i].token >= entry->token) {
+            entry->token = list[i].token;
+            entry->has_log = true;
         }
     }
     free(list);
@@ -76,12 +79,13 @@ static int find_logs(struct run_batch *b, struct follow *follow, uint64_t end) {
 }
 
 /* A result has the size of the log, which reveals a missing end. */
-static int print_task(struct follow *follow, uint64_t number, const struct batch_task *t) {
-    const struct shoal_task_info task = {.task = number, .state = t->state, .token = t->token, .log_size = t->log_size};
-    if (t->has_result) {
+static int print_task(struct follow *follow, uint64_t number, const struct batch_task *entry) {
+    const struct shoal_task_info task = {
+        .task = number, .state = entry->state, .token = entry->token, .log_size = entry->log_size};
+    if (entry->has_result) {
         return follow_task(follow, &task);
     }
-    return follow_attempt(follow, (struct attempt_id){number, t->token}, NULL, true);
+    return follow_attempt(follow, (struct attempt_id){number, entry->token}, NULL, true);
 }
 
 static int print_group(struct run_batch *b, struct follow *follow, uint64_t end) {
@@ -89,13 +93,14 @@ static int print_group(struct run_batch *b, struct follow *follow, uint64_t end)
     for (uint64_t i = b->printed; i < end; i++) {
         known &= b->tasks[i].has_result;
     }
+
     if (!known) {
         TRY(find_logs(b, follow, end));
     }
     for (; b->printed < end; b->printed++) {
-        const struct batch_task *t = &b->tasks[b->printed];
-        if (t->has_log) {
-            TRY(print_task(follow, b->printed, t));
+        const struct batch_task *entry = &b->tasks[b->printed];
+        if (entry->has_log) {
+            TRY(print_task(follow, b->printed, entry));
         }
     }
     return 0;

@@ -1,3 +1,4 @@
+/* Follows the job of 'shoal run' to its end: prints its output and its failures, and stops it after a signal. */
 #include "cli/jobs/run_monitor.h"
 
 #include <errno.h>
@@ -44,10 +45,12 @@ struct run_monitor {
 static void report_failure(const struct run_monitor *m, const struct shoal_task_info *task) {
     const struct task_item *item = m->p.list ? &m->p.list->items[task->task] : NULL;
     char result[JOB_RESULT_SIZE], subject[256] = "the command";
+
     job_task_result(task, result);
     if (item) {
         (void)snprintf(subject, sizeof(subject), "line %zu (%.200s)", item->line, item->text);
     }
+
     const char *on = task->agent[0] != '\0' ? " on " : "";
     if (task->state == SHOAL_STATE_LOST) {
         cli_error("%s was lost%s%s: %s; it may have run, and is not started again without --tries", subject, on,
@@ -62,16 +65,22 @@ static void report_failure(const struct run_monitor *m, const struct shoal_task_
 }
 
 static void report_task(struct run_monitor *m, const struct shoal_task_info *task) {
-    struct task_reports *r = &m->reports[task->task];
+    struct task_reports *reports = &m->reports[task->task];
     const bool finished = job_state_is_final(task->state);
     const bool alone = !m->p.list && !m->p.args->spec.all;
-    const uint32_t ended = task->attempts - (task->state == SHOAL_STATE_RUNNING && task->attempts > 0);
+    const bool is_running = task->state == SHOAL_STATE_RUNNING && task->attempts > 0;
+    const uint32_t ended = is_running ? task->attempts - 1 : task->attempts;
+
     /* A single command's exit status speaks for itself, as it does in a shell. */
     const bool plain_exit = alone && finished && task->exit_status > 0 && (!task->message || task->message[0] == '\0');
-    if (r->finished || (!finished && ended <= r->attempts)) {
+    if (reports->finished) {
         return;
     }
-    *r = (struct task_reports){.attempts = ended, .finished = finished};
+    if (!finished && ended <= reports->attempts) {
+        return;
+    }
+
+    *reports = (struct task_reports){.attempts = ended, .finished = finished};
     if (task->state == SHOAL_STATE_SUCCEEDED || task->state == SHOAL_STATE_STOPPED) {
         return;
     }
@@ -83,6 +92,7 @@ static void report_task(struct run_monitor *m, const struct shoal_task_info *tas
 static int visit_tasks(struct run_monitor *m) {
     const struct shoal_task_info *task;
     int rc = 0;
+
     for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
         if (task->task >= m->p.submission->task_count) {
             continue;
@@ -102,6 +112,7 @@ static int visit_tasks(struct run_monitor *m) {
 static void print_summary(struct run_monitor *m, const struct shoal_job_info *job) {
     const struct shoal_task_info *task;
     const bool several = m->p.list || m->p.args->spec.all;
+
     m->outcome.exit_code = job_exit_code(job);
     if (job->state == SHOAL_STATE_STOPPED && !m->stopping) {
         cli_error("job %s was stopped, by 'shoal job stop' or because this command had lost the swarm", m->name);
@@ -110,24 +121,27 @@ static void print_summary(struct run_monitor *m, const struct shoal_job_info *jo
                   " were lost; see 'shoal job show %s'",
                   job->succeeded, job->tasks, job->failed, job->lost, m->name);
     }
-    struct json_writer w = json_begin_object(stdout);
+
+    struct json_writer writer = json_begin_object(stdout);
     if (m->p.args->json) {
-        JSON_PUT(&w, json_text("event", "finished"));
-        job_print_members(&w, job);
-        json_open_array(&w, "tasks");
+        JSON_PUT(&writer, json_text("event", "finished"));
+        job_print_members(&writer, job);
+        json_open_array(&writer, "tasks");
     }
+
     for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
         if (!several) {
             m->outcome.exit_code = job_task_exit_code(task);
         }
         if (m->p.args->json) {
-            json_open_object(&w, NULL);
-            job_print_task_members(&w, task);
-            json_close(&w);
+            json_open_object(&writer, NULL);
+            job_print_task_members(&writer, task);
+            json_close(&writer);
         }
     }
+
     if (m->p.args->json) {
-        json_end(&w);
+        json_end(&writer);
     }
 }
 
@@ -145,12 +159,17 @@ static const struct shoal_task_info *task_on(const struct run_monitor *m, const 
 static void explain_targets(struct run_monitor *m, const struct shoal_job_info *job) {
     const struct shoal_agent_info *agent;
     const bool is_late = shoal_now_ms() - m->began_ms >= EXPLAIN_AFTER_MS && job->pending > 0;
-    for (size_t i = 0; (is_late || !m->has_targets) && shoal_pool_agent(m->p.view, m->name, i, &agent) == 0; i++) {
+    if (m->has_targets && !is_late) {
+        return;
+    }
+
+    for (size_t i = 0; shoal_pool_agent(m->p.view, m->name, i, &agent) == 0; i++) {
         const struct shoal_task_info *task = NULL;
         if (agent->reason) {
             task = task_on(m, agent->name);
         }
-        if (!task && !m->has_targets && agent->drain != SHOAL_DRAIN_NONE && agent->is_selected) {
+        const bool is_left_out = agent->drain != SHOAL_DRAIN_NONE && agent->is_selected;
+        if (!task && !m->has_targets && is_left_out) {
             cli_error("warning: agent %s is draining, so the command does not run there", agent->name);
         } else if (task && is_late && task->state == SHOAL_STATE_PENDING && !m->reports[task->task].explained) {
             cli_error("job %s is waiting: agent %s: %s", m->name, agent->name, agent->reason);
@@ -185,11 +204,12 @@ static bool logs_are_settled(struct run_monitor *m, int rc, bool finished) {
         m->logs_failing_since_ms = 0;
         return rc == 0;
     }
+
     if (!m->logs_failing_since_ms) {
         m->logs_failing_since_ms = shoal_now_ms();
     }
-    if ((shoal_status_is_transient(rc) || rc == SHOAL_ERR_ABORTED) &&
-        shoal_now_ms() - m->logs_failing_since_ms < LOG_OUTAGE_MAX_MS) {
+    const bool may_recover = shoal_status_is_transient(rc) || rc == SHOAL_ERR_ABORTED;
+    if (may_recover && shoal_now_ms() - m->logs_failing_since_ms < LOG_OUTAGE_MAX_MS) {
         return false;
     }
     cli_error("cannot read the output: %s; retry with 'shoal job logs %s'", m->follow.error, m->name);
@@ -209,12 +229,14 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
         m->outcome.exit_code = CLI_UNSURE;
         return true;
     }
+
     const bool finished = job_state_is_final(job->state);
     const uint64_t finished_tasks = job->succeeded + job->failed + job->lost;
     note_progress(m, job);
     if (m->p.log) {
         item_log_update(m->p.log, m->p.view, job);
     }
+
     rc = visit_tasks(m);
     if (m->p.list) {
         rc = run_batch_print(&m->batch, &m->follow, finished_tasks, finished);
@@ -226,7 +248,9 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
         }
     }
     m->outcome.finished = finished;
-    const bool has_ended = logs_are_settled(m, rc, finished) && finished;
+
+    const bool is_settled = logs_are_settled(m, rc, finished);
+    const bool has_ended = is_settled && finished;
     if (m->p.shows_progress) {
         run_progress_show(&m->progress, job, has_ended);
     }
@@ -268,7 +292,8 @@ static bool has_lost_terminal(const struct run_monitor *m) {
 }
 
 static void stop_if_needed(struct run_monitor *m) {
-    m->stopping |= (m->follow.write_error != 0 && !has_lost_terminal(m)) || m->p.input->failed;
+    const bool cannot_write = m->follow.write_error != 0 && !has_lost_terminal(m);
+    m->stopping |= cannot_write || m->p.input->failed;
     if (m->stopping && !m->stop_sent) {
         const int rc = shoal_finish(shoal_job_stop(m->p.shoal, m->p.args->pool, m->name));
         m->stop_sent = rc == 0 || rc == SHOAL_ERR_NOT_FOUND;
@@ -287,29 +312,33 @@ static void watch(struct run_monitor *m) {
             m->outcome.exit_code = CLI_UNSURE;
             return;
         }
+
         m->has_view |= rc == 0 && revision >= m->p.submission->revision;
         next_at_ms = SHOAL_FOREVER;
         if (!take_signal(m)) {
             return;
         }
-        if (m->has_view && inspect(m, &next_at_ms)) {
-            return;
+        if (m->has_view) {
+            if (inspect(m, &next_at_ms)) {
+                return;
+            }
         }
         stop_if_needed(m);
     }
 }
 
 struct run_outcome run_monitor(const struct run_monitor_params *params) {
-    const struct submit_args *a = params->args;
+    const struct submit_args *args = params->args;
     struct run_monitor m = {.p = *params,
-                            .name = a->spec.name,
+                            .name = args->spec.name,
                             .reports = calloc(params->submission->task_count + 1, sizeof(*m.reports)),
                             .began_ms = shoal_now_ms(),
-                            .start_by_ms = submit_args_deadline(a),
+                            .start_by_ms = submit_args_deadline(args),
                             .idle_since_ms = shoal_now_ms()};
     CHECK(m.reports);
-    const enum follow_style text_style = a->spec.all ? FOLLOW_BY_AGENT : FOLLOW_RAW;
-    follow_init(&m.follow, params->shoal, params->submission->files, a->json ? FOLLOW_JSON : text_style);
+
+    const enum follow_style text_style = args->spec.all ? FOLLOW_BY_AGENT : FOLLOW_RAW;
+    follow_init(&m.follow, params->shoal, params->submission->files, args->json ? FOLLOW_JSON : text_style);
     run_batch_init(&m.batch, params->list ? params->list->count : 0);
     watch(&m);
     follow_release(&m.follow);
@@ -320,7 +349,9 @@ struct run_outcome run_monitor(const struct run_monitor_params *params) {
     } else if (m.follow.write_error != 0 && m.follow.write_error != EPIPE) {
         cli_error("cannot write to standard output: %s", strerror(m.follow.write_error));
     }
-    if (m.outcome.exit_code == CLI_DONE && (m.follow.write_error != 0 || m.follow.lost_bytes > 0)) {
+
+    const bool lacks_output = m.follow.write_error != 0 || m.follow.lost_bytes > 0;
+    if (m.outcome.exit_code == CLI_DONE && lacks_output) {
         m.outcome.exit_code = CLI_FAILED;
     } else if (m.gave_up && !m.has_started) {
         m.outcome.exit_code = JOB_EXIT_TIMEOUT;

@@ -1,3 +1,4 @@
+/* Sends the standard input of 'shoal run' to its job. */
 #include "cli/jobs/run_stdin.h"
 
 #include <errno.h>
@@ -17,12 +18,21 @@
 #define STOP_CHECK_MS 20
 #define REMOVALS_IN_FLIGHT 32
 
-bool run_stdin_is_present(void) {
-    struct stat input, null;
-    if (fstat(STDIN_FILENO, &input) != 0 ||
-        (S_ISCHR(input.st_mode) && stat("/dev/null", &null) == 0 && input.st_rdev == null.st_rdev)) {
+static bool is_null_device(const struct stat *st) {
+    struct stat null;
+    if (!S_ISCHR(st->st_mode)) {
         return false;
     }
+    return stat("/dev/null", &null) == 0 && st->st_rdev == null.st_rdev;
+}
+
+bool run_stdin_is_present(void) {
+    struct stat input;
+    if (fstat(STDIN_FILENO, &input) != 0 || is_null_device(&input)) {
+        return false;
+    }
+
+    /* A process in the background would be stopped if it read its terminal. */
     const pid_t foreground = tcgetpgrp(STDIN_FILENO);
     return foreground < 0 || foreground == getpgrp();
 }
@@ -36,7 +46,11 @@ bool run_stdin_has_data(void) {
     if (S_ISREG(st.st_mode)) {
         return lseek(STDIN_FILENO, 0, SEEK_CUR) < st.st_size;
     }
-    return S_ISFIFO(st.st_mode) && poll(&input, 1, 0) >= 0 && input.revents != POLLHUP;
+    if (!S_ISFIFO(st.st_mode)) {
+        return false;
+    }
+    const int ready = poll(&input, 1, 0);
+    return ready >= 0 && input.revents != POLLHUP;
 }
 
 /* Waits for input, and takes as much as is there. Returns false after an error, or if the thread must stop. */
@@ -57,6 +71,7 @@ static bool read_segment(struct run_stdin *in, uint8_t *bytes, size_t *ret_size,
             in->failed = true;
             return false;
         }
+
         *ret_ended = got == 0;
         if (got > 0) {
             *ret_size += (size_t)got;
@@ -78,6 +93,7 @@ static bool send_segment(struct run_stdin *in, const uint8_t *bytes, size_t size
     do {
         rc = shoal_wait(op);
     } while (rc == SHOAL_PENDING && !interrupt_came(in->stop_fd));
+
     if (rc < 0 && rc != SHOAL_ERR_ABORTED) {
         cli_error("run: cannot pass on standard input: %s", shoal_op_error(op));
     }
@@ -100,6 +116,7 @@ static bool send_all(struct run_stdin *in) {
         }
     } while (size > 0);
     sent = true;
+
 done:
     free(bytes);
     return sent;
@@ -122,12 +139,14 @@ void run_stdin_start(struct run_stdin *in, struct shoal *shoal, const struct sho
     in->secret = secret;
     in->stream = (struct stdin_stream){.files = files, .nonce = nonce};
     in->stop_fd = eventfd(0, EFD_CLOEXEC);
+
     int error;
     if (in->stop_fd < 0) {
         error = errno;
     } else {
         error = pthread_create(&in->thread, NULL, forward, in);
     }
+
     in->started = error == 0;
     if (!in->started) {
         cli_error("run: cannot pass on standard input: %s", strerror(error));

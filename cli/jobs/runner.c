@@ -1,3 +1,5 @@
+/* A runner is the process that carries out attempts for an agent, one after another. It survives the agent's restart.
+ */
 #include "cli/jobs/runner.h"
 
 #include <errno.h>
@@ -31,12 +33,14 @@
 #define PIPE_READS_MAX 64     /* after the command's end; another job of the same user could keep writing */
 #define FENCE_TERM_DIVISOR 10 /* the signals come this fraction of the lease's time before its end */
 #define FENCE_KILL_DIVISOR 50
-#define LOOK_DIVISOR 10  /* the runner looks at the deadline and for its agent after this fraction of the lease, */
-#define LOOK_MS_MAX 1000 /* or after this time */
+#define CHECK_DIVISOR 10  /* the runner checks the deadline and its agent after this fraction of the lease, */
+#define CHECK_MS_MAX 1000 /* or after this time */
 #define REVOKE_RETRY_MS 5000
 #define CPU_WEIGHT_MAX 10000
 #define MILLI_PER_WEIGHT 10 /* one CPU gets the kernel's default weight, 100 */
 #define SERVICE_WEIGHT_FACTOR 10
+
+enum { READ_END, WRITE_END };
 
 struct runner {
     /* These last for all its attempts. */
@@ -68,8 +72,8 @@ static void wake_agent(void) {
     (void)(write(RUNNER_REPORTS_FD, "", 1) == 1); /* the next agent reads the slot anyway */
 }
 
-static int look_ms(const struct runner *r) {
-    return (int)earlier_ms(r->site.ttl_ms / LOOK_DIVISOR, LOOK_MS_MAX);
+static int check_interval_ms(const struct runner *r) {
+    return (int)earlier_ms(r->site.ttl_ms / CHECK_DIVISOR, CHECK_MS_MAX);
 }
 
 /* A runner that has never had an attempt is of no use to the next agent. */
@@ -84,6 +88,10 @@ static bool is_orphaned(struct runner *r) {
         r->is_orphaned |= r->slot->assigned == 0 || shoal_now_ms() >= r->alone_since_ms + r->site.ttl_ms;
     }
     return r->is_orphaned;
+}
+
+static bool has_outputs(const struct runner *r) {
+    return r->spec->outputs && r->spec->outputs[0];
 }
 
 static bool must_stop(struct runner *r) {
@@ -119,8 +127,11 @@ static bool prepare_launch(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     if (!task_files_fetch(&r->files, message)) {
         return false;
     }
-    if (r->attempt->state_from && !task_files_restore_state(&r->files, message)) {
-        return false;
+
+    if (r->attempt->state_from) {
+        if (!task_files_restore_state(&r->files, message)) {
+            return false;
+        }
     }
     if (r->settings.grant_count == 0) {
         return true;
@@ -130,20 +141,26 @@ static bool prepare_launch(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
 
 /* A stop interrupts the downloads. */
 static bool prepare(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
-    const struct shoal_attempt *a = r->attempt;
+    const struct shoal_attempt *attempt = r->attempt;
     if (!job_settings_parse(r->spec, &r->settings, message)) {
         r->end.result.permanent = true;
         return false;
     }
+
     const struct cgroup_limits limits = limits_of(r);
     if (r->has_leftovers) {
         return job_fail(message, "cannot remove the files of the previous task");
     }
-    if (!site_has_space(&r->site, message) || !workspace_fill(&r->workspace, &limits, message)) {
+    if (!site_has_space(&r->site, message)) {
         r->end.is_fault = true;
         return false;
     }
-    r->files = (struct task_files){.shoal = r->shoal, .attempt = a, .launch = &r->launch};
+    if (!workspace_fill(&r->workspace, &limits, message)) {
+        r->end.is_fault = true;
+        return false;
+    }
+
+    r->files = (struct task_files){.shoal = r->shoal, .attempt = attempt, .launch = &r->launch};
     CHECK(shoal_set_interrupt(r->shoal, r->stop_fd) == 0);
     const bool prepared = prepare_launch(r, message);
     CHECK(shoal_set_interrupt(r->shoal, -1) == 0);
@@ -156,17 +173,17 @@ static bool prepare(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
 }
 
 static struct supervisor_deadline deadline_of(const struct runner *r) {
-    const struct slot *o = r->slot;
-    const uint64_t lease_ms = o->deadline_at_ms;
-    struct supervisor_deadline d = {SUPERVISOR_NEVER, SUPERVISOR_NEVER};
+    const struct slot *slot = r->slot;
+    const uint64_t lease_ms = slot->deadline_at_ms;
+    struct supervisor_deadline deadline = {SUPERVISOR_NEVER, SUPERVISOR_NEVER};
     if (r->attempt->fenced) {
-        d.term_ms = lease_ms - earlier_ms(lease_ms, r->site.ttl_ms / FENCE_TERM_DIVISOR);
-        d.kill_ms = lease_ms - earlier_ms(lease_ms, r->site.ttl_ms / FENCE_KILL_DIVISOR);
+        deadline.term_ms = lease_ms - earlier_ms(lease_ms, r->site.ttl_ms / FENCE_TERM_DIVISOR);
+        deadline.kill_ms = lease_ms - earlier_ms(lease_ms, r->site.ttl_ms / FENCE_KILL_DIVISOR);
     }
-    if (r->signalled_ms != 0 && o->stop_reason != 0 && o->grace_ms < r->spec->grace_ms) {
-        d.kill_ms = earlier_ms(d.kill_ms, r->signalled_ms + o->grace_ms);
+    if (r->signalled_ms != 0 && slot->stop_reason != 0 && slot->grace_ms < r->spec->grace_ms) {
+        deadline.kill_ms = earlier_ms(deadline.kill_ms, r->signalled_ms + slot->grace_ms);
     }
-    return d;
+    return deadline;
 }
 
 /* The pipe belongs to the job's user, who could not open /dev/stdout otherwise. Only the runner's end is non-blocking.
@@ -186,8 +203,7 @@ static bool open_pipe(const struct runner *r, int own_end, int *ret_own, int *re
 
 /* How long processes may outlive the command. Unless they may be writing outputs, they must not cause a timeout. */
 static uint64_t linger_ms(const struct runner *r) {
-    const bool has_outputs = r->spec->outputs && r->spec->outputs[0];
-    if (r->spec->kind == SHOAL_SERVICE || (r->settings.timeout_ms != 0 && !has_outputs)) {
+    if (r->spec->kind == SHOAL_SERVICE || (r->settings.timeout_ms != 0 && !has_outputs(r))) {
         return 0;
     }
     return r->spec->grace_ms;
@@ -196,7 +212,7 @@ static uint64_t linger_ms(const struct runner *r) {
 /* Returns false with errno. The caller closes the descriptors, also after a failure. */
 static bool open_streams(struct runner *r, int stdio[3], int *ret_input) {
     if (r->settings.stdin_nonce) {
-        if (!open_pipe(r, 1, ret_input, &stdio[0])) {
+        if (!open_pipe(r, WRITE_END, ret_input, &stdio[0])) {
             return false;
         }
     } else {
@@ -205,32 +221,34 @@ static bool open_streams(struct runner *r, int stdio[3], int *ret_input) {
             return false;
         }
     }
-    if (!open_pipe(r, 0, &r->output_fds[0], &stdio[1])) {
+    if (!open_pipe(r, READ_END, &r->output_fds[0], &stdio[1])) {
         return false;
     }
-    return open_pipe(r, 0, &r->output_fds[1], &stdio[2]);
+    return open_pipe(r, READ_END, &r->output_fds[1], &stdio[2]);
 }
 
 static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
-    struct supervisor_params p = {.stdio = {-1, -1, -1},
-                                  .deadline = deadline_of(r),
-                                  .grace_ms = r->spec->grace_ms,
-                                  .background = SUPERVISOR_KILL,
-                                  .linger_ms = linger_ms(r),
-                                  .in_series = r->spec->item_count > 0,
-                                  .stop_signal = r->settings.stop_signal};
+    struct supervisor_params params = {.stdio = {-1, -1, -1},
+                                       .deadline = deadline_of(r),
+                                       .grace_ms = r->spec->grace_ms,
+                                       .background = SUPERVISOR_KILL,
+                                       .linger_ms = linger_ms(r),
+                                       .in_series = r->spec->item_count > 0,
+                                       .stop_signal = r->settings.stop_signal};
     int input = -1;
     bool started;
-    if (open_streams(r, p.stdio, &input)) {
-        started = launch_start(&r->launch, r->spec->command, p, r->output_fds[1], &r->supervisor, message);
+
+    if (open_streams(r, params.stdio, &input)) {
+        started = launch_start(&r->launch, r->spec->command, params, r->output_fds[1], &r->supervisor, message);
     } else {
         started = job_fail(message, "cannot create a pipe: %s", strerror(errno));
     }
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
-        (void)close(p.stdio[fd]);
+        (void)close(params.stdio[fd]);
     }
+
     r->end.is_fault = !started && r->supervisor.result.status == 0;
-    r->deadline = p.deadline;
+    r->deadline = params.deadline;
     if (r->settings.timeout_ms) {
         r->timeout_at_ms = shoal_now_ms() + r->settings.timeout_ms;
     } else {
@@ -247,6 +265,7 @@ static void check_limits(struct runner *r) {
     if (r->instance.leaving) {
         return;
     }
+
     if (r->feeder.forged) {
         r->end.result.permanent = true;
         fail(r, "a segment of the standard input lacks the submitter's signature");
@@ -262,20 +281,22 @@ static void check_limits(struct runner *r) {
 
 /* An instance leaves service discovery before it gets the signal, unless the stop allows no time. */
 static uint64_t step_stop(struct runner *r) {
-    const struct slot *o = r->slot;
+    const struct slot *slot = r->slot;
     check_limits(r);
     if (must_stop(r) || r->end.result.failed) {
         instance_leave(&r->instance);
     }
     const uint64_t due_ms = instance_step(&r->instance);
-    if (r->signalled_ms == 0 && (instance_has_left(&r->instance) || (o->stop_reason != 0 && o->grace_ms == 0))) {
+    const bool is_immediate = slot->stop_reason != 0 && slot->grace_ms == 0;
+    if (r->signalled_ms == 0 && (instance_has_left(&r->instance) || is_immediate)) {
         r->signalled_ms = shoal_now_ms();
         supervisor_signal(&r->supervisor, SIGTERM, false);
     }
-    const struct supervisor_deadline d = deadline_of(r);
-    if (d.term_ms != r->deadline.term_ms || d.kill_ms != r->deadline.kill_ms) {
-        r->deadline = d;
-        supervisor_set_deadline(&r->supervisor, d);
+
+    const struct supervisor_deadline deadline = deadline_of(r);
+    if (deadline.term_ms != r->deadline.term_ms || deadline.kill_ms != r->deadline.kill_ms) {
+        r->deadline = deadline;
+        supervisor_set_deadline(&r->supervisor, deadline);
     }
     if (r->instance.leaving) {
         return due_ms;
@@ -288,15 +309,18 @@ static uint64_t step_stop(struct runner *r) {
 
 static uint64_t step(struct runner *r) {
     (void)shoal_run(r->shoal, 0);
-    const uint64_t due_ms = earlier_ms(job_log_step(&r->log), stdin_feeder_step(&r->feeder));
+    const uint64_t input_ms = stdin_feeder_step(&r->feeder);
+    const uint64_t log_ms = job_log_step(&r->log);
+    const uint64_t due_ms = earlier_ms(log_ms, input_ms);
     const uint64_t stop_ms = step_stop(r);
-    if (r->spec->kind == SHOAL_SERVICE &&
-        (r->instance.ready != r->slot->ready || strcmp(r->instance.reason, r->slot->health) != 0)) {
+    const bool health_has_changed =
+        r->instance.ready != r->slot->ready || strcmp(r->instance.reason, r->slot->health) != 0;
+    if (r->spec->kind == SHOAL_SERVICE && health_has_changed) {
         memcpy(r->slot->health, r->instance.reason, sizeof(r->slot->health));
         r->slot->ready = r->instance.ready;
         wake_agent();
     }
-    return earlier_ms(earlier_ms(due_ms, stop_ms), shoal_now_ms() + (uint64_t)look_ms(r));
+    return earlier_ms(earlier_ms(due_ms, stop_ms), shoal_now_ms() + (uint64_t)check_interval_ms(r));
 }
 
 /* Returns whether it has read something. */
@@ -329,6 +353,7 @@ static void watch_command(struct runner *r) {
         if (fds[SUPERVISOR].revents) {
             return;
         }
+
         if (fds[STOP].revents) {
             (void)slot_drain(r->stop_fd);
         }
@@ -345,11 +370,12 @@ static void watch_command(struct runner *r) {
 static void take_result(struct runner *r) {
     char message[JOB_MESSAGE_SIZE], size[FORMAT_SIZE_MAX];
     struct shoal_attempt_result *result = &r->end.result;
+
     supervisor_wait(&r->supervisor);
-    const struct supervisor_result *s = &r->supervisor.result;
-    result->exit_status = WIFEXITED(s->status) ? WEXITSTATUS(s->status) : -1;
-    result->signal = WIFSIGNALED(s->status) ? WTERMSIG(s->status) : 0;
-    result->unsignalled = r->signalled_ms == 0 && !s->cut_short;
+    const struct supervisor_result *outcome = &r->supervisor.result;
+    result->exit_status = WIFEXITED(outcome->status) ? WEXITSTATUS(outcome->status) : -1;
+    result->signal = WIFSIGNALED(outcome->status) ? WTERMSIG(outcome->status) : 0;
+    result->unsignalled = r->signalled_ms == 0 && !outcome->cut_short;
     r->end.out_of_memory = cgroup_was_out_of_memory(r->workspace.cgroup);
     if (r->end.out_of_memory) {
         format_size(r->spec->memory_bytes, size);
@@ -359,16 +385,16 @@ static void take_result(struct runner *r) {
             (void)job_fail(message, "out of memory: the kernel killed a process of the job");
         }
         fail(r, message);
-    } else if (s->start_error != 0) {
-        (void)job_fail(message, "cannot start a process: %s", strerror(s->start_error));
+    } else if (outcome->start_error != 0) {
+        (void)job_fail(message, "cannot start a process: %s", strerror(outcome->start_error));
         fail(r, message);
         result->not_started = r->end.is_fault = true;
         result->exit_status = -1;
-    } else if (s->cut_short && r->signalled_ms == 0) {
+    } else if (outcome->cut_short && r->signalled_ms == 0) {
         result->lost = shoal_now_ms() >= r->deadline.term_ms;
         fail(r,
              result->lost ? "killed: the agent could not renew its lease in time" : "killed: the supervisor has died");
-    } else if (s->killed && result->unsignalled && s->status == 0 && r->spec->outputs && r->spec->outputs[0]) {
+    } else if (outcome->killed && result->unsignalled && outcome->status == 0 && has_outputs(r)) {
         fail(r, "the outputs may be incomplete: processes outlived the command by the grace period, and were killed; "
                 "wait for them, or raise --grace");
     }
@@ -411,7 +437,7 @@ static bool collect_outputs(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
                 r->end.result.lost = true;
                 return false;
             }
-            (void)poll(NULL, 0, look_ms(r));
+            (void)poll(NULL, 0, check_interval_ms(r));
         }
     }
     return true;
@@ -422,6 +448,7 @@ static void store_files(struct runner *r) {
     const int reason = r->slot->stop_reason;
     const bool may_commit = !is_orphaned(r) && reason != SHOAL_STOP_LOST && !result->not_started;
     char message[JOB_MESSAGE_SIZE];
+
     if (may_commit && r->spec->movable && r->attempt->state_to) {
         result->state_stored = task_files_store_state(&r->files, message);
         if (!result->state_stored) {
@@ -429,8 +456,11 @@ static void store_files(struct runner *r) {
         }
     }
     if (!result->failed && result->unsignalled && result->exit_status == 0) {
-        result->lost = !may_commit && r->spec->outputs && r->spec->outputs[0];
-        const bool collected = !result->lost && collect_outputs(r, message);
+        result->lost = !may_commit && has_outputs(r);
+        bool collected = false;
+        if (!result->lost) {
+            collected = collect_outputs(r, message);
+        }
         if (!collected) { /* the lease may also have ended during the upload */
             fail(r, result->lost ? "the agent has lost its lease" : message);
         }
@@ -452,6 +482,7 @@ static void run_command(struct runner *r) {
                                                 .segment_bytes = r->spec->kind == SHOAL_SERVICE ? SERVICE_SEGMENT_BYTES
                                                                                                 : BATCH_SEGMENT_BYTES,
                                                 .delay_ms = r->spec->attached ? ATTACHED_LOG_DELAY_MS : LOG_DELAY_MS});
+
     instance_init(&r->instance, r->shoal, r->spec, &r->settings, &r->launch);
     watch_command(r);
     take_result(r);
@@ -470,6 +501,20 @@ static void begin_attempt(struct runner *r) {
     r->signalled_ms = 0;
 }
 
+static bool start_attempt(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
+    if (!r->shoal) {
+        const int rc = site_connect(&r->site, &r->shoal);
+        if (rc != 0) {
+            r->end.is_fault = true;
+            return job_fail(message, "%s", shoal_error());
+        }
+    }
+    if (!prepare(r, message)) {
+        return false;
+    }
+    return start_command(r, message);
+}
+
 static void report_end(const struct runner *r) {
     r->slot->end = r->end;
     r->slot->ended++;
@@ -483,11 +528,8 @@ static void run_attempt(struct runner *r) {
     begin_attempt(r);
     r->attempt = slot_get_attempt(r->slot);
     r->spec = r->attempt->spec;
-    if (!r->shoal && site_connect(&r->site, &r->shoal) != 0) {
-        (void)job_fail(message, "%s", shoal_error());
-        r->end.is_fault = true;
-    }
-    if (r->shoal && prepare(r, message) && start_command(r, message)) {
+
+    if (start_attempt(r, message)) {
         run_command(r);
     } else {
         fail(r, message);
@@ -501,6 +543,7 @@ static void run_attempt(struct runner *r) {
     }
     sys_close(r->output_fds[0]);
     sys_close(r->output_fds[1]);
+
     const bool limits_memory = r->spec->memory_bytes != 0;
     r->end.result.lost |= r->is_orphaned && !r->end.result.unsignalled;
     const bool revoked = grant_revoke(r->shoal, &r->workspace);
@@ -528,7 +571,7 @@ static bool await_attempt(struct runner *r) {
         if (r->slot->retires || is_orphaned(r)) {
             return false;
         }
-        (void)poll(&(struct pollfd){.fd = RUNNER_ORDERS_FD, .events = POLLIN}, 1, look_ms(r));
+        (void)poll(&(struct pollfd){.fd = RUNNER_ORDERS_FD, .events = POLLIN}, 1, check_interval_ms(r));
         (void)slot_drain(RUNNER_ORDERS_FD);
     }
     return true;
@@ -546,8 +589,10 @@ static _Noreturn void finish(struct runner *r) {
         (void)poll(NULL, 0, REVOKE_RETRY_MS);
         revoked = grant_revoke(r->shoal, &r->workspace);
     }
+
     shoal_close(r->shoal);
-    if (revoked && (r->slot->retires || (r->slot->assigned == 0 && !r->slot->replaces))) {
+    const bool was_never_used = r->slot->assigned == 0 && !r->slot->replaces;
+    if (revoked && (r->slot->retires || was_never_used)) {
         workspace_remove(&r->workspace);
     }
     _exit(0);
@@ -561,6 +606,7 @@ void runner_main(const char *name, const char *number) {
         cli_error("agent: only an agent can start a runner");
         _exit(CLI_USAGE);
     }
+
     (void)prctl(PR_SET_NAME, "shoal-runner");
     process_close_from(RUNNER_FDS_END, -1, -1);
     r.site = *slot_get_site(r.slot);
@@ -575,6 +621,7 @@ void runner_main(const char *name, const char *number) {
     if (r.slot->replaces) {
         replace_runner(&r);
     }
+
     while (await_attempt(&r)) {
         run_attempt(&r);
     }

@@ -1,3 +1,4 @@
+/* The agent's side of its runners: it starts, reuses, replaces and adopts them. */
 #include "cli/jobs/runners.h"
 
 #include <errno.h>
@@ -81,6 +82,7 @@ static _Noreturn void become_runner(int fds[], const char *name, int number) {
     for (int i = 0; i < COUNT; i++) {
         fds[i] = fcntl(fds[i], F_DUPFD, RUNNER_FDS_END);
     }
+
     for (int i = 0; i < COUNT; i++) {
         if (dup2(fds[i], RUNNER_WORKSPACE_FD + i) < 0) {
             _exit(1);
@@ -97,6 +99,7 @@ static int spawn(const struct runners *all, struct runner_handle *h, int directo
     if (!slot) {
         return -1;
     }
+
     int orders = -1, reports_writer = -1;
     pid_t pid = -1;
     const int reports = open_fifo(directory, SLOT_REPORTS, O_RDONLY);
@@ -107,6 +110,7 @@ static int spawn(const struct runners *all, struct runner_handle *h, int directo
     if (orders < 0) {
         goto done;
     }
+
     reports_writer = open_fifo(directory, SLOT_REPORTS, O_WRONLY);
     if (reports_writer < 0) {
         goto done;
@@ -114,11 +118,12 @@ static int spawn(const struct runners *all, struct runner_handle *h, int directo
     CHECK(slot_put_site(slot, all->site));
     slot->deadline_at_ms = all->deadline_at_ms;
     slot->replaces = replaces;
-    slot->assigned = replaces && h->attempt;
+    slot->assigned = replaces && h->attempt ? 1 : 0;
     pid = fork();
     if (pid == 0) {
         become_runner((int[]){directory, orders, reports_writer}, h->workspace.name, number);
     }
+
 done:
     sys_close(orders);
     sys_close(reports_writer);
@@ -145,6 +150,7 @@ static bool launch_runner(const struct runners *all, struct runner_handle *h, in
             return false;
         }
     }
+
     const int number = spawn(all, h, directory, false);
     if (number < 0) {
         return false;
@@ -160,23 +166,32 @@ static struct runner_handle *start_runner(struct runners *all, char message[JOB_
     CHECK(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
     (void)snprintf(name, sizeof(name), "%016" PRIx64, unique);
     struct runner_handle *h = handle_new(all, name);
-    struct workspace w = h->workspace;
-    if (site_has_space(all->site, message) && workspace_create(&w, message)) {
-        if (launch_runner(all, h, w.fd)) {
-            close(w.fd);
-            return h;
-        }
-        (void)job_fail(message, "cannot start a runner: %s", strerror(errno));
+    struct workspace workspace = h->workspace;
+
+    if (!site_has_space(all->site, message)) {
+        goto done;
     }
+    if (!workspace_create(&workspace, message)) {
+        goto done;
+    }
+    if (launch_runner(all, h, workspace.fd)) {
+        close(workspace.fd);
+        return h;
+    }
+    (void)job_fail(message, "cannot start a runner: %s", strerror(errno));
+
+done:
     handle_free(all, h);
-    workspace_remove(&w);
+    workspace_remove(&workspace);
     return NULL;
 }
 
 /* The slot keeps a result until it is committed, because the next agent may have to do that. */
 static bool is_idle(const struct runners *all, const struct runner_handle *h) {
-    return h->fd >= 0 && !h->attempt && !h->slot->retires && h->slot->ended == h->slot->assigned &&
-           !shoal_agent_holds(all->membership, h->token);
+    if (h->fd < 0 || h->slot->retires) {
+        return false;
+    }
+    return !h->attempt && h->slot->ended == h->slot->assigned && !shoal_agent_holds(all->membership, h->token);
 }
 
 static bool is_reusable(const struct runner_handle *h) {
@@ -186,11 +201,12 @@ static bool is_reusable(const struct runner_handle *h) {
 bool runners_start(struct runners *all, struct shoal_attempt *attempt, struct slot_end *out) {
     struct runner_handle *h;
     LIST_FOREACH(h, &all->list, link) {
-        if (is_reusable(h) && h->generation == attempt->generation && strcmp(h->list, attempt->spec->name) == 0 &&
-            is_idle(all, h)) {
+        const bool is_of_same_list = h->generation == attempt->generation && strcmp(h->list, attempt->spec->name) == 0;
+        if (is_reusable(h) && is_of_same_list && is_idle(all, h)) {
             break;
         }
     }
+
     if (!h) {
         h = start_runner(all, out->message);
     }
@@ -198,11 +214,13 @@ bool runners_start(struct runners *all, struct shoal_attempt *attempt, struct sl
         out->is_fault = true;
         return false;
     }
+
     h->slot->prepared = h->slot->assigned + 1;
     if (!slot_put_attempt(h->slot, attempt)) {
         out->result.permanent = true;
         return job_fail(out->message, "the command is too long with this item");
     }
+
     (void)snprintf(h->list, sizeof(h->list), "%s", attempt->spec->item_count > 0 ? attempt->spec->name : "");
     h->generation = attempt->generation;
     h->token = attempt->token;
@@ -280,7 +298,9 @@ void runners_poll_fds(const struct runners *all, struct pollfd *out) {
 void runners_take_reports(struct runners *all, const struct pollfd *fds) {
     struct runner_handle *h, *next;
     LIST_FOREACH_SAFE(h, &all->list, link, next) {
-        if ((fds++)->revents) {
+        const bool is_readable = fds->revents != 0;
+        fds++;
+        if (is_readable) {
             const bool lives = slot_drain(h->fd);
             take_report(all, h);
             if (!lives) {
@@ -306,6 +326,7 @@ uint64_t runners_step(struct runners *all) {
     struct runner_handle *h;
     while (waitpid(-1, NULL, WNOHANG) > 0) {
     }
+
     LIST_FOREACH(h, &all->list, link) {
         if (h->fd < 0 && now_ms >= h->due_ms) {
             replace(all, h);
@@ -355,7 +376,7 @@ static bool attach(struct runner_handle *h, const struct workspace *workspace) {
     return slot_wake(workspace, SLOT_ORDERS);
 }
 
-static bool attend(struct runners *all, const struct workspace *workspace) {
+static bool take_over(struct runners *all, const struct workspace *workspace) {
     struct runner_handle *h = handle_new(all, workspace->name);
     if (!attach(h, workspace)) {
         handle_free(all, h);
@@ -368,14 +389,19 @@ static bool attend(struct runners *all, const struct workspace *workspace) {
 bool runners_recover(struct runners *all) {
     DIR *listing = workspace_list(all->site);
     bool is_complete = true;
-    for (struct workspace w; workspace_next(listing, all->site, &w);) {
-        w.fd = workspace_open_directory(&w);
-        if (w.fd >= 0 && !attend(all, &w)) {
-            site_log("info", "ending the attempt in %s, which an earlier agent has left", w.path);
-            workspace_reclaim(&w);
-            is_complete &= fstatat(w.fd, SLOT_LINK, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT;
+
+    for (struct workspace workspace; workspace_next(listing, all->site, &workspace);) {
+        workspace.fd = workspace_open_directory(&workspace);
+        if (workspace.fd < 0) {
+            continue;
         }
-        sys_close(w.fd);
+        if (!take_over(all, &workspace)) {
+            site_log("info", "ending the attempt in %s, which an earlier agent has left", workspace.path);
+            workspace_reclaim(&workspace);
+            const int rc = fstatat(workspace.fd, SLOT_LINK, &(struct stat){0}, AT_SYMLINK_NOFOLLOW);
+            is_complete &= rc != 0 && errno == ENOENT;
+        }
+        sys_close(workspace.fd);
     }
     return is_complete;
 }
@@ -383,12 +409,14 @@ bool runners_recover(struct runners *all) {
 size_t runners_adopt(struct runners *all) {
     struct runner_handle *h;
     size_t count = 0;
+
     LIST_FOREACH(h, &all->list, link) {
-        const struct slot *s = h->slot;
-        if (s->retires || s->assigned == 0 || s->prepared != s->assigned) {
+        const struct slot *slot = h->slot;
+        if (slot->retires || slot->assigned == 0 || slot->prepared != slot->assigned) {
             continue;
         }
-        if (shoal_agent_adopt(all->membership, s->checkpoint, s->checkpoint_size, s->stop_reason, &h->attempt) != 0) {
+        if (shoal_agent_adopt(all->membership, slot->checkpoint, slot->checkpoint_size, slot->stop_reason,
+                              &h->attempt) != 0) {
             site_log("warning", "stopping the attempt in %s, which belongs to another pool or a later release",
                      h->workspace.path);
             order_stop(h, SHOAL_STOP_LOST, 0);

@@ -1,3 +1,4 @@
+/* Parses the NAME=VALUE settings of a job, and derives the features that an agent needs for them. */
 #include "cli/jobs/settings.h"
 
 #include <ctype.h>
@@ -29,13 +30,19 @@ void job_settings_need(struct job_settings *s, const char *feature) {
 static const char *set_port(struct job_settings *s, const char *value) {
     const size_t size = strspn(value, PORT_NAME_CHARACTERS);
     uint64_t number = 0;
-    if (!isalpha((unsigned char)value[0]) || size > JOB_PORT_NAME_MAX ||
-        (value[size] != '\0' && (value[size] != ':' || parse_count(value + size + 1, 1, UINT16_MAX, &number) != 0))) {
+
+    const bool is_name_valid = isalpha((unsigned char)value[0]) && size <= JOB_PORT_NAME_MAX;
+    bool is_rest_valid = value[size] == '\0';
+    if (value[size] == ':') {
+        is_rest_valid = parse_count(value + size + 1, 1, UINT16_MAX, &number) == 0;
+    }
+    if (!is_name_valid || !is_rest_valid) {
         return "expected NAME or NAME:NUMBER, such as http or http:8080";
     }
     if (s->port_count == JOB_PORTS_MAX) {
         return "a job has at most 16 ports";
     }
+
     struct job_port *port = &s->ports[s->port_count];
     for (size_t i = 0; i < size; i++) {
         port->name[i] = (char)(value[i] == '-' ? '_' : toupper((unsigned char)value[i]));
@@ -63,6 +70,7 @@ const char *job_check_path(const char *check) {
 static const char *set_check(struct job_settings *s, const char *value) {
     char reason[HEALTH_REASON_SIZE];
     const char *path = job_check_path(value);
+
     s->check = value;
     bool valid;
     if (path) {
@@ -78,7 +86,8 @@ static const char *set_check(struct job_settings *s, const char *value) {
 }
 
 static const char *read_duration(const char *value, uint64_t least_ms, uint64_t *ret_ms) {
-    if (parse_duration(value, ret_ms) != 0 || *ret_ms < least_ms || *ret_ms > DURATION_MAX_MS) {
+    const int rc = parse_duration(value, ret_ms);
+    if (rc != 0 || *ret_ms < least_ms || *ret_ms > DURATION_MAX_MS) {
         return "expected a duration from 100ms to 10 years, such as 30s";
     }
     return NULL;
@@ -183,14 +192,16 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
                 {"halt", set_new_flag},
                 {"template", set_template},
                 {"allow-run", set_allow_run}};
+
     const size_t size = strcspn(setting, "=");
-    const char *value = setting + size + (setting[size] == '=');
+    const char *value = setting[size] == '=' ? setting + size + 1 : "";
     const char *problem = "unknown setting; upgrade the agent";
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (strlen(rows[i].name) == size && memcmp(rows[i].name, setting, size) == 0) {
             problem = rows[i].set(s, value);
         }
     }
+
     if (problem) {
         (void)snprintf(error, JOB_SETTINGS_ERROR_SIZE, "--%.*s '%.64s': %s", (int)size, setting, value, problem);
     }
@@ -200,7 +211,8 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
 bool job_path_is_safe(const char *name) {
     for (const char *at = name;; at++) {
         const size_t size = strcspn(at, "/");
-        if (size <= 2 && strspn(at, ".") == size) {
+        const bool is_empty_or_dots = size <= 2 && strspn(at, ".") == size;
+        if (is_empty_or_dots) {
             return false;
         }
         at += size;
@@ -230,10 +242,12 @@ bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *
             return false;
         }
     }
-    if (out->check && out->port_count == 0 && (job_check_path(out->check) || !health_check_is_command(out->check))) {
+    const bool check_needs_port = out->check && (job_check_path(out->check) || !health_check_is_command(out->check));
+    if (check_needs_port && out->port_count == 0) {
         (void)snprintf(error, JOB_SETTINGS_ERROR_SIZE, "--check '%.64s' needs a port; add --port NAME", out->check);
         return false;
     }
+
     if (spec->memory_bytes != 0) {
         job_settings_need(out, FEATURE_MEMORY_LIMIT);
     }
@@ -246,5 +260,9 @@ bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *
     if (out->sandbox) {
         job_settings_need(out, FEATURE_SANDBOX);
     }
-    return check_paths(spec->inputs, "--in", error) && check_paths(spec->outputs, "--out", error);
+
+    if (!check_paths(spec->inputs, "--in", error)) {
+        return false;
+    }
+    return check_paths(spec->outputs, "--out", error);
 }

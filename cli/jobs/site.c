@@ -1,3 +1,4 @@
+/* The connection, the check for free space and the log that an agent and its runners have in common. */
 #include "cli/jobs/site.h"
 
 #include <errno.h>
@@ -30,9 +31,9 @@ bool site_has_space(const struct site *site, char message[JOB_MESSAGE_SIZE]) {
     if (fs.f_flag & ST_RDONLY) {
         return job_fail(message, "the disk of %.150s is read-only", site->dir);
     }
-    const bool is_full = (fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < FREE_BYTES_MIN) ||
-                         (fs.f_files > 0 && fs.f_favail < FREE_FILES_MIN);
-    if (is_full) {
+    const bool lacks_bytes = fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < FREE_BYTES_MIN;
+    const bool lacks_files = fs.f_files > 0 && fs.f_favail < FREE_FILES_MIN;
+    if (lacks_bytes || lacks_files) {
         return job_fail(message, "the disk of %.150s is full", site->dir);
     }
     return true;

@@ -1,3 +1,4 @@
+/* Prepares an agent's machine at its start, and finds out which features it can offer. */
 #include "cli/jobs/site_setup.h"
 
 #include <dirent.h>
@@ -70,6 +71,7 @@ static bool open_directory(struct site *site, const char *dir) {
                   site->account.name, path);
         return false;
     }
+
     if (sys_make_directory(site->dir_fd, "attempts", 0711)) {
         site->attempts_fd = openat(site->dir_fd, "attempts", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     }
@@ -90,18 +92,20 @@ bool site_may_trust(const struct job_account *account, const char *path) {
 }
 
 static bool check_account(const struct site *site, const struct agent_options *options) {
-    const struct job_account *a = &site->account;
+    const struct job_account *account = &site->account;
     char socket_path[CLI_DIR_MAX + sizeof(NODE_SOCKET)];
     (void)snprintf(socket_path, sizeof(socket_path), "%s/" NODE_SOCKET, options->args->dir);
-    if (!options->args->remote && (account_controls(a, options->args->dir) || account_may(a, socket_path, W_OK))) {
+    if (!options->args->remote &&
+        (account_controls(account, options->args->dir) || account_may(account, socket_path, W_OK))) {
         cli_error("agent: the user %s has access to the node in %s, so its jobs would have too; use another --user",
-                  a->name, options->args->dir);
+                  account->name, options->args->dir);
         return false;
     }
-    if (!site_may_trust(a, options->trust)) {
+    if (!site_may_trust(account, options->trust)) {
         return false;
     }
-    if (a->is_own && !options->sandbox) {
+
+    if (account->is_own && !options->sandbox) {
         site_log("warning", "jobs run as the agent's own user, so they can use its login, read each other's "
                             "credentials and change its trust file; add --sandbox, or start the agent as root");
     }
@@ -112,12 +116,16 @@ static bool check_account(const struct site *site, const struct agent_options *o
 
 static void sweep(const struct site *site, struct shoal *shoal) {
     DIR *dir = workspace_list(site);
-    for (struct workspace w; workspace_next(dir, site, &w);) {
-        w.fd = workspace_open_directory(&w);
-        if (w.fd >= 0 && flock(w.fd, LOCK_EX | LOCK_NB) == 0 && grant_revoke(shoal, &w)) {
-            workspace_remove(&w);
+    for (struct workspace workspace; workspace_next(dir, site, &workspace);) {
+        workspace.fd = workspace_open_directory(&workspace);
+        if (workspace.fd < 0) {
+            continue;
         }
-        sys_close(w.fd);
+        const bool is_abandoned = flock(workspace.fd, LOCK_EX | LOCK_NB) == 0;
+        if (is_abandoned && grant_revoke(shoal, &workspace)) {
+            workspace_remove(&workspace);
+        }
+        sys_close(workspace.fd);
     }
 }
 
@@ -137,6 +145,7 @@ static void replace_cgroup(struct site *site) {
     if (access(site->cgroup, F_OK) == 0) {
         return;
     }
+
     (void)unlinkat(site->dir_fd, CGROUP_RECORD, 0);
     CHECK(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
     (void)snprintf(name, sizeof(name), CGROUP_PREFIX "%016" PRIx64, unique);
@@ -154,30 +163,33 @@ static bool probe(const struct site *site, bool sandbox, char message[JOB_MESSAG
     static const char *const command[] = {"/bin/sh", "-c", ":", NULL};
     const struct shoal_job_spec spec = {.name = "probe"};
     const struct shoal_attempt attempt = {.spec = &spec, .pool = "", .item = ""};
-    struct workspace w;
-    struct launch l = {0};
-    workspace_init(&w, site, PROBE_NAME);
+    struct workspace workspace;
+    struct launch launch = {0};
+
+    workspace_init(&workspace, site, PROBE_NAME);
     bool works = false;
-    if (!workspace_create(&w, message)) {
+    if (!workspace_create(&workspace, message)) {
         goto done;
     }
-    if (!workspace_fill(&w, &(const struct cgroup_limits){0}, message)) {
+    if (!workspace_fill(&workspace, &(const struct cgroup_limits){0}, message)) {
         goto done;
     }
-    if (!launch_prepare(&l, &w, &attempt, &(const struct job_settings){.sandbox = sandbox}, message)) {
+    if (!launch_prepare(&launch, &workspace, &attempt, &(const struct job_settings){.sandbox = sandbox}, message)) {
         goto done;
     }
-    works = launch_run(&l, command, -1, -1, message);
+    works = launch_run(&launch, command, -1, -1, message);
+
 done:
-    launch_release(&l);
-    cgroup_remove(w.cgroup);
-    sys_close(w.fd);
+    launch_release(&launch);
+    cgroup_remove(workspace.cgroup);
+    sys_close(workspace.fd);
     return works;
 }
 
 static bool separate_jobs(struct site *site) {
     char message[JOB_MESSAGE_SIZE];
     const char *credentials = getenv("SHOAL_CREDENTIALS_FILE");
+
     site->separates = !site->account.is_own;
     if (site->separates) {
         site->separates = probe(site, false, message);
@@ -194,6 +206,7 @@ static bool separate_jobs(struct site *site) {
                   credentials);
         return false;
     }
+
     site_log("warning",
              "jobs can read each other's files and credentials (%s); add --sandbox, or give the agent "
              "CAP_SYS_ADMIN",
@@ -221,6 +234,7 @@ static bool find_features(const struct site *site, struct shoal *shoal, struct s
         cli_error("agent: cannot run jobs: %s", message);
         return false;
     }
+
     offer(out, FEATURE_0_4, true, NULL);
     offer(out, FEATURE_0_5, true, NULL);
     bool is_admin = true;
@@ -232,6 +246,7 @@ static bool find_features(const struct site *site, struct shoal *shoal, struct s
     offer(out, FEATURE_MEMORY_LIMIT, site->controllers.memory, no_controller);
     offer(out, FEATURE_PIDS_LIMIT, site->controllers.pids, no_controller);
     offer(out, FEATURE_CREDENTIALS, is_admin, "the agent's login lacks admin access");
+
     bool has_sandbox = site->always_sandbox;
     if (!has_sandbox) {
         has_sandbox = probe(site, true, message);
@@ -253,6 +268,7 @@ static void use_route_to(struct site *site, const char *host, const char *port) 
     struct sockaddr_storage own;
     socklen_t size = sizeof(own);
     char text[NI_MAXHOST];
+
     if (getaddrinfo(host, port, &(const struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found) != 0) {
         return;
     }
@@ -266,9 +282,11 @@ static void use_route_to(struct site *site, const char *host, const char *port) 
     if (getsockname(fd, (struct sockaddr *)&own, &size) != 0) {
         goto done;
     }
+
     if (getnameinfo((struct sockaddr *)&own, size, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0) {
         set_host(site, text);
     }
+
 done:
     sys_close(fd);
     freeaddrinfo(found);
@@ -280,9 +298,13 @@ static bool find_location(struct site *site, const struct agent_options *options
     const struct shoal_swarm *swarm;
     struct shoal_op *op = shoal_status_get(shoal, false);
     const int rc = shoal_status_result(op, &swarm);
+
     for (size_t i = 0; rc == 0 && i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
-        if (node->number != swarm->self || !health_split_address(node->address, host, port)) {
+        if (node->number != swarm->self) {
+            continue;
+        }
+        if (!health_split_address(node->address, host, port)) {
             continue;
         }
         if (shoal_is_remote(shoal)) {
@@ -292,6 +314,7 @@ static bool find_location(struct site *site, const struct agent_options *options
             (void)snprintf(out->zone, sizeof(out->zone), "%s", node->zone);
         }
     }
+
     if (options->address) {
         set_host(site, options->address);
     }
@@ -315,8 +338,13 @@ bool site_open(struct site *site, const struct agent_options *options) {
                           .attempts_fd = -1,
                           .bwrap = options->bwrap,
                           .always_sandbox = options->sandbox};
-    if (!account_adopt(options->user, &site->account) || !check_account(site, options) ||
-        !open_directory(site, options->dir)) {
+    if (!account_adopt(options->user, &site->account)) {
+        return false;
+    }
+    if (!check_account(site, options)) {
+        return false;
+    }
+    if (!open_directory(site, options->dir)) {
         return false;
     }
     find_cgroup(site);
@@ -325,10 +353,10 @@ bool site_open(struct site *site, const struct agent_options *options) {
 
 /* An agent that exited now would abandon its runners. */
 static void await_swarm(const struct site *site) {
-    struct shoal *s;
-    for (bool is_first = true; site_connect(site, &s) == 0; is_first = false) {
-        const int rc = shoal_finish(shoal_connect(s));
-        shoal_close(s);
+    struct shoal *shoal;
+    for (bool is_first = true; site_connect(site, &shoal) == 0; is_first = false) {
+        const int rc = shoal_finish(shoal_connect(shoal));
+        shoal_close(shoal);
         if (rc == 0 || !shoal_status_is_transient(rc)) {
             return;
         }
@@ -339,8 +367,19 @@ static void await_swarm(const struct site *site) {
     }
 }
 
+static bool examine(struct site *site, const struct agent_options *options, struct shoal *shoal,
+                    struct site_offer *out) {
+    if (!find_location(site, options, shoal, out)) {
+        return false;
+    }
+    if (!separate_jobs(site)) {
+        return false;
+    }
+    return find_features(site, shoal, out);
+}
+
 int site_survey(struct site *site, const struct agent_options *options, bool has_runners, struct site_offer *out) {
-    struct shoal *s;
+    struct shoal *shoal;
     *out = (struct site_offer){0};
     if (has_runners) {
         await_swarm(site);
@@ -348,10 +387,10 @@ int site_survey(struct site *site, const struct agent_options *options, bool has
         replace_cgroup(site);
     }
     site->controllers = cgroup_delegate(site->cgroup);
-    TRY(cli_connect(options->args, &(const struct cli_connect_params){.no_thread = true}, -1, &s));
-    sweep(site, s);
-    const bool is_usable = find_location(site, options, s, out) && separate_jobs(site) && find_features(site, s, out);
-    shoal_close(s);
+    TRY(cli_connect(options->args, &(const struct cli_connect_params){.no_thread = true}, -1, &shoal));
+    sweep(site, shoal);
+    const bool is_usable = examine(site, options, shoal, out);
+    shoal_close(shoal);
     return is_usable ? CLI_DONE : CLI_FAILED;
 }
 

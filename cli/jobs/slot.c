@@ -1,3 +1,4 @@
+/* The shared memory through which an agent and a runner exchange attempts and results. */
 #include "cli/jobs/slot.h"
 
 #include <errno.h>
@@ -37,15 +38,27 @@ struct slot *slot_new(const char *name, int *ret_number) {
 }
 
 /* The number of a segment that is gone may belong to another user's by now. */
+static bool is_slot_of(const struct slot *slot, int number, const char *name) {
+    struct shmid_ds info;
+    if (shmctl(number, IPC_STAT, &info) != 0) {
+        return false;
+    }
+    if (info.shm_perm.cuid != geteuid()) {
+        return false;
+    }
+    if (info.shm_segsz < offsetof(struct slot, site)) {
+        return false;
+    }
+    return slot->format == SLOT_FORMAT && strncmp(slot->name, name, sizeof(slot->name)) == 0;
+}
+
 struct slot *slot_attach(int number, const char *name) {
     struct slot *slot = map(number);
-    struct shmid_ds info;
+
     if (!slot) {
         return NULL;
     }
-    if (shmctl(number, IPC_STAT, &info) != 0 || info.shm_perm.cuid != geteuid() ||
-        info.shm_segsz < offsetof(struct slot, site) || slot->format != SLOT_FORMAT ||
-        strncmp(slot->name, name, sizeof(slot->name)) != 0) {
+    if (!is_slot_of(slot, number, name)) {
         slot_detach(slot);
         return NULL;
     }
@@ -75,8 +88,9 @@ bool slot_wake(const struct workspace *workspace, const char *fifo) {
 bool slot_drain(int fifo_fd) {
     char bytes[DRAIN_SIZE];
     ssize_t size;
-    while ((size = read(fifo_fd, bytes, sizeof(bytes))) == (ssize_t)sizeof(bytes)) {
-    }
+    do {
+        size = read(fifo_fd, bytes, sizeof(bytes));
+    } while (size == (ssize_t)sizeof(bytes));
     return size != 0;
 }
 
@@ -139,23 +153,26 @@ static bool pass_site(struct slot *slot, bool copies) {
 
 static bool pass_attempt(struct slot *slot, bool copies) {
     struct slot_cursor c = {.at = slot->attempt_text, .left = sizeof(slot->attempt_text), .copies = copies};
-    struct shoal_attempt *a = &slot->attempt;
-    struct shoal_job_spec *s = pass_bytes(&c, a->spec, sizeof(*s));
-    CHECK(s);
-    const char **const texts[] = {&a->pool,     &a->item, &a->job_files, &a->files, &a->state_from,
-                                  &a->state_to, &s->name, &s->schedule,  &s->zone,  &s->zone_rules};
-    shoal_strings *const lists[] = {&s->command, &s->environment, &s->settings, &s->needs, &s->selector, &s->outputs};
+    struct shoal_attempt *attempt = &slot->attempt;
+    struct shoal_job_spec *spec = pass_bytes(&c, attempt->spec, sizeof(*spec));
+    CHECK(spec);
+    const char **const texts[] = {&attempt->pool,       &attempt->item,     &attempt->job_files, &attempt->files,
+                                  &attempt->state_from, &attempt->state_to, &spec->name,         &spec->schedule,
+                                  &spec->zone,          &spec->zone_rules};
+    shoal_strings *const lists[] = {&spec->command, &spec->environment, &spec->settings,
+                                    &spec->needs,   &spec->selector,    &spec->outputs};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         pass_text(&c, texts[i]);
     }
+
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         (void)pass_strings(&c, lists[i]);
     }
-    const size_t input_count = pass_strings(&c, &s->inputs);
-    s->pins = pass_bytes(&c, s->pins, input_count * sizeof(*s->pins));
-    a->spec = s;
-    a->checkpoint = slot->checkpoint;
-    a->user = NULL;
+    const size_t input_count = pass_strings(&c, &spec->inputs);
+    spec->pins = pass_bytes(&c, spec->pins, input_count * sizeof(*spec->pins));
+    attempt->spec = spec;
+    attempt->checkpoint = slot->checkpoint;
+    attempt->user = NULL;
     return !c.overflows;
 }
 

@@ -1,3 +1,4 @@
+/* Downloads the segments of a job's standard input, verifies them and writes them to the command's pipe. */
 #include "cli/jobs/stdin_feeder.h"
 
 #include <errno.h>
@@ -36,6 +37,7 @@ static void poll_download(struct stdin_feeder *f) {
     const uint8_t *bytes;
     size_t size;
     int rc;
+
     while ((rc = shoal_read(f->op, &bytes, &size)) == 0 && !f->file.error) {
         buf_append(&f->file, bytes, size);
     }
@@ -76,9 +78,13 @@ uint64_t stdin_feeder_step(struct stdin_feeder *f) {
     if (stdin_feeder_fd(f) >= 0) {
         write_pipe(f);
     }
-    if (f->fd < 0 || f->forged || f->op || f->written > 0) {
+    if (f->fd < 0 || f->forged) {
         return SHOAL_FOREVER;
     }
+    if (f->op || f->written > 0) {
+        return SHOAL_FOREVER;
+    }
+
     if (shoal_now_ms() >= f->due_ms) {
         buf_clear(&f->file);
         f->op = polled(stdin_stream_get(&f->stream, f->shoal));

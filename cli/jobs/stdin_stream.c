@@ -1,3 +1,4 @@
+/* Standard input as a series of signed files. An empty segment marks its end. */
 #include "cli/jobs/stdin_stream.h"
 
 #include <inttypes.h>
@@ -22,7 +23,12 @@ struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *shoal,
     struct shoal_op *op = NULL;
     CHECK(size <= STDIN_SEGMENT_MAX);
     struct shoal_job_signature *file = malloc(sizeof(*file) + size);
-    if (file && shoal_job_sign_input(secret, signed_prefix(in, prefix), in->segment, bytes, size, file) == 0) {
+    if (!file) {
+        return NULL;
+    }
+
+    const int rc = shoal_job_sign_input(secret, signed_prefix(in, prefix), in->segment, bytes, size, file);
+    if (rc == 0) {
         if (size > 0) {
             memcpy(file + 1, bytes, size);
         }
@@ -47,6 +53,7 @@ bool stdin_stream_accept(struct stdin_stream *in, const struct shoal_job_key *ke
     if (size < sizeof(signature)) {
         return false;
     }
+
     memcpy(&signature, file, sizeof(signature));
     size -= sizeof(signature);
     if (!shoal_job_verify_input(key, signed_prefix(in, prefix), in->segment, file + sizeof(signature), size,

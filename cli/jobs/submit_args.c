@@ -1,3 +1,4 @@
+/* The options that 'shoal run' and 'shoal job add' share. */
 #include "cli/jobs/submit_args.h"
 
 #include <stdio.h>
@@ -16,7 +17,9 @@
 void submit_list_add(struct submit_list *list, const char *name, const char *value) {
     list->items = reallocarray(list->items, list->count + 2, sizeof(*list->items));
     CHECK(list->items);
-    CHECK(asprintf(&list->items[list->count++], "%s%s%s", name, value ? "=" : "", value ? value : "") >= 0);
+    const int size = asprintf(&list->items[list->count], "%s%s%s", name, value ? "=" : "", value ? value : "");
+    CHECK(size >= 0);
+    list->count++;
     list->items[list->count] = NULL;
 }
 
@@ -48,8 +51,10 @@ void submit_args_add_setting(struct submit_args *a, const char *name, const char
 int submit_read_setting(const struct cli_value *value) {
     struct submit_list *list = value->field;
     submit_list_add(list, value->option->name, value->text ? value->text : "yes");
-    for (char **at = &list->items[list->count - 1];
-         at > list->items && strncmp(at[-1], *at, strlen(value->option->name) + 1) > 0; at--) {
+    for (char **at = &list->items[list->count - 1]; at > list->items; at--) {
+        if (strncmp(at[-1], *at, strlen(value->option->name) + 1) <= 0) {
+            break;
+        }
         char *later = at[-1];
         at[-1] = *at;
         *at = later;
@@ -73,7 +78,10 @@ static int read_file(const struct cli_value *value) {
 
 static int read_variable(const struct cli_value *option) {
     char *value = strchrnul(option->text, '=');
-    if (value == option->text || (*value == '\0' && !getenv(option->text))) {
+    if (value == option->text) {
+        return cli_refuse_value(option);
+    }
+    if (*value == '\0' && !getenv(option->text)) {
         return cli_refuse_value(option);
     }
     submit_list_add(option->field, option->text, *value != '\0' ? NULL : getenv(option->text));
@@ -155,13 +163,17 @@ int submit_args_finish(struct submit_args *a, int operand_count) {
         return cli_refuse(a->cli, "%s: too %s arguments before --", a->cli->command->name,
                           a->cli->operand_count - a->cli->after_dashes > operand_count ? "many" : "few");
     }
+
     a->spec.command = (shoal_strings)a->cli->operands + operand_count;
     a->spec.selector = (shoal_strings)a->selector.items;
     a->spec.environment = (shoal_strings)a->environment.items;
     a->spec.inputs = (shoal_strings)a->inputs.items;
     a->spec.outputs = (shoal_strings)a->outputs.items;
     a->spec.settings = (shoal_strings)a->settings.items;
-    if (check_text(a, a->spec.command) == CLI_STOP || check_text(a, a->spec.environment) == CLI_STOP) {
+    if (check_text(a, a->spec.command) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (check_text(a, a->spec.environment) == CLI_STOP) {
         return CLI_STOP;
     }
     if (a->inputs.count > SHOAL_JOB_FILES_MAX || a->outputs.count > SHOAL_JOB_FILES_MAX) {

@@ -1,3 +1,4 @@
+/* Checks the names of a job's inputs and outputs for every task, and pins the inputs. */
 #include "cli/jobs/submit_files.h"
 
 #include <stdio.h>
@@ -26,6 +27,7 @@ static char *file_name(const struct submit_args *args, const struct submit_list 
     buf_init(&path, SIZE_MAX);
     placeholder_expand(names->items[index % names->count], list ? list->items[index / names->count].text : NULL,
                        args->parsed.is_template, &path);
+
     const size_t size = ESCAPE_GROWTH * path.size + 1;
     char *name = malloc(size);
     CHECK(name);
@@ -86,7 +88,10 @@ struct output_name {
 static int compare_outputs(const void *first, const void *second) {
     const struct output_name *a = first, *b = second;
     const int order = strcmp(a->name, b->name);
-    return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
+    if (order != 0) {
+        return order;
+    }
+    return (a->line > b->line) - (a->line < b->line);
 }
 
 static int check_outputs_differ(struct submit_args *args, const struct task_list *list) {
@@ -98,10 +103,11 @@ static int check_outputs_differ(struct submit_args *args, const struct task_list
         outputs[i] = (struct output_name){file_name(args, &args->outputs, list, i, NULL),
                                           list->items[i / args->outputs.count].line};
     }
+
     qsort(outputs, count, sizeof(*outputs), compare_outputs);
     for (size_t i = 0; i < count; i++) {
-        if (rc == CLI_END && i + 1 < count && !input_is_directory(outputs[i].name) &&
-            strcmp(outputs[i].name, outputs[i + 1].name) == 0) {
+        const bool is_repeated = i + 1 < count && strcmp(outputs[i].name, outputs[i + 1].name) == 0;
+        if (rc == CLI_END && is_repeated && !input_is_directory(outputs[i].name)) {
             rc = cli_refuse(args->cli,
                             "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
                             "item once",
@@ -127,7 +133,10 @@ int submit_files_check(struct submit_args *args, struct task_list *list) {
     if (list && (starts_component(args, &args->inputs) || starts_component(args, &args->outputs))) {
         task_list_drop_dots(list);
     }
-    if (check_names(args, &args->inputs, list) == CLI_STOP || check_names(args, &args->outputs, list) == CLI_STOP) {
+    if (check_names(args, &args->inputs, list) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (check_names(args, &args->outputs, list) == CLI_STOP) {
         return CLI_STOP;
     }
     if (list) {
@@ -150,6 +159,7 @@ static int pin_one(const struct submit_args *args, const struct task_list *list,
     char place[PLACE_SIZE];
     char *name = file_name(args, &args->inputs, list, index, NULL);
     int rc;
+
     if (input_is_directory(name)) {
         rc = input_pin_directory(shoal, name, &out->digest, error);
     } else {
@@ -185,14 +195,17 @@ int submit_files_pin(const struct submit_args *args, const struct task_list *lis
     const size_t count = file_count(&args->inputs, list);
     struct shoal_op *stats[STATS_IN_FLIGHT] = {0};
     struct shoal_job_pin *pins = NULL;
+
     if (count > 0) {
         pins = calloc(count, sizeof(*pins));
         CHECK(pins);
     }
     *ret_pins = pins;
     TRY(check_output_buckets(args, list, shoal));
+
     int exit_code = CLI_DONE;
     for (size_t i = 0, started = 0; i < count; i++) {
+        /* The stats run ahead, so that a long list does not wait for each round trip. */
         for (; started < count && started < i + STATS_IN_FLIGHT; started++) {
             char *name = file_name(args, &args->inputs, list, started, NULL);
             if (!repeats_first_task(args, started) && !input_is_directory(name)) {
@@ -204,6 +217,7 @@ int submit_files_pin(const struct submit_args *args, const struct task_list *lis
             pins[i] = pins[i % args->inputs.count];
             continue;
         }
+
         exit_code = pin_one(args, list, shoal, i, stats[i % STATS_IN_FLIGHT], &pins[i]);
         shoal_op_free(stats[i % STATS_IN_FLIGHT]);
         stats[i % STATS_IN_FLIGHT] = NULL;
@@ -211,6 +225,7 @@ int submit_files_pin(const struct submit_args *args, const struct task_list *lis
             break;
         }
     }
+
     for (size_t i = 0; i < STATS_IN_FLIGHT; i++) {
         shoal_op_free(stats[i]);
     }

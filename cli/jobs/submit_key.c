@@ -1,3 +1,4 @@
+/* The file of the secret key with which a submitter signs jobs. */
 #include "cli/jobs/submit_key.h"
 
 #include <errno.h>
@@ -24,6 +25,7 @@ static bool format_path(const char *path, char out[PATH_MAX]) {
     } else {
         given = getenv("SHOAL_JOB_KEY");
     }
+
     const char *config = getenv("XDG_CONFIG_HOME");
     const char *home = getenv("HOME");
     int size;
@@ -52,16 +54,26 @@ static bool find_file(const char *path, char out[PATH_MAX]) {
     return true;
 }
 
-static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
+static bool parse_key(const char *text, struct shoal_job_secret *out) {
     char hex[TEXT_SIZE] = "";
+    bool valid = false;
+
+    if (sscanf(text, " " TAG " %255s", hex) == 1) {
+        valid = hex_decode(hex, sizeof(out->bytes), out->bytes) == 0;
+    }
+    explicit_bzero(hex, sizeof(hex));
+    return valid;
+}
+
+static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
     struct text text;
     struct stat st;
     bool valid = false;
     const int error = text_read(fd, FILE_SIZE_MAX, TEXT_LINES, &text);
+
     if (error != 0 || fstat(fd, &st) != 0) {
         cli_error("cannot read the job key %s: %s", file, text_strerror(error ? error : errno));
-    } else if (sscanf(text_trim(text.bytes), " " TAG " %255s", hex) != 1 ||
-               hex_decode(hex, sizeof(out->bytes), out->bytes) != 0) {
+    } else if (!parse_key(text_trim(text.bytes), out)) {
         cli_error("%s is not a job key; give the file that 'shoal job key' has created", file);
     } else if (S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
         cli_error("%s holds a secret key, but other users can access it; run 'chmod 600' on it", file);
@@ -69,7 +81,6 @@ static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
         valid = true;
     }
     text_release(&text);
-    explicit_bzero(hex, sizeof(hex));
     return valid;
 }
 
@@ -98,6 +109,7 @@ static int write_key(const char *file, const struct shoal_job_secret *secret) {
     if (sys_make_parents(file, 0700)) {
         fd = mkostemp(temporary, O_CLOEXEC);
     }
+
     bool written = false;
     int error;
     if (fd < 0) {
@@ -113,6 +125,7 @@ static int write_key(const char *file, const struct shoal_job_secret *secret) {
         goto done;
     }
     written = sys_sync_parent(AT_FDCWD, file);
+
 done:
     error = written ? 0 : errno;
     explicit_bzero(hex, sizeof(hex));
@@ -128,6 +141,7 @@ bool submit_key_create(const char *path, char ret_path[PATH_MAX], bool *ret_crea
     if (!find_file(path, ret_path)) {
         return false;
     }
+
     int error;
     if (access(ret_path, F_OK) == 0) {
         error = EEXIST;
@@ -136,6 +150,7 @@ bool submit_key_create(const char *path, char ret_path[PATH_MAX], bool *ret_crea
     } else {
         error = write_key(ret_path, &secret);
     }
+
     explicit_bzero(&secret, sizeof(secret));
     if (error != 0 && error != EEXIST) {
         cli_error("cannot create the job key %s: %s", ret_path, strerror(error));

@@ -1,3 +1,4 @@
+/* Transfers the files of an attempt: its inputs, its outputs and its state directory. */
 #include "cli/jobs/task_files.h"
 
 #include <dirent.h>
@@ -37,19 +38,21 @@ struct input_target {
 static int fetch_file(void *ctx, const char *name, const char *below, struct shoal_digest *out,
                       char error[INPUT_ERROR_SIZE]) {
     const struct input_target *target = ctx;
-    const struct workspace *w = target->files->launch->workspace;
+    const struct workspace *workspace = target->files->launch->workspace;
     char path[SHOAL_NAME_MAX + 1];
-    if (snprintf(path, sizeof(path), "%s%s", target->path, below) >= (int)sizeof(path) || !job_path_is_safe(path)) {
+    const int size = snprintf(path, sizeof(path), "%s%s", target->path, below);
+    if (size >= (int)sizeof(path) || !job_path_is_safe(path)) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s is not a valid path", name);
         return SHOAL_ERR_INVALID;
     }
     if (!target->from_copy && !input_is_allowed(name, error)) {
         return SHOAL_ERR_INVALID;
     }
+
     name_unescape(path + strlen(target->path));
     int fd = -1;
-    if (workspace_make_parents(w, path)) {
-        fd = workspace_open(w, path, O_WRONLY | O_CREAT | O_TRUNC);
+    if (workspace_make_parents(workspace, path)) {
+        fd = workspace_open(workspace, path, O_WRONLY | O_CREAT | O_TRUNC);
     }
     if (fd < 0) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", path, strerror(errno));
@@ -86,6 +89,7 @@ static int fetch_copy(struct input_target target, const char *copy, const struct
     if (shoal_check_name(copy, strlen(copy), NULL) != 0) {
         return SHOAL_ERR_NOT_FOUND;
     }
+
     if (input_is_directory(copy)) {
         struct shoal_digest digest;
         TRY(input_pin_directory(target.files->shoal, copy, &digest, error));
@@ -94,6 +98,7 @@ static int fetch_copy(struct input_target target, const char *copy, const struct
         }
     }
     target.from_copy = true;
+
     const int rc = fetch_from(target, copy, pin, error);
     if (is_missing(rc) && input_is_directory(copy)) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "the job's copy of %s has changed during its download", target.path);
@@ -107,6 +112,7 @@ static int fetch_pinned(struct input_target target, const char *name, const stru
                         char error[INPUT_ERROR_SIZE]) {
     const struct shoal_attempt *attempt = target.files->attempt;
     int rc = SHOAL_ERR_NOT_FOUND;
+
     if (attempt->spec->kind != SHOAL_BATCH) {
         const struct input_copies copies = input_copies_of(attempt->job_files, name, pin);
         rc = fetch_copy(target, copies.name, pin, error);
@@ -114,8 +120,9 @@ static int fetch_pinned(struct input_target target, const char *name, const stru
             rc = fetch_copy(target, copies.name_0_4, pin, error);
         }
     }
-    if (is_missing(rc) && !input_is_directory(name) &&
-        memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
+
+    const bool pins_version = memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0;
+    if (is_missing(rc) && !input_is_directory(name) && pins_version) {
         struct input_target old = target;
         old.version = pin->version;
         rc = fetch_from(old, name, pin, error);
@@ -134,6 +141,7 @@ static bool fetch_input(struct task_files *t, const char *path, const struct sho
         t->permanent = true;
         return job_fail(message, "the name of an input is too long");
     }
+
     const int rc = fetch_pinned(current, name, pin, error);
     t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_PRECONDITION;
     if (rc == SHOAL_ERR_PRECONDITION) {
@@ -153,6 +161,7 @@ bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
             return false;
         }
     }
+
     struct output_check check = {0};
     for (shoal_strings name = spec->outputs; name && *name; name++) {
         const int rc = output_check(&check, t->shoal, *name);
@@ -184,7 +193,7 @@ static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error)
 }
 
 /* A handle that has never reached its node fails at once, so the tries alone would not outlast a restart. */
-static bool may_retry(int tries, uint64_t began_ms) {
+static bool pause_for_retry(int tries, uint64_t began_ms) {
     (void)poll(NULL, 0, UPLOAD_PAUSE_MS);
     return tries < UPLOAD_TRIES || shoal_now_ms() < began_ms + UPLOAD_RETRY_MS;
 }
@@ -196,17 +205,19 @@ static bool upload(struct shoal *shoal, int fd, const char *name, const char *la
     if (fstat(fd, &st) != 0) {
         return job_fail(message, "cannot read %.120s: %s", label, strerror(errno));
     }
+
     const uint64_t began_ms = shoal_now_ms();
     int tries = 0;
     do { /* the library repeats no put that may have succeeded, but only this attempt writes the name */
         struct shoal_op *op = shoal_put(shoal, name,
                                         SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size,
                                                       .rewindable = true, .attributes.mode = flags));
-        while ((rc = send_content(op, fd, st.st_size, &error)) == SHOAL_REWIND) {
-        }
+        do {
+            rc = send_content(op, fd, st.st_size, &error);
+        } while (rc == SHOAL_REWIND);
         shoal_op_free(op);
         tries++;
-    } while (error == 0 && shoal_status_is_transient(rc) && may_retry(tries, began_ms));
+    } while (error == 0 && shoal_status_is_transient(rc) && pause_for_retry(tries, began_ms));
     if (rc != 0) {
         return job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
     }
@@ -234,14 +245,15 @@ static bool collect_file(const struct task_files *t, size_t index, const char *b
     char path[SHOAL_NAME_MAX + 1], name[SHOAL_NAME_MAX + 1];
     const size_t size =
         (size_t)snprintf(name, sizeof(name), "%sout/%zu%s", t->attempt->files, index, below[0] != '\0' ? "/" : "");
-    if (snprintf(path, sizeof(path), "%s%s", output, below) >= (int)sizeof(path) ||
-        !name_escape(below, name + size, sizeof(name) - size)) {
+    const int path_size = snprintf(path, sizeof(path), "%s%s", output, below);
+    if (path_size >= (int)sizeof(path) || !name_escape(below, name + size, sizeof(name) - size)) {
         return job_fail(message, "output %.100s: %s", path, strerror(ENAMETOOLONG));
     }
     const int fd = workspace_open(t->launch->workspace, path, O_RDONLY);
     if (fd < 0) {
         return job_fail(message, "output %.100s: %s", path, output_problem(errno));
     }
+
     const bool is_escaped = name_has_escapes(name) || !cbor_is_text((const uint8_t *)output, strlen(output));
     const bool stored = upload(t->shoal, fd, name, path, is_escaped ? METADATA_ESCAPED : 0, message);
     close(fd);
@@ -251,17 +263,18 @@ static bool collect_file(const struct task_files *t, size_t index, const char *b
 /* Stores the files of one directory of an output, and appends the terminated paths of its subdirectories to `queue`. */
 static bool collect_entries(const struct task_files *t, size_t index, const char *below, struct buf *queue,
                             char message[JOB_MESSAGE_SIZE]) {
-    const struct workspace *w = t->launch->workspace;
+    const struct workspace *workspace = t->launch->workspace;
     char path[PATH_MAX];
     (void)snprintf(path, sizeof(path), "work/%s%s", t->attempt->spec->outputs[index], below);
     path[strlen(path) - 1] = '\0'; /* the slash */
-    account_enter(&w->site->account);
-    const int fd = safe_open(w->fd, path, O_RDONLY | O_DIRECTORY);
+    account_enter(&workspace->site->account);
+    const int fd = safe_open(workspace->fd, path, O_RDONLY | O_DIRECTORY);
     int error = errno;
-    account_leave(&w->site->account);
+    account_leave(&workspace->site->account);
     if (fd < 0) {
         return job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error));
     }
+
     DIR *directory = fdopendir(fd);
     CHECK(directory);
     bool stored = true;
@@ -272,11 +285,12 @@ static bool collect_entries(const struct task_files *t, size_t index, const char
         if (!entry) {
             break;
         }
+
         struct stat st;
         const bool is_directory = fstatat(fd, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
         char inner[SHOAL_NAME_MAX + 1];
-        if (snprintf(inner, sizeof(inner), "%s%s%s", below, entry->d_name, is_directory ? "/" : "") >=
-            (int)sizeof(inner)) {
+        const int size = snprintf(inner, sizeof(inner), "%s%s%s", below, entry->d_name, is_directory ? "/" : "");
+        if (size >= (int)sizeof(inner)) {
             stored = job_fail(message, "output %.100s: %s", inner, strerror(ENAMETOOLONG));
         } else if (!is_directory) {
             stored = collect_file(t, index, inner, message);
@@ -284,6 +298,7 @@ static bool collect_entries(const struct task_files *t, size_t index, const char
             buf_append(queue, inner, strlen(inner) + 1);
         }
     }
+
     closedir(directory);
     if (stored && error != 0) {
         return job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error));
@@ -337,6 +352,7 @@ bool task_files_restore_state(const struct task_files *t, char message[JOB_MESSA
     if (fd < 0) {
         return job_fail(message, "cannot restore the state: %s", strerror(errno));
     }
+
     (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_from);
     bool restored = false;
     if (input_fetch(t->shoal, name, unpinned.version, fd, &digest, error) != 0) {

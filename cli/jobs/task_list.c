@@ -1,3 +1,4 @@
+/* Reads the items of a task list, and detects items that the command would run as code. */
 #include "cli/jobs/task_list.h"
 
 #include <ctype.h>
@@ -28,6 +29,8 @@ static bool add_item(struct task_list *list, const char *text, size_t size, size
                        "line %zu is not UTF-8; save the list as UTF-8, or pass exact bytes with --null", line);
         return false;
     }
+
+    /* The array is full when the count is one below a power of two. */
     if ((list->count & (list->count + 1)) == 0) {
         list->items = reallocarray(list->items, 2 * list->count + 2, sizeof(*list->items));
         CHECK(list->items);
@@ -47,7 +50,10 @@ static bool split(struct task_list *list, size_t total, bool nul_separated, char
         } else {
             item = text_trim(at);
         }
-        if (item[0] != '\0' && !add_item(list, item, strlen(item), line, nul_separated, error)) {
+        if (item[0] == '\0') {
+            continue;
+        }
+        if (!add_item(list, item, strlen(item), line, nul_separated, error)) {
             return false;
         }
     }
@@ -104,12 +110,19 @@ static bool is_shell(const char *path) {
  * env or timeout. */
 bool task_reaches_shell(const char *const *argv, size_t count, bool is_template) {
     for (size_t shell = 0; shell < count; shell++) {
+        if (!is_shell(argv[shell])) {
+            continue;
+        }
+
         bool has_script = false;
         size_t at = shell + 1;
-        for (; is_shell(argv[shell]) && at < count && (argv[at][0] == '-' || argv[at][0] == '+'); at++) {
+        for (; at < count && (argv[at][0] == '-' || argv[at][0] == '+'); at++) {
             if (argv[at][1] != '-') {
                 has_script |= strchr(argv[at], 'c') != NULL;
-                at += strpbrk(argv[at], "oO") != NULL; /* as in "-o pipefail" */
+                /* Skip the value, as in "-o pipefail". */
+                if (strpbrk(argv[at], "oO")) {
+                    at++;
+                }
             }
         }
         if (has_script && at < count && placeholder_find(argv[at], is_template, NULL)) {
@@ -148,6 +161,7 @@ static const struct script_program *find_script_program(const char *path) {
     };
     const char *slash = strrchr(path, '/');
     const char *name = slash ? slash + 1 : path;
+
     for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
         const size_t size = strlen(programs[i].name);
         if (strncmp(name, programs[i].name, size) == 0 && name[size + strspn(name + size, "0123456789.")] == '\0') {
@@ -168,10 +182,13 @@ static bool is_script_of(const char *const *argv, size_t index) {
     if (!program) {
         return false;
     }
+
     for (size_t i = 1; i < index; i++) {
         const char *word = argv[i];
         if (word[0] != '-') {
-            operands += !is_one_of(argv[i - 1], program->value_options);
+            if (!is_one_of(argv[i - 1], program->value_options)) {
+                operands++;
+            }
             follows_option = false;
         } else if (word[1] == '-') {
             follows_option |= strcmp(word, "--command") == 0;
@@ -179,8 +196,8 @@ static bool is_script_of(const char *const *argv, size_t index) {
             follows_option |= word[strlen(word) - 1] == 'c';
         }
     }
-    return operands <= program->operands_max &&
-           (follows_option || strncmp(argv[index], "--command=", strlen("--command=")) == 0);
+    const bool is_joined_to_option = strncmp(argv[index], "--command=", strlen("--command=")) == 0;
+    return operands <= program->operands_max && (follows_option || is_joined_to_option);
 }
 
 static bool is_command_line(const char *const *argv, size_t index) {
@@ -224,7 +241,11 @@ enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_templ
     if (!at || size == strlen(argument) || is_plain(item)) {
         return TASK_IS_TEXT;
     }
-    for (; at && is_command_line(argv, index); at = placeholder_find(at + size, is_template, &size)) {
+    if (!is_command_line(argv, index)) {
+        return TASK_MAY_BE_CODE;
+    }
+
+    for (; at; at = placeholder_find(at + size, is_template, &size)) {
         const char quote = open_quote(argument, at);
         const size_t before = (size_t)(at - argument);
         /* Quoting begins anew in a command substitution. */

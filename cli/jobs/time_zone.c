@@ -1,3 +1,4 @@
+/* Turns the name of a time zone into its UTC offsets and their changes, so that agents need no zone database. */
 #include "cli/jobs/time_zone.h"
 
 #include <inttypes.h>
@@ -24,7 +25,9 @@ static bool find_zone(const char *name, char out[PATH_MAX]) {
     if (!file) {
         return false;
     }
-    const bool found = fread(magic, sizeof(magic), 1, file) == 1 && memcmp(magic, "TZif", sizeof(magic)) == 0;
+
+    const size_t count = fread(magic, sizeof(magic), 1, file);
+    const bool found = count == 1 && memcmp(magic, "TZif", sizeof(magic)) == 0;
     (void)fclose(file);
     return found;
 }
@@ -71,13 +74,18 @@ bool time_zone_rules(const char *name, int64_t now_s, char out[TIME_ZONE_RULES_M
     char zone[PATH_MAX];
     const char *old = getenv("TZ");
     char *saved = NULL;
+
     if (old) {
         saved = strdup(old);
         if (!saved) {
             return false;
         }
     }
-    const bool found = find_zone(name, zone) && setenv("TZ", zone, 1) == 0;
+
+    bool found = find_zone(name, zone);
+    if (found) {
+        found = setenv("TZ", zone, 1) == 0;
+    }
     if (found) {
         tzset();
         /* A round start keeps the rules, and so the job, the same when it is added again. */

@@ -1,3 +1,4 @@
+/* The trust file, which lists the public keys whose jobs an agent runs. */
 #include "cli/jobs/trust.h"
 
 #include <string.h>
@@ -25,9 +26,10 @@ static const char *add_line(struct trust *t, char *line) {
     if (t->count == TRUST_KEYS_MAX) {
         return "the file has too many keys; the limit is 256";
     }
+
     const char *hex = strtok_r(NULL, BLANKS, &rest);
-    if (!hex || strcmp(tag, TRUST_LINE_TAG) != 0 ||
-        hex_decode(hex, sizeof(t->keys[0].bytes), t->keys[t->count].bytes) != 0) {
+    const bool is_key_line = hex && strcmp(tag, TRUST_LINE_TAG) == 0;
+    if (!is_key_line || hex_decode(hex, sizeof(t->keys[0].bytes), t->keys[t->count].bytes) != 0) {
         return "not a public job key; use the line that 'shoal job key' prints";
     }
     t->count++;
@@ -41,8 +43,10 @@ bool trust_load(const char *path, bool may_be_empty, struct trust *out) {
     const int error = text_load(path, TRUST_FILE_MAX, &text);
     out->count = 0;
     for (char *rest = text.bytes; rest && !problem; number++) {
-        problem = add_line(out, text_trim(strsep(&rest, "\n")));
+        char *line = strsep(&rest, "\n");
+        problem = add_line(out, text_trim(line));
     }
+
     if (error != 0) {
         cli_error("cannot read the trust file %s: %s", path, text_strerror(error));
     } else if (problem) {

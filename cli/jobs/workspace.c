@@ -1,3 +1,4 @@
+/* The directory and the cgroup of one runner. The job's files in it are accessed only as the job's user. */
 #include "cli/jobs/workspace.h"
 
 #include <dirent.h>
@@ -47,9 +48,10 @@ DIR *workspace_list(const struct site *site) {
 }
 
 bool workspace_next(DIR *listing, const struct site *site, struct workspace *out) {
-    for (const struct dirent *e; (e = readdir(listing));) {
-        if (strlen(e->d_name) == WORKSPACE_NAME_SIZE - 1 && e->d_name[strspn(e->d_name, "0123456789abcdef")] == '\0') {
-            workspace_init(out, site, e->d_name);
+    for (const struct dirent *entry; (entry = readdir(listing));) {
+        if (strlen(entry->d_name) == WORKSPACE_NAME_SIZE - 1 &&
+            entry->d_name[strspn(entry->d_name, "0123456789abcdef")] == '\0') {
+            workspace_init(out, site, entry->d_name);
             return true;
         }
     }
@@ -89,11 +91,21 @@ bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]) {
     return true;
 }
 
+/* Returns false with errno. */
+static bool make_job_directory(const struct workspace *w, const char *name) {
+    const struct job_account *account = &w->site->account;
+    if (!sys_make_directory(w->fd, name, 0700)) {
+        return false;
+    }
+    if (account->is_own) {
+        return true;
+    }
+    return fchownat(w->fd, name, account->uid, account->gid, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
 bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]) {
-    const struct job_account *a = &w->site->account;
     for (const char *const *name = workspace_job_directories; *name; name++) {
-        if (!sys_make_directory(w->fd, *name, 0700) ||
-            (!a->is_own && fchownat(w->fd, *name, a->uid, a->gid, AT_SYMLINK_NOFOLLOW) != 0)) {
+        if (!make_job_directory(w, *name)) {
             return job_fail(message, "cannot create %s/%s: %s", w->path, *name, strerror(errno));
         }
     }
@@ -136,20 +148,21 @@ static bool remove_entries(int top, int at, const char *name, unsigned depth) {
         close(fd);
         return false;
     }
-    for (const struct dirent *e; (e = readdir(dir));) {
+
+    for (const struct dirent *entry; (entry = readdir(dir));) {
         char moved[TEMP_NAME_SIZE];
-        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) {
             continue;
         }
-        if (unlinkat(fd, e->d_name, 0) == 0) {
+        if (unlinkat(fd, entry->d_name, 0) == 0) {
             changed = true;
         } else if (errno == EISDIR && depth < REMOVE_DEPTH_MAX) {
-            changed |= remove_entries(depth == 0 ? fd : top, fd, e->d_name, depth + 1);
-            changed |= unlinkat(fd, e->d_name, AT_REMOVEDIR) == 0;
+            changed |= remove_entries(depth == 0 ? fd : top, fd, entry->d_name, depth + 1);
+            changed |= unlinkat(fd, entry->d_name, AT_REMOVEDIR) == 0;
         } else if (errno == EISDIR) {
             temp_name(moved);
-            (void)fchmodat(fd, e->d_name, 0700, 0);
-            changed |= renameat(fd, e->d_name, top, moved) == 0;
+            (void)fchmodat(fd, entry->d_name, 0700, 0);
+            changed |= renameat(fd, entry->d_name, top, moved) == 0;
         }
     }
     closedir(dir);
@@ -179,6 +192,7 @@ static bool is_unused(const struct workspace *w, const char *name) {
         sys_close(fd);
         return false;
     }
+
     int entries = 0;
     while (entries <= DOT_ENTRIES && readdir(dir)) {
         entries++;
@@ -190,7 +204,10 @@ static bool is_unused(const struct workspace *w, const char *name) {
 bool workspace_clear(const struct workspace *w) {
     bool cleared = true;
     for (const char *const *name = workspace_job_directories; *name; name++) {
-        if (!is_unused(w, *name) && !remove_job_directory(w, *name)) {
+        if (is_unused(w, *name)) {
+            continue;
+        }
+        if (!remove_job_directory(w, *name)) {
             cleared = false;
         }
     }
@@ -205,11 +222,12 @@ void workspace_remove(struct workspace *w) {
     for (const char *const *name = workspace_job_directories; *name; name++) {
         (void)remove_job_directory(w, *name);
     }
+
     DIR *dir = fdopendir(w->fd);
-    for (const struct dirent *e; dir && (e = readdir(dir));) {
-        (void)unlinkat(w->fd, e->d_name, 0);
-    }
     if (dir) {
+        for (const struct dirent *entry; (entry = readdir(dir));) {
+            (void)unlinkat(w->fd, entry->d_name, 0);
+        }
         (void)closedir(dir);
     } else {
         (void)close(w->fd);
@@ -225,6 +243,7 @@ void workspace_remove(struct workspace *w) {
 bool workspace_make_parents(const struct workspace *w, const char *path) {
     char full[WORK_PATH_SIZE];
     int error = 0;
+
     (void)snprintf(full, sizeof(full), "work/%s", path);
     account_enter(&w->site->account);
     for (char *slash = strchr(full, '/'); error == 0 && (slash = strchr(slash + 1, '/'));) {
@@ -237,6 +256,7 @@ bool workspace_make_parents(const struct workspace *w, const char *path) {
         sys_close(parent);
         *slash = '/';
     }
+
     account_leave(&w->site->account);
     errno = error;
     return error == 0;
@@ -246,6 +266,7 @@ int workspace_open(const struct workspace *w, const char *path, int flags) {
     char full[WORK_PATH_SIZE];
     const char *base;
     struct stat st;
+
     (void)snprintf(full, sizeof(full), "work/%s", path);
     account_enter(&w->site->account);
     const int parent = safe_open_parent(w->fd, full, &base);
@@ -253,6 +274,7 @@ int workspace_open(const struct workspace *w, const char *path, int flags) {
     if (parent >= 0) {
         fd = openat(parent, base, flags | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0755);
     }
+
     int error = errno;
     account_leave(&w->site->account);
     if (fd >= 0 && (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))) {

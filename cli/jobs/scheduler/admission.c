@@ -47,6 +47,7 @@ static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) 
     if (memcmp(spec->swarm, a->swarm, sizeof(a->swarm)) != 0 || strcmp(spec->pool, a->pool.name) != 0) {
         return "it was signed for another swarm or pool; submit it again";
     }
+
     const struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
     if (jobs_has_expired(a, spec) && (!mark || mark->generation < spec->generation)) {
         return EXPIRED;
@@ -62,8 +63,9 @@ static bool is_for_agent(const struct jobs_agent *a, const struct jobs_job *job)
             return false;
         }
     }
-    return jobs_is_selected(spec, a->name, &a->record) && spec->reserves.cpu_milli <= a->record.capacity.cpu_milli &&
-           spec->reserves.memory_bytes <= a->record.capacity.memory_bytes;
+    const bool has_capacity = spec->reserves.cpu_milli <= a->record.capacity.cpu_milli &&
+                              spec->reserves.memory_bytes <= a->record.capacity.memory_bytes;
+    return jobs_is_selected(spec, a->name, &a->record) && has_capacity;
 }
 
 static void check_job(struct jobs_agent *a, struct jobs_job *job) {
@@ -80,6 +82,7 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
     if (!verdict->refusal) {
         mark = jobs_table_find(&a->marks.table, verdict->mark);
     }
+
     const bool is_closed = job->finished || job->stopped;
     if (mark && is_closed && !mark->closed) {
         mark->closed = true;
@@ -118,9 +121,13 @@ static void publish_refusal(struct jobs_agent *a, const struct jobs_job *job) {
     if (known && known->record.revision == job->revision) {
         return;
     }
-    if (!jobs_is_eligible(job, a->self, NULL) || !jobs_slot_is_free(a, &a->refusal)) {
+    if (!jobs_is_eligible(job, a->self, NULL)) {
         return;
     }
+    if (!jobs_slot_is_free(a, &a->refusal)) {
+        return;
+    }
+
     jobs_copy_text(record.reason, sizeof(record.reason), job->admission.refusal);
     jobs_txn_init(&txn);
     jobs_txn_if(&txn, jobs_key(job->name, "spec"), job->revision);
@@ -133,6 +140,7 @@ static void publish_refusal(struct jobs_agent *a, const struct jobs_job *job) {
 static bool index_list(const struct jobs_spec *spec, const uint8_t *list, uint32_t entries, uint32_t *offsets) {
     const size_t pins_size = (size_t)jobs_string_count(spec->inputs) * JOBS_PIN_SIZE;
     size_t offset = 0;
+
     for (uint32_t i = 0; i < entries; i++) {
         if (offset >= spec->list_size) {
             return false;
@@ -155,11 +163,12 @@ static void accept_list(struct jobs_agent *a, struct jobs_job *job, struct buf *
     uint32_t *offsets = calloc((size_t)entries + 1, sizeof(*offsets));
     struct digest digest;
     size_t size;
+
     digest_of(list->bytes, list->size, &digest);
+    const bool is_altered = list->size != spec->list_size || !digest_equal(&digest, &spec->list_digest);
     if (!offsets || list->error == ERR_NOMEM) {
         client_op_fail_as(&a->op, NULL);
-    } else if (list->size != spec->list_size || !digest_equal(&digest, &spec->list_digest) ||
-               !index_list(spec, list->bytes, entries, offsets)) {
+    } else if (is_altered || !index_list(spec, list->bytes, entries, offsets)) {
         refuse(a, job, "its task list is missing or was altered; submit it again");
     } else {
         buf_detach(list, &job->admission.list, &size);
@@ -173,20 +182,21 @@ static void accept_list(struct jobs_agent *a, struct jobs_job *job, struct buf *
 static void download_list(struct jobs_agent *a, struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_path name = jobs_list_file(spec);
-    const struct client_message m = {.kind = CLIENT_GET,
-                                     .u.get = {.name = client_text_of(name.text), .length = CLIENT_SIZE_UNKNOWN}};
+    const struct client_message request = {.kind = CLIENT_GET,
+                                           .u.get = {.name = client_text_of(name.text), .length = CLIENT_SIZE_UNKNOWN}};
     const uint8_t *bytes;
     size_t size;
     int rc = 0;
     if (!jobs_is_due(a, a->download_at_ms)) {
         return;
     }
+
     if (!a->download || !digest_equal(&a->list_digest, &spec->list_digest)) {
         a->list_digest = spec->list_digest;
         buf_release(&a->list);
         buf_init(&a->list, spec->list_size);
         jobs_replace(&a->op, &a->download,
-                     client_get(a->op.client, &a->op, &(const struct client_get_params){.request = &m}));
+                     client_get(a->op.client, &a->op, &(const struct client_get_params){.request = &request}));
     }
     if (!a->download) {
         return;
@@ -202,6 +212,7 @@ static void download_list(struct jobs_agent *a, struct jobs_job *job) {
     if (rc == CLIENT_PENDING) {
         return;
     }
+
     if (rc < 0 && rc != ERR_NOT_FOUND) {
         jobs_report_failure(a, a->download);
         a->download_at_ms = a->now_ms + JOBS_RETRY_MS;
@@ -218,6 +229,7 @@ void jobs_step_admission(struct jobs_agent *a) {
     if (!a->self) {
         return;
     }
+
     JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
         struct jobs_admission *verdict = &job->admission;
         if (job->readable) {
@@ -230,6 +242,7 @@ void jobs_step_admission(struct jobs_agent *a) {
             verdict->offsets = NULL;
             continue;
         }
+
         if (!verdict->refusal && !verdict->list && job->job.spec.list_size <= JOBS_INLINE_LIST_MAX) {
             struct buf list;
             buf_init(&list, JOBS_INLINE_LIST_MAX);
@@ -243,6 +256,7 @@ void jobs_step_admission(struct jobs_agent *a) {
             publish_refusal(a, job);
         }
     }
+
     if (!downloads) {
         client_op_free(a->download);
         a->download = NULL;
@@ -268,7 +282,10 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
     const bool is_periodic = spec->kind == JOBS_PERIODIC;
     const char *target = jobs_string_at(spec->targets, task->number);
     struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
-    if (!mark || (!is_periodic && task->number >= spec->count) || (target && strcmp(target, a->name) != 0)) {
+    const bool is_out_of_range = !is_periodic && task->number >= spec->count;
+    const bool is_for_another = target && strcmp(target, a->name) != 0;
+
+    if (!mark || is_out_of_range || is_for_another) {
         return "refused: the signed job has no such task for this agent";
     }
     if (jobs_has_expired(a, spec) && !jobs_outlasts_expiry(spec, &task->record)) {
@@ -283,6 +300,7 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
     if (mark->serial != 0 && !jobs_may_repeat(spec) && !spec->movable) {
         return "refused as a replay: this agent has started it before";
     }
+
     mark->serial = 1;
     jobs_marks_changed(&a->marks, mark);
     return NULL;

@@ -72,7 +72,8 @@ static void take_event(struct jobs_agent *a, uint64_t wall_ms, struct jobs_event
         event->grace_ms = attempt->is_killed ? 0 : attempt->start.job.spec.grace_ms;
         break;
     case JOBS_EVENT_DEADLINE:
-        event->deadline_ms = a->reported_deadline_ms = a->deadline_ms;
+        event->deadline_ms = a->deadline_ms;
+        a->reported_deadline_ms = a->deadline_ms;
         break;
     case JOBS_EVENT_SAVE:
         event->replace = jobs_marks_take(&a->marks, wall_ms, &a->event);
@@ -132,9 +133,11 @@ void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const 
     at->result = *result;
     at->result.message = NULL;
     jobs_copy_text(at->message, sizeof(at->message), result->message);
-    if ((result->unsignalled || (at->stop_is_due && !at->is_killed)) && attempt->job.spec.kind != JOBS_SERVICE) {
+    const bool has_ended_by_itself = result->unsignalled || (at->stop_is_due && !at->is_killed);
+    if (has_ended_by_itself && attempt->job.spec.kind != JOBS_SERVICE) {
         at->stop = JOBS_STOP_NONE;
     }
+
     const bool was_fenced_out =
         !has_succeeded && !result->unsignalled && attempt->fenced && at->ended_ms >= a->reported_deadline_ms;
     if (at->stop == JOBS_STOP_NONE && (result->lost || was_fenced_out)) {
@@ -172,6 +175,7 @@ int jobs_agent_trust(struct client_op *op, struct space_bytes keys) {
         buf_release(&strings);
         return rc;
     }
+
     jobs_review_trust(a, &record);
     buf_release(&a->strings);
     a->strings = strings;
@@ -217,6 +221,7 @@ static void agent_step(struct client_op *op) {
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]) && op->status == CLIENT_PENDING; i++) {
         parts[i](a);
     }
+
     if (a->marks.unsaved.error) {
         client_op_fail_as(op, NULL);
     }
@@ -246,6 +251,7 @@ struct client_op *jobs_agent(struct client *client, struct client_op *parent, co
     if (!a) {
         return NULL;
     }
+
     struct space_bytes *const lists[] = {&a->record.labels, &a->record.features, &a->record.keys};
     TAILQ_INIT(&a->attempts);
     buf_init(&a->strings, RECORD_SIZE_MAX);
@@ -265,14 +271,19 @@ struct client_op *jobs_agent(struct client *client, struct client_op *parent, co
     a->evict_at_ms = a->idle_ms = CLIENT_NEVER;
     a->wall_offset_ms = params->wall_ms - client_now_ms(client);
     const int rc = jobs_marks_init(&a->marks, params->marks);
-    if (!jobs_pool_init(&a->pool, &a->op, params->pool) || !client_lease_check_ttl(&a->op, params->ttl_ms)) {
+    if (!jobs_pool_init(&a->pool, &a->op, params->pool)) {
         return &a->op;
     }
+    if (!client_lease_check_ttl(&a->op, params->ttl_ms)) {
+        return &a->op;
+    }
+
+    const bool is_too_large = a->strings.error == ERR_TOO_LARGE ||
+                              a->record.keys.size > (size_t)JOBS_KEYS_MAX * IDENTITY_PUBLIC_SIZE ||
+                              a->record.capacity.memory_bytes > JOBS_MEMORY_MAX;
     if (!jobs_name_is_valid(params->name)) {
         client_op_fail(&a->op, ERR_INVALID, "invalid agent name '%s': " JOBS_NAME_RULE, a->name);
-    } else if (a->strings.error == ERR_TOO_LARGE ||
-               a->record.keys.size > (size_t)JOBS_KEYS_MAX * IDENTITY_PUBLIC_SIZE ||
-               a->record.capacity.memory_bytes > JOBS_MEMORY_MAX) {
+    } else if (is_too_large) {
         client_op_fail(&a->op, ERR_TOO_LARGE, "agent %s: it can have 256 keys, 8 KiB of labels and 4 PiB of memory",
                        a->name);
     } else if (rc == ERR_CORRUPT) {

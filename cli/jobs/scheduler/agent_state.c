@@ -61,17 +61,19 @@ uint64_t jobs_latest_time_ms(const struct jobs_agent *a) {
 
 void jobs_notice(struct jobs_agent *a, const char *format, ...) {
     char line[NOTICE_SIZE];
-    struct digest d;
+    struct digest digest;
     va_list list;
     va_start(list, format);
     (void)vsnprintf(line, sizeof(line), format, list);
     va_end(list);
-    digest_of(line, strlen(line), &d);
-    if (get_u64(d.bytes) != a->last_notice && a->notices.size < NOTICES_SIZE_MAX) {
+
+    /* A notice that repeats the last one is dropped. */
+    digest_of(line, strlen(line), &digest);
+    if (get_u64(digest.bytes) != a->last_notice && a->notices.size < NOTICES_SIZE_MAX) {
         buf_append(&a->notices, line, strlen(line) + 1);
         a->notices.error = 0;
     }
-    a->last_notice = get_u64(d.bytes);
+    a->last_notice = get_u64(digest.bytes);
 }
 
 void jobs_report_failure(struct jobs_agent *a, const struct client_op *request) {
@@ -93,8 +95,13 @@ bool jobs_slot_is_free(struct jobs_agent *a, struct jobs_slot *slot) {
         client_op_free(slot->op);
         slot->op = NULL;
     }
+
     const bool is_current = a->pool.revision >= slot->revision || a->pool.revision == 0; /* 0: the space is gone */
-    return !slot->op && jobs_is_due(a, slot->retry_at_ms) && is_current && a->op.status == CLIENT_PENDING;
+    if (slot->op) {
+        return false;
+    }
+    const bool is_due = jobs_is_due(a, slot->retry_at_ms);
+    return is_due && is_current && a->op.status == CLIENT_PENDING;
 }
 
 void jobs_slot_send(struct jobs_agent *a, struct jobs_slot *slot, struct jobs_txn *txn) {

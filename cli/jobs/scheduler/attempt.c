@@ -6,6 +6,10 @@
 
 #define TAKE_BACK_MS 10000 /* that other agents have to retry a failed successor */
 
+static bool is_active(const struct jobs_attempt *attempt) {
+    return attempt->state == ATTEMPT_STARTING || attempt->state == ATTEMPT_RUNNING;
+}
+
 static void drop(struct jobs_agent *a, struct jobs_attempt *attempt) {
     client_op_free(attempt->slot.op);
     client_op_free(attempt->move);
@@ -53,7 +57,7 @@ static bool is_overloaded(const struct jobs_agent *a) {
     struct jobs_resources used = {0};
     const struct jobs_attempt *attempt;
     TAILQ_FOREACH(attempt, &a->attempts, link) {
-        if (attempt->state == ATTEMPT_STARTING || attempt->state == ATTEMPT_RUNNING) {
+        if (is_active(attempt)) {
             used.cpu_milli += attempt->start.job.spec.reserves.cpu_milli;
             used.memory_bytes += attempt->start.job.spec.reserves.memory_bytes;
         }
@@ -74,22 +78,32 @@ static bool awaits_clock(struct jobs_agent *a, const struct jobs_job *job, const
     return true;
 }
 
+static bool must_delay_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    if (!job->admission.list) {
+        return true;
+    }
+    if (is_overloaded(a)) {
+        return true;
+    }
+    return awaits_clock(a, job, task);
+}
+
 static void claim_shown(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                         const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_task_record *record = &task->record;
-    if (!job->stopped && !job->admission.refusal &&
-        (!job->admission.list || is_overloaded(a) || awaits_clock(a, job, task))) {
+    if (!job->stopped && !job->admission.refusal && must_delay_start(a, job, task)) {
         return;
     }
 
     attempt->start.token = record->token;
     attempt->started_ms = attempt->ended_ms = a->now_ms;
-    if (!jobs_is_admitted(job) || record->generation != spec->generation ||
-        (spec->kind != JOBS_PERIODIC && task->number >= spec->count)) {
+    const bool is_surplus = spec->kind != JOBS_PERIODIC && task->number >= spec->count;
+    if (!jobs_is_admitted(job) || record->generation != spec->generation || is_surplus) {
         end_unstarted(attempt, job->stopped ? JOBS_STOP_REQUESTED : JOBS_STOP_UPDATE, NULL);
         return;
     }
+
     if (record->phase == JOBS_RUNNING) {
         const char *refusal = jobs_admit_start(a, job, task);
         if (refusal) {
@@ -135,6 +149,16 @@ static void follow_running(struct jobs_agent *a, struct jobs_attempt *attempt, c
     }
 }
 
+static bool has_healthy_successor(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    if (task->phase != JOBS_RUNNING || !task->record.ready) {
+        return false;
+    }
+    if (!jobs_is_updating(job)) {
+        return true;
+    }
+    return jobs_is_due(a, jobs_healthy_at_ms(job, task));
+}
+
 static bool may_take_back(struct jobs_agent *a, const struct jobs_attempt *attempt, const struct jobs_job *job,
                           const struct jobs_task *task) {
     if (task->phase != JOBS_WAITING || attempt->stop != JOBS_STOP_NONE || jobs_is_draining(a->self)) {
@@ -154,11 +178,12 @@ static bool may_take_back(struct jobs_agent *a, const struct jobs_attempt *attem
 static void follow_unclaimed(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                              const struct jobs_task *task, bool is_free) {
     struct jobs_txn txn;
-    if (!task || job->stopped || task->number >= job->job.spec.count ||
-        job->job.spec.id != attempt->start.job.spec.id) {
+    const bool is_unwanted =
+        !task || job->stopped || task->number >= job->job.spec.count || job->job.spec.id != attempt->start.job.spec.id;
+
+    if (is_unwanted) {
         stop(attempt, JOBS_STOP_REQUESTED);
-    } else if (task->phase == JOBS_RUNNING && task->record.ready &&
-               (!jobs_is_updating(job) || jobs_is_due(a, jobs_healthy_at_ms(job, task)))) {
+    } else if (has_healthy_successor(a, job, task)) {
         stop(attempt, JOBS_STOP_REPLACED);
     } else if (jobs_may_have_collided(job, task)) {
         stop(attempt, JOBS_STOP_UPDATE);
@@ -188,10 +213,12 @@ static void follow(struct jobs_agent *a, struct jobs_attempt *attempt) {
     const bool is_free = jobs_slot_is_free(a, &attempt->slot);
     const bool holds = task && task->holder == a->self &&
                        (attempt->state == ATTEMPT_CLAIMING || task->record.token == attempt->start.token);
-    if (!holds && attempt->state != ATTEMPT_RUNNING && (is_free || attempt->state != ATTEMPT_CLAIMING)) {
+    const bool awaits_claim = attempt->state == ATTEMPT_CLAIMING && !is_free;
+    if (!holds && attempt->state != ATTEMPT_RUNNING && !awaits_claim) {
         drop(a, attempt);
         return;
     }
+
     if (task && (holds || !jobs_may_overlap(attempt, job))) {
         task->attempt = attempt;
     }
@@ -201,7 +228,7 @@ static void follow(struct jobs_agent *a, struct jobs_attempt *attempt) {
     if (holds && attempt->state == ATTEMPT_CLAIMING) {
         claim_shown(a, attempt, job, task);
     }
-    if (holds && (attempt->state == ATTEMPT_STARTING || attempt->state == ATTEMPT_RUNNING)) {
+    if (holds && is_active(attempt)) {
         follow_running(a, attempt, job, task, is_free);
     } else if (attempt->state == ATTEMPT_RUNNING &&
                (attempt->start.fenced || attempt->start.job.spec.kind != JOBS_SERVICE)) {
@@ -215,6 +242,7 @@ static void follow(struct jobs_agent *a, struct jobs_attempt *attempt) {
     if (!holds || !attempt->has_next) {
         return;
     }
+
     struct jobs_task *next = jobs_find_task(job, attempt->next);
     if (next && next->phase == JOBS_WAITING && !next->attempt) {
         next->attempt = attempt; /* keeps the plan away from it */
@@ -229,8 +257,7 @@ static void follow_clock(struct jobs_agent *a, struct jobs_attempt *attempt) {
     if (a->record.leaving && jobs_is_due(a, a->evict_at_ms)) {
         stop(attempt, JOBS_STOP_EVICT);
     }
-    if ((attempt->state == ATTEMPT_STARTING || attempt->state == ATTEMPT_RUNNING) &&
-        !jobs_is_trusted(&a->record, attempt->start.job.key)) {
+    if (is_active(attempt) && !jobs_is_trusted(&a->record, attempt->start.job.key)) {
         stop(attempt, JOBS_STOP_EVICT);
     }
     if (a->lease == 0 && attempt->state != ATTEMPT_RUNNING) {

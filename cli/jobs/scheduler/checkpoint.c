@@ -32,28 +32,35 @@ static bool is_fenced(const struct jobs_spec *spec) {
 }
 
 static bool decode(struct jobs_attempt *attempt) {
-    struct jobs_start *s = &attempt->start;
+    struct jobs_start *start = &attempt->start;
     struct jobs_checkpoint c;
-    s->checkpoint = (struct space_bytes){attempt->bytes.bytes, attempt->bytes.size};
-    if (attempt->bytes.error || jobs_record_decode(&checkpoint_schema, s->checkpoint, &c) != 0) {
+
+    start->checkpoint = (struct space_bytes){attempt->bytes.bytes, attempt->bytes.size};
+    if (attempt->bytes.error) {
         return false;
     }
-    if (jobs_signed_decode(c.job, &s->job) != 0 || c.entry.size == 0) {
+    if (jobs_record_decode(&checkpoint_schema, start->checkpoint, &c) != 0) {
+        return false;
+    }
+    if (jobs_signed_decode(c.job, &start->job) != 0) {
+        return false;
+    }
+    if (c.entry.size == 0) {
         return false;
     }
 
     const char *item = (const char *)c.entry.bytes;
     const size_t item_size = strnlen(item, c.entry.size) + 1;
-    s->task = c.task;
-    s->token = c.token;
-    s->number = c.number;
-    s->tick_ms = c.tick_ms;
-    s->state_token = c.state_token;
-    s->item = s->job.spec.has_items ? item : NULL;
-    s->pins = c.entry.bytes + item_size;
-    s->fenced = is_fenced(&s->job.spec);
+    start->task = c.task;
+    start->token = c.token;
+    start->number = c.number;
+    start->tick_ms = c.tick_ms;
+    start->state_token = c.state_token;
+    start->item = start->job.spec.has_items ? item : NULL;
+    start->pins = c.entry.bytes + item_size;
+    start->fenced = is_fenced(&start->job.spec);
     attempt->started_ms = c.started_ms;
-    return item_size + (size_t)jobs_string_count(s->job.spec.inputs) * JOBS_PIN_SIZE == c.entry.size;
+    return item_size + (size_t)jobs_string_count(start->job.spec.inputs) * JOBS_PIN_SIZE == c.entry.size;
 }
 
 bool jobs_attempt_copy(const struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
@@ -79,16 +86,19 @@ int jobs_agent_adopt(struct client_op *op, struct space_bytes checkpoint, enum j
     if (!attempt) {
         return ERR_NOMEM;
     }
+
     *attempt = (struct jobs_attempt){
         .state = ATTEMPT_RUNNING, .stop = stop, .is_killed = stop == JOBS_STOP_LOST, .may_have_moved = true};
     buf_init(&attempt->bytes, SIZE_MAX);
     buf_append(&attempt->bytes, checkpoint.bytes, checkpoint.size);
     TAILQ_INSERT_TAIL(&a->attempts, attempt, link);
-    if (!decode(attempt) || strcmp(attempt->start.job.spec.pool, a->pool.name) != 0 || (unsigned)stop >= JOBS_STOPS) {
+    const bool is_decoded = decode(attempt);
+    if (!is_decoded || strcmp(attempt->start.job.spec.pool, a->pool.name) != 0 || (unsigned)stop >= JOBS_STOPS) {
         const int rc = attempt->bytes.error ? attempt->bytes.error : ERR_INVALID;
         jobs_attempt_free(a, attempt);
         return rc;
     }
+
     memcpy(attempt->job, attempt->start.job.spec.name, sizeof(attempt->job));
     *ret_attempt = &attempt->start;
     return 0;

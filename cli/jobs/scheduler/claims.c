@@ -10,8 +10,10 @@ static bool may_claim(const struct jobs_agent *a) {
 }
 
 static bool may_start(const struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
-    return jobs_is_admitted(job) &&
-           (!jobs_has_expired(a, &job->job.spec) || jobs_outlasts_expiry(&job->job.spec, &task->record));
+    if (!jobs_is_admitted(job)) {
+        return false;
+    }
+    return !jobs_has_expired(a, &job->job.spec) || jobs_outlasts_expiry(&job->job.spec, &task->record);
 }
 
 static void begin_record(const struct jobs_agent *a, const struct jobs_spec *spec, const struct jobs_task *task,
@@ -42,8 +44,8 @@ static void begin_record(const struct jobs_agent *a, const struct jobs_spec *spe
 }
 
 /* The claim of a task that was left in PUBLISHING keeps its token, and only completes the publication. */
-static struct jobs_task_record claimed(const struct jobs_agent *a, const struct jobs_job *job,
-                                       const struct jobs_task *task) {
+static struct jobs_task_record claimed_record(const struct jobs_agent *a, const struct jobs_job *job,
+                                              const struct jobs_task *task) {
     struct jobs_task_record record = task->record;
     if (record.phase != JOBS_PUBLISHING) {
         begin_record(a, &job->job.spec, task, &record);
@@ -71,7 +73,7 @@ static void claim(void *ctx, struct jobs_job *job, struct jobs_task *task) {
     struct jobs_attempt *attempt = jobs_attempt_new(a, job, task);
     struct jobs_txn txn;
     if (attempt) {
-        const struct jobs_task_record record = claimed(a, job, task);
+        const struct jobs_task_record record = claimed_record(a, job, task);
         jobs_txn_task(&txn, a, job, task, &record);
         require_wanted(&txn, job);
         jobs_slot_send(a, &attempt->slot, &txn);
@@ -97,8 +99,8 @@ void jobs_step_claims(struct jobs_agent *a) {
 static bool is_being_claimed(const struct jobs_agent *a, const struct jobs_job *job, uint64_t task) {
     const struct jobs_attempt *attempt;
     TAILQ_FOREACH(attempt, &a->attempts, link) {
-        if ((attempt->start.task == task || (attempt->has_next && attempt->next == task)) &&
-            strcmp(attempt->job, job->name) == 0) {
+        const bool has_number = attempt->start.task == task || (attempt->has_next && attempt->next == task);
+        if (has_number && strcmp(attempt->job, job->name) == 0) {
             return true;
         }
     }
@@ -110,10 +112,10 @@ static const struct jobs_task *find_next(const struct jobs_agent *a, const struc
     uint64_t classes = 1;
     uint64_t own = 0;
     uint64_t left = LOOKAHEAD * job->counts[JOBS_RUNNING];
-    JOBS_EACH(struct jobs_member, m, a->pool.members) {
-        if (m == a->self) {
+    JOBS_EACH(struct jobs_member, member, a->pool.members) {
+        if (member == a->self) {
             own = classes - 1;
-        } else if (jobs_is_eligible(job, m, NULL)) {
+        } else if (jobs_is_eligible(job, member, NULL)) {
             classes++;
         }
     }
@@ -145,9 +147,10 @@ void jobs_claim_next(struct jobs_agent *a, struct jobs_attempt *attempt, const s
     if (!jobs_is_eligible(job, a->self, NULL) || jobs_is_outranked(&a->pool, job, a->self)) {
         return;
     }
+
     const struct jobs_task *task = find_next(a, job);
     if (task && may_start(a, job, task)) {
-        const struct jobs_task_record record = claimed(a, job, task);
+        const struct jobs_task_record record = claimed_record(a, job, task);
         const struct jobs_path key = jobs_task_key(job->name, task->number);
         attempt->has_next = true;
         attempt->next = task->number;

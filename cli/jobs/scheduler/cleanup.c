@@ -21,14 +21,14 @@ struct jobs_purge {
 };
 
 static struct client_op *remove_file(struct jobs_purge *p, struct client_text name) {
-    struct client_message m = {.kind = CLIENT_RM, .u.put = {.name = name, .removal = CLIENT_RM_NOW}};
+    struct client_message request = {.kind = CLIENT_RM, .u.put = {.name = name, .removal = CLIENT_RM_NOW}};
     char to[2 * sizeof(p->to)];
     if (p->to[0] != '\0' && name.size >= p->from_size) {
         (void)snprintf(to, sizeof(to), "%s%.*s", p->to, (int)(name.size - p->from_size), name.bytes + p->from_size);
-        m = (struct client_message){.kind = CLIENT_COPY,
-                                    .u.copy = {.from = name, .to = client_text_of(to), .moves = true}};
+        request = (struct client_message){.kind = CLIENT_COPY,
+                                          .u.copy = {.from = name, .to = client_text_of(to), .moves = true}};
     }
-    return client_file_request(p->op.client, &p->op, &m, NULL);
+    return client_file_request(p->op.client, &p->op, &request, NULL);
 }
 
 /* Returns NULL if no further name is available now. */
@@ -38,12 +38,14 @@ static struct client_op *remove_next(struct jobs_purge *p) {
         return NULL;
     }
     const int rc = client_list_next(p->list, &listed);
-    if (rc == 0 &&
-        (p->before.text[0] == '\0' || client_name_order(listed.entry.name, client_text_of(p->before.text)) < 0)) {
+    const bool is_selected = rc == 0 && (p->before.text[0] == '\0' ||
+                                         client_name_order(listed.entry.name, client_text_of(p->before.text)) < 0);
+    if (is_selected) {
         struct client_op *removal = NULL;
         jobs_replace(&p->op, &removal, remove_file(p, listed.entry.name));
         return removal;
     }
+
     if (rc < 0) {
         client_op_fail_as(&p->op, p->list);
     } else if (rc != CLIENT_PENDING) {
@@ -129,6 +131,7 @@ static void erase_step(struct client_op *op) {
     if (!jobs_await(op, e->request)) {
         return;
     }
+
     if (e->state == ERASE_SPEC && !client_txn_response(e->request, NULL)->held) {
         client_op_fail(op, ERR_PRECONDITION, "job %s was changed during its removal; retry", e->name);
     } else if (e->state == ERASE_SPEC) {

@@ -25,34 +25,36 @@ struct jobs_control {
     bool erases;       /* the request is the removal itself */
 };
 
-static void send_txn(struct jobs_control *k, struct jobs_txn *txn) {
-    jobs_replace(&k->op, &k->request, jobs_txn_send(txn, &k->op, k->pool.space.text));
+static void send_txn(struct jobs_control *c, struct jobs_txn *txn) {
+    jobs_replace(&c->op, &c->request, jobs_txn_send(txn, &c->op, c->pool.space.text));
 }
 
-static void request_stop(struct jobs_control *k, const struct jobs_job *job) {
+static void request_stop(struct jobs_control *c, const struct jobs_job *job) {
     struct jobs_txn txn;
     jobs_txn_init(&txn);
     jobs_txn_if(&txn, jobs_key(job->name, "spec"), job->revision);
     jobs_txn_put(&txn, jobs_key(job->name, "stop"), NULL, NULL, 0);
-    send_txn(k, &txn);
+    send_txn(c, &txn);
 }
 
-static void remove_job(struct jobs_control *k, const struct jobs_job *job) {
+static void remove_job(struct jobs_control *c, const struct jobs_job *job) {
     if (job->finished) {
-        k->erases = true;
-        jobs_replace(&k->op, &k->request, jobs_erase(&k->op, &k->pool, job));
+        c->erases = true;
+        jobs_replace(&c->op, &c->request, jobs_erase(&c->op, &c->pool, job));
     } else if (!job->stopped) {
-        request_stop(k, job);
+        request_stop(c, job);
     }
 }
 
-static const char *move_refusal(const struct jobs_control *k, const struct jobs_job *job, const struct jobs_task *task,
+static const char *move_refusal(const struct jobs_control *c, const struct jobs_job *job, const struct jobs_task *task,
                                 char reason[JOBS_REASON_SIZE]) {
-    const struct jobs_member *to = jobs_find_member(&k->pool, k->to);
+    const struct jobs_member *to = jobs_find_member(&c->pool, c->to);
     if (task->phase != JOBS_RUNNING || job->stopped) {
         return "it is not running";
     }
-    if (job->job.spec.targets.size > 0 || (!job->job.spec.movable && !jobs_may_repeat(&job->job.spec))) {
+
+    const bool runs_once = !job->job.spec.movable && !jobs_may_repeat(&job->job.spec);
+    if (job->job.spec.targets.size > 0 || runs_once) {
         return "it must not start twice, or belongs to its agent; submit it with --movable or --tries";
     }
     if (task->record.move >= JOBS_MOVE_STOPPING) {
@@ -64,51 +66,54 @@ static const char *move_refusal(const struct jobs_control *k, const struct jobs_
     if (to) {
         return jobs_fits(job, to, reason) ? NULL : reason;
     }
-    if (!jobs_has_destination(&k->pool, job, task, false)) {
+    if (!jobs_has_destination(&c->pool, job, task, false)) {
         return "no other agent fits; see 'shoal job show'";
     }
     return NULL;
 }
 
-static void request_move(struct jobs_control *k, const struct jobs_job *job) {
-    const struct jobs_task *task = jobs_find_task(job, k->task);
+static void request_move(struct jobs_control *c, const struct jobs_job *job) {
+    const struct jobs_task *task = jobs_find_task(job, c->task);
     char reason[JOBS_REASON_SIZE];
     if (!task) {
-        client_op_fail(&k->op, ERR_NOT_FOUND, "job %s has no open task %" PRIu64, k->name, k->task);
+        client_op_fail(&c->op, ERR_NOT_FOUND, "job %s has no open task %" PRIu64, c->name, c->task);
         return;
     }
-    if (k->to[0] != '\0' && !jobs_find_member(&k->pool, k->to)) {
-        client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", k->pool.name, k->to);
+    if (c->to[0] != '\0' && !jobs_find_member(&c->pool, c->to)) {
+        client_op_fail(&c->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", c->pool.name, c->to);
         return;
     }
 
-    const char *refusal = move_refusal(k, job, task, reason);
+    const char *refusal = move_refusal(c, job, task, reason);
     if (refusal) {
-        client_op_fail(&k->op, ERR_PRECONDITION, "cannot move task %" PRIu64 " of job %s%s%s: %s", k->task, k->name,
-                       k->to[0] != '\0' ? " to agent " : "", k->to, refusal);
+        client_op_fail(&c->op, ERR_PRECONDITION, "cannot move task %" PRIu64 " of job %s%s%s: %s", c->task, c->name,
+                       c->to[0] != '\0' ? " to agent " : "", c->to, refusal);
         return;
     }
+
     struct jobs_task_record record = task->record;
     struct jobs_txn txn;
     record.move = JOBS_MOVE_REQUESTED;
-    memcpy(record.preferred, k->to, sizeof(record.preferred));
+    memcpy(record.preferred, c->to, sizeof(record.preferred));
     jobs_txn_init(&txn);
-    jobs_txn_if(&txn, jobs_task_key(k->name, k->task), task->revision);
-    jobs_txn_put(&txn, jobs_task_key(k->name, k->task), &jobs_task_schema, &record, 0);
-    send_txn(k, &txn);
+    jobs_txn_if(&txn, jobs_task_key(c->name, c->task), task->revision);
+    jobs_txn_put(&txn, jobs_task_key(c->name, c->task), &jobs_task_schema, &record, 0);
+    send_txn(c, &txn);
 }
 
 /* Whether every agent that would accept the job accepts the signer's request too. */
-static bool has_trusted_signer(const struct jobs_control *k, const struct jobs_job *job) {
-    if (!k->has_signer) {
+static bool has_trusted_signer(const struct jobs_control *c, const struct jobs_job *job) {
+    if (!c->has_signer) {
         return false;
     }
-    bool is_known = memcmp(k->signer.public_key, job->job.key, sizeof(job->job.key)) == 0;
-    JOBS_EACH(struct jobs_member, m, k->pool.members) {
-        if (!jobs_is_trusted(&m->record, job->job.key) || !jobs_is_selected(&job->job.spec, m->name, &m->record)) {
+
+    bool is_known = memcmp(c->signer.public_key, job->job.key, sizeof(job->job.key)) == 0;
+    JOBS_EACH(struct jobs_member, member, c->pool.members) {
+        if (!jobs_is_trusted(&member->record, job->job.key) ||
+            !jobs_is_selected(&job->job.spec, member->name, &member->record)) {
             continue;
         }
-        if (!jobs_is_trusted(&m->record, k->signer.public_key)) {
+        if (!jobs_is_trusted(&member->record, c->signer.public_key)) {
             return false;
         }
         is_known = true;
@@ -117,28 +122,29 @@ static bool has_trusted_signer(const struct jobs_control *k, const struct jobs_j
 }
 
 /* Without a key or the job's consent, the node decides by the client's rights. */
-static void put_request(const struct jobs_control *k, const struct jobs_job *job, struct jobs_txn *txn) {
-    struct jobs_request_record record = {.restarts = k->action == JOBS_RESTART};
+static void put_request(const struct jobs_control *c, const struct jobs_job *job, struct jobs_txn *txn) {
+    struct jobs_request_record record = {.restarts = c->action == JOBS_RESTART};
     const char *leaf = JOBS_REQUEST_LEAF;
-    if (has_trusted_signer(k, job)) {
-        jobs_request_sign(&record, &job->job, k->pool.revision + 1, &k->signer);
+    if (has_trusted_signer(c, job)) {
+        jobs_request_sign(&record, &job->job, c->pool.revision + 1, &c->signer);
     } else if (!jobs_allows_any_request(&job->job.spec)) {
         leaf = JOBS_APPROVAL_LEAF;
     }
-    jobs_txn_put(txn, jobs_key(k->name, leaf), &jobs_request_schema, &record, 0);
+    jobs_txn_put(txn, jobs_key(c->name, leaf), &jobs_request_schema, &record, 0);
 }
 
 /* The run prefers an agent that accepts it, because an older one knows only runs with a tick. */
-static void request_run(struct jobs_control *k, const struct jobs_job *job) {
+static void request_run(struct jobs_control *c, const struct jobs_job *job) {
     struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
     struct jobs_progress progress = job->progress;
     bool has_agent = false, has_older_agent = false;
     struct jobs_txn txn;
-    JOBS_EACH(struct jobs_member, m, k->pool.members) {
-        const bool is_eligible = jobs_is_eligible(job, m, NULL);
-        const bool accepts = is_eligible && jobs_strings_contain(m->record.features, JOBS_FEATURE_0_4);
-        if (accepts && (!has_agent || jobs_fits(job, m, NULL))) {
-            memcpy(run.preferred, m->name, sizeof(run.preferred));
+
+    JOBS_EACH(struct jobs_member, member, c->pool.members) {
+        const bool is_eligible = jobs_is_eligible(job, member, NULL);
+        const bool accepts = is_eligible && jobs_strings_contain(member->record.features, JOBS_FEATURE_0_4);
+        if (accepts && (!has_agent || jobs_fits(job, member, NULL))) {
+            memcpy(run.preferred, member->name, sizeof(run.preferred));
         }
         has_agent |= accepts;
         has_older_agent |= is_eligible && !accepts;
@@ -150,172 +156,180 @@ static void request_run(struct jobs_control *k, const struct jobs_job *job) {
         } else if (has_older_agent) {
             cause = "that needs an agent of release 0.4.0 or later";
         }
-        client_op_fail(&k->op, ERR_PRECONDITION, "cannot run job %s now: %s; see 'shoal job show %s'", k->name, cause,
-                       k->name);
+        client_op_fail(&c->op, ERR_PRECONDITION, "cannot run job %s now: %s; see 'shoal job show %s'", c->name, cause,
+                       c->name);
         return;
     }
+
     if (!has_older_agent) {
         run.preferred[0] = '\0';
     }
 
     jobs_txn_init(&txn);
     jobs_txn_if_job(&txn, job);
-    jobs_txn_put(&txn, jobs_task_key(k->name, progress.opened++), &jobs_task_schema, &run, 0);
-    jobs_txn_put(&txn, jobs_key(k->name, "progress"), &jobs_progress_schema, &progress, 0);
-    put_request(k, job, &txn);
-    send_txn(k, &txn);
+    jobs_txn_put(&txn, jobs_task_key(c->name, progress.opened), &jobs_task_schema, &run, 0);
+    progress.opened++;
+    jobs_txn_put(&txn, jobs_key(c->name, "progress"), &jobs_progress_schema, &progress, 0);
+    put_request(c, job, &txn);
+    send_txn(c, &txn);
 }
 
 /* Agents replace outdated instances one at a time, so a restart only has to mark them. */
-static void request_restart(struct jobs_control *k, const struct jobs_job *job) {
+static void request_restart(struct jobs_control *c, const struct jobs_job *job) {
     struct jobs_txn txn;
     uint32_t count = 0;
+
     jobs_txn_init(&txn);
-    jobs_txn_if(&txn, jobs_key(k->name, "spec"), job->revision);
-    k->resumes = 0;
+    jobs_txn_if(&txn, jobs_key(c->name, "spec"), job->revision);
+    c->resumes = 0;
     JOBS_EACH(struct jobs_task, task, job->tasks) {
         struct jobs_task_record record = task->record;
-        if (task->number < k->task || task->number >= job->job.spec.count) {
+        if (task->number < c->task || task->number >= job->job.spec.count) {
             continue;
         }
-        if (count++ == RESTARTS_PER_TXN) {
-            k->resumes = task->number;
+        if (count == RESTARTS_PER_TXN) {
+            c->resumes = task->number;
             break;
         }
+        count++;
         record.generation = 0;
-        jobs_txn_if(&txn, jobs_task_key(k->name, task->number), task->revision);
-        jobs_txn_put(&txn, jobs_task_key(k->name, task->number), &jobs_task_schema, &record, 0);
+        jobs_txn_if(&txn, jobs_task_key(c->name, task->number), task->revision);
+        jobs_txn_put(&txn, jobs_task_key(c->name, task->number), &jobs_task_schema, &record, 0);
     }
-    put_request(k, job, &txn);
-    send_txn(k, &txn);
+    put_request(c, job, &txn);
+    send_txn(c, &txn);
 }
 
-static void request_start(struct jobs_control *k, const struct jobs_job *job) {
-    const bool restarts = k->action == JOBS_RESTART;
+static void request_start(struct jobs_control *c, const struct jobs_job *job) {
+    const bool restarts = c->action == JOBS_RESTART;
     if (restarts && job->job.spec.kind != JOBS_SERVICE) {
-        client_op_fail(&k->op, ERR_PRECONDITION, "job %s is no service, so it cannot be restarted", k->name);
+        client_op_fail(&c->op, ERR_PRECONDITION, "job %s is no service, so it cannot be restarted", c->name);
     } else if (!restarts && job->job.spec.kind != JOBS_PERIODIC) {
-        client_op_fail(&k->op, ERR_PRECONDITION, "job %s has no schedule, so it cannot be run", k->name);
+        client_op_fail(&c->op, ERR_PRECONDITION, "job %s has no schedule, so it cannot be run", c->name);
     } else if (job->stopped) {
-        client_op_fail(&k->op, ERR_PRECONDITION, "job %s is stopped; resume it with 'shoal job add'", k->name);
+        client_op_fail(&c->op, ERR_PRECONDITION, "job %s is stopped; resume it with 'shoal job add'", c->name);
     } else if (restarts) {
-        request_restart(k, job);
+        request_restart(c, job);
     } else {
-        request_run(k, job);
+        request_run(c, job);
     }
 }
 
-static void request_drain(struct jobs_control *k) {
+static void request_drain(struct jobs_control *c) {
     struct jobs_txn txn;
-    if (!jobs_table_find(&k->pool.members, k->name)) {
-        client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", k->pool.name, k->name);
+    if (!jobs_table_find(&c->pool.members, c->name)) {
+        client_op_fail(&c->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", c->pool.name, c->name);
         return;
     }
     jobs_txn_init(&txn);
-    if (k->drain.drain == JOBS_DRAIN_NONE) {
-        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_path("drain/%s", k->name), NULL);
+    if (c->drain.drain == JOBS_DRAIN_NONE) {
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_path("drain/%s", c->name), NULL);
     } else {
-        jobs_txn_put(&txn, jobs_path("drain/%s", k->name), &jobs_drain_schema, &k->drain, 0);
+        jobs_txn_put(&txn, jobs_path("drain/%s", c->name), &jobs_drain_schema, &c->drain, 0);
     }
-    send_txn(k, &txn);
+    send_txn(c, &txn);
 }
 
-static void decide(struct jobs_control *k) {
-    const struct jobs_job *job = jobs_table_find(&k->pool.jobs, k->name);
-    if (k->action == JOBS_DRAIN) {
-        request_drain(k);
-    } else if (k->action == JOBS_REMOVE && job) {
-        remove_job(k, job);
-    } else if (k->action == JOBS_REMOVE && k->revision != 0) {
-        client_op_finish(&k->op);
+static void decide(struct jobs_control *c) {
+    const struct jobs_job *job = jobs_table_find(&c->pool.jobs, c->name);
+    if (c->action == JOBS_DRAIN) {
+        request_drain(c);
+    } else if (c->action == JOBS_REMOVE && job) {
+        remove_job(c, job);
+    } else if (c->action == JOBS_REMOVE && c->revision != 0) {
+        client_op_finish(&c->op);
     } else if (!job || !job->readable) {
-        client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no job %s; see 'shoal job ls'", k->pool.name, k->name);
-    } else if (k->action == JOBS_STOP) {
-        request_stop(k, job);
-    } else if (k->action == JOBS_MOVE) {
-        request_move(k, job);
+        client_op_fail(&c->op, ERR_NOT_FOUND, "pool %s has no job %s; see 'shoal job ls'", c->pool.name, c->name);
+    } else if (c->action == JOBS_STOP) {
+        request_stop(c, job);
+    } else if (c->action == JOBS_MOVE) {
+        request_move(c, job);
     } else {
-        request_start(k, job);
+        request_start(c, job);
     }
 }
 
 /* Returns whether the request has ended, and the action must be decided again. */
-static bool take_response(struct jobs_control *k) {
-    if (k->erases && k->request->status == ERR_PRECONDITION) {
-        k->revision++;
+static bool take_response(struct jobs_control *c) {
+    if (c->erases && c->request->status == ERR_PRECONDITION) {
+        c->revision++;
         return true;
     }
-    if (!jobs_await(&k->op, k->request)) {
+    if (!jobs_await(&c->op, c->request)) {
         return false;
     }
-    if (k->erases) {
-        client_op_finish(&k->op);
+    if (c->erases) {
+        client_op_finish(&c->op);
         return false;
     }
 
-    const struct space_response *response = client_txn_response(k->request, NULL);
-    if (k->action != JOBS_REMOVE && response->held && k->resumes == 0) {
-        client_op_finish(&k->op);
+    const struct space_response *response = client_txn_response(c->request, NULL);
+    if (c->action != JOBS_REMOVE && response->held && c->resumes == 0) {
+        client_op_finish(&c->op);
         return false;
     }
     if (response->held) {
-        k->task = k->resumes;
+        c->task = c->resumes;
     }
-    k->revision = response->revision;
+    c->revision = response->revision;
     return true;
 }
 
 static void control_step(struct client_op *op) {
-    struct jobs_control *k = (struct jobs_control *)op;
-    const int rc = jobs_pool_update(&k->pool, op);
+    struct jobs_control *c = (struct jobs_control *)op;
+    const int rc = jobs_pool_update(&c->pool, op);
     if (rc < 0) {
-        client_op_fail_as(op, rc == ERR_NOMEM ? NULL : k->pool.watch);
+        client_op_fail_as(op, rc == ERR_NOMEM ? NULL : c->pool.watch);
         return;
     }
-    if (k->request && !take_response(k)) {
-        return;
+
+    if (c->request) {
+        if (!take_response(c)) {
+            return;
+        }
     }
-    client_op_free(k->request);
-    k->request = NULL;
-    k->erases = false;
-    if (k->pool.complete && k->pool.revision >= k->revision) {
-        decide(k);
-        if (k->request) {
-            k->revision = k->pool.revision;
+    client_op_free(c->request);
+    c->request = NULL;
+    c->erases = false;
+    if (c->pool.complete && c->pool.revision >= c->revision) {
+        decide(c);
+        if (c->request) {
+            c->revision = c->pool.revision;
         }
     }
 }
 
 static void control_release(struct client_op *op) {
-    struct jobs_control *k = (struct jobs_control *)op;
-    identity_release(&k->signer);
-    jobs_pool_release(&k->pool);
+    struct jobs_control *c = (struct jobs_control *)op;
+    identity_release(&c->signer);
+    jobs_pool_release(&c->pool);
 }
 
 struct client_op *jobs_control(struct client *client, struct client_op *parent,
                                const struct jobs_control_params *params) {
     static const struct client_op_type type = {.step = control_step, .release = control_release};
-    struct jobs_control *k = client_op_new(client, parent, &type, sizeof(*k));
-    if (!k) {
+    struct jobs_control *c = client_op_new(client, parent, &type, sizeof(*c));
+    if (!c) {
         return NULL;
     }
-    if (!jobs_pool_init(&k->pool, &k->op, params->pool)) {
-        return &k->op;
-    }
-    if (!jobs_name_is_valid(params->name) || (params->to && !jobs_name_is_valid(params->to))) {
-        client_op_fail(&k->op, ERR_INVALID, "invalid name of a job or an agent: " JOBS_NAME_RULE);
-    } else if ((unsigned)params->drain >= JOBS_DRAINS) {
-        client_op_fail(&k->op, ERR_INVALID, "agent %s: the kind of drain is unknown", params->name);
-    }
-    if (params->signer) {
-        k->signer = *params->signer;
-        k->has_signer = true;
+    if (!jobs_pool_init(&c->pool, &c->op, params->pool)) {
+        return &c->op;
     }
 
-    k->action = params->action;
-    jobs_copy_text(k->name, sizeof(k->name), params->name);
-    jobs_copy_text(k->to, sizeof(k->to), params->to);
-    k->task = params->action == JOBS_MOVE ? params->task : 0;
-    k->drain.drain = (uint8_t)params->drain;
-    return &k->op;
+    if (!jobs_name_is_valid(params->name) || (params->to && !jobs_name_is_valid(params->to))) {
+        client_op_fail(&c->op, ERR_INVALID, "invalid name of a job or an agent: " JOBS_NAME_RULE);
+    } else if ((unsigned)params->drain >= JOBS_DRAINS) {
+        client_op_fail(&c->op, ERR_INVALID, "agent %s: the kind of drain is unknown", params->name);
+    }
+    if (params->signer) {
+        c->signer = *params->signer;
+        c->has_signer = true;
+    }
+
+    c->action = params->action;
+    jobs_copy_text(c->name, sizeof(c->name), params->name);
+    jobs_copy_text(c->to, sizeof(c->to), params->to);
+    c->task = params->action == JOBS_MOVE ? params->task : 0;
+    c->drain.drain = (uint8_t)params->drain;
+    return &c->op;
 }

@@ -36,6 +36,7 @@ static enum jobs_phase unclaimed_phase(const struct jobs_pool *pool, const struc
                                        const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_task_record *record = &task->record;
+
     if (record->phase == JOBS_RUNNING && !survives_loss(spec, record)) {
         return JOBS_LOST;
     }
@@ -54,6 +55,7 @@ static enum jobs_phase unclaimed_phase(const struct jobs_pool *pool, const struc
 static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
     const struct jobs_spec *spec = &job->job.spec;
+
     if (record->phase == JOBS_RUNNING || record->phase == JOBS_PUBLISHING) {
         task->holder = live_agent(pool, record);
     } else {
@@ -66,7 +68,9 @@ static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, stru
     }
     if (task->holder) {
         task->holder->attempts++;
-        job->moving += record->move >= JOBS_MOVE_STOPPING;
+        if (record->move >= JOBS_MOVE_STOPPING) {
+            job->moving++;
+        }
     }
     if (task->holder && task->phase == JOBS_RUNNING) {
         add_resources(&task->holder->reserved, record->reserves);
@@ -85,14 +89,22 @@ static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, stru
     if (spec->kind != JOBS_SERVICE || task->number < spec->count || task->holder) {
         job->counts[task->phase]++;
     }
+
     task->is_held = task->phase == JOBS_WAITING && job->running_max != 0 && job->open >= job->running_max;
-    job->open += task->phase < JOBS_SUCCEEDED;
-    job->claimable += jobs_is_claimable(job, task) || task->is_held;
+    if (task->phase < JOBS_SUCCEEDED) {
+        job->open++;
+    }
+    if (jobs_is_claimable(job, task) || task->is_held) {
+        job->claimable++;
+    }
 }
 
 bool jobs_has_unopened(const struct jobs_job *job) {
-    return job->progress.opened < job->job.spec.count && !job->stopped && !job->progress.expired &&
-           job->counts[JOBS_FAILED] + job->counts[JOBS_LOST] < JOBS_FAILURES_MAX;
+    if (job->stopped || job->progress.expired) {
+        return false;
+    }
+    const uint64_t failures = job->counts[JOBS_FAILED] + job->counts[JOBS_LOST];
+    return job->progress.opened < job->job.spec.count && failures < JOBS_FAILURES_MAX;
 }
 
 static void derive_job(const struct jobs_pool *pool, struct jobs_job *job, uint64_t now_ms) {
@@ -104,6 +116,8 @@ static void derive_job(const struct jobs_pool *pool, struct jobs_job *job, uint6
     JOBS_EACH(struct jobs_task, task, job->tasks) {
         derive_task(pool, job, task);
     }
+
+    /* A large batch keeps no record of a task that has succeeded. */
     if (spec->kind == JOBS_BATCH && opened > job->tasks.count) {
         job->counts[JOBS_SUCCEEDED] += opened - job->tasks.count;
     }
@@ -116,9 +130,9 @@ static void derive_job(const struct jobs_pool *pool, struct jobs_job *job, uint6
 }
 
 void jobs_pool_derive(struct jobs_pool *pool, uint64_t now_ms) {
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        m->reserved = m->steady = (struct jobs_resources){0};
-        m->attempts = 0;
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        member->reserved = member->steady = (struct jobs_resources){0};
+        member->attempts = 0;
     }
     JOBS_EACH(struct jobs_job, job, pool->jobs) {
         if (!job->finished || job->has_changed) {

@@ -1,3 +1,4 @@
+/* An agent's memory of the jobs that it has admitted, against replays. The driver stores it as a log of records. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,15 +25,15 @@ static bool is_torn_end(struct space_bytes log, size_t offset) {
 }
 
 int jobs_marks_init(struct jobs_marks *marks, struct space_bytes log) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     *marks = (struct jobs_marks){.replaces = log.size > 0};
     buf_init(&marks->unsaved, SIZE_MAX);
-    cbor_reader_init(&r, log.bytes, log.size);
-    while (r.offset < log.size) {
-        const size_t start = r.offset;
+    cbor_reader_init(&reader, log.bytes, log.size);
+    while (reader.offset < log.size) {
+        const size_t start = reader.offset;
         struct jobs_mark record = {0};
-        schema_get_array(&mark_schema, &r, &record);
-        if (r.error) {
+        schema_get_array(&mark_schema, &reader, &record);
+        if (reader.error) {
             return is_torn_end(log, start) ? 0 : ERR_CORRUPT;
         }
         struct jobs_mark *mark = jobs_table_add(&marks->table, record.name, sizeof(*mark));
@@ -52,9 +53,9 @@ void jobs_marks_release(struct jobs_marks *marks) {
 void jobs_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]) {
     const struct digest_part parts[] = {
         {spec->swarm, sizeof(spec->swarm)}, {spec->pool, strlen(spec->pool)}, {spec->name, strlen(spec->name)}};
-    struct digest d;
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
-    hex_encode(d.bytes, NAME_BYTES, out);
+    struct digest digest;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    hex_encode(digest.bytes, NAME_BYTES, out);
 }
 
 void jobs_request_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]) {
@@ -96,7 +97,8 @@ const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *s
     }
 
     const uint64_t expires_ms = spec->movable ? 0 : spec->expires_ms;
-    if (expires_ms == 0 || is_new || (mark->expires_ms != 0 && expires_ms > mark->expires_ms)) {
+    const bool expires_later = mark->expires_ms != 0 && expires_ms > mark->expires_ms;
+    if (expires_ms == 0 || is_new || expires_later) {
         mark->expires_ms = expires_ms;
     }
     mark->generation = spec->generation;
@@ -110,10 +112,13 @@ const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *s
 static void rewrite(struct jobs_marks *marks, uint64_t wall_ms) {
     struct jobs_table *t = &marks->table;
     size_t kept = 0;
+
     buf_clear(&marks->unsaved);
     for (size_t i = 0; i < t->count; i++) {
         struct jobs_mark *mark = t->entries[i];
-        if (mark->expires_ms != 0 && wall_ms > mark->expires_ms && wall_ms - mark->expires_ms > KEEP_MS) {
+        const bool is_obsolete =
+            mark->expires_ms != 0 && wall_ms > mark->expires_ms && wall_ms - mark->expires_ms > KEEP_MS;
+        if (is_obsolete) {
             free(mark);
         } else {
             t->entries[kept++] = mark;

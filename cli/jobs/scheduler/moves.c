@@ -13,10 +13,16 @@ enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job
     const struct jobs_spec *spec = &job->job.spec;
     const bool is_service = spec->kind == JOBS_SERVICE;
     const bool is_surplus = is_service && task->number >= spec->count;
-    if (job->stopped ||
-        (is_surplus && (!task->record.ready || a->record.leaving || jobs_others_are_ready(a, job, task, true)))) {
+    if (job->stopped) {
         return JOBS_STOP_REQUESTED;
     }
+    if (is_surplus) {
+        const bool can_serve = task->record.ready && !a->record.leaving;
+        if (!can_serve || jobs_others_are_ready(a, job, task, true)) {
+            return JOBS_STOP_REQUESTED;
+        }
+    }
+
     if (task->record.move == JOBS_MOVE_STOPPING) {
         if (task->record.generation != spec->generation) {
             return JOBS_STOP_UPDATE;
@@ -46,8 +52,12 @@ static const struct jobs_member *balance_target(struct jobs_agent *a, const stru
     if (!job->job.spec.movable) {
         return NULL;
     }
+
     const struct jobs_member *to = jobs_balance_target(&a->pool, job, task);
-    if (!to || !jobs_is_due(a, attempt->started_ms + a->balance_ms)) {
+    if (!to) {
+        return NULL;
+    }
+    if (!jobs_is_due(a, attempt->started_ms + a->balance_ms)) {
         return NULL;
     }
     if (!jobs_is_due(a, to->seen_ms + a->balance_ms)) {
@@ -90,6 +100,7 @@ static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt 
     if (is_service && (record->ready || to) && !jobs_others_are_ready(a, job, task, false)) {
         return record->move;
     }
+
     if (to) {
         memcpy(record->preferred, to->name, sizeof(record->preferred));
     }
@@ -101,6 +112,7 @@ void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *attempt, cons
     struct jobs_task_record record = task->record;
     struct jobs_txn txn;
     const bool restarts = record.generation == 0 && jobs_requested_at(a, job) > attempt->start.token;
+
     /* After a rollback or an unauthorized restart, an instance that was never replaced is up to date again. */
     const bool is_restored = job->job.spec.kind == JOBS_SERVICE && !restarts &&
                              record.generation != job->job.spec.generation && jobs_is_current(attempt, job);

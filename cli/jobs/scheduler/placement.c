@@ -1,3 +1,4 @@
+/* Decides which agent should take a task. Every agent computes the same ranking from its view of the pool. */
 #include "cli/jobs/scheduler/placement.h"
 
 #include <inttypes.h>
@@ -15,6 +16,7 @@
 #define MIB ((uint64_t)1024 * 1024)
 
 enum { IN_ZONE, ON_HOST, ON_AGENT };
+enum { PRIORITY_SERVICE, PRIORITY_COMMAND, PRIORITY_LIST, PRIORITIES };
 
 /* ---- fitting ---------------------------------------------------------------------------------------------------- */
 
@@ -75,6 +77,7 @@ static bool has_space(const struct jobs_member *member, struct jobs_resources us
 bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *member, char reason[JOBS_REASON_SIZE]) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_refusal *refusal = jobs_table_find(&job->refusals, member->name);
+
     if (member->lease == 0) {
         return refuse(reason, "it is not running");
     }
@@ -108,14 +111,16 @@ bool jobs_fits(const struct jobs_job *job, const struct jobs_member *member, cha
 
 bool jobs_has_destination(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task,
                           bool may_stay) {
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        struct jobs_resources used = m->reserved;
-        if (m == task->holder) {
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        struct jobs_resources used = member->reserved;
+        if (member == task->holder) {
             used.cpu_milli = unused(used.cpu_milli, task->record.reserves.cpu_milli);
             used.memory_bytes = unused(used.memory_bytes, task->record.reserves.memory_bytes);
         }
-        if ((m != task->holder || may_stay) && jobs_is_eligible(job, m, NULL) &&
-            has_space(m, used, job->job.spec.reserves, NULL)) {
+        if (member == task->holder && !may_stay) {
+            continue;
+        }
+        if (jobs_is_eligible(job, member, NULL) && has_space(member, used, job->job.spec.reserves, NULL)) {
             return true;
         }
     }
@@ -145,17 +150,23 @@ static uint64_t load_of(const struct jobs_member *member, struct jobs_resources 
 
 static void add_sibling(struct jobs_pool *pool, const struct jobs_member *member) {
     JOBS_EACH(struct jobs_member, m, pool->members) {
-        m->siblings[IN_ZONE] += m->zone_hash == member->zone_hash;
-        m->siblings[ON_HOST] += m->host_hash == member->host_hash;
-        m->siblings[ON_AGENT] += m == member;
+        if (m->zone_hash == member->zone_hash) {
+            m->siblings[IN_ZONE]++;
+        }
+        if (m->host_hash == member->host_hash) {
+            m->siblings[ON_HOST]++;
+        }
+        if (m == member) {
+            m->siblings[ON_AGENT]++;
+        }
     }
 }
 
 /* Sets `eligible` and `siblings` of each agent. An instance that is about to move is no sibling. */
 static void prepare(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *moving) {
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        m->eligible = jobs_is_eligible(job, m, NULL);
-        memset(m->siblings, 0, sizeof(m->siblings));
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        member->eligible = jobs_is_eligible(job, member, NULL);
+        memset(member->siblings, 0, sizeof(member->siblings));
     }
     if (job->job.spec.kind == JOBS_SERVICE) {
         JOBS_EACH(struct jobs_task, task, job->tasks) {
@@ -197,16 +208,21 @@ static bool score(const struct jobs_job *job, const struct jobs_task *task, cons
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_task_record *record = &task->record;
     struct jobs_resources used = sum_of(member->planned, spec->reserves);
+
     if (spec->has_items) {
         used = sum_of(used, member->held_back);
     }
-    if (!member->eligible || member == task->holder || used.cpu_milli > member->record.capacity.cpu_milli ||
+    if (!member->eligible || member == task->holder) {
+        return false;
+    }
+    if (used.cpu_milli > member->record.capacity.cpu_milli ||
         used.memory_bytes > member->record.capacity.memory_bytes) {
         return false;
     }
     if (spec->targets.size > 0 && record->phase != JOBS_PUBLISHING && strcmp(record->agent, member->name) != 0) {
         return false;
     }
+
     *out = (struct jobs_score){{preference_of(record, member), member->siblings[IN_ZONE], member->siblings[ON_HOST],
                                 member->siblings[ON_AGENT], load_of(member, used),
                                 mix(member->hash ^ mix(job->hash + task->number))}};
@@ -227,13 +243,14 @@ static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan
     struct jobs_member *chosen = NULL;
     const bool fits = score(job, task, plan->self, &own);
     uint64_t rank = 0;
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        if (score(job, task, m, &other)) {
+
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        if (score(job, task, member, &other)) {
             if (fits && rank < RANKS_MAX && is_better(&other, &own)) {
                 rank++;
             }
             if (!chosen || is_better(&other, &best)) {
-                chosen = m;
+                chosen = member;
                 best = other;
             }
         }
@@ -267,13 +284,16 @@ uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *ta
 static void hold_back(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_resources needed = job->job.spec.reserves;
     struct jobs_member *best = NULL;
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        const struct jobs_resources steady = sum_of(m->steady, m->held_back);
-        if (m->eligible && m != task->holder && has_space(m, steady, needed, NULL) &&
-            (!best || load_of(m, steady) < load_of(best, sum_of(best->steady, best->held_back)))) {
-            best = m;
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        const struct jobs_resources steady = sum_of(member->steady, member->held_back);
+        if (!member->eligible || member == task->holder || !has_space(member, steady, needed, NULL)) {
+            continue;
+        }
+        if (!best || load_of(member, steady) < load_of(best, sum_of(best->steady, best->held_back))) {
+            best = member;
         }
     }
+
     if (best) {
         best->held_back = sum_of(best->held_back, needed);
     }
@@ -293,6 +313,7 @@ static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs
         if (!member && spec->has_items) {
             return; /* the pool is full for all its tasks */
         }
+
         if (!member && spec->kind == JOBS_SERVICE) {
             hold_back(pool, job, task);
         }
@@ -312,12 +333,12 @@ static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs
 /* Services and single commands go first, so that a long list does not starve them. */
 static int priority_of(const struct jobs_job *job) {
     if (job->job.spec.kind == JOBS_SERVICE) {
-        return 0;
+        return PRIORITY_SERVICE;
     }
     if (job->job.spec.has_items) {
-        return 2;
+        return PRIORITY_LIST;
     }
-    return 1;
+    return PRIORITY_COMMAND;
 }
 
 void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
@@ -329,16 +350,16 @@ void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
         return;
     }
 
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        if (m == plan->self) {
-            m->planned = sum_of(m->reserved, plan->claiming);
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        if (member == plan->self) {
+            member->planned = sum_of(member->reserved, plan->claiming);
         } else {
-            m->planned = m->reserved;
+            member->planned = member->reserved;
         }
-        m->held_back = (struct jobs_resources){0};
+        member->held_back = (struct jobs_resources){0};
     }
 
-    for (int priority = 0; priority <= 2; priority++) {
+    for (int priority = 0; priority < PRIORITIES; priority++) {
         JOBS_EACH(struct jobs_job, job, pool->jobs) {
             if (job->claimable > 0 && priority_of(job) == priority) {
                 plan_job(pool, plan, job);
@@ -349,8 +370,8 @@ void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
 
 bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *member) {
     JOBS_EACH(struct jobs_job, job, pool->jobs) {
-        if (job->claimable > 0 && (priority_of(job) < priority_of(list) || strcmp(job->name, list->name) < 0) &&
-            jobs_is_eligible(job, member, NULL)) {
+        const bool goes_first = priority_of(job) < priority_of(list) || strcmp(job->name, list->name) < 0;
+        if (job->claimable > 0 && goes_first && jobs_is_eligible(job, member, NULL)) {
             return true;
         }
     }
@@ -364,13 +385,17 @@ const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const stru
     const struct jobs_member *from = task->holder;
     const struct jobs_member *best = NULL;
     uint64_t limit = load_of(from, from->steady) * BALANCE_PERCENT / 100;
+
     prepare(pool, job, task);
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        const uint64_t load = load_of(m, sum_of(m->steady, job->job.spec.reserves));
-        if (m != from && m->eligible && load < limit && m->siblings[IN_ZONE] <= from->siblings[IN_ZONE] &&
-            m->siblings[ON_HOST] <= from->siblings[ON_HOST] &&
-            has_space(m, m->reserved, job->job.spec.reserves, NULL)) {
-            best = m;
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        const uint64_t load = load_of(member, sum_of(member->steady, job->job.spec.reserves));
+        const bool keeps_spread = member->siblings[IN_ZONE] <= from->siblings[IN_ZONE] &&
+                                  member->siblings[ON_HOST] <= from->siblings[ON_HOST];
+        if (member == from || !member->eligible) {
+            continue;
+        }
+        if (load < limit && keeps_spread && has_space(member, member->reserved, job->job.spec.reserves, NULL)) {
+            best = member;
             limit = load;
         }
     }
@@ -379,8 +404,8 @@ const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const stru
 
 uint64_t jobs_task_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self) {
     uint64_t rank = 0;
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        if (rank < RANKS_MAX && m->lease != 0 && mix(m->hash ^ job->hash) < mix(self->hash ^ job->hash)) {
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        if (rank < RANKS_MAX && member->lease != 0 && mix(member->hash ^ job->hash) < mix(self->hash ^ job->hash)) {
             rank++;
         }
     }

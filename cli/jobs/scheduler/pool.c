@@ -11,9 +11,9 @@
 #define TASK_DIGITS 12
 
 static uint64_t hash_of(const char *text) {
-    struct digest d;
-    digest_of(text, strlen(text), &d);
-    return get_u64(d.bytes);
+    struct digest digest;
+    digest_of(text, strlen(text), &digest);
+    return get_u64(digest.bytes);
 }
 
 /* Returns 0 for a key that was removed. */
@@ -56,6 +56,7 @@ static int apply_member(struct jobs_pool *pool, const char *name, bool is_drain,
     if (!member) {
         return ERR_NOMEM;
     }
+
     if (is_drain) {
         (void)jobs_record_decode(&jobs_drain_schema, row->value, &record);
         member->drain = row->version != 0 ? record.drain : JOBS_DRAIN_NONE;
@@ -112,13 +113,14 @@ static int apply_spec(struct jobs_job *job, const struct space_row *row) {
     TRY(keep_value(row, &job->bytes));
     job->size = row->value.size;
     job->revision = revision_of(row);
-    job->readable = jobs_signed_decode((struct space_bytes){job->bytes, job->size}, &job->job) == 0 &&
-                    job->revision != 0 && strcmp(job->job.spec.name, job->name) == 0;
+    const int rc = jobs_signed_decode((struct space_bytes){job->bytes, job->size}, &job->job);
+    job->readable = rc == 0 && job->revision != 0 && strcmp(job->job.spec.name, job->name) == 0;
     job->hash = hash_of(job->name);
     job->running_max = 0;
     for (const char *limit = NULL; (limit = jobs_setting(&job->job.spec, "jobs", limit)) != NULL;) {
         job->running_max = strtoull(limit, NULL, 10);
     }
+
     job->halts = jobs_setting(&job->job.spec, "halt", NULL) != NULL;
     job->finished = false;
     clear_admission(job);
@@ -139,6 +141,7 @@ static int apply_task(struct jobs_job *job, const char *name, const struct space
     if (!task) {
         return ERR_NOMEM;
     }
+
     if (jobs_record_decode(&jobs_task_schema, row->value, &task->record) != 0) {
         task->record = (struct jobs_task_record){
             .phase = JOBS_FAILED, .exit_status = -1, .message = "its record is corrupt, or needs a later release"};
@@ -260,6 +263,7 @@ int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_
     if (strcmp(kind, "drain") == 0) {
         return apply_member(pool, name, true, row, now_ms);
     }
+
     if (strcmp(kind, "fault") == 0) {
         apply_fault(jobs_table_find(&pool->members, name), row);
     }
@@ -294,8 +298,8 @@ void jobs_pool_release(struct jobs_pool *pool) {
     JOBS_EACH(struct jobs_job, job, pool->jobs) {
         job_release(job);
     }
-    JOBS_EACH(struct jobs_member, m, pool->members) {
-        free(m->bytes);
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        free(member->bytes);
     }
     jobs_table_release(&pool->jobs);
     jobs_table_release(&pool->members);
@@ -316,9 +320,11 @@ static int apply_batch(struct jobs_pool *pool, const struct space_response *batc
             return ERR_NOMEM;
         }
     }
+
     const bool is_empty = pool->jobs.count == 0 && pool->members.count == 0;
     pool->revision = batch->revision;
-    pool->complete = !(batch->held && batch->more) && (is_empty || batch->revision >= pool->newest_revision);
+    const bool is_listing = batch->held && batch->more;
+    pool->complete = !is_listing && (is_empty || batch->revision >= pool->newest_revision);
     if (batch->revision > pool->newest_revision) {
         pool->newest_revision = batch->revision;
     }
@@ -339,14 +345,15 @@ static int apply_batches(struct jobs_pool *pool, uint64_t now_ms, bool *changed)
 }
 
 int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
-    const struct client_watch_params p = {.space = pool->space.text, .keys.span = SPACE_PREFIX};
+    const struct client_watch_params params = {.space = pool->space.text, .keys.span = SPACE_PREFIX};
     bool changed = false;
     if (!pool->watch) {
-        pool->watch = client_watch(op->client, op, &p);
+        pool->watch = client_watch(op->client, op, &params);
     }
     if (!pool->watch) {
         return ERR_NOMEM;
     }
+
     const int rc = apply_batches(pool, client_now_ms(op->client), &changed);
     if (!changed || !pool->complete) {
         return rc;

@@ -25,7 +25,8 @@ static bool seems_expired(const struct jobs_agent *a, const struct jobs_job *job
 static void read_clock(struct jobs_agent *a, bool is_needed) {
     const struct client_message *m;
     if (a->clock && a->clock->status != CLIENT_PENDING) {
-        const bool has_time = client_file_response(a->clock, &m) == 0 && m->kind == CLIENT_RESULT;
+        const int rc = client_file_response(a->clock, &m);
+        const bool has_time = rc == 0 && m->kind == CLIENT_RESULT;
         const bool is_accurate = has_time && a->now_ms - a->clock_sent_ms < CLOCK_SLOW_MS;
         a->clock_at_ms = a->now_ms + (is_accurate ? CLOCK_EVERY_MS : CLOCK_SLOW_MS);
         if (has_time) {
@@ -49,7 +50,10 @@ static void read_clock(struct jobs_agent *a, bool is_needed) {
 static bool has_come(struct jobs_agent *a, uint64_t at_ms) {
     const uint64_t now_ms = jobs_swarm_time_ms(a);
     const uint64_t wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
-    return a->knows_time && wait_ms < JOBS_DURATION_MAX_MS && jobs_is_due(a, a->now_ms + wait_ms);
+    if (!a->knows_time || wait_ms >= JOBS_DURATION_MAX_MS) {
+        return false;
+    }
+    return jobs_is_due(a, a->now_ms + wait_ms);
 }
 
 /* The clock may have been wrong at the last reading, so each change of a schedule's progress waits for a new one. */
@@ -89,6 +93,7 @@ static void serve_schedule(struct jobs_agent *a, const struct jobs_job *job, str
         remove_oldest_run(a, job, txn);
         return;
     }
+
     if (is_ahead(a, job)) {
         progress.tick_ms = 0;
     }
@@ -126,8 +131,12 @@ static bool has_task(struct jobs_agent *a, const struct jobs_job *job) {
         return job->tasks.count > JOBS_RUNS_KEPT || is_ahead(a, job) ||
                has_come(a, job->progress.generation == spec->generation ? job->next_tick_ms : 0);
     }
-    return has_expired(a, job) ||
-           (jobs_has_unopened(job) && (!spec->has_items || job->claimable < WINDOW_MIN + a->pool.members.count));
+    if (has_expired(a, job)) {
+        return true;
+    }
+
+    const bool is_window_full = spec->has_items && job->claimable >= WINDOW_MIN + a->pool.members.count;
+    return jobs_has_unopened(job) && !is_window_full;
 }
 
 static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
@@ -140,6 +149,7 @@ static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
 static void run_task(struct jobs_agent *a, const struct jobs_job *job) {
     struct jobs_progress progress = job->progress;
     struct jobs_txn txn;
+
     jobs_txn_init(&txn);
     jobs_txn_if_job(&txn, job);
     jobs_txn_if(&txn, jobs_key(job->name, "stop"), 0);
@@ -167,20 +177,26 @@ static bool is_older(const struct jobs_job *job, const struct jobs_job *other) {
 static void remove_history(struct jobs_agent *a) {
     struct jobs_job *oldest = NULL;
     size_t count = 0;
+
     JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
-        if (job->finished && (job->revision == 0 || (job->readable && job->job.spec.kind == JOBS_BATCH))) {
+        const bool is_batch = job->readable && job->job.spec.kind == JOBS_BATCH;
+        if (job->finished && (job->revision == 0 || is_batch)) {
             count++;
             if (!oldest || is_older(job, oldest)) {
                 oldest = job;
             }
         }
     }
-    if (!jobs_slot_is_free(a, &a->erasure) || !oldest || (count <= HISTORY_JOBS && oldest->revision != 0)) {
+    if (!jobs_slot_is_free(a, &a->erasure)) {
+        return;
+    }
+    if (!oldest || (count <= HISTORY_JOBS && oldest->revision != 0)) {
         return;
     }
     if (count <= HISTORY_JOBS_MAX && !jobs_is_due(a, oldest->finished_ms + HISTORY_MIN_MS)) {
         return;
     }
+
     if (has_turn(a, oldest)) {
         a->erasure.revision = a->pool.revision + 1;
         jobs_replace(&a->op, &a->erasure.op, jobs_erase(&a->op, &a->pool, oldest));
@@ -193,18 +209,24 @@ void jobs_step_pool_tasks(struct jobs_agent *a) {
     if (!a->self) {
         return;
     }
+
     JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
         if (job->stopped || job->finished) {
             continue;
         }
+
         needs_clock |= job->job.spec.kind == JOBS_PERIODIC || seems_expired(a, job);
         if (!has_task(a, job)) {
             job->task_ms = 0;
             continue;
         }
-        if (!has_turn(a, job) || !jobs_slot_is_free(a, &a->task)) {
+        if (!has_turn(a, job)) {
             continue;
         }
+        if (!jobs_slot_is_free(a, &a->task)) {
+            continue;
+        }
+
         if (job->job.spec.kind != JOBS_PERIODIC || jobs_has_read_clock_since(a, job->task_ms)) {
             run_task(a, job);
         }

@@ -19,17 +19,18 @@ static void forget_lease(struct jobs_agent *a) {
 }
 
 static void keep_lease(struct jobs_agent *a) {
-    const struct client_keep_alive_params p = {
+    const struct client_keep_alive_params params = {
         .space = a->pool.space.text, .lease = a->lease, .ttl_ms = MIN(a->ttl_ms, RENEW_AS_MS)};
     if (a->keeper && a->keeper->status == ERR_EXPIRED) {
         forget_lease(a);
         return;
     }
+
     if (a->keeper && a->keeper->status < 0) {
         jobs_report_failure(a, a->keeper);
     }
     if (!a->keeper || a->keeper->status < 0) {
-        jobs_replace(&a->op, &a->keeper, client_lease_keep_alive(a->op.client, &a->op, &p));
+        jobs_replace(&a->op, &a->keeper, client_lease_keep_alive(a->op.client, &a->op, &params));
     } else if (client_lease_state(a->keeper)->until_ms != 0) {
         a->deadline_ms = client_lease_state(a->keeper)->renewed_ms + a->ttl_ms - a->ttl_ms / MARGIN_SHARE;
     }
@@ -39,6 +40,7 @@ static bool knows_swarm(struct jobs_agent *a) {
     if (a->knows_swarm) {
         return true;
     }
+
     const int rc = jobs_swarm_id(&a->op, &a->status, a->swarm);
     a->knows_swarm = rc == 0;
     if (rc < 0) {
@@ -57,6 +59,7 @@ static void write_record(struct jobs_agent *a) {
     const uint64_t lease = a->lease ? a->lease : LEASE_NEW;
     struct jobs_refusal_record fault = {0};
     struct jobs_txn txn;
+
     jobs_txn_init(&txn);
     jobs_txn_if_agent(&txn, a->name, a->lease);
     if (a->lease == 0) {
@@ -86,10 +89,12 @@ static void leave(struct jobs_agent *a, bool is_free) {
             break;
         }
     }
-    if (!attempt && a->idle_ms == CLIENT_NEVER) {
+
+    const bool is_idle = attempt == NULL;
+    if (is_idle && a->idle_ms == CLIENT_NEVER) {
         a->idle_ms = a->now_ms;
     }
-    if (!attempt && (a->lease == 0 || jobs_is_due(a, a->idle_ms + a->ttl_ms))) {
+    if (is_idle && (a->lease == 0 || jobs_is_due(a, a->idle_ms + a->ttl_ms))) {
         client_op_finish(&a->op);
     } else if (is_free && a->self && TAILQ_EMPTY(&a->attempts) && a->self->attempts == 0) {
         jobs_txn_init(&txn);
@@ -116,7 +121,8 @@ void jobs_step_registration(struct jobs_agent *a) {
     }
     const bool is_free = jobs_slot_is_free(a, &a->registration);
     struct jobs_member *member = jobs_find_member(&a->pool, a->name);
-    if (a->lease != 0 && a->pool.complete && a->pool.revision >= a->lease && (!member || member->lease != a->lease)) {
+    const bool should_be_listed = a->lease != 0 && a->pool.complete && a->pool.revision >= a->lease;
+    if (should_be_listed && (!member || member->lease != a->lease)) {
         forget_lease(a);
     }
     if (a->lease != 0 && a->resumed_revision != JOBS_RESUMING) {
@@ -124,7 +130,8 @@ void jobs_step_registration(struct jobs_agent *a) {
     }
 
     a->self = NULL;
-    if (a->pool.complete && a->pool.revision >= a->resumed_revision && member && member->lease == a->lease) {
+    const bool is_view_current = a->pool.complete && a->pool.revision >= a->resumed_revision;
+    if (is_view_current && member && member->lease == a->lease) {
         a->self = member;
         a->join_is_due |= !a->joined;
         a->joined = true;

@@ -29,18 +29,24 @@ static void record_stop(const struct jobs_attempt *attempt, const struct jobs_sp
         attempt->stop == JOBS_STOP_LOST && spec->kind != JOBS_SERVICE && record->evictions >= JOBS_EVICTIONS_MAX;
     const bool may_repeat = jobs_may_repeat(spec) || attempt->result.not_started ||
                             (spec->movable && (attempt->result.state_stored || attempt->stop == JOBS_STOP_MOVE));
+
     if (attempt->stop == JOBS_STOP_REQUESTED && spec->kind != JOBS_SERVICE) {
         record->phase = JOBS_STOPPED;
     } else {
         record->phase = may_repeat && !has_given_up ? JOBS_WAITING : JOBS_LOST;
     }
-    record->evictions += attempt->stop == JOBS_STOP_LOST || attempt->stop == JOBS_STOP_EVICT;
+    if (attempt->stop == JOBS_STOP_LOST || attempt->stop == JOBS_STOP_EVICT) {
+        record->evictions++;
+    }
     record->avoids = attempt->stop == JOBS_STOP_MOVE;
     if (attempt->stop == JOBS_STOP_UPDATE && record->preferred[0] == '\0') {
         memcpy(record->preferred, record->agent, sizeof(record->preferred));
     }
-    if (!spec->movable || !attempt->result.failed || attempt->result.state_stored || attempt->result.not_started ||
-        attempt->stop == JOBS_STOP_LOST) { /* otherwise the message explains the missing state */
+
+    /* After a failure to store the state, the attempt's own message explains more. */
+    const bool lacks_state =
+        spec->movable && attempt->result.failed && !attempt->result.state_stored && !attempt->result.not_started;
+    if (!lacks_state || attempt->stop == JOBS_STOP_LOST) {
         jobs_copy_text(record->message, sizeof(record->message), jobs_stop_text(attempt->stop));
     }
 }
@@ -137,7 +143,7 @@ static void move_output(struct jobs_agent *a, struct jobs_attempt *attempt, cons
         name[0] = '\0'; /* the request fails */
     }
 
-    const struct client_message m = {
+    const struct client_message request = {
         .kind = CLIENT_COPY,
         .u.copy = {.from = client_text_of(staged.text), .to = client_text_of(name), .moves = true}};
     if (path.error) {
@@ -145,7 +151,7 @@ static void move_output(struct jobs_agent *a, struct jobs_attempt *attempt, cons
     } else if (name[0] != '\0' && name[strlen(name) - 1] == '/') {
         jobs_replace(&a->op, &attempt->move, jobs_move_files(&a->op, jobs_path("%s/", staged.text).text, name));
     } else {
-        jobs_replace(&a->op, &attempt->move, client_file_request(a->op.client, &a->op, &m, NULL));
+        jobs_replace(&a->op, &attempt->move, client_file_request(a->op.client, &a->op, &request, NULL));
     }
     buf_release(&path);
 }
@@ -178,6 +184,7 @@ static void publish(struct jobs_agent *a, struct jobs_attempt *attempt, const st
     if (attempt->move && attempt->move->status != CLIENT_PENDING) {
         output_moved(a, attempt);
     }
+
     const char *pattern = jobs_string_at(attempt->start.job.spec.outputs, attempt->published);
     if (attempt->result.failed) {
         record.phase = JOBS_FAILED;
@@ -201,7 +208,8 @@ void jobs_commit(struct jobs_agent *a, struct jobs_attempt *attempt, const struc
     } else if (record.phase == JOBS_PUBLISHING) {
         publish(a, attempt, job, task);
     } else {
-        if (is_false_start(&attempt->result) || (attempt->result.not_started && attempt->stop != JOBS_STOP_NONE)) {
+        const bool was_stopped_early = attempt->result.not_started && attempt->stop != JOBS_STOP_NONE;
+        if (is_false_start(&attempt->result) || was_stopped_early) {
             jobs_retract_start(a, job, &attempt->start);
         }
         record_result(a, attempt, attempt->bytes.size > 0 ? &attempt->start.job.spec : &job->job.spec, &record);

@@ -85,6 +85,7 @@ void jobs_review_runs(struct jobs_agent *a, const struct jobs_job *job, struct j
     if (!requests) {
         return;
     }
+
     if (requests->generation != ticks->generation) {
         requests->generation = ticks->generation;
         requests->serial = 0;
@@ -111,6 +112,7 @@ static bool is_tick(const struct jobs_agent *a, const struct jobs_spec *spec, ui
 const char *jobs_run_refusal(const struct jobs_agent *a, const struct jobs_job *job, uint64_t tick_ms) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_mark *mark = jobs_run_mark(a, job, tick_ms);
+
     const uint64_t serial = jobs_run_serial(a, job, tick_ms);
     if (serial == 0) {
         return "refused: a run outside the schedule needs admin access, a trusted job key, or a job with --allow-run";

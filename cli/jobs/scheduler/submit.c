@@ -39,15 +39,16 @@ static void send_txn(struct jobs_submit *s, enum submit_state state, struct jobs
 }
 
 static void list_keys(struct jobs_submit *s, int listing, const char *prefix) {
-    const struct client_keys_params p = {.space = s->pool.space.text,
-                                         .keys = {.span = SPACE_PREFIX, .key = space_text_from(prefix)},
-                                         .missing = CLIENT_KEYS_NEED_NOTHING};
-    jobs_replace(&s->op, &s->listings[listing], client_keys(s->op.client, &s->op, &p));
+    const struct client_keys_params params = {.space = s->pool.space.text,
+                                              .keys = {.span = SPACE_PREFIX, .key = space_text_from(prefix)},
+                                              .missing = CLIENT_KEYS_NEED_NOTHING};
+    jobs_replace(&s->op, &s->listings[listing], client_keys(s->op.client, &s->op, &params));
 }
 
 static void read_job(struct jobs_submit *s) {
     struct jobs_txn txn;
-    if (s->reads++ == CONFLICTS_MAX) {
+    s->reads++;
+    if (s->reads > CONFLICTS_MAX) {
         client_op_fail(&s->op, ERR_BUSY, "job %s: other submitters keep changing it; retry", s->spec.name);
         return;
     }
@@ -84,10 +85,11 @@ static void put_signed(const struct jobs_submit *s, struct jobs_txn *txn, const 
 /* Any member can write the space, so the submitter relies only on a job that it has signed itself, for this place. */
 static bool is_own(const struct jobs_submit *s, const struct jobs_signed *job) {
     const struct jobs_spec *spec = &job->spec;
-    return memcmp(job->key, s->signer.public_key, sizeof(job->key)) == 0 && spec->id == s->spec.id &&
-           spec->kind == s->spec.kind && memcmp(spec->swarm, s->spec.swarm, sizeof(spec->swarm)) == 0 &&
-           strcmp(spec->pool, s->spec.pool) == 0 && strcmp(spec->name, s->spec.name) == 0 &&
-           jobs_signature_is_valid(job);
+    const bool has_own_key = memcmp(job->key, s->signer.public_key, sizeof(job->key)) == 0;
+    const bool is_same_job = spec->id == s->spec.id && spec->kind == s->spec.kind;
+    const bool has_same_place = memcmp(spec->swarm, s->spec.swarm, sizeof(spec->swarm)) == 0 &&
+                                strcmp(spec->pool, s->spec.pool) == 0 && strcmp(spec->name, s->spec.name) == 0;
+    return has_own_key && is_same_job && has_same_place && jobs_signature_is_valid(job);
 }
 
 /* A new generation is also the remedy for a stop, a refusal and a failed update. */
@@ -99,16 +101,16 @@ static bool is_unchanged(const struct jobs_submit *s, const struct jobs_job *old
             return false;
         }
     }
-    return !old->has_stop && !(jobs_is_updating(old) && old->update.failure[0] != '\0') &&
-           jobs_is_same_job(&job, &old->job) && is_own(s, &old->job);
+    const bool has_failed_update = jobs_is_updating(old) && old->update.failure[0] != '\0';
+    return !old->has_stop && !has_failed_update && jobs_is_same_job(&job, &old->job) && is_own(s, &old->job);
 }
 
 /* Only an agent of this release ends a guarded update. A service that has never worked needs no guard. */
 static bool needs_guard(const struct jobs_submit *s, const struct jobs_job *old) {
     bool has_agent = false;
     bool has_worked = jobs_is_updating(old) || jobs_was_rolled_back(old);
-    JOBS_EACH(struct jobs_member, m, s->pool.members) {
-        has_agent |= jobs_strings_contain(m->record.features, JOBS_FEATURE_0_4);
+    JOBS_EACH(struct jobs_member, member, s->pool.members) {
+        has_agent |= jobs_strings_contain(member->record.features, JOBS_FEATURE_0_4);
     }
     JOBS_EACH(struct jobs_task, task, old->tasks) {
         has_worked |= task->record.ready;
@@ -129,6 +131,7 @@ static bool find_last_good(const struct jobs_submit *s, const struct jobs_job *o
 static void guard_update(struct jobs_submit *s, const struct jobs_job *old, struct jobs_txn *txn) {
     const struct jobs_update_record update = {.generation = s->spec.generation, .healthy_ms = s->healthy_ms};
     struct jobs_signed good = {0};
+
     s->result.guarded = needs_guard(s, old);
     if (s->result.guarded) {
         s->result.rolls_back = find_last_good(s, old, &good);
@@ -148,6 +151,7 @@ static void write_job(struct jobs_submit *s) {
     const struct jobs_spec *spec = &s->spec;
     const struct jobs_job *old = jobs_find_job(&s->pool, spec->name);
     struct jobs_txn txn;
+
     jobs_txn_init(&txn);
     jobs_txn_if(&txn, jobs_key(spec->name, "spec"), s->replaces);
     s->result = (struct jobs_submission){.unchanged = old && is_unchanged(s, old)};
@@ -160,6 +164,7 @@ static void write_job(struct jobs_submit *s) {
         send_txn(s, SUBMIT_WRITING, &txn);
         return;
     }
+
     if (old && spec->kind == JOBS_SERVICE) {
         guard_update(s, old, &txn);
     }
@@ -188,6 +193,7 @@ static void apply_row(struct jobs_submit *s, const struct space_row *row) {
 static bool have_listings(struct jobs_submit *s) {
     struct space_row row;
     bool are_complete = true;
+
     for (int i = 0; i < LISTINGS; i++) {
         if (!s->listings[i]) {
             continue;
@@ -204,11 +210,12 @@ static bool have_listings(struct jobs_submit *s) {
 
 static void select_targets(struct jobs_submit *s) {
     buf_clear(&s->targets);
-    JOBS_EACH(struct jobs_member, m, s->pool.members) {
-        if (!jobs_is_draining(m) && jobs_is_selected(&s->spec, m->name, &m->record)) {
-            buf_append(&s->targets, m->name, strlen(m->name) + 1);
+    JOBS_EACH(struct jobs_member, member, s->pool.members) {
+        if (!jobs_is_draining(member) && jobs_is_selected(&s->spec, member->name, &member->record)) {
+            buf_append(&s->targets, member->name, strlen(member->name) + 1);
         }
     }
+
     s->spec.targets = (struct space_bytes){s->targets.bytes, s->targets.size};
     s->spec.count = jobs_string_count(s->spec.targets);
     if (s->targets.error) {
@@ -256,6 +263,7 @@ static void job_read(struct jobs_submit *s) {
     if (s->op.status != CLIENT_PENDING) {
         return;
     }
+
     if (s->list.size > JOBS_INLINE_LIST_MAX) {
         s->state = SUBMIT_STORING;
         jobs_replace(&s->op, &s->request, jobs_put_file(&s->op, jobs_list_file(&s->spec).text, &s->list));
@@ -268,7 +276,7 @@ static void job_read(struct jobs_submit *s) {
 
 static void job_written(struct jobs_submit *s) {
     const struct space_response *response = client_txn_response(s->request, NULL);
-    const struct client_keep_alive_params p = {
+    const struct client_keep_alive_params params = {
         .space = s->pool.space.text, .lease = response->revision, .ttl_ms = OWNER_RENEW_AS_MS};
     if (!response->held) {
         read_job(s);
@@ -284,9 +292,10 @@ static void job_written(struct jobs_submit *s) {
                                          .guarded = s->result.guarded,
                                          .rolls_back = s->result.rolls_back,
                                          .files = jobs_files(s->spec.pool, s->spec.name, s->spec.id)};
+
     if (s->spec.attached) {
         s->state = SUBMIT_ATTACHED;
-        jobs_replace(&s->op, &s->request, client_lease_keep_alive(s->op.client, &s->op, &p));
+        jobs_replace(&s->op, &s->request, client_lease_keep_alive(s->op.client, &s->op, &params));
         client_op_notify(&s->op);
     } else {
         client_op_finish(&s->op);
@@ -296,16 +305,21 @@ static void job_written(struct jobs_submit *s) {
 static void submit_step(struct client_op *op) {
     struct jobs_submit *s = (struct jobs_submit *)op;
     const int rc = jobs_swarm_id(op, &s->status, s->spec.swarm);
+
     if (rc < 0) {
         client_op_fail_as(op, s->status);
     }
     const bool has_no_space = s->state == SUBMIT_READING && s->request->status == ERR_NOT_FOUND;
-    if (rc != 0 || !have_listings(s)) {
+    if (rc != 0) {
+        return;
+    }
+    if (!have_listings(s)) {
         return;
     }
     if (!has_no_space && !jobs_await(op, s->request)) {
         return;
     }
+
     if (s->state == SUBMIT_READING) {
         job_read(s);
     } else if (s->state == SUBMIT_CREATING) {
@@ -331,6 +345,7 @@ static int copy_spec(struct jobs_submit *s, const struct jobs_spec *given) {
     struct jobs_spec *spec = &s->spec;
     struct space_bytes *const lists[] = {&spec->command,  &spec->environment, &spec->settings, &spec->needs,
                                          &spec->selector, &spec->inputs,      &spec->outputs,  &spec->schedule};
+
     *spec = *given;
     buf_init(&s->strings, SIZE_MAX);
     buf_init(&s->list, SIZE_MAX);

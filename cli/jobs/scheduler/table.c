@@ -1,3 +1,4 @@
+/* A sorted array of entries that begin with their names. */
 #include "cli/jobs/scheduler/table.h"
 
 #include <stdlib.h>
@@ -33,6 +34,7 @@ void *jobs_table_add(struct jobs_table *t, const char *name, size_t size) {
     if (search(t, name, &index)) {
         return t->entries[index];
     }
+
     if (t->count == t->capacity) {
         const size_t capacity = 2 * t->capacity + 4;
         void **entries = (void **)realloc((void *)t->entries, capacity * sizeof(*entries));

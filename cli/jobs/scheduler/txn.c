@@ -1,3 +1,4 @@
+/* Builds the scheduler's transactions on a pool's space, and sends its other small requests. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/admin.h"
@@ -78,7 +79,8 @@ void jobs_txn_open_tasks(struct jobs_txn *txn, const struct jobs_spec *spec, str
             jobs_copy_text(record.agent, sizeof(record.agent), target);
             record.lease = member ? member->lease : 0;
         }
-        jobs_txn_put(txn, jobs_task_key(spec->name, progress.opened++), &jobs_task_schema, &record, 0);
+        jobs_txn_put(txn, jobs_task_key(spec->name, progress.opened), &jobs_task_schema, &record, 0);
+        progress.opened++;
     }
     jobs_txn_put(txn, jobs_key(spec->name, "progress"), &jobs_progress_schema, &progress, 0);
 }
@@ -92,11 +94,12 @@ struct client_op *jobs_txn_send(struct jobs_txn *txn, struct client_op *parent, 
         step->value.bytes = at + step->keys.key.size + step->keys.last.size;
         at = step->value.bytes + step->value.size;
     }
-    const struct client_txn_params p = {
+
+    const struct client_txn_params params = {
         .space = space, .steps = txn->steps, .count = txn->count, .timeouts.failover_ms = FAILOVER_MS};
     struct client_op *op = NULL;
     if (!txn->data.error) {
-        op = client_txn(parent->client, parent, &p);
+        op = client_txn(parent->client, parent, &params);
     }
     buf_release(&txn->data);
     return op;
@@ -124,6 +127,7 @@ int jobs_swarm_id(struct client_op *op, struct client_op **slot, uint8_t out[SWA
         memcpy(out, credentials->swarm, SWARM_ID_SIZE);
         return 0;
     }
+
     if (!*slot) {
         *slot = client_status(op->client, op, false);
     }
@@ -136,7 +140,7 @@ int jobs_swarm_id(struct client_op *op, struct client_op **slot, uint8_t out[SWA
 }
 
 struct client_op *jobs_put_file(struct client_op *parent, const char *name, const struct buf *content) {
-    const struct client_message m = {.kind = CLIENT_PUT,
-                                     .u.put = {.name = client_text_of(name), .size = content->size}};
-    return client_file_request(parent->client, parent, &m, content);
+    const struct client_message request = {.kind = CLIENT_PUT,
+                                           .u.put = {.name = client_text_of(name), .size = content->size}};
+    return client_file_request(parent->client, parent, &request, content);
 }

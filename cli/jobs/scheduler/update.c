@@ -25,8 +25,10 @@ bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, con
         const struct jobs_task_record *record = &other->record;
         const bool needs_start =
             other->phase == JOBS_WAITING || (updated && record->generation != job->job.spec.generation);
-        if (other == task || other->number >= job->job.spec.count ||
-            (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
+        if (other == task || other->number >= job->job.spec.count) {
+            continue;
+        }
+        if (needs_start && !jobs_has_destination(&a->pool, job, other, true)) {
             continue;
         }
         if (needs_start || !record->ready || record->move == JOBS_MOVE_STOPPING ||
@@ -51,9 +53,12 @@ bool jobs_may_overlap(const struct jobs_attempt *attempt, const struct jobs_job 
             return false;
         }
     }
-    return attempt->state == ATTEMPT_RUNNING && attempt->stop == JOBS_STOP_NONE && jobs_is_updating(job) &&
-           spec->count == 1 && !jobs_is_current(attempt, job) && !old->exclusive && !old->movable && !spec->exclusive &&
-           !spec->movable;
+    if (attempt->state != ATTEMPT_RUNNING || attempt->stop != JOBS_STOP_NONE) {
+        return false;
+    }
+
+    const bool must_run_alone = old->exclusive || old->movable || spec->exclusive || spec->movable;
+    return jobs_is_updating(job) && spec->count == 1 && !jobs_is_current(attempt, job) && !must_run_alone;
 }
 
 static bool has_failed(const struct jobs_job *job, const struct jobs_task *task) {
@@ -67,8 +72,9 @@ bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *
     const struct jobs_task_record *record = &task->record;
     const bool has_run = record->signal != 0 || (record->exit_status >= 0 && record->exit_status != EXIT_NOT_EXECUTED &&
                                                  record->exit_status != EXIT_NOT_EXECUTED + 1);
-    return has_failed(job, task) && record->quick_failures == 1 && has_run &&
-           strcmp(record->previous, record->agent) == 0 && !jobs_setting(&job->job.spec, "port", NULL);
+    const bool is_beside_predecessor = strcmp(record->previous, record->agent) == 0;
+    return has_failed(job, task) && record->quick_failures == 1 && has_run && is_beside_predecessor &&
+           !jobs_setting(&job->job.spec, "port", NULL);
 }
 
 /* ---- the end of an update --------------------------------------------------------------------------------------- */
@@ -83,6 +89,7 @@ static void begin(struct jobs_txn *txn, const struct jobs_job *job) {
 static void fail_update(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
     struct jobs_path cause;
+
     if (record->message[0] != '\0') {
         cause = jobs_path("%s", record->message);
     } else if (record->signal != 0) {
@@ -90,6 +97,7 @@ static void fail_update(struct jobs_agent *a, const struct jobs_job *job, const 
     } else {
         cause = jobs_path("exit status %" PRId64, record->exit_status);
     }
+
     struct jobs_update_record update = job->update;
     struct jobs_txn txn;
     jobs_copy_text(update.failure, sizeof(update.failure),
@@ -113,6 +121,7 @@ static void follow_update(struct jobs_agent *a, const struct jobs_job *job) {
         }
         has_new_instance |= task->holder && task->record.generation == job->job.spec.generation;
     }
+
     if (has_new_instance && !jobs_has_unopened(job) && jobs_others_are_ready(a, job, NULL, true)) {
         begin(&txn, job);
         jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "update"), NULL);
