@@ -1,3 +1,4 @@
+/* Applies one change to many stored names: those below a folder, or the operands of a command. */
 #include "cli/tree/batch.h"
 
 #include <stdatomic.h>
@@ -27,24 +28,25 @@ struct batch_job {
     char name[SHOAL_NAME_MAX + 1];
 };
 
-static int work(void *ctx, struct pool_worker *worker, void *job) {
+static int change_name(void *ctx, struct pool_worker *worker, void *arg) {
     struct batch *b = ctx;
-    struct batch_job *j = job;
-    int rc = shoal_finish(b->params->change(worker->shoal, j->name, &j->options));
-    if (rc == 0 && !j->is_directory) {
+    struct batch_job *job = arg;
+    int rc = shoal_finish(b->params->change(worker->shoal, job->name, &job->options));
+    if (rc == 0 && !job->is_directory) {
         b->done++;
     }
-    free(j);
+    free(job);
     if (rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION) {
         return CLI_DONE;
     }
     return cli_report_last(rc);
 }
 
-static bool each(void *ctx, const struct shoal_file *file) {
+static bool submit_name(void *ctx, const struct shoal_file *file) {
     struct batch *b = ctx;
     struct shoal_change_options options = {.size = sizeof(options)};
     bool first = strcmp(b->last, file->name) != 0;
+
     if (first) {
         b->gone = file->is_old;
         (void)snprintf(b->last, sizeof(b->last), "%s", file->name);
@@ -56,17 +58,18 @@ static bool each(void *ctx, const struct shoal_file *file) {
         format_planned(b->params->verb, file->name);
         return true;
     }
-    struct batch_job *j = calloc(1, sizeof(*j));
-    CHECK(j);
-    j->options = options;
-    j->is_directory = file->name[strlen(file->name) - 1] == '/';
-    memcpy(j->name, b->last, sizeof(j->name));
-    return pool_submit(&b->pool, j);
+
+    struct batch_job *job = calloc(1, sizeof(*job));
+    CHECK(job);
+    job->options = options;
+    job->is_directory = file->name[strlen(file->name) - 1] == '/';
+    memcpy(job->name, b->last, sizeof(job->name));
+    return pool_submit(&b->pool, job);
 }
 
-static int list(struct batch *b, const struct cli_args *args) {
+static int list_names(struct batch *b, const struct cli_args *args) {
     const struct listing_params names = {
-        .prefix = b->prefix, .options.old_versions = b->params->versions, .each = each, .ctx = b};
+        .prefix = b->prefix, .options.old_versions = b->params->versions, .each = submit_name, .ctx = b};
     return snapshot_list(args, &names, SNAPSHOT_NOW, NULL);
 }
 
@@ -85,6 +88,7 @@ static int summarize(const struct batch *b, const char *command, int exit_code) 
     if (exit_code == CLI_DONE && b->last[0] == '\0') {
         return report_empty(b, command);
     }
+
     if (!b->params->dry_run) {
         printf("%llu %s", b->done, b->params->done);
         if (failed > 0) {
@@ -110,9 +114,10 @@ int batch_run(struct cli_args *args, const struct batch_params *params) {
         free(b);
         return args->exit;
     }
-    pool_start(&b->pool,
-               &(const struct pool_params){.args = args, .interrupt_fd = -1, .work = work, .drop = free, .ctx = b});
-    int exit_code = list(b, args);
+
+    pool_start(&b->pool, &(const struct pool_params){
+                             .args = args, .interrupt_fd = -1, .work = change_name, .drop = free, .ctx = b});
+    int exit_code = list_names(b, args);
     int failed = pool_finish(&b->pool);
     exit_code = summarize(b, command, exit_code ? exit_code : failed);
     free(b);
@@ -122,22 +127,25 @@ int batch_run(struct cli_args *args, const struct batch_params *params) {
 int batch_run_operands(struct cli_args *args, batch_change *change, const struct shoal_change_options *options) {
     char stored[NAMES_TEXT_SIZE];
     const char *name;
-    struct shoal *s;
+    struct shoal *shoal;
     for (int i = 0; i < args->operand_count; i++) {
         if (names_read_stored(args, args->operands[i], stored, &name) == CLI_STOP) {
             return args->exit;
         }
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    int rc = 0;
-    for (int i = 0; s && i < args->operand_count && rc != SHOAL_ERR_CLOSED && rc != SHOAL_ERR_TIMEOUT; i++) {
+
+    int exit_code = cli_connect(args, NULL, -1, &shoal);
+    for (int i = 0; shoal && i < args->operand_count; i++) {
         CHECK(names_read_stored(args, args->operands[i], stored, &name) == CLI_END);
-        rc = shoal_finish(change(s, name, options));
+        const int rc = shoal_finish(change(shoal, name, options));
         int failed = cli_report_last(rc);
         if (exit_code == CLI_DONE) {
             exit_code = failed;
         }
+        if (rc == SHOAL_ERR_CLOSED || rc == SHOAL_ERR_TIMEOUT) {
+            break;
+        }
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }

@@ -20,28 +20,30 @@ struct tree_copying {
 static int copy_entry(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_copying *c = ctx;
     struct transfer *t = &c->transfer;
-    const struct tree_entry *e = ((struct plan_action *)job)->entry;
+    const struct tree_entry *entry = ((struct plan_action *)job)->entry;
     char to[2 * REMOTE_NAME_SIZE];
-    int size = snprintf(to, sizeof(to), "%s%s", t->to, e->name + strlen(t->from));
+    int size = snprintf(to, sizeof(to), "%s%s", t->to, entry->name + strlen(t->from));
     if (strchr(to, '/')[1] == '\0') {
         return CLI_DONE; /* a bucket has no metadata */
     }
     if (shoal_check_name(to, (size_t)size, NULL) != 0) {
-        return transfer_error(t, "", e->name, "its new name would be too long: a key has at most 1024 bytes");
+        return transfer_error(t, "", entry->name, "its new name would be too long: a key has at most 1024 bytes");
     }
-    bool moves = t->options->plan.direction == PLAN_MOVE && !e->is_directory;
+
+    bool moves = t->options->plan.direction == PLAN_MOVE && !entry->is_directory;
     const struct shoal_change_options *options = SHOAL_OPTIONS(shoal_change_options, .if_absent = c->if_absent);
     int rc;
     if (moves) {
-        rc = shoal_finish(shoal_move(worker->shoal, e->name, to, options));
+        rc = shoal_finish(shoal_move(worker->shoal, entry->name, to, options));
     } else {
-        rc = shoal_finish(shoal_copy(worker->shoal, e->name, to, options));
+        rc = shoal_finish(shoal_copy(worker->shoal, entry->name, to, options));
     }
     if (rc == 0) {
-        transfer_check_sse(t, worker->shoal, e, to);
+        transfer_check_sse(t, worker->shoal, entry, to);
         transfer_done(t, job);
     }
-    bool is_settled = rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && e->is_directory);
+
+    bool is_settled = rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && entry->is_directory);
     if (is_settled) {
         return CLI_DONE;
     }
@@ -57,8 +59,9 @@ static int vacate_folder(void *ctx, struct pool_worker *worker, void *job) {
 static bool new_names_fit(const struct transfer *transfer) {
     char to[2 * REMOTE_NAME_SIZE];
     for (size_t i = 0; i < transfer->source.count; i++) {
-        const struct tree_entry *e = transfer->source.all[i];
-        int size = snprintf(to, sizeof(to), "%s%s", transfer->to, e->name ? e->name + strlen(transfer->from) : "");
+        const struct tree_entry *entry = transfer->source.all[i];
+        int size =
+            snprintf(to, sizeof(to), "%s%s", transfer->to, entry->name ? entry->name + strlen(transfer->from) : "");
         if (shoal_check_name(to, (size_t)size, NULL) != 0) {
             return false;
         }
@@ -68,35 +71,42 @@ static bool new_names_fit(const struct transfer *transfer) {
 
 /* Whether the whole of a directory moves to another one in the same bucket. */
 static bool may_be_rename(const struct transfer *transfer) {
-    const struct tree_options *o = transfer->options;
+    const struct tree_options *options = transfer->options;
     const size_t bucket = strcspn(transfer->from, "/") + 1;
-    return o->plan.direction == PLAN_MOVE && o->filter.count == 0 && !o->dry_run &&
-           strncmp(transfer->from, transfer->to, bucket) == 0 && transfer->from[bucket] != '\0' &&
-           transfer->to[bucket] != '\0' && new_names_fit(transfer);
+    if (options->plan.direction != PLAN_MOVE || options->filter.count > 0 || options->dry_run) {
+        return false;
+    }
+    if (strncmp(transfer->from, transfer->to, bucket) != 0) {
+        return false;
+    }
+
+    const bool names_bucket = transfer->from[bucket] == '\0' || transfer->to[bucket] == '\0';
+    return !names_bucket && new_names_fit(transfer);
 }
 
 /* A bucket with the layout fs renames a directory in one step, unless the new one has entries. */
 static int rename_directory(struct transfer *transfer, bool *ret_renamed) {
     char bucket[SHOAL_BUCKET_MAX + 1];
-    struct shoal *s;
+    struct shoal *shoal;
+
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(transfer->from, "/"), transfer->from);
-    int exit_code = cli_connect(transfer->options->args, NULL, -1, &s);
+    int exit_code = cli_connect(transfer->options->args, NULL, -1, &shoal);
     const char *layout = NULL;
     if (exit_code == CLI_DONE) {
-        layout = fs_layout_name(s, bucket);
+        layout = fs_layout_name(shoal, bucket);
     }
     if (layout && strcmp(layout, "fs") == 0) {
-        const int rc = shoal_finish(shoal_move(s, transfer->from, transfer->to, NULL));
+        const int rc = shoal_finish(shoal_move(shoal, transfer->from, transfer->to, NULL));
         *ret_renamed = rc == 0;
         if (rc != ERR_PRECONDITION) {
             exit_code = cli_report_last(rc);
         }
     }
-    shoal_close(s);
+    shoal_close(shoal);
     for (size_t i = 0; *ret_renamed && i < transfer->source.count; i++) {
-        struct tree_entry *e = transfer->source.all[i];
-        if (!e->is_directory) {
-            transfer_done(transfer, &(const struct plan_action){.kind = ACTION_TRANSFER, .entry = e});
+        struct tree_entry *entry = transfer->source.all[i];
+        if (!entry->is_directory) {
+            transfer_done(transfer, &(const struct plan_action){.kind = ACTION_TRANSFER, .entry = entry});
         }
     }
     return exit_code;
@@ -112,7 +122,11 @@ static int run_copy(struct tree_copying *c) {
     if (may_be_rename(t)) {
         TRY(rename_directory(t, &renamed));
     }
-    if (!renamed && transfer_plan(t)) {
+    if (renamed) {
+        return transfer_finish(t);
+    }
+
+    if (transfer_plan(t)) {
         transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, copy_entry, c);
         if (transfer_may_delete(t)) {
             transfer_run(t, 1 << ACTION_VACATE, vacate_folder, c);

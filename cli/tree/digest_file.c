@@ -1,3 +1,4 @@
+/* Computes the digest that local content would have as a stored file. */
 #include "cli/tree/digest_file.h"
 
 #include <errno.h>
@@ -35,11 +36,15 @@ int digest_file(int fd, uint64_t size, struct digest *out) {
             left -= (uint64_t)got;
         } else if (got == 0 && size == DIGEST_TO_END) {
             break;
-        } else if (got == 0 || errno != EINTR) {
-            rc = got == 0 ? EIO : errno;
+        } else if (got == 0) {
+            rc = EIO;
+            break;
+        } else if (errno != EINTR) {
+            rc = errno;
             break;
         }
     }
+
     free(bytes);
     finish(hasher, out);
     return rc;

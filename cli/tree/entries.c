@@ -1,3 +1,4 @@
+/* The entries of a local or stored tree, sorted so that each directory precedes its content. */
 #include "cli/tree/entries.h"
 
 #include <stdlib.h>
@@ -7,26 +8,27 @@
 
 #define FIRST_CAPACITY 256
 
-static void append(struct tree_entries *l, struct tree_entry *entry) {
-    if (l->count == l->capacity) {
-        l->capacity = l->capacity > 0 ? 2 * l->capacity : FIRST_CAPACITY;
-        l->all = (struct tree_entry **)reallocarray((void *)l->all, l->capacity, sizeof(struct tree_entry *));
-        CHECK(l->all);
+static void append(struct tree_entries *entries, struct tree_entry *entry) {
+    if (entries->count == entries->capacity) {
+        entries->capacity = entries->capacity > 0 ? 2 * entries->capacity : FIRST_CAPACITY;
+        entries->all =
+            (struct tree_entry **)reallocarray((void *)entries->all, entries->capacity, sizeof(struct tree_entry *));
+        CHECK(entries->all);
     }
-    l->all[l->count++] = entry;
+    entries->all[entries->count++] = entry;
 }
 
-static struct tree_entry *add(struct tree_entries *l, const char *path, size_t size, bool is_directory) {
-    struct tree_entry *e = calloc(1, sizeof(*e) + size + 1);
-    CHECK(e);
-    memcpy(e->path, path, size);
-    e->is_directory = is_directory;
-    append(l, e);
-    return e;
+static struct tree_entry *add(struct tree_entries *entries, const char *path, size_t size, bool is_directory) {
+    struct tree_entry *entry = calloc(1, sizeof(*entry) + size + 1);
+    CHECK(entry);
+    memcpy(entry->path, path, size);
+    entry->is_directory = is_directory;
+    append(entries, entry);
+    return entry;
 }
 
-struct tree_entry *entries_add(struct tree_entries *l, const char *path, bool is_directory) {
-    return add(l, path, strlen(path), is_directory);
+struct tree_entry *entries_add(struct tree_entries *entries, const char *path, bool is_directory) {
+    return add(entries, path, strlen(path), is_directory);
 }
 
 /* A slash sorts before every other byte, so that "a/b" comes before "a.txt". */
@@ -43,7 +45,13 @@ static int compare_key(const struct tree_entry *entry, const char *path, bool is
         i++;
     }
     int order = rank(entry->path[i]) - rank(path[i]);
-    return order != 0 ? order : entry->is_directory - is_directory;
+    if (order != 0) {
+        return order;
+    }
+    if (entry->is_directory == is_directory) {
+        return 0;
+    }
+    return entry->is_directory ? 1 : -1;
 }
 
 static int compare_entries(const void *left, const void *right) {
@@ -53,7 +61,10 @@ static int compare_entries(const void *left, const void *right) {
         return order;
     }
     order = (int)strlen(a->name) - (int)strlen(b->name);
-    return order != 0 ? order : strcmp(a->name, b->name);
+    if (order != 0) {
+        return order;
+    }
+    return strcmp(a->name, b->name);
 }
 
 static bool is_below(const struct tree_entry *entry, const struct tree_entry *directory) {
@@ -61,67 +72,72 @@ static bool is_below(const struct tree_entry *entry, const struct tree_entry *di
     return size == 0 || (strncmp(entry->path, directory->path, size) == 0 && entry->path[size] == '/');
 }
 
-static struct tree_entry *add_implied(struct tree_entries *l, const char *path, size_t size, struct tree_entry *above) {
-    struct tree_entry *e = add(l, path, size, true);
-    e->is_implied = true;
-    e->parent = above;
-    return e;
+static struct tree_entry *add_implied(struct tree_entries *entries, const char *path, size_t size,
+                                      struct tree_entry *above) {
+    struct tree_entry *entry = add(entries, path, size, true);
+    entry->is_implied = true;
+    entry->parent = above;
+    return entry;
 }
 
-void entries_finish(struct tree_entries *l) {
-    struct tree_entries sorted = {.is_incomplete = l->is_incomplete};
+void entries_finish(struct tree_entries *entries) {
+    struct tree_entries sorted = {.is_incomplete = entries->is_incomplete};
     struct tree_entry *directory = NULL;
-    if (l->count > 0) {
-        qsort((void *)l->all, l->count, sizeof(struct tree_entry *), compare_entries);
+
+    if (entries->count > 0) {
+        qsort((void *)entries->all, entries->count, sizeof(struct tree_entry *), compare_entries);
     }
-    if (l->count == 0 || l->all[0]->path[0] != '\0') {
+    if (entries->count == 0 || entries->all[0]->path[0] != '\0') {
         directory = add_implied(&sorted, "", 0, NULL);
     }
-    for (size_t i = 0; i < l->count; i++) {
-        struct tree_entry *e = l->all[i];
-        CHECK(directory || e->is_directory);
-        while (directory && !is_below(e, directory)) {
+
+    for (size_t i = 0; i < entries->count; i++) {
+        struct tree_entry *entry = entries->all[i];
+        CHECK(directory || entry->is_directory);
+        while (directory && !is_below(entry, directory)) {
             directory = directory->parent;
         }
+
+        /* A stored tree need not have names for the folders above an entry. */
         size_t known = directory && directory->parent ? strlen(directory->path) + 1 : 0;
-        for (const char *slash = strchr(e->path + known, '/'); slash; slash = strchr(slash + 1, '/')) {
-            directory = add_implied(&sorted, e->path, (size_t)(slash - e->path), directory);
+        for (const char *slash = strchr(entry->path + known, '/'); slash; slash = strchr(slash + 1, '/')) {
+            directory = add_implied(&sorted, entry->path, (size_t)(slash - entry->path), directory);
         }
-        e->parent = directory;
+        entry->parent = directory;
         const struct tree_entry *last = sorted.count > 0 ? sorted.all[sorted.count - 1] : NULL;
-        if (e->is_directory && (!last || compare_key(last, e->path, true) != 0)) {
-            directory = e;
-        } else if (e->is_directory && e->path[0] != '\0') {
-            directory = entries_find(&sorted, e->path, true); /* a second name for the same folder */
+        if (entry->is_directory && (!last || compare_key(last, entry->path, true) != 0)) {
+            directory = entry;
+        } else if (entry->is_directory && entry->path[0] != '\0') {
+            directory = entries_find(&sorted, entry->path, true); /* a second name for the same folder */
         }
-        append(&sorted, e);
+        append(&sorted, entry);
     }
-    free((void *)l->all);
-    *l = sorted;
+    free((void *)entries->all);
+    *entries = sorted;
 }
 
-struct tree_entry *entries_find(const struct tree_entries *l, const char *path, bool is_directory) {
-    size_t low = 0, high = l->count;
+struct tree_entry *entries_find(const struct tree_entries *entries, const char *path, bool is_directory) {
+    size_t low = 0, high = entries->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (compare_key(l->all[middle], path, is_directory) < 0) {
+        if (compare_key(entries->all[middle], path, is_directory) < 0) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    if (low >= l->count || compare_key(l->all[low], path, is_directory) != 0) {
+    if (low >= entries->count || compare_key(entries->all[low], path, is_directory) != 0) {
         return NULL;
     }
-    return l->all[low];
+    return entries->all[low];
 }
 
-void entries_release(struct tree_entries *l) {
-    for (size_t i = 0; i < l->count; i++) {
-        metadata_release(&l->all[i]->metadata);
-        free(l->all[i]->name);
-        free(l->all[i]);
+void entries_release(struct tree_entries *entries) {
+    for (size_t i = 0; i < entries->count; i++) {
+        metadata_release(&entries->all[i]->metadata);
+        free(entries->all[i]->name);
+        free(entries->all[i]);
     }
-    free((void *)l->all);
-    *l = (struct tree_entries){0};
+    free((void *)entries->all);
+    *entries = (struct tree_entries){0};
 }

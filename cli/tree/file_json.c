@@ -1,3 +1,4 @@
+/* Describes a stored file in JSON. */
 #include "cli/tree/file_json.h"
 
 #include <string.h>
@@ -27,9 +28,8 @@ void file_json_entry(struct json_writer *writer, const struct shoal_file *file, 
 }
 
 bool file_source(const struct shoal_attributes *attributes, char mode[FILE_MODE_SIZE], char changed[FORMAT_TIME_MAX]) {
-    int64_t ns = (int64_t)attributes->mtime_ns; /* since 1970, or before */
-    (void)snprintf(mode, FILE_MODE_SIZE, "%04o", attributes->mode & 07777);
-    format_date(ns / 1000000000 - (ns % 1000000000 < 0), changed);
+    (void)snprintf(mode, FILE_MODE_SIZE, "%04o", attributes->mode & ALLPERMS);
+    format_date(metadata_timespec(attributes->mtime_ns).tv_sec, changed);
     return attributes->mode != 0;
 }
 
@@ -52,22 +52,24 @@ const char *file_encryption_name(const struct shoal_file *file) {
 }
 
 static void put_attributes(struct json_writer *writer, const struct shoal_file *file) {
-    const struct shoal_attributes *a = &file->attributes;
+    const struct shoal_attributes *attributes = &file->attributes;
     char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX];
-    struct file_metadata m;
-    if (file_source(a, mode, changed)) {
-        JSON_PUT(writer, json_text("type", file_source_type(a)), json_text("mode", mode),
+    struct file_metadata metadata;
+
+    if (file_source(attributes, mode, changed)) {
+        JSON_PUT(writer, json_text("type", file_source_type(attributes)), json_text("mode", mode),
                  json_text("changed", changed));
     }
-    metadata_decode(a, &m);
-    if (m.flags & METADATA_OWNER) {
-        JSON_PUT(writer, json_uint("uid", m.uid), json_uint("gid", m.gid));
+    metadata_decode(attributes, &metadata);
+    if (metadata.flags & METADATA_OWNER) {
+        JSON_PUT(writer, json_uint("uid", metadata.uid), json_uint("gid", metadata.gid));
     }
-    metadata_release(&m);
+    metadata_release(&metadata);
     if (file->lock.retention != SHOAL_RETENTION_NONE) {
         JSON_PUT(writer, json_text("retention", file_retention_name(&file->lock)),
                  json_time("retain_until", file->lock.until_ms));
     }
+
     JSON_PUT(writer, json_if(file->lock.legal_hold, json_bool("legal_hold", true)));
     json_open_object(writer, "meta");
     for (size_t i = 0; i < file->meta_count; i++) {
@@ -85,6 +87,7 @@ void file_json_details(struct json_writer *writer, const struct shoal_file *file
     for (size_t i = 0; i < file->replica_count; i++) {
         JSON_PUT(writer, json_uint(NULL, file->replicas[i]));
     }
+
     json_close(writer);
     JSON_PUT(writer, json_uint("chunk_replicas_min", file->chunk_replicas_min));
     if (file_encryption_name(file)) {

@@ -1,3 +1,4 @@
+/* Compiles the patterns of --exclude, --include and --only, and judges paths by them. */
 #include "cli/tree/filter.h"
 
 #include <ctype.h>
@@ -10,6 +11,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define ANY_DEPTH "**"
 
@@ -26,6 +28,7 @@ static const char *normalize(const char *path, char out[PATH_MAX]) {
     if (is_ascii(path)) {
         return path;
     }
+
     size_t used = 0;
     for (const char *at = path; used < PATH_MAX; at++) {
         size_t size = strcspn(at, "/");
@@ -58,6 +61,7 @@ static int compile(struct filter_rule *rule, const char *pattern) {
         size--;
         rule->directories_only = true;
     }
+
     const char *end = pattern + size;
     if (!memchr(pattern, '/', size)) {
         add_component(rule, &used, ANY_DEPTH, strlen(ANY_DEPTH));
@@ -66,9 +70,11 @@ static int compile(struct filter_rule *rule, const char *pattern) {
     } else if (strncmp(pattern, "./", 2) == 0) {
         pattern += 2;
     }
+
     for (const char *at = pattern; at <= end; at += size + 1) {
         size = strcspn(at, "/");
-        if (size <= 2 && strspn(at, ".") == size) {
+        const bool is_empty_or_dots = size <= 2 && strspn(at, ".") == size;
+        if (is_empty_or_dots) {
             return ERR_INVALID;
         }
         add_component(rule, &used, at, size);
@@ -83,22 +89,24 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
     if (f->count == FILTER_RULES_MAX) {
         return ERR_TOO_LARGE;
     }
-    struct filter_rule r = {.kind = kind, .file = file, .text = strdup(pattern)};
+
+    struct filter_rule rule = {.kind = kind, .file = file, .text = strdup(pattern)};
     char normal[PATH_MAX];
     pattern = normalize(pattern, normal);
-    r.components = malloc(strlen(pattern) + sizeof("**/*/"));
-    f->rules = reallocarray(f->rules, f->count + 1, sizeof(r));
-    CHECK(r.text && r.components && f->rules);
-    int rc = compile(&r, pattern);
+    rule.components = malloc(strlen(pattern) + sizeof("**/*/"));
+    f->rules = reallocarray(f->rules, f->count + 1, sizeof(rule));
+    CHECK(rule.text && rule.components && f->rules);
+    int rc = compile(&rule, pattern);
     if (rc != 0) {
-        free(r.text);
-        free(r.components);
+        free(rule.text);
+        free(rule.components);
         return rc;
     }
+
     if (strpbrk(pattern, "?[")) {
-        r.utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+        rule.utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     }
-    f->rules[f->count++] = r;
+    f->rules[f->count++] = rule;
     return 0;
 }
 
@@ -155,26 +163,30 @@ struct pattern_match {
 };
 
 static struct pattern_match match(const struct filter_rule *rule, const char *path, size_t size, bool is_directory) {
-    struct pattern_states s = {0};
-    struct pattern_match m = {0};
+    struct pattern_states states = {0};
+    struct pattern_match result = {0};
     char name[PATH_MAX];
-    advance(rule, &s, NULL);
+
+    advance(rule, &states, NULL);
     for (size_t at = 0; at < size;) {
         size_t length = strcspn(path + at, "/");
-        size_t copied = length < sizeof(name) ? length : sizeof(name) - 1;
+        size_t copied = MIN(length, sizeof(name) - 1);
         memcpy(name, path + at, copied);
         name[copied] = '\0';
         at += length + 1;
-        advance(rule, &s, name);
-        m.exactly = s.at[rule->count] && (at < size || is_directory || !rule->directories_only);
-        m.applies |= m.exactly;
+        advance(rule, &states, name);
+        const bool has_right_kind = at < size || is_directory || !rule->directories_only;
+        result.exactly = states.at[rule->count] && has_right_kind;
+        result.applies |= result.exactly;
     }
+
     for (size_t i = 0; i < rule->count; i++) {
-        m.may_follow |= s.at[i];
+        result.may_follow |= states.at[i];
     }
-    return m;
+    return result;
 }
 
+/* All rules from one file count as one option. */
 static size_t end_of_option(const struct filter *f, size_t first) {
     size_t end = first + 1;
     while (f->rules[first].file && end < f->count && f->rules[end].file == f->rules[first].file) {
@@ -183,16 +195,18 @@ static size_t end_of_option(const struct filter *f, size_t first) {
     return end;
 }
 
+/* Judges each directory on the path from the top, because no line takes back a file below an excluded one. */
 static bool file_excludes(const struct filter *f, size_t first, const char *path, bool is_directory) {
     size_t end = end_of_option(f, first);
     size_t total = strlen(path);
+
     for (size_t size = 0; size < total;) {
         size += 1 + strcspn(path + size + 1, "/");
         struct filter_rule *decisive = NULL;
         for (size_t i = 0; i < end - first && !decisive; i++) {
-            struct filter_rule *r = &f->rules[f->rules[first].first_wins ? first + i : end - 1 - i];
-            if (match(r, path, size, size < total || is_directory).exactly) {
-                decisive = r;
+            struct filter_rule *rule = &f->rules[f->rules[first].first_wins ? first + i : end - 1 - i];
+            if (match(rule, path, size, size < total || is_directory).exactly) {
+                decisive = rule;
             }
         }
         if (decisive) {
@@ -206,11 +220,11 @@ static bool file_excludes(const struct filter *f, size_t first, const char *path
 }
 
 static bool option_excludes(const struct filter *f, size_t first, const char *path, bool is_directory) {
-    const struct filter_rule *r = &f->rules[first];
-    if (r->file) {
+    const struct filter_rule *rule = &f->rules[first];
+    if (rule->file) {
         return file_excludes(f, first, path, is_directory);
     }
-    return r->kind == FILTER_EXCLUDE && match(r, path, strlen(path), is_directory).applies;
+    return rule->kind == FILTER_EXCLUDE && match(rule, path, strlen(path), is_directory).applies;
 }
 
 static bool is_include_option(const struct filter_rule *rule) {
@@ -220,16 +234,16 @@ static bool is_include_option(const struct filter_rule *rule) {
 static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
     struct filter_rule *include = NULL;
     for (size_t i = 0; i < f->count; i = end_of_option(f, i)) {
-        struct filter_rule *r = &f->rules[i];
-        if (!include && is_include_option(r) && match(r, path, strlen(path), is_directory).applies) {
-            include = r;
+        struct filter_rule *rule = &f->rules[i];
+        if (!include && is_include_option(rule) && match(rule, path, strlen(path), is_directory).applies) {
+            include = rule;
         } else if (option_excludes(f, i, path, is_directory)) {
             if (include) {
                 include->had_effect = true;
                 return false;
             }
-            if (!r->file) { /* a file marks its own lines */
-                r->had_effect = true;
+            if (!rule->file) { /* a file marks its own lines */
+                rule->had_effect = true;
             }
             return true;
         }
@@ -247,11 +261,12 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
     if (is_excluded(f, path, is_directory)) {
         return FILTER_EXCLUDED;
     }
+
     for (size_t i = 0; i < f->count; i++) {
-        struct filter_rule *r = &f->rules[i];
-        has_only |= r->kind == FILTER_ONLY;
-        if (r->kind == FILTER_ONLY && match(r, path, strlen(path), is_directory).applies) {
-            selected = r->had_effect = true;
+        struct filter_rule *rule = &f->rules[i];
+        has_only |= rule->kind == FILTER_ONLY;
+        if (rule->kind == FILTER_ONLY && match(rule, path, strlen(path), is_directory).applies) {
+            selected = rule->had_effect = true;
         }
     }
     return !has_only || selected ? FILTER_TAKEN : FILTER_UNSELECTED;
@@ -264,8 +279,8 @@ bool filter_rule_applies(const struct filter_rule *rule, const char *path) {
 }
 
 static bool may_apply_below(const struct filter_rule *rule, const char *path) {
-    struct pattern_match m = match(rule, path, strlen(path), true);
-    return m.applies || m.may_follow;
+    struct pattern_match result = match(rule, path, strlen(path), true);
+    return result.applies || result.may_follow;
 }
 
 bool filter_descends(const struct filter *f, const char *path) {
@@ -273,10 +288,10 @@ bool filter_descends(const struct filter *f, const char *path) {
     char normal[PATH_MAX];
     path = normalize(path, normal);
     for (size_t i = 0; i < f->count; i = end_of_option(f, i)) {
-        const struct filter_rule *r = &f->rules[i];
-        has_only |= r->kind == FILTER_ONLY;
-        selected |= r->kind == FILTER_ONLY && may_apply_below(r, path);
-        included |= is_include_option(r) && may_apply_below(r, path);
+        const struct filter_rule *rule = &f->rules[i];
+        has_only |= rule->kind == FILTER_ONLY;
+        selected |= rule->kind == FILTER_ONLY && may_apply_below(rule, path);
+        included |= is_include_option(rule) && may_apply_below(rule, path);
         if (!included && option_excludes(f, i, path, true)) {
             return false;
         }
@@ -291,7 +306,9 @@ static bool matches_everything(const struct filter_rule *rule) {
         if (component[strspn(component, "*")] != '\0') {
             return false;
         }
-        single += strcmp(component, ANY_DEPTH) != 0;
+        if (strcmp(component, ANY_DEPTH) != 0) {
+            single++;
+        }
     }
     return single == 1 && !rule->directories_only;
 }
@@ -299,11 +316,11 @@ static bool matches_everything(const struct filter_rule *rule) {
 const struct filter_rule *filter_unreachable_include(const struct filter *f) {
     bool all_excluded = false;
     for (size_t i = 0; i < f->count; i++) {
-        const struct filter_rule *r = &f->rules[i];
-        if (all_excluded && is_include_option(r)) {
-            return r;
+        const struct filter_rule *rule = &f->rules[i];
+        if (all_excluded && is_include_option(rule)) {
+            return rule;
         }
-        all_excluded |= r->kind == FILTER_EXCLUDE && !r->file && matches_everything(r);
+        all_excluded |= rule->kind == FILTER_EXCLUDE && !rule->file && matches_everything(rule);
     }
     return NULL;
 }
@@ -311,12 +328,12 @@ const struct filter_rule *filter_unreachable_include(const struct filter *f) {
 const struct filter_rule *filter_hiding_directories(const struct filter *f) {
     bool includes_names = false, includes_directories = false;
     for (size_t i = 0; i < f->count; i++) {
-        const struct filter_rule *r = &f->rules[i];
-        if (r->first_wins && r->kind == FILTER_INCLUDE) {
-            includes_names |= strcmp(r->components, ANY_DEPTH) == 0;
-            includes_directories |= r->directories_only;
-        } else if (r->first_wins && includes_names && !includes_directories && matches_everything(r)) {
-            return r;
+        const struct filter_rule *rule = &f->rules[i];
+        if (rule->first_wins && rule->kind == FILTER_INCLUDE) {
+            includes_names |= strcmp(rule->components, ANY_DEPTH) == 0;
+            includes_directories |= rule->directories_only;
+        } else if (rule->first_wins && includes_names && !includes_directories && matches_everything(rule)) {
+            return rule;
         }
     }
     return NULL;

@@ -1,3 +1,4 @@
+/* Reads a file of patterns in the format of gitignore or rsync. An ambiguous line gets a rule for each reading. */
 #include "cli/tree/filter_file.h"
 
 #include <limits.h>
@@ -56,7 +57,9 @@ static void add_rule(struct filter_reader *r, const char *pattern) {
 /* Returns the first "**" that shares its path component with other characters. */
 static const char *find_inner_stars(const char *pattern) {
     for (const char *at = pattern; (at = strstr(at, "**")) != NULL; at += 2) {
-        if ((at > pattern && at[-1] != '/') || (at[2] != '/' && at[2] != '\0')) {
+        const bool follows_name = at > pattern && at[-1] != '/';
+        const bool precedes_name = at[2] != '/' && at[2] != '\0';
+        if (follows_name || precedes_name) {
             return at;
         }
     }
@@ -69,6 +72,7 @@ static void add_rsync_pattern(struct filter_reader *r, const char *pattern) {
     char path[READING_SIZE], reading[2 * READING_SIZE];
     bool is_anchored = pattern[0] == '/' || starts_with(pattern, "./");
     int size = snprintf(path, sizeof(path), "%s%s", is_anchored || pattern[0] == '\0' ? "" : "**/", pattern);
+
     if (ends_with(path, "/***")) {
         (void)snprintf(reading, sizeof(reading), "%.*s", size - (int)strlen("***"), path);
         if (strcmp(reading, "/") != 0) {
@@ -77,6 +81,7 @@ static void add_rsync_pattern(struct filter_reader *r, const char *pattern) {
         path[size - 1] = '\0';
     }
     add_rule(r, path);
+
     const char *stars = find_inner_stars(path);
     if (stars && find_inner_stars(stars + strspn(stars, "*"))) {
         refuse(r, "'**' may be inside only one name: write '**' between slashes");
@@ -94,14 +99,18 @@ static bool choose_alternatives(const char *pattern, size_t choice, char out[REA
         if (*pattern == '{') {
             size = strcspn(pattern + 1, "{}");
         }
+
         size_t count = 1;
         for (size_t i = 1; i <= size; i++) {
-            count += pattern[i] == ',';
+            if (pattern[i] == ',') {
+                count++;
+            }
         }
         if (count == 1 || pattern[size + 1] != '}' || groups == BRACES_MAX) {
             *out++ = *pattern++;
             continue;
         }
+
         groups++;
         const char *chosen = pattern + 1;
         for (size_t skipped = choice % count; skipped > 0; skipped--) {
@@ -121,7 +130,9 @@ static bool trim_alternatives(char *pattern) {
     const char *from = pattern;
     for (bool is_inside = false; *from != '\0'; from++) {
         is_inside = *from == '{' || (is_inside && *from != '}');
-        if (!is_inside || *from != ' ' || !(strchr("{,", to[-1]) || strchr(",}", from[strspn(from, " ")]))) {
+        const bool is_inner_blank = is_inside && *from == ' ';
+        const bool is_padding = is_inner_blank && (strchr("{,", to[-1]) || strchr(",}", from[strspn(from, " ")]));
+        if (!is_padding) {
             *to++ = *from;
         }
     }
@@ -195,6 +206,7 @@ static char *find_pattern(char *text) {
             return text + strlen(quotes[i][0]);
         }
     }
+
     cut_comment(text);
     if (ends_with(text, "\\ ")) {
         return text;
@@ -204,7 +216,10 @@ static char *find_pattern(char *text) {
 
 char *filter_file_pattern(char *line) {
     line = text_skip_blanks(line);
-    return find_pattern(line + (sign_of(line) != '\0'));
+    if (sign_of(line) != '\0') {
+        line++;
+    }
+    return find_pattern(line);
 }
 
 static bool starts_with_word(const char *line, const char *const *words, size_t count) {
@@ -222,8 +237,11 @@ static bool is_unsupported_rule(const struct filter_reader *r, const char *line)
     static const char *const certain[] = {".", ":", ".-", ":-", ".+", ":+", "-!", "+!", "-/", "+/", "dir-merge"};
     static const char *const likely[] = {"exclude", "include", "merge", "protect", "risk", "hide", "show", "P",
                                          "R",       "H",       "S",     "-s",      "-r",   "-p",   "+s",   "+r"};
-    return starts_with_word(line, certain, COUNT(certain)) ||
-           (r->is_rsync && (starts_with_word(line, likely, COUNT(likely)) || strstr(line, "{{")));
+
+    if (starts_with_word(line, certain, COUNT(certain))) {
+        return true;
+    }
+    return r->is_rsync && (starts_with_word(line, likely, COUNT(likely)) || strstr(line, "{{"));
 }
 
 /* gitignore(5): trailing spaces are dropped unless a backslash quotes them, and '!' negates. */
@@ -234,7 +252,11 @@ static void add_literal(struct filter_reader *r, const char *line) {
         size--;
     }
     bool negates = line[0] == '!';
-    (void)snprintf(pattern, sizeof(pattern), "%.*s", (int)size - negates, line + negates);
+    if (negates) {
+        line++;
+        size--;
+    }
+    (void)snprintf(pattern, sizeof(pattern), "%.*s", (int)size, line);
     /* If this is no valid pattern, the other readings decide whether the line is refused. */
     (void)filter_add(r->filter, negates ? FILTER_INCLUDE : FILTER_EXCLUDE, pattern, r->file);
 }
@@ -250,6 +272,7 @@ static void add_readings(struct filter_reader *r, const char *line) {
     if (text[0] == '\0' || text[0] == '#' || (text[0] == ';' && (r->is_rsync || text[1] == ' '))) {
         return;
     }
+
     if (is_unsupported_rule(r, text)) {
         refuse(r, "this rule of rsync or rclone is not supported: write '- PATTERN' or '+ PATTERN'");
     } else if (text[0] == '!' && r->has_plus) {
@@ -260,12 +283,15 @@ static void add_readings(struct filter_reader *r, const char *line) {
         add_literal(r, line);
         return;
     }
+
     bool is_plain = !r->is_rsync && text == copy;
     if (sign != '\0' || text[0] == '!') {
         text++;
     }
+
     char *pattern = find_pattern(text);
-    is_plain = is_plain && strcmp(pattern, line + (line[0] == '!')) == 0 && !strpbrk(pattern, "\\{");
+    const char *literal = line[0] == '!' ? line + 1 : line;
+    is_plain = is_plain && strcmp(pattern, literal) == 0 && !strpbrk(pattern, "\\{");
     if (!is_plain && !(sign == '+' && strchr(line, '*'))) {
         add_literal(r, line);
     }
@@ -281,6 +307,7 @@ static void add_line(struct filter_reader *r, char *line, size_t number) {
     struct text western = {0};
     size_t first = f->count;
     bool is_utf8 = cbor_is_text((const uint8_t *)line, strlen(line));
+
     add_readings(r, line);
     if (!is_utf8 && text_convert("WINDOWS-1252", line, strlen(line), &western) == 0) {
         add_readings(r, western.bytes);
@@ -297,9 +324,14 @@ static void add_line(struct filter_reader *r, char *line, size_t number) {
     }
 }
 
+static char *next_line(char *line) {
+    char *newline = strchr(line, '\n');
+    return newline ? newline + 1 : NULL;
+}
+
 bool filter_file_add(struct filter *filter, const char *file, char *text, struct filter_file_error *ret_error) {
     struct filter_reader r = {.filter = filter, .file = file};
-    for (char *line = text; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
+    for (char *line = text; line; line = next_line(line)) {
         char sign = sign_of(text_skip_blanks(line));
         r.is_rsync |= sign != '\0';
         r.has_plus |= sign == '+';

@@ -1,3 +1,4 @@
+/* Warns of patterns without effect, and stops a transfer if one was probably meant to protect a file from it. */
 #include "cli/tree/filter_review.h"
 
 #include <ctype.h>
@@ -46,20 +47,22 @@ static char *fold(const char *text, bool letters) {
     return result;
 }
 
-static void find_doomed(struct pattern_review *v) {
-    const struct transfer *t = v->transfer;
+static void find_doomed(struct pattern_review *review) {
+    const struct transfer *t = review->transfer;
     bool restores = t->options->plan.direction == PLAN_RESTORE;
     char *root = realpath(restores ? t->to : t->from, NULL);
-    v->root_name = fold(root ? basename(root) : "", true);
+
+    review->root_name = fold(root ? basename(root) : "", true);
     free(root);
-    v->doomed = calloc(t->plan.count + 1, sizeof(*v->doomed));
-    CHECK(v->doomed);
+    review->doomed = calloc(t->plan.count + 1, sizeof(*review->doomed));
+    CHECK(review->doomed);
     for (size_t i = 0; i < t->plan.count; i++) {
-        const struct plan_action *a = &t->plan.actions[i];
-        bool replaces = restores && (a->kind == ACTION_TRANSFER || a->kind == ACTION_LINK) && a->entry->counterpart;
-        if (!a->entry->is_directory && (a->kind == ACTION_DELETE || replaces)) {
-            v->doomed[v->doomed_count++] =
-                (struct doomed_path){.entry = a->entry, .folded = fold(a->entry->path, true)};
+        const struct plan_action *action = &t->plan.actions[i];
+        bool replaces =
+            restores && (action->kind == ACTION_TRANSFER || action->kind == ACTION_LINK) && action->entry->counterpart;
+        if (!action->entry->is_directory && (action->kind == ACTION_DELETE || replaces)) {
+            review->doomed[review->doomed_count++] =
+                (struct doomed_path){.entry = action->entry, .folded = fold(action->entry->path, true)};
         }
     }
 }
@@ -73,22 +76,27 @@ static void add_reading(struct filter *loose, const char *anchor, const char *pa
     for (const char *at = pattern; *at != '\0'; at++) {
         has_name |= !isascii(*at) || isalnum((unsigned char)*at);
     }
-    if (has_name && (size_t)snprintf(reading, sizeof(reading), "%s%s", anchor, pattern) < sizeof(reading)) {
+    if (!has_name) {
+        return;
+    }
+    const size_t size = (size_t)snprintf(reading, sizeof(reading), "%s%s", anchor, pattern);
+    if (size < sizeof(reading)) {
         (void)filter_add(loose, FILTER_EXCLUDE, reading, NULL);
     }
 }
 
 /* The pattern may have a stray mark, be meant for any depth, or start outside the tree: "~/project/a". */
-static void add_path_readings(const struct pattern_review *v, struct filter *loose, const char *pattern) {
-    size_t root_size = strlen(v->root_name);
+static void add_path_readings(const struct pattern_review *review, struct filter *loose, const char *pattern) {
+    size_t root_size = strlen(review->root_name);
     add_reading(loose, pattern[0] == '/' ? "" : "**/", pattern);
     if (strspn(pattern, "-+") > 0) {
         add_reading(loose, "**/", pattern + strspn(pattern, "-+_"));
     }
     for (const char *at = pattern, *slash; (slash = strchr(at, '/')) != NULL; at = slash + 1) {
         bool is_root =
-            root_size > 0 && (size_t)(slash - at) == root_size && strncasecmp(at, v->root_name, root_size) == 0;
-        if (is_root || (at == pattern && strchr("~$%", at[0]))) {
+            root_size > 0 && (size_t)(slash - at) == root_size && strncasecmp(at, review->root_name, root_size) == 0;
+        const bool starts_with_variable = at == pattern && strchr("~$%", at[0]);
+        if (is_root || starts_with_variable) {
             add_reading(loose, "", slash);
         }
     }
@@ -129,6 +137,7 @@ static bool is_known_name(const char *pattern) {
                                         ".*.d",
                                         ".*.lb",
                                         ".*.swp"};
+
     for (size_t i = 0; i < COUNT(names); i++) {
         if (strcmp(pattern, names[i]) == 0) {
             return true;
@@ -138,21 +147,22 @@ static bool is_known_name(const char *pattern) {
 }
 
 /* These readings are for folded paths. */
-static void read_as_path(const struct pattern_review *v, struct filter *loose, const char *text) {
+static void read_as_path(const struct pattern_review *review, struct filter *loose, const char *text) {
     char *folded = fold(text, true);
-    char *pattern = folded + (strspn(folded, "-+!") == 1 && folded[1] == ' ' ? 2 : 0);
+    const bool has_sign = strspn(folded, "-+!") == 1 && folded[1] == ' ';
+    char *pattern = folded + (has_sign ? 2 : 0);
     add_reading(loose, "", pattern);
     bool may_be_suffix = strncmp(pattern, ".*", 2) == 0 || strncmp(pattern, "\\.", 2) == 0;
     if (may_be_suffix && !is_known_name(text)) {
         pattern[0] = '*'; /* as a regular expression, ".*env" or "\.env" means "*env" or "*.env" */
     }
     remove_syntax(pattern);
-    add_path_readings(v, loose, pattern);
+    add_path_readings(review, loose, pattern);
     free(folded);
 }
 
 /* Words keep their case, so that a line like "Saved Games" does not resemble a directory "games". */
-static void read_as_words(const struct pattern_review *v, struct filter *loose, const char *text) {
+static void read_as_words(const struct pattern_review *review, struct filter *loose, const char *text) {
     char *folded = fold(text, false);
     char *rest = folded;
     remove_syntax(folded);
@@ -161,7 +171,7 @@ static void read_as_words(const struct pattern_review *v, struct filter *loose, 
         if (size > 0 && word[size - 1] == '$') {
             word[size - 1] = '\0';
         }
-        add_path_readings(v, loose, word);
+        add_path_readings(review, loose, word);
     }
     free(folded);
 }
@@ -202,6 +212,7 @@ static const char *why_unreadable(const struct filter_rule *rule, const char *pa
         "(^|[^\\])[{][^}]*([{]|$)", /* nested or unclosed */
         "^[a-z]{2,}:.*[{]",         /* after a style */
     };
+
     if (rule->is_undecoded) {
         return "the line is not valid UTF-8: correct it, and save the file as UTF-8";
     }
@@ -225,29 +236,32 @@ static bool any_applies(const struct filter_rule *rules, size_t count, const cha
 
 /* A path that the pattern does match was taken back by another rule, on purpose. Paths count as directories, so
  * that "name/" is doubtful for a file. */
-static const struct tree_entry *find_meant_path(const struct pattern_review *v, const struct filter_rule *rules,
+static const struct tree_entry *find_meant_path(const struct pattern_review *review, const struct filter_rule *rules,
                                                 size_t count, const char **ret_remedy) {
     struct filter path = {0}, words = {0};
     const struct tree_entry *meant = NULL;
     char line[PATH_MAX];
+
     (void)snprintf(line, sizeof(line), "%s", rules->text);
     const char *pattern = filter_file_pattern(line);
     const char *unreadable = why_unreadable(rules, pattern);
     *ret_remedy = unreadable ? unreadable : "correct the pattern, or remove it";
-    read_as_path(v, &path, rules->text);
-    read_as_path(v, &path, pattern);
-    read_as_path(v, &path, skip_style(pattern));
+    read_as_path(review, &path, rules->text);
+    read_as_path(review, &path, pattern);
+    read_as_path(review, &path, skip_style(pattern));
     if (!is_known_name(pattern)) {
-        read_as_words(v, &words, skip_style(pattern));
+        read_as_words(review, &words, skip_style(pattern));
     }
-    for (size_t i = 0; i < v->doomed_count && !meant; i++) {
-        const struct doomed_path *d = &v->doomed[i];
-        bool is_near = unreadable || filter_judge(&path, d->folded, true) == FILTER_EXCLUDED ||
-                       filter_judge(&words, d->entry->path, true) == FILTER_EXCLUDED;
-        if (is_near && !any_applies(rules, count, d->entry->path)) {
-            meant = d->entry;
+
+    for (size_t i = 0; i < review->doomed_count && !meant; i++) {
+        const struct doomed_path *doomed = &review->doomed[i];
+        bool is_near = unreadable || filter_judge(&path, doomed->folded, true) == FILTER_EXCLUDED ||
+                       filter_judge(&words, doomed->entry->path, true) == FILTER_EXCLUDED;
+        if (is_near && !any_applies(rules, count, doomed->entry->path)) {
+            meant = doomed->entry;
         }
     }
+
     filter_release(&path);
     filter_release(&words);
     return meant;
@@ -267,20 +281,22 @@ static const char *label_of(const struct filter_rule *rule, char out[LABEL_SIZE]
 }
 
 /* `rules` are the readings of one option or line. The last one has the kind of the line. */
-static bool review_unused(struct pattern_review *v, const struct filter_rule *rules, size_t count) {
+static bool review_unused(struct pattern_review *review, const struct filter_rule *rules, size_t count) {
     char label[LABEL_SIZE];
     const char *remedy = NULL;
     bool excludes = rules[count - 1].kind == FILTER_EXCLUDE || strncmp(rules->text, "! ", 2) == 0; /* as in borg */
-    if (excludes && !v->doomed) {
-        find_doomed(v);
+
+    if (excludes && !review->doomed) {
+        find_doomed(review);
     }
+
     const struct tree_entry *meant = NULL;
     if (excludes) {
-        meant = find_meant_path(v, rules, count, &remedy);
+        meant = find_meant_path(review, rules, count, &remedy);
     }
     if (meant) {
         cli_error("%s: nothing is changed: %s does not protect '%s', which would be deleted or overwritten; %s",
-                  v->transfer->options->command, label_of(rules, label), meant->path, remedy);
+                  review->transfer->options->command, label_of(rules, label), meant->path, remedy);
     } else {
         cli_error("warning: %s had no effect: %s", label_of(rules, label),
                   rules->kind == FILTER_INCLUDE && !rules->file
@@ -292,20 +308,25 @@ static bool review_unused(struct pattern_review *v, const struct filter_rule *ru
 
 bool filter_review(const struct transfer *transfer) {
     const struct filter *f = &transfer->options->filter;
-    struct pattern_review v = {.transfer = transfer};
+    struct pattern_review review = {.transfer = transfer};
     const struct filter_rule *hiding = filter_hiding_directories(f);
     char label[LABEL_SIZE];
     bool may_run = true;
+
     for (size_t first = 0, end = 0; first < f->count; first = end) {
-        const struct filter_rule *r = &f->rules[first];
+        const struct filter_rule *rule = &f->rules[first];
         bool had_effect = false;
         do {
             had_effect |= f->rules[end++].had_effect;
-        } while (r->file && end < f->count && f->rules[end].file == r->file && f->rules[end].line == r->line);
-        if (!had_effect && !review_unused(&v, r, end - first)) {
+        } while (rule->file && end < f->count && f->rules[end].file == rule->file && f->rules[end].line == rule->line);
+        if (had_effect) {
+            continue;
+        }
+        if (!review_unused(&review, rule, end - first)) {
             may_run = false;
         }
     }
+
     if (hiding) {
         cli_error("warning: %s also excludes directories, as in rsync; put '+ */' before it to search them",
                   label_of(hiding, label));
@@ -313,10 +334,10 @@ bool filter_review(const struct transfer *transfer) {
     if (f->count > 0 && transfer->plan.selected == 0) {
         cli_error("warning: the patterns select no file in %s", transfer->from);
     }
-    for (size_t i = 0; i < v.doomed_count; i++) {
-        free(v.doomed[i].folded);
+    for (size_t i = 0; i < review.doomed_count; i++) {
+        free(review.doomed[i].folded);
     }
-    free(v.doomed);
-    free(v.root_name);
+    free(review.doomed);
+    free(review.root_name);
     return may_run;
 }

@@ -1,3 +1,4 @@
+/* Records which local files are hard links of each other, and finds those groups again in a stored tree. */
 #include "cli/tree/hard_links.h"
 
 #include <stdlib.h>
@@ -11,13 +12,16 @@ struct link_candidate {
     size_t index; /* in the listing */
 };
 
-typedef bool link_key_fn(const struct tree_entry *e, struct digest *out);
-typedef void link_group_fn(struct tree_entries *l, const struct link_candidate *group, size_t count);
+typedef bool link_key_fn(const struct tree_entry *entry, struct digest *out);
+typedef void link_group_fn(struct tree_entries *entries, const struct link_candidate *group, size_t count);
 
 static int compare_candidates(const void *left, const void *right) {
     const struct link_candidate *a = left, *b = right;
     int order = memcmp(&a->key, &b->key, sizeof(a->key));
-    return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
+    if (order != 0) {
+        return order;
+    }
+    return (a->index > b->index) - (a->index < b->index);
 }
 
 static void for_each_group(struct tree_entries *entries, link_key_fn *key_of, link_group_fn *visit) {
@@ -25,11 +29,15 @@ static void for_each_group(struct tree_entries *entries, link_key_fn *key_of, li
     size_t count = 0;
     CHECK(all);
     for (size_t i = 0; i < entries->count; i++) {
-        const struct tree_entry *e = entries->all[i];
-        if (e->taken && !e->blocked && !e->is_directory && key_of(e, &all[count].key)) {
+        const struct tree_entry *entry = entries->all[i];
+        if (!entry->taken || entry->blocked || entry->is_directory) {
+            continue;
+        }
+        if (key_of(entry, &all[count].key)) {
             all[count++].index = i;
         }
     }
+
     qsort(all, count, sizeof(*all), compare_candidates);
     for (size_t first = 0, end = 0; first < count; first = end) {
         while (end < count && digest_equal(&all[end].key, &all[first].key)) {
@@ -61,14 +69,17 @@ static void record_group(struct tree_entries *entries, const struct link_candida
             shared = i + 1;
         }
     }
+
     digest_of(first + shared, strlen(first + shared), &id);
     for (size_t i = 0; i < count; i++) {
-        struct tree_entry *e = entries->all[group[i].index];
-        e->metadata.flags |= METADATA_LINKED;
-        memcpy(e->metadata.link_id, id.bytes, sizeof(e->metadata.link_id));
-        e->metadata.link_depth = 1;
-        for (const char *at = e->path + shared; *at != '\0'; at++) {
-            e->metadata.link_depth += *at == '/';
+        struct tree_entry *entry = entries->all[group[i].index];
+        entry->metadata.flags |= METADATA_LINKED;
+        memcpy(entry->metadata.link_id, id.bytes, sizeof(entry->metadata.link_id));
+        entry->metadata.link_depth = 1;
+        for (const char *at = entry->path + shared; *at != '\0'; at++) {
+            if (*at == '/') {
+                entry->metadata.link_depth++;
+            }
         }
     }
 }
@@ -78,21 +89,24 @@ void hard_links_record(struct tree_entries *local) {
 }
 
 static bool stored_key(const struct tree_entry *entry, struct digest *out) {
-    const struct file_metadata *m = &entry->metadata;
-    if (!(m->flags & METADATA_LINKED)) {
+    const struct file_metadata *metadata = &entry->metadata;
+    if (!(metadata->flags & METADATA_LINKED)) {
         return false;
     }
     const struct tree_entry *folder = entry;
-    uint64_t above_root = m->link_depth;
+    uint64_t above_root = metadata->link_depth;
     for (; above_root > 0 && folder->parent; above_root--) {
         folder = folder->parent;
     }
-    const uint64_t numbers[] = {above_root, entry->size, m->mode, m->mtime_ns, m->uid, m->gid};
-    const struct digest_part parts[] = {{folder->path, strlen(folder->path)},
-                                        {m->link_id, sizeof(m->link_id)},
-                                        {numbers, sizeof(numbers)},
-                                        {&entry->digest, sizeof(entry->digest)},
-                                        {m->xattrs ? m->xattrs : (const uint8_t *)"", m->xattrs_size}};
+
+    const uint64_t numbers[] = {above_root,         entry->size,   metadata->mode,
+                                metadata->mtime_ns, metadata->uid, metadata->gid};
+    const struct digest_part parts[] = {
+        {folder->path, strlen(folder->path)},
+        {metadata->link_id, sizeof(metadata->link_id)},
+        {numbers, sizeof(numbers)},
+        {&entry->digest, sizeof(entry->digest)},
+        {metadata->xattrs ? metadata->xattrs : (const uint8_t *)"", metadata->xattrs_size}};
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), out);
     return true;
 }

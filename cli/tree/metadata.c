@@ -1,3 +1,4 @@
+/* Encodes a file's metadata in its stored attributes, and restricts it to what a restore may apply. */
 #include "cli/tree/metadata.h"
 
 #include <stdlib.h>
@@ -22,15 +23,20 @@ int metadata_encode(const struct file_metadata *m, const struct shoal_attributes
     bool has_owner = m->flags & METADATA_OWNER, is_linked = m->flags & METADATA_LINKED;
     *out = (struct shoal_attributes){
         .mode = m->mode | m->flags, .mtime_ns = m->mtime_ns, .user = pairs->user, .user_size = pairs->user_size};
-    if (!(has_owner && (m->uid != 0 || m->gid != 0)) && !is_linked && m->xattrs_size == 0) {
+    const bool has_other_owner = has_owner && (m->uid != 0 || m->gid != 0);
+
+    /* The flag alone stands for root, so most of root's files need no record. */
+    if (!has_other_owner && !is_linked && m->xattrs_size == 0) {
         return 0;
     }
+
     buf_clear(space);
     if (pairs->user_size > 0) {
         buf_append(space, pairs->user, pairs->user_size);
     } else {
         cbor_put_array(space, 0);
     }
+
     cbor_put_array(space, RECORD_FIELDS);
     cbor_put_uint(space, has_owner ? m->uid : 0);
     cbor_put_uint(space, has_owner ? m->gid : 0);
@@ -44,25 +50,28 @@ int metadata_encode(const struct file_metadata *m, const struct shoal_attributes
 }
 
 static bool decode_record(const struct shoal_attributes *attributes, struct file_metadata *m) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     size_t size = 0;
-    cbor_reader_init(&r, attributes->user, attributes->user_size);
-    for (uint64_t texts = cbor_get_array(&r, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
-        (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
+    cbor_reader_init(&reader, attributes->user, attributes->user_size);
+    for (uint64_t texts = cbor_get_array(&reader, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
+        (void)cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &size);
     }
-    cbor_require(&r, cbor_get_array(&r, SHOAL_ATTRIBUTES_MAX) >= RECORD_FIELDS);
-    m->uid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1); /* to chown(2), -1 means "no change" */
-    m->gid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1);
-    m->link_depth = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    cbor_get_fixed(&r, m->link_id, sizeof(m->link_id));
-    const uint8_t *xattrs = cbor_get_bytes(&r, SHOAL_ATTRIBUTES_MAX, &size);
-    if (r.error == 0 && size > 0) {
+
+    const uint64_t fields = cbor_get_array(&reader, SHOAL_ATTRIBUTES_MAX);
+    cbor_require(&reader, fields >= RECORD_FIELDS);
+    m->uid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1); /* to chown(2), -1 means "no change" */
+    m->gid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1);
+    m->link_depth = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+    cbor_get_fixed(&reader, m->link_id, sizeof(m->link_id));
+
+    const uint8_t *xattrs = cbor_get_bytes(&reader, SHOAL_ATTRIBUTES_MAX, &size);
+    if (reader.error == 0 && size > 0) {
         m->xattrs = malloc(size);
         CHECK(m->xattrs);
         memcpy(m->xattrs, xattrs, size);
         m->xattrs_size = size;
     }
-    return r.error == 0;
+    return reader.error == 0;
 }
 
 void metadata_decode(const struct shoal_attributes *attributes, struct file_metadata *out) {
@@ -83,9 +92,13 @@ bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct m
     size_t left = m->xattrs_size - *offset;
     const uint8_t *at = m->xattrs + *offset;
     size_t head = strnlen((const char *)at, left) + 1 + sizeof(uint16_t);
-    if (head > left || get_u16(at + head - sizeof(uint16_t)) > left - head) {
+    if (head > left) {
         return false;
     }
+    if (get_u16(at + head - sizeof(uint16_t)) > left - head) {
+        return false;
+    }
+
     *out = (struct metadata_xattr){
         .name = (const char *)at, .value = at + head, .size = get_u16(at + head - sizeof(uint16_t))};
     *offset += head + out->size;
@@ -93,9 +106,9 @@ bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct m
 }
 
 bool metadata_has_xattr(const struct file_metadata *m, const char *name) {
-    struct metadata_xattr x;
-    for (size_t at = 0; metadata_next_xattr(m, &at, &x);) {
-        if (strcmp(x.name, name) == 0) {
+    struct metadata_xattr xattr;
+    for (size_t at = 0; metadata_next_xattr(m, &at, &xattr);) {
+        if (strcmp(xattr.name, name) == 0) {
             return true;
         }
     }
@@ -104,21 +117,25 @@ bool metadata_has_xattr(const struct file_metadata *m, const char *name) {
 
 bool metadata_xattr_allowed(const char *name, const struct metadata_policy *policy) {
     static const char user[] = "user.", acl[] = "system.posix_acl_";
-    if (!policy->xattrs || (!policy->setuid && strcmp(name, "security.capability") == 0)) {
+    if (!policy->xattrs) {
+        return false;
+    }
+    if (!policy->setuid && strcmp(name, "security.capability") == 0) {
         return false;
     }
     return policy->privileged || strncmp(name, user, sizeof(user) - 1) == 0 || strncmp(name, acl, sizeof(acl) - 1) == 0;
 }
 
 static bool restrict_xattrs(struct file_metadata *m, const struct metadata_policy *policy) {
-    struct metadata_xattr x;
+    struct metadata_xattr xattr;
     size_t kept = 0, before = m->xattrs_size;
-    for (size_t at = 0, from = 0; metadata_next_xattr(m, &at, &x); from = at) {
-        if (metadata_xattr_allowed(x.name, policy)) {
+    for (size_t at = 0, from = 0; metadata_next_xattr(m, &at, &xattr); from = at) {
+        if (metadata_xattr_allowed(xattr.name, policy)) {
             memmove(m->xattrs + kept, m->xattrs + from, at - from);
             kept += at - from;
         }
     }
+
     m->xattrs_size = kept;
     if (!policy->xattrs) {
         m->flags |= METADATA_NO_XATTRS;
@@ -157,6 +174,7 @@ bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct 
                                     .flags = m->flags & (METADATA_ESCAPED | METADATA_SPARSE)};
         return false;
     }
+
     bool withheld = restrict_xattrs(m, policy);
     if (!policy->owners) {
         m->flags &= ~(uint32_t)METADATA_OWNER;
@@ -182,15 +200,18 @@ static bool next_compared_xattr(const struct file_metadata *m, size_t *offset, s
 }
 
 bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b) {
-    struct metadata_xattr x, y;
+    struct metadata_xattr of_a, of_b;
     size_t in_a = 0, in_b = 0;
-    while (next_compared_xattr(a, &in_a, &x)) {
-        if (!next_compared_xattr(b, &in_b, &y) || strcmp(x.name, y.name) != 0 || x.size != y.size ||
-            memcmp(x.value, y.value, x.size) != 0) {
+    while (next_compared_xattr(a, &in_a, &of_a)) {
+        if (!next_compared_xattr(b, &in_b, &of_b)) {
+            return false;
+        }
+        if (strcmp(of_a.name, of_b.name) != 0 || of_a.size != of_b.size ||
+            memcmp(of_a.value, of_b.value, of_a.size) != 0) {
             return false;
         }
     }
-    return !next_compared_xattr(b, &in_b, &y);
+    return !next_compared_xattr(b, &in_b, &of_b);
 }
 
 uint64_t metadata_time_of(const struct timespec *t) {
@@ -199,5 +220,10 @@ uint64_t metadata_time_of(const struct timespec *t) {
 
 struct timespec metadata_timespec(uint64_t ns) {
     int64_t seconds = (int64_t)ns / NS_PER_S, part = (int64_t)ns % NS_PER_S;
-    return (struct timespec){.tv_sec = seconds - (part < 0), .tv_nsec = part < 0 ? part + NS_PER_S : part};
+    /* Division rounds a time before 1970 upwards. */
+    if (part < 0) {
+        seconds--;
+        part += NS_PER_S;
+    }
+    return (struct timespec){.tv_sec = seconds, .tv_nsec = part};
 }

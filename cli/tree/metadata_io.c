@@ -1,3 +1,4 @@
+/* Reads the metadata of local files, and applies stored metadata to them. */
 #include "cli/tree/metadata_io.h"
 
 #include <errno.h>
@@ -38,6 +39,7 @@ static int append_xattr(struct metadata_file file, const char *name, struct buf 
         }
         return errno == ERANGE ? E2BIG : errno;
     }
+
     put_u16(size_field, (uint16_t)size);
     buf_append(out, name, strlen(name) + 1);
     buf_append(out, size_field, sizeof(size_field));
@@ -50,6 +52,7 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     const char *names[NAMES_SIZE / 2];
     size_t count = 0;
     ssize_t size;
+
     if (file.fd >= 0) {
         size = flistxattr(file.fd, list, sizeof(list));
     } else {
@@ -61,11 +64,13 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
         }
         return errno == ERANGE ? E2BIG : errno;
     }
+
     for (const char *name = list; name < list + size && count < NAMES_SIZE / 2; name += strlen(name) + 1) {
         if (metadata_xattr_allowed(name, policy)) {
             names[count++] = name;
         }
     }
+
     qsort((void *)names, count, sizeof(names[0]), compare_names);
     struct buf all;
     int error = 0;
@@ -77,6 +82,7 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
         }
     }
     buf_detach(&all, &m->xattrs, &m->xattrs_size);
+
 done:
     buf_release(&all);
     return error;
@@ -110,7 +116,8 @@ int metadata_read(struct metadata_file file, const struct stat *st, const struct
 
 /* ---- applying ---------------------------------------------------------------------------------------------------- */
 
-static void note(struct metadata_failure *failure, int rc, const char *what, const char *remedy) {
+/* Keeps the first failure, with the current errno. */
+static void note_failure(struct metadata_failure *failure, int rc, const char *what, const char *remedy) {
     if (rc != 0 && failure->error == 0) {
         *failure = (struct metadata_failure){.error = errno, .what = what, .remedy = remedy};
     }
@@ -122,7 +129,7 @@ static void apply_owner(int fd, const struct file_metadata *m, struct metadata_f
         return;
     }
     if (fstat(fd, &st) != 0 || st.st_uid != m->uid || st.st_gid != m->gid) {
-        note(failure, fchownat(fd, "", m->uid, m->gid, AT_EMPTY_PATH), "owner", "--no-owners");
+        note_failure(failure, fchownat(fd, "", m->uid, m->gid, AT_EMPTY_PATH), "owner", "--no-owners");
     }
 }
 
@@ -133,26 +140,27 @@ static void remove_other_xattrs(int fd, const struct file_metadata *m, struct me
     const struct metadata_policy policy = metadata_default_policy();
     char list[NAMES_SIZE];
     ssize_t size = flistxattr(fd, list, sizeof(list));
-    note(failure, size < 0 && errno != ENOTSUP && errno != ENOSYS, "extended attributes", "--no-xattrs");
+    const bool has_failed = size < 0 && errno != ENOTSUP && errno != ENOSYS;
+    note_failure(failure, has_failed, "extended attributes", "--no-xattrs");
     for (ssize_t at = 0; at < size; at += (ssize_t)strlen(list + at) + 1) {
         const char *name = list + at;
         if (strncmp(name, security, sizeof(security) - 1) != 0 && metadata_xattr_allowed(name, &policy) &&
             !metadata_has_xattr(m, name)) {
-            note(failure, fremovexattr(fd, name), "extended attributes", "--no-xattrs");
+            note_failure(failure, fremovexattr(fd, name), "extended attributes", "--no-xattrs");
         }
     }
 }
 
 static void apply_xattrs(struct metadata_file file, const struct file_metadata *m, struct metadata_failure *failure) {
-    struct metadata_xattr x;
-    for (size_t at = 0; metadata_next_xattr(m, &at, &x);) {
+    struct metadata_xattr xattr;
+    for (size_t at = 0; metadata_next_xattr(m, &at, &xattr);) {
         int rc;
         if (file.fd >= 0) {
-            rc = fsetxattr(file.fd, x.name, x.value, x.size, 0);
+            rc = fsetxattr(file.fd, xattr.name, xattr.value, xattr.size, 0);
         } else {
-            rc = lsetxattr(file.path, x.name, x.value, x.size, 0);
+            rc = lsetxattr(file.path, xattr.name, xattr.value, xattr.size, 0);
         }
-        note(failure, rc, "extended attributes", "--no-xattrs");
+        note_failure(failure, rc, "extended attributes", "--no-xattrs");
     }
 }
 
@@ -166,53 +174,58 @@ static void replace_xattrs(int fd, const struct file_metadata *m, struct metadat
     remove_other_xattrs(fd, m, failure);
     apply_xattrs((struct metadata_file){.fd = fd}, m, failure);
     if (is_unlocked) {
-        note(failure, fchmod(fd, st.st_mode & ALLPERMS), "mode", "--no-xattrs");
+        note_failure(failure, fchmod(fd, st.st_mode & ALLPERMS), "mode", "--no-xattrs");
     }
 }
 
 /* The order matters: chown clears set-ID bits and capabilities, and the mode may forbid writing attributes. */
 struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
-    struct metadata_failure f = {0};
-    apply_owner(fd, m, &f);
-    mode_t permissions = m->mode & (f.error ? ACCESSPERMS | S_ISVTX : ALLPERMS);
+    struct metadata_failure failure = {0};
+
+    apply_owner(fd, m, &failure);
+    mode_t permissions = m->mode & (failure.error ? ACCESSPERMS | S_ISVTX : ALLPERMS);
     if (metadata_knows_xattrs(m)) {
-        replace_xattrs(fd, m, &f);
+        replace_xattrs(fd, m, &failure);
     }
     if (m->mode != 0) {
-        note(&f, fchmod(fd, permissions), "mode", "--no-metadata");
+        note_failure(&failure, fchmod(fd, permissions), "mode", "--no-metadata");
     }
     if (m->mode != 0 || m->mtime_ns != 0) {
-        note(&f, futimens(fd, times), "modification time", "--no-metadata");
+        note_failure(&failure, futimens(fd, times), "modification time", "--no-metadata");
     }
-    return f;
+    return failure;
 }
 
 struct metadata_failure metadata_apply_link(int parent, const char *parent_path, const char *name,
                                             const struct file_metadata *m) {
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
-    struct metadata_failure f = {0};
+    struct metadata_failure failure = {0};
     struct stat st;
+
     /* The owner of the directory could have put a hard link to another user's file in the link's place. */
     int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (fd >= 0) {
         errno = ESTALE;
     }
-    note(&f, fd < 0 || fstat(fd, &st) != 0 || !S_ISLNK(st.st_mode), "metadata", "--no-metadata");
-    if (f.error == 0) {
-        apply_owner(fd, m, &f);
-        note(&f, utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW), "modification time", "--no-metadata");
+
+    const bool is_link = fd >= 0 && fstat(fd, &st) == 0 && S_ISLNK(st.st_mode);
+    note_failure(&failure, !is_link, "metadata", "--no-metadata");
+    if (failure.error == 0) {
+        apply_owner(fd, m, &failure);
+        note_failure(&failure, utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW), "modification time",
+                     "--no-metadata");
     }
-    if (f.error == 0 && m->xattrs_size > 0) {
+    if (failure.error == 0 && m->xattrs_size > 0) {
         char path[2 * PATH_MAX];
         (void)snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", parent, name);
         if (lstat(path, &st) != 0) {
             (void)snprintf(path, sizeof(path), "%s/%s", parent_path, name);
         }
-        apply_xattrs((struct metadata_file){.fd = -1, .path = path}, m, &f);
+        apply_xattrs((struct metadata_file){.fd = -1, .path = path}, m, &failure);
     }
     sys_close(fd);
-    return f;
+    return failure;
 }
 
 void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced) {

@@ -1,3 +1,4 @@
+/* Recognises the data directory of a node, which a transfer must neither read nor overwrite. */
 #include "cli/tree/node_guard.h"
 
 #include <fcntl.h>
@@ -27,7 +28,7 @@ static bool same_file(const struct stat *a, const struct stat *b) {
     return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
-static bool has(int directory, const char *name) {
+static bool has_entry(int directory, const char *name) {
     struct stat st;
     return fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
 }
@@ -39,11 +40,18 @@ bool node_guard_matches(const struct node_guard *g, int directory, const struct 
             return true;
         }
     }
+
     for (int env = 0; env < DISK_ENVS; env++) {
-        stores += has(directory, parts_env_name((enum disk_env)env));
+        if (has_entry(directory, parts_env_name((enum disk_env)env))) {
+            stores++;
+        }
     }
-    for (int key = PARTS_KEY_NONE + 1; stores >= STORES_MIN && key < PARTS_KEYS; key++) {
-        if (has(directory, parts_key_name((enum parts_key)key))) {
+    if (stores < STORES_MIN) {
+        return false;
+    }
+
+    for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
+        if (has_entry(directory, parts_key_name((enum parts_key)key))) {
             return true;
         }
     }
@@ -54,8 +62,13 @@ bool node_guard_encloses(const struct node_guard *g, int directory) {
     struct stat st, below = {0};
     bool found = false;
     int at = openat(directory, ".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+
     for (int depth = 0; at >= 0 && !found && depth < DEPTH_MAX; depth++) {
-        if (fstat(at, &st) != 0 || same_file(&st, &below)) {
+        if (fstat(at, &st) != 0) {
+            break;
+        }
+        /* The root is its own parent. */
+        if (same_file(&st, &below)) {
             break;
         }
         found = node_guard_matches(g, at, &st);

@@ -1,3 +1,4 @@
+/* The options that all commands on trees share. */
 #include "cli/tree/options.h"
 
 #include <errno.h>
@@ -42,11 +43,13 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
     struct filter_file_error refused;
     size_t before = o->filter.count;
     int error;
+
     if (strcmp(path, "-") == 0) {
         error = text_read(STDIN_FILENO, PATTERN_FILE_MAX, TEXT_LINES, &text);
     } else {
         error = text_load(path, PATTERN_FILE_MAX, &text);
     }
+
     int rc = CLI_END;
     if (error != 0) {
         rc = cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path,

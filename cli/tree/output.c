@@ -1,3 +1,4 @@
+/* The destination of one download. A regular file gets its name only when it is complete and durable. */
 #include "cli/tree/output.h"
 
 #include <dirent.h>
@@ -115,6 +116,7 @@ static int open_temp(struct output *o, const struct stat *replaced, const struct
         goto done;
     }
     rc = set_permissions(o, replaced);
+
 done:
     if (rc != 0) {
         output_abandon(o);
@@ -134,21 +136,27 @@ static void output_clear(struct output *o) {
 static int descriptor_of(const char *path) {
     static const char prefix[] = "/dev/fd/";
     uint64_t fd;
+
     if (strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0) {
         return STDOUT_FILENO;
     }
     if (strcmp(path, "/dev/stderr") == 0) {
         return STDERR_FILENO;
     }
-    bool is_one =
-        strncmp(path, prefix, sizeof(prefix) - 1) == 0 && parse_count(path + sizeof(prefix) - 1, 0, INT_MAX, &fd) == 0;
-    return is_one ? (int)fd : -1;
+    if (strncmp(path, prefix, sizeof(prefix) - 1) != 0) {
+        return -1;
+    }
+    if (parse_count(path + sizeof(prefix) - 1, 0, INT_MAX, &fd) != 0) {
+        return -1;
+    }
+    return (int)fd;
 }
 
 int output_open(struct output *o, const char *path, const char *base, const struct node_guard *guard) {
     CHECK(path && base);
     struct stat st;
     output_clear(o);
+
     int given = descriptor_of(path);
     o->fd = given;
     if (given >= 0) {
@@ -160,6 +168,7 @@ int output_open(struct output *o, const char *path, const char *base, const stru
         o->fd = -1;
         return output_fail(o, ERR_INVALID, "%s: %s", path, strerror(EBADF)); /* or it is one of our own */
     }
+
     TRY(output_set_path(o, path, base));
     bool exists = stat(o->path, &st) == 0;
     if (!exists || S_ISREG(st.st_mode)) {
@@ -178,17 +187,20 @@ static void remove_other_parts(const struct output *o, size_t tag_size) {
     size_t size = strlen(o->part), suffix = size - strlen(PART_SUFFIX);
     char directory[PATH_MAX + 1];
     (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
-    DIR *d = opendir(directory);
-    if (!d) {
+    DIR *listing = opendir(directory);
+    if (!listing) {
         return;
     }
-    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
-        if (strlen(e->d_name) == size && strncmp(e->d_name, o->part, suffix - tag_size) == 0 &&
-            strcmp(e->d_name + suffix, PART_SUFFIX) == 0 && strcmp(e->d_name, o->part) != 0) {
-            (void)unlinkat(dirfd(d), e->d_name, 0);
+
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        const bool is_part_of_file = strlen(entry->d_name) == size &&
+                                     strncmp(entry->d_name, o->part, suffix - tag_size) == 0 &&
+                                     strcmp(entry->d_name + suffix, PART_SUFFIX) == 0;
+        if (is_part_of_file && strcmp(entry->d_name, o->part) != 0) {
+            (void)unlinkat(dirfd(listing), entry->d_name, 0);
         }
     }
-    (void)closedir(d);
+    (void)closedir(listing);
 }
 
 /* If the file's name leaves no space for the suffix, uses a digest of the name instead. */
@@ -229,6 +241,7 @@ int output_resume(struct output *o, const char *path, const char *base, const st
         output_abandon(o);
         return rc;
     }
+
     remove_other_parts(o, strlen(tag));
     *ret_size = (uint64_t)lseek(o->fd, 0, SEEK_END);
     if (lseek(o->fd, 0, SEEK_SET) != 0) {
@@ -254,8 +267,13 @@ int output_write(struct output *o, const uint8_t *bytes, size_t size) {
     if (errno != 0) {
         return output_fail_errno(o);
     }
-    if (sparse && ftruncate(o->fd, lseek(o->fd, 0, SEEK_CUR)) != 0) {
-        return output_fail_errno(o);
+
+    /* A hole at the end does not extend the file by itself. */
+    if (sparse) {
+        const off_t end = lseek(o->fd, 0, SEEK_CUR);
+        if (ftruncate(o->fd, end) != 0) {
+            return output_fail_errno(o);
+        }
     }
     start_writeback(o, size);
     return 0;
@@ -273,6 +291,7 @@ struct metadata_failure output_restore(struct output *o, struct file_metadata *s
     if (o->directory < 0 || !S_ISREG(stored->mode)) {
         return (struct metadata_failure){0};
     }
+
     stored->mode = less_umask(stored->mode);
     if (access(o->path, F_OK) == 0) {
         stored->mode = 0;
@@ -305,6 +324,7 @@ static int commit_file(struct output *o) {
     if (error != 0) {
         goto done;
     }
+
     const int directory = openat(o->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int rc;
     if (directory >= 0) {
@@ -316,6 +336,7 @@ static int commit_file(struct output *o) {
         error = errno;
     }
     sys_close(directory);
+
 done:
     close(file);
     return error;
@@ -331,6 +352,7 @@ int output_commit(struct output *o) {
         }
         return 0;
     }
+
     errno = commit_file(o);
     int rc = 0;
     if (errno != 0) {

@@ -1,3 +1,4 @@
+/* Runs the command whose output 'shoal put' stores. */
 #include "cli/tree/piped_input.h"
 
 #include <errno.h>
@@ -18,6 +19,7 @@ int piped_start(struct piped *p) {
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return -1;
     }
+
     const struct supervisor_params params = {.argv = p->argv,
                                              .stdio[STDOUT_FILENO] = ends[1],
                                              .deadline = {SUPERVISOR_NEVER, SUPERVISOR_NEVER},
@@ -33,16 +35,16 @@ int piped_start(struct piped *p) {
 }
 
 int piped_end(struct piped *p) {
-    const struct supervisor_result *r = &p->supervisor.result;
+    const struct supervisor_result *outcome = &p->supervisor.result;
     supervisor_wait(&p->supervisor);
-    if (r->start_error != 0) {
-        cli_error("put: cannot run '%s': %s; nothing was stored", p->argv[0], strerror(r->start_error));
-    } else if (WIFSIGNALED(r->status)) {
-        cli_error("put: '%s' was killed by signal %d; nothing was stored", p->argv[0], WTERMSIG(r->status));
-    } else if (r->status != 0) {
-        cli_error("put: '%s' exited with status %d; nothing was stored", p->argv[0], WEXITSTATUS(r->status));
+    if (outcome->start_error != 0) {
+        cli_error("put: cannot run '%s': %s; nothing was stored", p->argv[0], strerror(outcome->start_error));
+    } else if (WIFSIGNALED(outcome->status)) {
+        cli_error("put: '%s' was killed by signal %d; nothing was stored", p->argv[0], WTERMSIG(outcome->status));
+    } else if (outcome->status != 0) {
+        cli_error("put: '%s' exited with status %d; nothing was stored", p->argv[0], WEXITSTATUS(outcome->status));
     }
-    return r->status;
+    return outcome->status;
 }
 
 void piped_stop(struct piped *p) {

@@ -1,3 +1,4 @@
+/* Compares two trees, and lists the actions that make the destination match the source. It does no IO. */
 #include "cli/tree/plan.h"
 
 #include <stdlib.h>
@@ -6,6 +7,8 @@
 
 #include "cli/tree/hard_links.h"
 #include "crypto/check.h"
+
+#define FIRST_CAPACITY 64
 
 struct planner {
     struct tree_entries *source, *destination;
@@ -17,7 +20,7 @@ static void emit(struct planner *p, enum action_kind kind, struct tree_entry *en
                  const struct tree_entry *obstacle) {
     struct tree_plan *plan = p->plan;
     if (plan->count == plan->capacity) {
-        plan->capacity = 2 * plan->capacity + 64;
+        plan->capacity = 2 * plan->capacity + FIRST_CAPACITY;
         plan->actions = reallocarray(plan->actions, plan->capacity, sizeof(*plan->actions));
         CHECK(plan->actions);
     }
@@ -36,10 +39,11 @@ static bool is_restore(const struct planner *p) {
 /* With --only, the directories that lead to a selected source entry are taken too, so that they keep their modes. */
 static void apply_filter(struct tree_entries *entries, struct filter *filter, bool takes_parents) {
     for (size_t i = 0; i < entries->count; i++) {
-        struct tree_entry *e = entries->all[i];
-        bool may_hide_taken = e->state == ENTRY_UNREADABLE && e->is_directory && filter_descends(filter, e->path);
-        e->taken = filter_judge(filter, e->path, e->is_directory) == FILTER_TAKEN || may_hide_taken;
-        for (struct tree_entry *above = e->parent; takes_parents && e->taken && above && !above->taken;
+        struct tree_entry *entry = entries->all[i];
+        bool may_hide_taken =
+            entry->state == ENTRY_UNREADABLE && entry->is_directory && filter_descends(filter, entry->path);
+        entry->taken = filter_judge(filter, entry->path, entry->is_directory) == FILTER_TAKEN || may_hide_taken;
+        for (struct tree_entry *above = entry->parent; takes_parents && entry->taken && above && !above->taken;
              above = above->parent) {
             above->taken = above->is_implied || filter_judge(filter, above->path, true) == FILTER_UNSELECTED;
         }
@@ -55,12 +59,12 @@ static struct tree_entry *find_either(const struct tree_entries *entries, const 
 
 static void pair_entries(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
-        struct tree_entry *e = p->source->all[i];
-        e->counterpart = entries_find(p->destination, e->path, e->is_directory);
+        struct tree_entry *entry = p->source->all[i];
+        entry->counterpart = entries_find(p->destination, entry->path, entry->is_directory);
     }
     for (size_t i = 0; i < p->destination->count; i++) {
-        struct tree_entry *e = p->destination->all[i];
-        e->counterpart = entries_find(p->source, e->path, e->is_directory);
+        struct tree_entry *entry = p->destination->all[i];
+        entry->counterpart = entries_find(p->source, entry->path, entry->is_directory);
     }
 }
 
@@ -68,7 +72,11 @@ static void pair_entries(struct planner *p) {
 static bool is_hidden_in_source(const struct planner *p, const struct tree_entry *entry) {
     for (const struct tree_entry *at = entry; at; at = at->parent) {
         const struct tree_entry *other = find_either(p->source, at);
-        if (other && (other->state != ENTRY_PRESENT || (!other->taken && (at == entry || !other->is_directory)))) {
+        if (!other) {
+            continue;
+        }
+        const bool is_excluded = !other->taken && (at == entry || !other->is_directory);
+        if (other->state != ENTRY_PRESENT || is_excluded) {
             return true;
         }
     }
@@ -78,13 +86,14 @@ static bool is_hidden_in_source(const struct planner *p, const struct tree_entry
 /* A stored mount point keeps its mark until files appear in the bare directory, or --allow-empty accepts it. */
 static void find_files(struct planner *p) {
     for (size_t i = p->source->count; i-- > 0;) {
-        struct tree_entry *e = p->source->all[i];
-        e->has_files |= !e->is_directory;
-        if (e->parent) {
-            e->parent->has_files |= e->has_files;
+        struct tree_entry *entry = p->source->all[i];
+        entry->has_files |= !entry->is_directory;
+        if (entry->parent) {
+            entry->parent->has_files |= entry->has_files;
         }
-        if (e->counterpart && (!e->parent || (!e->has_files && !p->options->allow_empty))) {
-            e->is_mount |= e->counterpart->is_mount;
+        const bool is_bare = !entry->has_files && !p->options->allow_empty;
+        if (entry->counterpart && (!entry->parent || is_bare)) {
+            entry->is_mount |= entry->counterpart->is_mount;
         }
     }
 }
@@ -121,11 +130,14 @@ static void find_unmounted(struct planner *p) {
 /* A stored folder is only a name, so it can be deleted while names below it stay. A local directory cannot. */
 static void protect(struct planner *p) {
     for (size_t i = p->destination->count; i-- > 0;) {
-        struct tree_entry *e = p->destination->all[i];
-        e->is_protected |= !p->options->delete_extra || !e->taken || e->state != ENTRY_PRESENT || e->counterpart ||
-                           e->is_unlisted || is_hidden_in_source(p, e);
-        if (e->is_protected && e->parent && is_restore(p)) {
-            e->parent->is_protected = true;
+        struct tree_entry *entry = p->destination->all[i];
+        const bool is_extra =
+            entry->taken && entry->state == ENTRY_PRESENT && !entry->counterpart && !entry->is_unlisted;
+        if (!p->options->delete_extra || !is_extra || is_hidden_in_source(p, entry)) {
+            entry->is_protected = true;
+        }
+        if (entry->is_protected && entry->parent && is_restore(p)) {
+            entry->parent->is_protected = true;
         }
     }
 }
@@ -140,8 +152,10 @@ static bool has_only_content(const struct tree_entry *destination) {
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options) {
     uint32_t mode = source->metadata.mode;
-    return options->skip_unchanged && !source->is_directory && source->size == destination->size &&
-           (options->checksum || mode == 0 || S_ISLNK(mode) || has_only_content(destination));
+    if (!options->skip_unchanged || source->is_directory || source->size != destination->size) {
+        return false;
+    }
+    return options->checksum || mode == 0 || S_ISLNK(mode) || has_only_content(destination);
 }
 
 static bool same_time(const struct tree_entry *source, const struct tree_entry *destination) {
@@ -162,9 +176,10 @@ static bool same_owner(const struct planner *p, const struct file_metadata *from
 
 static bool same_metadata(const struct planner *p, const struct file_metadata *from, const struct file_metadata *to) {
     if (!is_restore(p)) {
-        return from->mode == to->mode && same_owner(p, from, to) &&
-               ((from->flags & METADATA_NO_XATTRS) || metadata_same_xattrs(from, to)) &&
-               from->link_depth == to->link_depth && memcmp(from->link_id, to->link_id, sizeof(to->link_id)) == 0;
+        const bool same_xattrs = (from->flags & METADATA_NO_XATTRS) || metadata_same_xattrs(from, to);
+        const bool same_link =
+            from->link_depth == to->link_depth && memcmp(from->link_id, to->link_id, sizeof(to->link_id)) == 0;
+        return from->mode == to->mode && same_owner(p, from, to) && same_xattrs && same_link;
     }
     /* Set-ID bits that the restore withholds are not taken from a file that is otherwise up to date. */
     const bool compares_setgid = S_ISDIR(to->mode) && (from->flags & METADATA_OWNER);
@@ -228,6 +243,7 @@ static void check_local_obstacle(struct planner *p, struct tree_entry *entry) {
     if (!other) {
         return;
     }
+
     bool same_kind = other == entry->counterpart;
     const bool is_off_limits = other->state == ENTRY_NODE || other->state == ENTRY_UNREADABLE;
     if (same_kind && (other->state == ENTRY_MOUNT || other->state == ENTRY_SECRET)) {
@@ -243,20 +259,20 @@ static void check_local_obstacle(struct planner *p, struct tree_entry *entry) {
 
 static void find_obstacles(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
-        struct tree_entry *e = p->source->all[i];
-        e->staged = e->parent ? e->parent->staged : NULL;
-        e->blocked = e->parent && e->parent->blocked;
-        if (!e->taken || e->blocked) {
+        struct tree_entry *entry = p->source->all[i];
+        entry->staged = entry->parent ? entry->parent->staged : NULL;
+        entry->blocked = entry->parent && entry->parent->blocked;
+        if (!entry->taken || entry->blocked) {
             continue;
         }
-        check_source_state(p, e);
-        if (e->blocked) {
+        check_source_state(p, entry);
+        if (entry->blocked) {
             continue;
         }
         if (is_restore(p)) {
-            check_local_obstacle(p, e);
+            check_local_obstacle(p, entry);
         } else {
-            check_stored_obstacle(p, e);
+            check_stored_obstacle(p, entry);
         }
     }
 }
@@ -264,44 +280,53 @@ static void find_obstacles(struct planner *p) {
 /* A restore has to create every directory above a taken entry, also an excluded one, which gets no metadata. */
 static void take_needed_directories(struct planner *p) {
     for (size_t i = p->source->count; i-- > 0;) {
-        struct tree_entry *e = p->source->all[i];
-        if (e->taken && e->parent && !e->parent->taken) {
-            e->parent->taken = true;
-            metadata_release(&e->parent->metadata);
-            e->parent->metadata = (struct file_metadata){0};
+        struct tree_entry *entry = p->source->all[i];
+        if (entry->taken && entry->parent && !entry->parent->taken) {
+            entry->parent->taken = true;
+            metadata_release(&entry->parent->metadata);
+            entry->parent->metadata = (struct file_metadata){0};
         }
     }
 }
 
 static void find_changes(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
-        struct tree_entry *e = p->source->all[i];
-        if (!e->taken || e->blocked) {
+        struct tree_entry *entry = p->source->all[i];
+        if (!entry->taken || entry->blocked) {
             continue;
         }
+
         bool unchanged;
-        if (e->link_target) {
-            unchanged = is_linked_already(e);
+        if (entry->link_target) {
+            unchanged = is_linked_already(entry);
         } else {
-            unchanged = is_unchanged(p, e);
+            unchanged = is_unchanged(p, entry);
         }
-        if (p->options->keep_existing && !unchanged && e->counterpart && !e->is_directory) {
-            emit(p, ACTION_FAIL, e, e->counterpart);
-            e->blocked = true;
+        if (p->options->keep_existing && !unchanged && entry->counterpart && !entry->is_directory) {
+            emit(p, ACTION_FAIL, entry, entry->counterpart);
+            entry->blocked = true;
             continue;
         }
-        e->changes = !unchanged && (is_restore(p) || !e->is_implied);
-        p->plan->selected += !e->is_directory;
-        p->plan->unchanged += !e->is_directory && unchanged;
-        if (is_restore(p) && e->changes && e->parent && !(e->is_directory && e->counterpart)) {
-            e->parent->changes = true; /* its time has to be set again */
+
+        entry->changes = !unchanged && (is_restore(p) || !entry->is_implied);
+        if (!entry->is_directory) {
+            p->plan->selected++;
+        }
+        if (!entry->is_directory && unchanged) {
+            p->plan->unchanged++;
+        }
+        if (is_restore(p) && entry->changes && entry->parent && !(entry->is_directory && entry->counterpart)) {
+            entry->parent->changes = true; /* its time has to be set again */
         }
     }
+
     for (size_t i = 0; i < p->destination->count; i++) {
-        const struct tree_entry *e = p->destination->all[i];
-        struct tree_entry *above = e->parent ? e->parent->counterpart : NULL;
-        p->plan->deletions += !e->is_protected && !e->is_directory;
-        if (is_restore(p) && !e->is_protected && above && above->taken && !above->blocked) {
+        const struct tree_entry *entry = p->destination->all[i];
+        struct tree_entry *above = entry->parent ? entry->parent->counterpart : NULL;
+        if (!entry->is_protected && !entry->is_directory) {
+            p->plan->deletions++;
+        }
+        if (is_restore(p) && !entry->is_protected && above && above->taken && !above->blocked) {
             above->changes = true;
         }
     }
@@ -309,39 +334,41 @@ static void find_changes(struct planner *p) {
 
 static void emit_changes(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
-        struct tree_entry *e = p->source->all[i];
-        bool is_existing_root = is_restore(p) && !e->parent && e->counterpart && !e->counterpart->is_implied;
-        if (!e->changes || is_existing_root) {
+        struct tree_entry *entry = p->source->all[i];
+        bool is_existing_root =
+            is_restore(p) && !entry->parent && entry->counterpart && !entry->counterpart->is_implied;
+        if (!entry->changes || is_existing_root) {
             continue;
         }
-        if (e->is_directory) {
-            emit(p, ACTION_DIRECTORY, e, NULL);
+        if (entry->is_directory) {
+            emit(p, ACTION_DIRECTORY, entry, NULL);
         } else {
-            emit(p, e->link_target ? ACTION_LINK : ACTION_TRANSFER, e, NULL);
+            emit(p, entry->link_target ? ACTION_LINK : ACTION_TRANSFER, entry, NULL);
         }
     }
 }
 
 static void emit_destructive(struct planner *p) {
     for (size_t i = p->destination->count; i-- > 0;) {
-        struct tree_entry *e = p->destination->all[i];
-        if (!e->is_protected && !e->is_implied) {
-            emit(p, ACTION_DELETE, e, NULL);
+        struct tree_entry *entry = p->destination->all[i];
+        if (!entry->is_protected && !entry->is_implied) {
+            emit(p, ACTION_DELETE, entry, NULL);
         }
     }
+
     for (size_t i = p->source->count; i-- > 0;) {
-        struct tree_entry *e = p->source->all[i];
-        if (e->staged == e) {
-            emit(p, ACTION_SWAP, e, NULL);
+        struct tree_entry *entry = p->source->all[i];
+        if (entry->staged == entry) {
+            emit(p, ACTION_SWAP, entry, NULL);
         }
         if (p->options->direction != PLAN_MOVE) {
             continue;
         }
-        e->is_protected |= !e->taken || e->blocked;
-        if (e->is_protected && e->parent) {
-            e->parent->is_protected = true;
-        } else if (!e->is_protected && e->is_directory && !e->is_implied) {
-            emit(p, ACTION_VACATE, e, NULL);
+        entry->is_protected |= !entry->taken || entry->blocked;
+        if (entry->is_protected && entry->parent) {
+            entry->parent->is_protected = true;
+        } else if (!entry->is_protected && entry->is_directory && !entry->is_implied) {
+            emit(p, ACTION_VACATE, entry, NULL);
         }
     }
 }
@@ -356,6 +383,7 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
     if (is_restore(&p)) {
         take_needed_directories(&p);
     }
+
     pair_entries(&p);
     find_files(&p);
     protect(&p);
@@ -366,12 +394,14 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
     } else if (is_restore(&p)) {
         hard_links_resolve(source);
     }
+
     find_changes(&p);
     if (out->selected == 0 && out->deletions > 0 && out->failures == 0 && !options->allow_empty) {
         out->refusal = PLAN_EMPTY_SOURCE;
         out->count = 0;
         return;
     }
+
     emit_changes(&p);
     emit_destructive(&p);
     out->refusal = out->deletions > options->max_delete ? PLAN_TOO_MANY : PLAN_ACCEPTED;

@@ -1,3 +1,4 @@
+/* Lists a stored folder as a tree, and maps its names to local paths and back. */
 #include "cli/tree/remote_index.h"
 
 #include <limits.h>
@@ -45,8 +46,8 @@ struct index_reader {
 /* Resolves empty components, "." and "..". Returns false if a ".." leads out of the tree; it is kept in the path. */
 static bool normalize(const char *name, char *out) {
     size_t used = 0, outside = 0;
-    for (size_t size; *name != '\0'; name += size + (name[size] == '/')) {
-        size = strcspn(name, "/");
+    while (*name != '\0') {
+        const size_t size = strcspn(name, "/");
         bool is_up = size == 2 && name[0] == '.' && name[1] == '.';
         if (is_up && used > outside) {
             const char *slash = memrchr(out, '/', used);
@@ -56,6 +57,10 @@ static bool normalize(const char *name, char *out) {
             if (is_up) {
                 outside = used;
             }
+        }
+        name += size;
+        if (*name == '/') {
+            name++;
         }
     }
     out[used] = '\0';
@@ -75,12 +80,14 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     if (strncmp(name, r->prefix, strlen(r->prefix)) != 0) {
         return true;
     }
+
     const size_t kept = r->keeps_prefix ? strlen(r->prefix) : 0;
     memcpy(path, name, kept);
     bool is_inside = normalize(name + strlen(r->prefix), path + kept);
     if (kept > 0 && path[kept] == '\0') {
         path[kept - 1] = '\0';
     }
+
     bool is_directory = name[size - 1] == '/' && listed->size == 0;
     if (listed->attributes.mode & METADATA_ESCAPED) {
         name_unescape(path);
@@ -90,26 +97,29 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
             *slash = '_'; /* so that it implies no directory */
         }
     }
-    struct tree_entry *e = entries_add(r->entries, is_directory || path[0] != '\0' ? path : "unnamed", is_directory);
-    e->state = is_inside || !r->for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
-    if (e->state == ENTRY_PRESENT && is_special(listed->attributes.mode) && listed->size == 0) {
-        e->state = ENTRY_SPECIAL;
+
+    struct tree_entry *entry =
+        entries_add(r->entries, is_directory || path[0] != '\0' ? path : "unnamed", is_directory);
+    entry->state = is_inside || !r->for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
+    if (entry->state == ENTRY_PRESENT && is_special(listed->attributes.mode) && listed->size == 0) {
+        entry->state = ENTRY_SPECIAL;
     }
-    e->name = strdup(name);
-    CHECK(e->name);
-    e->size = listed->size;
-    e->has_digest = true;
-    e->has_record = listed->attributes.mode & METADATA_RECORD;
-    e->is_hard_link = listed->attributes.mode & METADATA_LINKED;
-    e->is_mount = listed->attributes.mode & METADATA_MOUNT;
-    e->version = listed->version;
-    memcpy(e->digest.bytes, listed->digest.bytes, sizeof(e->digest.bytes));
+
+    entry->name = strdup(name);
+    CHECK(entry->name);
+    entry->size = listed->size;
+    entry->has_digest = true;
+    entry->has_record = listed->attributes.mode & METADATA_RECORD;
+    entry->is_hard_link = listed->attributes.mode & METADATA_LINKED;
+    entry->is_mount = listed->attributes.mode & METADATA_MOUNT;
+    entry->version = listed->version;
+    memcpy(entry->digest.bytes, listed->digest.bytes, sizeof(entry->digest.bytes));
     if (listed->has_sse) {
-        sse_describe(e, listed);
+        sse_describe(entry, listed);
     }
     metadata_decode(
         &(const struct shoal_attributes){.mode = listed->attributes.mode, .mtime_ns = listed->attributes.mtime_ns},
-        &e->metadata);
+        &entry->metadata);
     return true;
 }
 
@@ -134,11 +144,14 @@ static bool is_covered(const struct shoal_client *rights, const char *name) {
 static void mark_unlisted(const struct shoal_client *rights, const char *prefix, struct tree_entries *local) {
     size_t files = 0;
     for (size_t i = 0; i < local->count; i++) {
-        struct tree_entry *e = local->all[i];
+        struct tree_entry *entry = local->all[i];
         char name[REMOTE_NAME_SIZE];
-        e->is_unlisted = !remote_name(prefix, e, name) || !is_covered(rights, name);
-        files += e->is_unlisted && !e->is_directory;
+        entry->is_unlisted = !remote_name(prefix, entry, name) || !is_covered(rights, name);
+        if (entry->is_unlisted && !entry->is_directory) {
+            files++;
+        }
     }
+
     if (files > 0) {
         cli_error(
             "warning: this client may list only a part of %s; local files outside its prefixes are not deleted: %zu",
@@ -147,18 +160,18 @@ static void mark_unlisted(const struct shoal_client *rights, const char *prefix,
 }
 
 int remote_index_find_unlisted(const struct tree_options *options, const char *prefix, struct tree_entries *local) {
-    struct shoal *s;
-    int exit_code = cli_connect(options->args, &(const struct cli_connect_params){.lazy = true}, -1, &s);
-    if (exit_code == CLI_DONE && shoal_is_remote(s)) {
+    struct shoal *shoal;
+    int exit_code = cli_connect(options->args, &(const struct cli_connect_params){.lazy = true}, -1, &shoal);
+    if (exit_code == CLI_DONE && shoal_is_remote(shoal)) {
         const struct shoal_client *rights;
-        struct shoal_op *op = shoal_rights(s);
+        struct shoal_op *op = shoal_rights(shoal);
         exit_code = cli_report(op, shoal_rights_result(op, &rights));
         if (exit_code == CLI_DONE && !is_covered(rights, prefix)) {
             mark_unlisted(rights, prefix, local);
         }
         shoal_op_free(op);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -181,6 +194,8 @@ static size_t append_substitute(char *out, const char *component, size_t size, c
     char tag[HEX_SIZE(SUBSTITUTE_TAG_SIZE)];
     struct digest digest;
     size_t stem = MIN(size, SUBSTITUTE_STEM_MAX);
+
+    /* The stem must not end within a UTF-8 character. */
     while (stem > 0 && stem < size && (component[stem] & 0xc0) == 0x80) {
         stem--;
     }
@@ -212,21 +227,23 @@ static void substitute_path(const struct tree_entry *entry, bool collides, char 
 void remote_index_make_restorable(struct tree_entries *entries) {
     struct tree_entries result = {.is_incomplete = entries->is_incomplete};
     for (size_t i = 0; i < entries->count; i++) {
-        struct tree_entry *e = entries->all[i];
+        struct tree_entry *entry = entries->all[i];
         char path[PATH_MAX];
-        bool is_first = entries_find(entries, e->path, e->is_directory) == e;
-        if (e->is_implied || (e->is_directory && !is_first)) {
+        bool is_first = entries_find(entries, entry->path, entry->is_directory) == entry;
+        if (entry->is_implied || (entry->is_directory && !is_first)) {
             continue;
         }
-        substitute_path(e, !is_first || (!e->is_directory && entries_find(entries, e->path, true)), path);
-        if (strcmp(path, e->path) != 0 && !e->is_directory && e->state == ENTRY_PRESENT) {
-            cli_error("warning: %s has no valid local path of its own; its path is %s", e->name, path);
+        const bool is_also_folder = !entry->is_directory && entries_find(entries, entry->path, true);
+        substitute_path(entry, !is_first || is_also_folder, path);
+        if (strcmp(path, entry->path) != 0 && !entry->is_directory && entry->state == ENTRY_PRESENT) {
+            cli_error("warning: %s has no valid local path of its own; its path is %s", entry->name, path);
         }
-        struct tree_entry *copy = entries_add(&result, path, e->is_directory);
-        memcpy(copy, e, offsetof(struct tree_entry, path));
-        e->name = NULL;
-        e->metadata.xattrs = NULL;
+        struct tree_entry *copy = entries_add(&result, path, entry->is_directory);
+        memcpy(copy, entry, offsetof(struct tree_entry, path));
+        entry->name = NULL;
+        entry->metadata.xattrs = NULL;
     }
+
     entries_release(entries);
     entries_finish(&result);
     *entries = result;
@@ -236,13 +253,14 @@ void remote_index_make_restorable(struct tree_entries *entries) {
 
 /* A version that was replaced since the listing keeps its incomplete metadata, and so counts as changed. */
 static int load_record(void *ctx, struct pool_worker *worker, void *job) {
-    struct tree_entry *e = job;
-    const struct shoal_file *f;
-    struct shoal_op *op = shoal_stat(worker->shoal, e->name, &e->version);
-    int rc = shoal_file_info(op, &f);
+    struct tree_entry *entry = job;
+    const struct shoal_file *file;
+    struct shoal_op *op = shoal_stat(worker->shoal, entry->name, &entry->version);
+    int rc = shoal_file_info(op, &file);
+
     (void)ctx;
     if (rc == 0) {
-        metadata_decode(&f->attributes, &e->metadata);
+        metadata_decode(&file->attributes, &entry->metadata);
     }
     int exit_code = CLI_DONE;
     if (rc != SHOAL_ERR_NOT_FOUND) {
@@ -258,16 +276,17 @@ int remote_index_load_records(const struct tree_options *options, struct tree_en
     CHECK(pool);
     pool_start(pool, &(const struct pool_params){.args = options->args, .interrupt_fd = -1, .work = load_record});
     for (size_t i = 0; i < entries->count; i++) {
-        struct tree_entry *e = entries->all[i];
-        bool is_compared = options->plan.skip_unchanged && entries_find(local, e->path, e->is_directory);
-        bool is_planned = options->plan.direction == PLAN_RESTORE && (e->is_directory || e->is_hard_link);
-        if (!e->has_record || (!is_compared && !is_planned)) {
+        struct tree_entry *entry = entries->all[i];
+        bool is_compared = options->plan.skip_unchanged && entries_find(local, entry->path, entry->is_directory);
+        bool is_planned = options->plan.direction == PLAN_RESTORE && (entry->is_directory || entry->is_hard_link);
+        if (!entry->has_record || (!is_compared && !is_planned)) {
             continue;
         }
-        if (!pool_submit(pool, e)) {
+        if (!pool_submit(pool, entry)) {
             break;
         }
     }
+
     int exit_code = pool_finish(pool);
     free(pool);
     return exit_code;

@@ -1,3 +1,4 @@
+/* Restores one file, symbolic link or hard link of a tree under a temporary name, and then renames it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -55,6 +56,7 @@ static int fail_request(struct file_restoring *f, int rc) {
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_restoring *f = ctx;
     int error = 0;
+
     if (!bytes) {
         if (lseek(f->temp.fd, (off_t)size, SEEK_CUR) < 0) {
             error = errno;
@@ -64,6 +66,7 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     } else {
         memcpy(f->worker->block + f->taken, bytes, size);
     }
+
     f->taken += size;
     progress_add(&f->tree->transfer.progress, size);
     if (error) {
@@ -80,6 +83,7 @@ static int receive(struct file_restoring *f) {
     if (source) {
         return source->read_content(source->ctx, f->entry, take_bytes, f);
     }
+
     while ((rc = shoal_read(f->get, &bytes, &size)) == 0) {
         if (take_bytes(f, bytes, size) != CLI_DONE) {
             return CLI_FAILED;
@@ -105,6 +109,7 @@ static int write_link(struct file_restoring *f, uint64_t size) {
     if (symlinkat(target, f->parent, f->temp.name) != 0) {
         return fail(f, strerror(errno));
     }
+
     f->temp.is_named = true;
     (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer.to, restore_path(f->tree, f->entry->parent, path));
     f->failure = metadata_apply_link(f->parent, above, f->temp.name, &f->metadata);
@@ -119,7 +124,8 @@ static int write_link(struct file_restoring *f, uint64_t size) {
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     bool keeps_mode = f->metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
-    int error = temp_file_open(&f->temp, f->parent, f->metadata.mode != 0 || keeps_mode ? 0600 : 0666);
+    const bool starts_private = f->metadata.mode != 0 || keeps_mode;
+    int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
     if (error) {
         return fail(f, strerror(error));
     }
@@ -127,6 +133,7 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     if ((f->metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)size) != 0) {
         return fail(f, strerror(errno));
     }
+
     if (replaced && !(f->metadata.flags & METADATA_OWNER) && S_ISREG(replaced->metadata.mode)) {
         const struct stat st = {.st_uid = replaced->metadata.uid, .st_gid = replaced->metadata.gid};
         metadata_inherit_owner(&f->metadata, &st);
@@ -138,6 +145,7 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     if (replaced && fsync(f->temp.fd) != 0) {
         return fail(f, strerror(errno));
     }
+
     error = temp_file_commit(&f->temp, f->base);
     if (error) {
         return fail(f, strerror(error));
@@ -157,13 +165,14 @@ static int write_entry(struct file_restoring *f, uint64_t size) {
 
 /* The metadata comes with the content, so the two match even if the name was written since the listing. */
 static int fetch(struct file_restoring *f) {
-    const struct tree_options *o = f->tree->transfer.options;
-    const struct shoal_version version = o->at_ms != SNAPSHOT_NOW ? f->entry->version : (struct shoal_version){0};
+    const struct tree_options *options = f->tree->transfer.options;
+    const struct shoal_version version = options->at_ms != SNAPSHOT_NOW ? f->entry->version : (struct shoal_version){0};
     const struct shoal_file *stored;
-    if (o->source) {
-        o->source->read_metadata(o->source->ctx, f->entry, &f->metadata);
+    if (options->source) {
+        options->source->read_metadata(options->source->ctx, f->entry, &f->metadata);
         return write_entry(f, f->entry->size);
     }
+
     f->get = shoal_get(f->worker->shoal, f->entry->name, SHOAL_OPTIONS(shoal_get_options, .version = version));
     int rc = shoal_file_info(f->get, &stored);
     if (rc != 0) {
@@ -179,6 +188,7 @@ static int fetch(struct file_restoring *f) {
 int restore_file(void *ctx, struct pool_worker *worker, void *action) {
     char path[PATH_MAX], shown[2 * PATH_MAX];
     struct file_restoring f = {.tree = ctx, .entry = ((struct plan_action *)action)->entry, .worker = worker};
+
     f.parent = safe_open_parent(f.tree->root, restore_path(f.tree, f.entry, path), &f.base);
     f.temp = (struct temp_file){.directory = f.parent, .fd = -1};
     int exit_code;
@@ -195,6 +205,7 @@ int restore_file(void *ctx, struct pool_worker *worker, void *action) {
         f.entry->blocked = true;
         return exit_code;
     }
+
     transfer_done(&f.tree->transfer, action);
     (void)snprintf(shown, sizeof(shown), "%s/%s", f.tree->transfer.to, f.entry->path);
     return metadata_report_failure(shown, f.failure);
@@ -208,17 +219,24 @@ static int make_hard_link(struct tree_restoring *tree, const struct tree_entry *
     if (target_parent < 0) {
         return errno;
     }
+
     temp_name(temp);
     int parent = safe_open_parent(tree->root, restore_path(tree, entry, path), &base);
     int error = 0;
-    if (parent < 0 || linkat(target_parent, target_base, parent, temp, 0) != 0) {
+    if (parent < 0) {
         error = errno;
         goto done;
     }
+    if (linkat(target_parent, target_base, parent, temp, 0) != 0) {
+        error = errno;
+        goto done;
+    }
+
     if (renameat(parent, temp, parent, base) != 0) {
         error = errno;
     }
     (void)unlinkat(parent, temp, 0); /* rename keeps both names if they are the same file already */
+
 done:
     sys_close(parent);
     close(target_parent);
@@ -227,13 +245,13 @@ done:
 
 int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
     struct tree_restoring *r = ctx;
-    const struct tree_entry *e = ((struct plan_action *)action)->entry;
-    if (e->link_target->blocked) {
+    const struct tree_entry *entry = ((struct plan_action *)action)->entry;
+    if (entry->link_target->blocked) {
         return restore_file(ctx, worker, action);
     }
-    int error = make_hard_link(r, e);
+    int error = make_hard_link(r, entry);
     if (error) {
-        cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer.to, e->path,
+        cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer.to, entry->path,
                   strerror(error));
         return restore_file(ctx, worker, action);
     }

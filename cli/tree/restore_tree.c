@@ -30,15 +30,15 @@ static void fail_if(struct tree_restoring *r, const struct tree_entry *entry, in
 
 /* Runs one system call on the last component of a path. Returns 0 or an errno. */
 static int at_parent(const struct tree_restoring *r, const char *path,
-                     int (*call)(int parent, const char *base, const struct tree_entry *e),
-                     const struct tree_entry *e) {
+                     int (*call)(int parent, const char *base, const struct tree_entry *entry),
+                     const struct tree_entry *entry) {
     const char *base;
     int parent = safe_open_parent(r->root, path, &base);
     if (parent < 0) {
         return errno;
     }
     int error = 0;
-    if (call(parent, base, e) != 0) {
+    if (call(parent, base, entry) != 0) {
         error = errno;
     }
     sys_close(parent);
@@ -64,28 +64,28 @@ static int change_mode(const struct tree_restoring *r, const struct tree_entry *
 static void unlock_directories(struct tree_restoring *r) {
     const struct transfer *t = &r->transfer;
     for (size_t i = 0; i < t->destination.count && !t->options->policy.nothing; i++) {
-        struct tree_entry *e = t->destination.all[i];
-        const struct tree_entry *stored = e->counterpart;
-        bool is_written = stored ? stored->changes && stored->metadata.mode != 0 : e->taken;
-        if (!e->is_directory || e->is_implied || e->state != ENTRY_PRESENT) {
+        struct tree_entry *entry = t->destination.all[i];
+        const struct tree_entry *stored = entry->counterpart;
+        bool is_written = stored ? stored->changes && stored->metadata.mode != 0 : entry->taken;
+        if (!entry->is_directory || entry->is_implied || entry->state != ENTRY_PRESENT) {
             continue;
         }
-        const bool is_locked = (e->metadata.mode & S_IRWXU) != S_IRWXU;
+        const bool is_locked = (entry->metadata.mode & S_IRWXU) != S_IRWXU;
         if (is_written && is_locked && (stored || t->options->plan.delete_extra)) {
-            e->is_unlocked = change_mode(r, e, e->metadata.mode | S_IRWXU) == 0;
+            entry->is_unlocked = change_mode(r, entry, entry->metadata.mode | S_IRWXU) == 0;
         }
     }
 }
 
 static void relock_directories(struct tree_restoring *r) {
     for (size_t i = r->transfer.destination.count; i-- > 0;) {
-        const struct tree_entry *e = r->transfer.destination.all[i];
-        if (!e->is_unlocked) {
+        const struct tree_entry *entry = r->transfer.destination.all[i];
+        if (!entry->is_unlocked) {
             continue;
         }
-        const int error = change_mode(r, e, e->metadata.mode);
+        const int error = change_mode(r, entry, entry->metadata.mode);
         if (error != ENOENT && error != ENOTDIR && error != ELOOP) {
-            fail_if(r, e, error);
+            fail_if(r, entry, error);
         }
     }
 }
@@ -101,12 +101,12 @@ static int make_directory(int parent, const char *base, const struct tree_entry 
 static void create_directories(struct tree_restoring *r) {
     const struct tree_plan *plan = &r->transfer.plan;
     for (size_t i = 0; i < plan->count; i++) {
-        struct tree_entry *e = plan->actions[i].entry;
+        struct tree_entry *entry = plan->actions[i].entry;
         char path[PATH_MAX];
-        if (plan->actions[i].kind == ACTION_DIRECTORY && e->parent && !e->counterpart) {
-            int error = at_parent(r, restore_path(r, e, path), make_directory, e);
-            fail_if(r, e, error);
-            e->blocked = error != 0;
+        if (plan->actions[i].kind == ACTION_DIRECTORY && entry->parent && !entry->counterpart) {
+            int error = at_parent(r, restore_path(r, entry, path), make_directory, entry);
+            fail_if(r, entry, error);
+            entry->blocked = error != 0;
         }
     }
 }
@@ -114,19 +114,24 @@ static void create_directories(struct tree_restoring *r) {
 static void finish_directories(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
     for (size_t i = t->plan.count; i-- > 0;) {
-        const struct tree_entry *e = t->plan.actions[i].entry;
+        const struct tree_entry *entry = t->plan.actions[i].entry;
         char shown[2 * PATH_MAX];
-        if (t->plan.actions[i].kind != ACTION_DIRECTORY || e->blocked || e->metadata.mode == 0 ||
-            (e->staged && !r->swapped)) {
+        const bool was_discarded = entry->staged && !r->swapped;
+        if (t->plan.actions[i].kind != ACTION_DIRECTORY) {
             continue;
         }
-        int fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
+        if (entry->blocked || entry->metadata.mode == 0 || was_discarded) {
+            continue;
+        }
+        int fd = safe_open(r->root, entry->path, O_RDONLY | O_DIRECTORY);
         if (fd < 0) {
-            fail_if(r, e, errno);
+            fail_if(r, entry, errno);
             continue;
         }
-        (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, e->path);
-        if (metadata_report_failure(shown, metadata_apply(fd, &e->metadata)) != CLI_DONE) {
+
+        (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, entry->path);
+        const struct metadata_failure failure = metadata_apply(fd, &entry->metadata);
+        if (metadata_report_failure(shown, failure) != CLI_DONE) {
             t->failed++;
         }
         close(fd);
@@ -137,20 +142,23 @@ static void finish_directories(struct tree_restoring *r) {
 static void flush(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
     for (size_t i = 0; i < t->destination.count; i++) {
-        const struct tree_entry *e = t->destination.all[i];
+        const struct tree_entry *entry = t->destination.all[i];
         char cause[128];
-        if (e->parent && (!e->is_directory || e->state != ENTRY_PRESENT || e->device == e->parent->device)) {
+        const bool is_mounted = entry->parent && entry->is_directory && entry->state == ENTRY_PRESENT &&
+                                entry->device != entry->parent->device;
+        if (entry->parent && !is_mounted) {
             continue;
         }
+
         int fd;
-        if (e->parent) {
-            fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
+        if (entry->parent) {
+            fd = safe_open(r->root, entry->path, O_RDONLY | O_DIRECTORY);
         } else {
             fd = r->root;
         }
         if (fd < 0 || syncfs(fd) != 0) {
             (void)snprintf(cause, sizeof(cause), "cannot flush to disk: %s; check the disk and retry", strerror(errno));
-            (void)transfer_error(t, t->to, e->path, cause);
+            (void)transfer_error(t, t->to, entry->path, cause);
             t->failed++;
         }
         if (fd >= 0 && fd != r->root) {
@@ -171,8 +179,9 @@ static int remove_if_unchanged(int parent, const char *base, const struct tree_e
     if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return -1;
     }
-    if (!entry->is_directory && (st.st_ino != entry->inode || (uint64_t)st.st_size != entry->size ||
-                                 metadata_time_of(&st.st_mtim) != entry->metadata.mtime_ns)) {
+    const bool has_changed = st.st_ino != entry->inode || (uint64_t)st.st_size != entry->size ||
+                             metadata_time_of(&st.st_mtim) != entry->metadata.mtime_ns;
+    if (!entry->is_directory && has_changed) {
         errno = ESTALE;
         return -1;
     }
@@ -186,16 +195,16 @@ static int rename_to_final(int parent, const char *base, const struct tree_entry
 
 static void delete_entry(struct tree_restoring *r, const struct plan_action *action) {
     struct transfer *t = &r->transfer;
-    const struct tree_entry *e = action->entry;
-    CHECK(!e->is_protected);
-    const int error = at_parent(r, e->path, remove_if_unchanged, e);
+    const struct tree_entry *entry = action->entry;
+    CHECK(!entry->is_protected);
+    const int error = at_parent(r, entry->path, remove_if_unchanged, entry);
     if (error == 0) {
         transfer_done(t, action);
     } else if (error == ESTALE || error == ENOTEMPTY || error == EEXIST) {
-        (void)transfer_error(t, t->to, e->path, "changed during the run: not deleted");
+        (void)transfer_error(t, t->to, entry->path, "changed during the run: not deleted");
         t->skipped++;
     } else if (error != ENOENT) {
-        fail_if(r, e, error);
+        fail_if(r, entry, error);
     }
 }
 
@@ -203,13 +212,13 @@ static void delete_entry(struct tree_restoring *r, const struct plan_action *act
 static void delete_and_swap(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
     for (size_t i = 0; i < t->plan.count; i++) {
-        const struct plan_action *a = &t->plan.actions[i];
+        const struct plan_action *action = &t->plan.actions[i];
         char path[PATH_MAX];
-        if (a->kind == ACTION_DELETE) {
-            delete_entry(r, a);
-        } else if (a->kind == ACTION_SWAP) {
-            const int error = at_parent(r, restore_path(r, a->entry, path), rename_to_final, a->entry);
-            fail_if(r, a->entry, error);
+        if (action->kind == ACTION_DELETE) {
+            delete_entry(r, action);
+        } else if (action->kind == ACTION_SWAP) {
+            const int error = at_parent(r, restore_path(r, action->entry, path), rename_to_final, action->entry);
+            fail_if(r, action->entry, error);
         }
     }
     r->swapped = true;
@@ -218,14 +227,14 @@ static void delete_and_swap(struct tree_restoring *r) {
 static void discard_staged(struct tree_restoring *r) {
     const struct tree_entries *source = &r->transfer.source;
     for (size_t i = source->count; i-- > 0;) {
-        const struct tree_entry *e = source->all[i];
+        const struct tree_entry *entry = source->all[i];
         char path[PATH_MAX];
-        if (!e->staged || !e->changes) {
+        if (!entry->staged || !entry->changes) {
             continue;
         }
-        const int error = at_parent(r, restore_path(r, e, path), remove_entry, e);
+        const int error = at_parent(r, restore_path(r, entry, path), remove_entry, entry);
         if (error != ENOENT) {
-            fail_if(r, e, error);
+            fail_if(r, entry, error);
         }
     }
 }
@@ -239,6 +248,7 @@ static bool has_destructive_actions(const struct tree_plan *plan) {
 static void execute(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
     struct interrupt interrupt;
+
     interrupt_open(&interrupt);
     t->interrupt_fd = interrupt.fd;
     temp_name(r->stage);
@@ -254,6 +264,7 @@ static void execute(struct tree_restoring *r) {
     } else {
         discard_staged(r);
     }
+
     relock_directories(r);
     finish_directories(r);
     flush(r);
@@ -267,6 +278,7 @@ static void execute(struct tree_restoring *r) {
 static int open_root(struct tree_restoring *r, const struct node_guard *guard) {
     struct transfer *t = &r->transfer;
     char copy[PATH_MAX];
+
     (void)snprintf(copy, sizeof(copy), "%s", t->to);
     r->root = open(t->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool is_missing = r->root < 0 && errno == ENOENT && t->to[0] != '\0';
@@ -282,6 +294,7 @@ static int open_root(struct tree_restoring *r, const struct node_guard *guard) {
         }
         return transfer_error(t, t->to, "", strerror(errno));
     }
+
     bool is_guarded = node_guard_encloses(guard, nearest);
     if (is_missing) {
         close(nearest);
@@ -307,16 +320,21 @@ static int create_root(struct tree_restoring *r) {
  * in a restore with owners. A shared directory like /tmp is never changed. */
 static bool is_blank_root(const struct tree_restoring *r) {
     const struct transfer *t = &r->transfer;
-    if (!(t->source.all[0]->metadata.flags & METADATA_OWNER) || (t->destination.all[0]->metadata.mode & S_ISVTX)) {
+    if (!(t->source.all[0]->metadata.flags & METADATA_OWNER)) {
+        return false;
+    }
+    if (t->destination.all[0]->metadata.mode & S_ISVTX) {
         return false;
     }
     DIR *directory = opendir(t->to);
     if (!directory) {
         return false;
     }
+
     bool is_blank = true;
-    for (const struct dirent *e; is_blank && (e = readdir(directory)) != NULL;) {
-        is_blank = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || strcmp(e->d_name, "lost+found") == 0;
+    for (const struct dirent *entry; is_blank && (entry = readdir(directory)) != NULL;) {
+        is_blank = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+                   strcmp(entry->d_name, "lost+found") == 0;
     }
     (void)closedir(directory);
     return is_blank;
@@ -324,43 +342,47 @@ static bool is_blank_root(const struct tree_restoring *r) {
 
 static int read_destination(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
-    struct tree_options *o = t->options;
+    struct tree_options *options = t->options;
     struct node_guard guard;
-    node_guard_init(&guard, o->args->dir);
+
+    node_guard_init(&guard, options->args->dir);
     TRY(open_root(r, &guard));
     struct scan_params scan = {.root = r->root,
                                .root_path = t->to,
-                               .prefix = o->source ? NULL : t->from,
-                               .filter = &o->filter,
+                               .prefix = options->source ? NULL : t->from,
+                               .filter = &options->filter,
                                .guard = &guard,
-                               .only = o->plan.delete_extra ? NULL : &t->source,
-                               .policy = o->policy,
-                               .one_file_system = o->one_file_system,
+                               .only = options->plan.delete_extra ? NULL : &t->source,
+                               .policy = options->policy,
+                               .one_file_system = options->one_file_system,
                                .interrupt_fd = -1};
-    scan.policy.xattrs &= o->plan.skip_unchanged && !o->policy.nothing;
+    scan.policy.xattrs &= options->plan.skip_unchanged && !options->policy.nothing;
     if (r->root >= 0) {
         scan_tree(&scan, &t->destination);
         scan_secrets(&scan, &t->destination, &t->source);
     } else {
         entries_finish(&t->destination);
     }
-    if (o->plan.delete_extra) {
-        TRY(remote_index_find_unlisted(o, t->from, &t->destination));
+    if (options->plan.delete_extra) {
+        TRY(remote_index_find_unlisted(options, t->from, &t->destination));
     }
-    TRY(remote_index_load_records(o, &t->source, &t->destination));
+
+    TRY(remote_index_load_records(options, &t->source, &t->destination));
     for (size_t i = 0; i < t->source.count; i++) {
-        struct tree_entry *e = t->source.all[i];
-        (void)metadata_restrict(&e->metadata, e->is_directory, &o->policy); /* fetching gives the notice */
+        struct tree_entry *entry = t->source.all[i];
+        (void)metadata_restrict(&entry->metadata, entry->is_directory,
+                                &options->policy); /* fetching gives the notice */
     }
     if (r->root < 0) {
         return CLI_DONE;
     }
+
     t->destination.all[0]->is_implied = is_blank_root(r);
-    if (!o->plan.skip_unchanged) {
+    if (!options->plan.skip_unchanged) {
         return CLI_DONE;
     }
-    scan_digests(&scan, &t->destination, &t->source, &o->filter, &o->plan);
-    const int exit_code = sse_compare(o, &scan, &t->destination, &t->source);
+    scan_digests(&scan, &t->destination, &t->source, &options->filter, &options->plan);
+    const int exit_code = sse_compare(options, &scan, &t->destination, &t->source);
     scan_precision(r->root, &t->destination, &t->source);
     return exit_code;
 }
@@ -392,12 +414,14 @@ static int restore(struct tree_options *options, struct tree_entries *entries, c
     struct transfer *t = &r->transfer;
     transfer_init(t, options, folder, directory);
     r->root = -1;
+
     int exit_code = CLI_DONE;
     if (entries) {
         t->source = *entries;
     } else {
         exit_code = read_source(t);
     }
+
     remote_index_make_restorable(&t->source);
     if (exit_code == CLI_DONE) {
         exit_code = plan_and_execute(r);

@@ -1,3 +1,4 @@
+/* Opens paths without leaving their root or following links, and writes temporary and sparse files. */
 #include "cli/tree/safe_path.h"
 
 #include <errno.h>
@@ -78,6 +79,7 @@ int safe_open_parent(int root, const char *path, const char **ret_base) {
         errno = EXDEV;
         return -1;
     }
+
     memcpy(parent, path, size);
     parent[size] = '\0';
     return safe_open(root, parent, O_PATH | O_DIRECTORY);
@@ -114,12 +116,14 @@ int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
 int temp_file_commit(struct temp_file *t, const char *name) {
     char self[SELF_PATH_SIZE];
     if (!t->is_named && linkat(AT_FDCWD, self_path(t->fd, self), t->directory, name, AT_SYMLINK_FOLLOW) != 0) {
+        /* A link cannot replace a file, so that takes a temporary name and a rename. */
         temp_name(t->name);
         if (linkat(AT_FDCWD, self, t->directory, t->name, AT_SYMLINK_FOLLOW) != 0) {
             return errno;
         }
         t->is_named = true;
     }
+
     int rc = close(t->fd);
     t->fd = -1;
     if (rc != 0) {
@@ -149,7 +153,8 @@ static size_t run_size(const uint8_t *bytes, size_t size, bool zeros) {
     size_t run = 0;
     while (run < size) {
         size_t block = MIN(size - run, HOLE_BLOCK);
-        if ((bytes[run] == 0 && memcmp(bytes + run, bytes + run + 1, block - 1) == 0) != zeros) {
+        const bool is_zero = bytes[run] == 0 && memcmp(bytes + run, bytes + run + 1, block - 1) == 0;
+        if (is_zero != zeros) {
             break;
         }
         run += block;

@@ -1,3 +1,4 @@
+/* Lists a local tree, and reads the further facts that a comparison needs. */
 #include "cli/tree/scan.h"
 
 #include <dirent.h>
@@ -43,15 +44,20 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
 /* A bind mount can have the device of the directory above it. Linux reports it since version 5.8. */
 static bool is_mount_root(int at, const char *name) {
     struct statx st;
-    return statx(at, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT, 0, &st) == 0 &&
-           (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+    if (statx(at, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT, 0, &st) != 0) {
+        return false;
+    }
+    return (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
 /* Only a long path needs a look for the bucket's key. */
 static bool can_be_stored(const char *prefix, const struct tree_entry *entry) {
     char name[REMOTE_NAME_SIZE];
-    return remote_name(prefix, entry, name) &&
-           (name_cipher_size(name + strcspn(name, "/") + 1) <= NAME_CIPHER_MAX || !bucket_keys_may_have(name));
+    if (!remote_name(prefix, entry, name)) {
+        return false;
+    }
+    const char *key = name + strcspn(name, "/") + 1;
+    return name_cipher_size(key) <= NAME_CIPHER_MAX || !bucket_keys_may_have(name);
 }
 
 static void add_child(const struct scan_params *params, struct tree_entries *entries, const struct tree_entry *above,
@@ -69,17 +75,18 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
         }
         return;
     }
-    struct tree_entry *e = entries_add(entries, path, S_ISDIR(st.st_mode));
-    describe(params, e, &st, -1);
-    e->is_mount = e->is_directory && (e->device != above->device || is_mount_root(at, child->d_name));
-    if (!e->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
-        e->state = ENTRY_SPECIAL;
-    } else if (params->prefix && !can_be_stored(params->prefix, e)) {
-        e->state = ENTRY_UNNAMEABLE;
-    } else if (e->is_directory && !filter_descends(params->filter, path)) {
-        e->state = ENTRY_NOT_WALKED;
-    } else if (e->is_directory && params->one_file_system && e->device != entries->all[0]->device) {
-        e->state = ENTRY_MOUNT;
+
+    struct tree_entry *entry = entries_add(entries, path, S_ISDIR(st.st_mode));
+    describe(params, entry, &st, -1);
+    entry->is_mount = entry->is_directory && (entry->device != above->device || is_mount_root(at, child->d_name));
+    if (!entry->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
+        entry->state = ENTRY_SPECIAL;
+    } else if (params->prefix && !can_be_stored(params->prefix, entry)) {
+        entry->state = ENTRY_UNNAMEABLE;
+    } else if (entry->is_directory && !filter_descends(params->filter, path)) {
+        entry->state = ENTRY_NOT_WALKED;
+    } else if (entry->is_directory && params->one_file_system && entry->device != entries->all[0]->device) {
+        entry->state = ENTRY_MOUNT;
     }
 }
 
@@ -94,9 +101,11 @@ static void read_directory(const struct scan_params *params, struct tree_entries
         sys_close(fd);
         return;
     }
+
     if (node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
         entry->state = ENTRY_NODE;
     }
+
     while (entry->state == ENTRY_PRESENT) {
         errno = 0;
         const struct dirent *child = readdir(directory);
@@ -115,20 +124,22 @@ static void read_directory(const struct scan_params *params, struct tree_entries
 void scan_tree(const struct scan_params *params, struct tree_entries *out) {
     struct tree_entry *root = entries_add(out, "", true);
     struct stat st;
+
     if (fstat(params->root, &st) != 0) {
         mark_unreadable(root, errno);
     } else {
         describe(params, root, &st, params->root);
     }
+
     for (size_t i = 0; i < out->count; i++) {
-        struct tree_entry *e = out->all[i];
-        if (!e->is_directory || e->state != ENTRY_PRESENT) {
+        struct tree_entry *entry = out->all[i];
+        if (!entry->is_directory || entry->state != ENTRY_PRESENT) {
             continue;
         }
         if (interrupt_came(params->interrupt_fd)) {
-            mark_unreadable(e, EINTR);
+            mark_unreadable(entry, EINTR);
         } else {
-            read_directory(params, out, e);
+            read_directory(params, out, entry);
         }
     }
     entries_finish(out);
@@ -138,13 +149,15 @@ void scan_tree(const struct scan_params *params, struct tree_entries *out) {
  * their stored copy. */
 void scan_secrets(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored) {
     for (size_t i = 0; i < local->count; i++) {
-        struct tree_entry *e = local->all[i];
-        const struct tree_entry *other = entries_find(stored, e->path, false);
-        bool is_known = other && other->size == e->size && other->metadata.mtime_ns == e->metadata.mtime_ns &&
-                        (e->metadata.mode & (S_IRWXG | S_IRWXO)) != 0;
-        if (e->state == ENTRY_PRESENT && S_ISREG(e->metadata.mode) && !is_known &&
-            secret_file_at(params->root, e->path, e->size)) {
-            e->state = ENTRY_SECRET;
+        struct tree_entry *entry = local->all[i];
+        const struct tree_entry *other = entries_find(stored, entry->path, false);
+        bool is_known = other && other->size == entry->size && other->metadata.mtime_ns == entry->metadata.mtime_ns &&
+                        (entry->metadata.mode & (S_IRWXG | S_IRWXO)) != 0;
+        if (entry->state != ENTRY_PRESENT || !S_ISREG(entry->metadata.mode) || is_known) {
+            continue;
+        }
+        if (secret_file_at(params->root, entry->path, entry->size)) {
+            entry->state = ENTRY_SECRET;
         }
     }
 }
@@ -163,6 +176,7 @@ static bool digest_entry(int root, struct tree_entry *entry) {
     if (fd < 0) {
         return false;
     }
+
     const bool is_read = digest_file(fd, entry->size, &entry->digest) == 0;
     sys_close(fd);
     return is_read;
@@ -171,35 +185,49 @@ static bool digest_entry(int root, struct tree_entry *entry) {
 void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored,
                   struct filter *filter, const struct plan_options *options) {
     for (size_t i = 0; i < local->count; i++) {
-        struct tree_entry *e = local->all[i];
-        const struct tree_entry *other = entries_find(stored, e->path, e->is_directory);
+        struct tree_entry *entry = local->all[i];
+        const struct tree_entry *other = entries_find(stored, entry->path, entry->is_directory);
         bool stores = options->direction == PLAN_STORE;
-        if (!other || other->has_sse || e->state != ENTRY_PRESENT) {
+        if (!other || other->has_sse || entry->state != ENTRY_PRESENT) {
             continue;
         }
-        if (!plan_compares_digests(stores ? e : other, stores ? other : e, options)) {
+        if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, options)) {
             continue;
         }
-        if (filter_judge(filter, e->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
-            e->has_digest = digest_entry(params->root, e);
+        if (filter_judge(filter, entry->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
+            entry->has_digest = digest_entry(params->root, entry);
         }
     }
 }
 
+/* Sets a time, and reads how much of it the file system has kept. */
+static uint64_t measure_precision(int fd) {
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(PROBE_NS)};
+    struct stat st;
+
+    if (futimens(fd, times) != 0) {
+        return 0;
+    }
+    if (fstat(fd, &st) != 0) {
+        return 0;
+    }
+    const uint64_t lost_ns = PROBE_NS - metadata_time_of(&st.st_mtim);
+    return lost_ns < COARSEST_NS ? lost_ns + 1 : 0;
+}
+
 /* Returns 0, for exact times, if the directory cannot be written to. */
 static uint64_t probe_precision(int root, const char *path) {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(PROBE_NS)};
     struct temp_file probe;
-    struct stat st, before;
+    struct stat before;
     uint64_t precision_ns = 0;
     int directory = safe_open(root, path, O_PATH | O_DIRECTORY);
     if (directory < 0) {
         return 0;
     }
+
     bool has_time = fstat(directory, &before) == 0;
-    if (temp_file_open(&probe, directory, 0600) == 0 && futimens(probe.fd, times) == 0 && fstat(probe.fd, &st) == 0) {
-        uint64_t lost_ns = PROBE_NS - metadata_time_of(&st.st_mtim);
-        precision_ns = lost_ns < COARSEST_NS ? lost_ns + 1 : 0;
+    if (temp_file_open(&probe, directory, 0600) == 0) {
+        precision_ns = measure_precision(probe.fd);
     }
     bool touched_directory = probe.is_named;
     temp_file_close(&probe);
@@ -213,16 +241,16 @@ static uint64_t probe_precision(int root, const char *path) {
 void scan_precision(int root, struct tree_entries *local, const struct tree_entries *stored) {
     uint64_t device = 0, precision_ns = 0;
     for (size_t i = 0; i < local->count; i++) {
-        struct tree_entry *e = local->all[i];
-        const struct tree_entry *other = entries_find(stored, e->path, e->is_directory);
-        uint64_t ahead_ns = other ? other->metadata.mtime_ns - e->metadata.mtime_ns : 0;
-        if (ahead_ns == 0 || ahead_ns >= COARSEST_NS || e->state != ENTRY_PRESENT) {
+        struct tree_entry *entry = local->all[i];
+        const struct tree_entry *other = entries_find(stored, entry->path, entry->is_directory);
+        uint64_t ahead_ns = other ? other->metadata.mtime_ns - entry->metadata.mtime_ns : 0;
+        if (ahead_ns == 0 || ahead_ns >= COARSEST_NS || entry->state != ENTRY_PRESENT) {
             continue;
         }
-        if (precision_ns == 0 || device != e->device) {
-            device = e->device;
-            precision_ns = probe_precision(root, e->is_directory ? e->path : e->parent->path);
+        if (precision_ns == 0 || device != entry->device) {
+            device = entry->device;
+            precision_ns = probe_precision(root, entry->is_directory ? entry->path : entry->parent->path);
         }
-        e->precision_ns = precision_ns;
+        entry->precision_ns = precision_ns;
     }
 }

@@ -1,3 +1,4 @@
+/* Recognises the files that hold Shoal's own secrets, so that a transfer leaves them out. */
 #include "cli/tree/secret_file.h"
 
 #include <fcntl.h>
@@ -18,8 +19,12 @@
 #define HEAD_SIZE 4096 /* decides for most files */
 #define OPEN_FLAGS (O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
 
+static bool starts_with(const char *text, const char *start) {
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
 static char *skip(char *text, const char *start) {
-    return strncmp(text, start, strlen(start)) == 0 ? text + strlen(start) : text;
+    return starts_with(text, start) ? text + strlen(start) : text;
 }
 
 static bool has_key_after(const char *text, const char *mark) {
@@ -51,21 +56,24 @@ static bool is_variable(char *name, const char *wanted) {
 
 static bool begins_with_secret(char *text) {
     text += strspn(text, "\"'");
-    if (skip(text, "shoal-credentials-") > text) {
+    if (starts_with(text, "shoal-credentials-")) {
         return has_key_after(text, "key=");
     }
-    if (skip(text, "shoal-job-secret") > text || skip(text, "shoal-identity-") > text) {
+    if (starts_with(text, "shoal-job-secret") || starts_with(text, "shoal-identity-")) {
         return has_key_after(text, " ");
     }
-    if (skip(text, SSE_KEY_WORD) > text) {
+    if (starts_with(text, SSE_KEY_WORD)) {
         return line_has_master_key(text);
     }
-    if (skip(text, BUCKET_KEY_PREFIX) > text) {
+    if (starts_with(text, BUCKET_KEY_PREFIX)) {
         return shoal_bucket_key_parse(text, strlen(text), NULL) == 0;
     }
+    if (!starts_with(text, "shoal2") && !starts_with(text, "shoal3")) {
+        return false;
+    }
+
     struct ticket ticket = {0};
-    bool is_ticket = (skip(text, "shoal2") > text || skip(text, "shoal3") > text) &&
-                     pasted_ticket_parse(text, &ticket) == PASTED_TICKET_OK;
+    const bool is_ticket = pasted_ticket_parse(text, &ticket) == PASTED_TICKET_OK;
     ticket_release(&ticket);
     return is_ticket;
 }
@@ -86,8 +94,8 @@ static bool assigns_secret(char *line) {
     return begins_with_secret(value);
 }
 
-static bool is_comment(char *line) {
-    return *line == '#' || *line == '\n' || skip(line, "shoal-sse-use:") > line;
+static bool is_comment(const char *line) {
+    return *line == '#' || *line == '\n' || starts_with(line, "shoal-sse-use:");
 }
 
 enum secret_search { SECRET_ABSENT, SECRET_FOUND, SECRET_MAY_FOLLOW };
@@ -121,6 +129,7 @@ static enum secret_search search_head(int fd, size_t size_max) {
     if (size <= 0) {
         return SECRET_ABSENT;
     }
+
     const int error = text_decode(head, (size_t)size, TEXT_LINES, &text);
     enum secret_search result = SECRET_ABSENT;
     if (error == 0) {
@@ -149,9 +158,17 @@ static bool size_fits(uint64_t size) {
 }
 
 bool secret_file_at(int root, const char *path, uint64_t size) {
-    return size_fits(size) && holds_secret(safe_open(root, path, OPEN_FLAGS));
+    if (!size_fits(size)) {
+        return false;
+    }
+    const int fd = safe_open(root, path, OPEN_FLAGS);
+    return holds_secret(fd);
 }
 
 bool secret_file_named(const char *path, uint64_t size) {
-    return size_fits(size) && holds_secret(open(path, OPEN_FLAGS));
+    if (!size_fits(size)) {
+        return false;
+    }
+    const int fd = open(path, OPEN_FLAGS);
+    return holds_secret(fd);
 }

@@ -1,3 +1,4 @@
+/* Lists stored names as they are now, or as they were at the time of --at. */
 #include "cli/tree/snapshot_listing.h"
 
 #include <ctype.h>
@@ -16,6 +17,8 @@
 
 #define TIME_TEXT_MAX 64
 #define HISTORY_REMEDY "mount a snapshot, or restore single files with 'shoal undo'"
+#define END_OF_SECOND_MS 999 /* a time without a fraction includes its whole second */
+#define FIRST_CAPACITY 256
 
 /* ---- reading a time ---------------------------------------------------------------------------------------------- */
 
@@ -34,8 +37,9 @@ static const char *read_fraction(const char *text, uint64_t *ret_ms) {
 /* "2026-01-31", then optionally "T14:00" or " 14:00", seconds, a fraction, and "Z", "UTC" or an offset. */
 static bool read_date(const char *text, uint64_t *ret_ms) {
     struct tm tm = {.tm_isdst = -1}, zone = {0};
-    uint64_t fraction_ms = 999;
+    uint64_t fraction_ms = END_OF_SECOND_MS;
     const char *at = strptime(text, "%Y-%m-%d", &tm);
+
     if (at && (*at == 'T' || *at == ' ') && isdigit((unsigned char)at[1])) {
         at = strptime(at + 1, "%H:%M", &tm);
         if (at && *at == ':') {
@@ -48,6 +52,7 @@ static bool read_date(const char *text, uint64_t *ret_ms) {
     if (!at) {
         return false;
     }
+
     if (*at == ' ') {
         at++;
     }
@@ -57,6 +62,7 @@ static bool read_date(const char *text, uint64_t *ret_ms) {
     } else if (!is_local) {
         at = strptime(at, "%z", &zone);
     }
+
     int day = tm.tm_mday;
     time_t seconds;
     if (is_local) {
@@ -70,7 +76,7 @@ static bool read_date(const char *text, uint64_t *ret_ms) {
 
 static bool read_epoch(const char *text, uint64_t *ret_ms) {
     char digits[TIME_TEXT_MAX];
-    uint64_t seconds = 0, fraction_ms = 999;
+    uint64_t seconds = 0, fraction_ms = END_OF_SECOND_MS;
     size_t size = strspn(text, "0123456789");
     (void)snprintf(digits, sizeof(digits), "%.*s", (int)size, text);
     bool is_valid =
@@ -101,7 +107,10 @@ static bool read_time(const char *text, uint64_t *ret_ms) {
     if (text[0] == '@') {
         return read_epoch(text + 1, ret_ms);
     }
-    return read_date(text, ret_ms) || read_age(text, ret_ms);
+    if (read_date(text, ret_ms)) {
+        return true;
+    }
+    return read_age(text, ret_ms);
 }
 
 int snapshot_read_time(const struct cli_value *value) {
@@ -150,16 +159,21 @@ static bool collect(void *ctx, const struct shoal_file *file) {
         finish_name(s);
         (void)snprintf(s->name, sizeof(s->name), "%s", file->name);
     }
-    s->kept_count += file->is_old;
+    if (file->is_old) {
+        s->kept_count++;
+    }
     s->reaches_back |= file->modified_ms <= s->at_ms || file->name[strlen(file->name) - 1] == '/';
-    if (file->is_marker || file->modified_ms > s->at_ms || (file->is_old && file->ended_ms <= s->at_ms)) {
+    const bool had_ended = file->is_old && file->ended_ms <= s->at_ms;
+    if (file->is_marker || file->modified_ms > s->at_ms || had_ended) {
         return true;
     }
+
     if (s->count == s->capacity) {
-        s->capacity = 2 * s->capacity + 256;
+        s->capacity = 2 * s->capacity + FIRST_CAPACITY;
         s->versions = reallocarray(s->versions, s->capacity, sizeof(*s->versions));
         CHECK(s->versions);
     }
+
     struct snapshot_version *copy = &s->versions[s->count++];
     *copy = (struct snapshot_version){.entry = *file, .name = strdup(file->name)};
     CHECK(copy->name);
@@ -185,31 +199,33 @@ static int compare_versions(const void *left, const void *right) {
 static void deliver(const struct snapshot *s, const struct listing_params *params) {
     const char *last = "";
     for (size_t i = 0; i < s->count; i++) {
-        struct shoal_file e = s->versions[i].entry;
+        struct shoal_file file = s->versions[i].entry;
         size_t folder = 0;
         if (params->options.folders) {
-            folder = names_folder_size(params->prefix, e.name);
+            folder = names_folder_size(params->prefix, file.name);
         }
         if (folder > 0) {
             s->versions[i].name[folder] = '\0';
-            e = (struct shoal_file){.name = e.name, .is_folder = true};
+            file = (struct shoal_file){.name = file.name, .is_folder = true};
         }
-        if (shoal_compare_names(e.name, last) != 0 && !params->each(params->ctx, &e)) {
-            return;
+        if (shoal_compare_names(file.name, last) != 0) {
+            if (!params->each(params->ctx, &file)) {
+                return;
+            }
         }
-        last = e.name;
+        last = file.name;
     }
 }
 
 static int list(struct shoal *shoal, const struct listing_params *params) {
     struct shoal_list_options options = params->options;
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     int rc;
     options.size = sizeof(options);
     struct shoal_op *op = shoal_list(shoal, params->prefix, &options);
     do {
-        rc = shoal_file_next(op, &f);
-    } while (rc == 0 && params->each(params->ctx, f));
+        rc = shoal_file_next(op, &file);
+    } while (rc == 0 && params->each(params->ctx, file));
     int exit_code = cli_report(op, rc);
     shoal_op_free(op);
     return exit_code;
@@ -225,6 +241,7 @@ static int read_retention(struct shoal *shoal, const char *name, struct snapshot
     const struct shoal_bucket_settings *b = &settings;
     const bool keeps_all = rc == 0 && bucket->record.versioning == SHOAL_VERSIONING_ENABLED;
     int exit_code = CLI_DONE;
+
     if (rc != SHOAL_ERR_NOT_FOUND && rc != SHOAL_ERR_INVALID && rc != SHOAL_ERR_DENIED) {
         exit_code = cli_report(op, rc);
     }
@@ -232,8 +249,10 @@ static int read_retention(struct shoal *shoal, const char *name, struct snapshot
     if (rc != 0) {
         return exit_code;
     }
+
     s->version_limit = keeps_all ? UINT32_MAX : b->versions;
-    s->is_incomplete = !keeps_all && (b->versions == 0 || (b->keep_ms > 0 && s->at_ms + b->keep_ms < sys_wall_ms()));
+    const bool may_have_expired = b->keep_ms > 0 && s->at_ms + b->keep_ms < sys_wall_ms();
+    s->is_incomplete = !keeps_all && (b->versions == 0 || may_have_expired);
     if (s->is_incomplete) {
         format_duration(b->keep_ms, lasts);
         cli_error("warning: bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "
@@ -280,6 +299,7 @@ static int collect_versions(struct shoal *shoal, const char *prefix, struct snap
         TRY(list(shoal, &versions));
         return check_history(shoal, bucket, s->at_ms, &history); /* The tree may have changed during the listing. */
     }
+
     TRY(read_retention(shoal, bucket, s));
     TRY(list(shoal, &versions));
     finish_name(s);
@@ -309,6 +329,7 @@ int snapshot_list(const struct cli_args *args, const struct listing_params *para
     struct snapshot s = {.at_ms = at_ms, .version_limit = 1};
     struct shoal *shoal;
     int exit_code = cli_connect(args, NULL, -1, &shoal);
+
     if (exit_code == CLI_DONE) {
         if (at_ms == SNAPSHOT_NOW) {
             exit_code = list(shoal, params);

@@ -1,3 +1,4 @@
+/* Compares local files with objects that have server-side encryption, by their ETags. */
 #include "cli/tree/sse.h"
 
 #include <fcntl.h>
@@ -40,6 +41,7 @@ static bool add_content(int root, const struct tree_entry *entry, uint8_t block[
     if (fd < 0) {
         return false;
     }
+
     while (!check->is_broken) {
         size = sys_read_all(fd, block, UPLOAD_BLOCK);
         if (size <= 0) {
@@ -54,15 +56,22 @@ static bool add_content(int root, const struct tree_entry *entry, uint8_t block[
 static bool has_etag(int root, const struct tree_entry *entry, uint8_t block[UPLOAD_BLOCK],
                      const struct shoal_system *system) {
     struct s3_etag_check check;
-    struct sse_object o;
+    struct sse_object object;
     if (!sse_object_decode((struct s3_record_bytes){system->summary, system->summary_size},
-                           (struct s3_record_bytes){system->details, system->details_size}, &o)) {
+                           (struct s3_record_bytes){system->details, system->details_size}, &object)) {
         return false;
     }
+
     bool matches = false;
-    if (s3_etag_check_init(&check, o.layout) == 0) {
-        matches = add_content(root, entry, block, &check) && s3_etag_check_matches(&check, o.md5);
+    if (s3_etag_check_init(&check, object.layout) != 0) {
+        goto done;
     }
+    if (!add_content(root, entry, block, &check)) {
+        goto done;
+    }
+    matches = s3_etag_check_matches(&check, object.md5);
+
+done:
     s3_etag_check_release(&check);
     return matches;
 }
@@ -70,14 +79,15 @@ static bool has_etag(int root, const struct tree_entry *entry, uint8_t block[UPL
 /* A listing lacks the sizes of the parts. */
 static int compare_entry(void *ctx, struct pool_worker *worker, void *job) {
     const struct sse_comparison *c = ctx;
-    struct tree_entry *e = job;
-    const struct tree_entry *other = entries_find(c->stored, e->path, false);
-    const struct shoal_file *f;
+    struct tree_entry *entry = job;
+    const struct tree_entry *other = entries_find(c->stored, entry->path, false);
+    const struct shoal_file *file;
     struct shoal_op *op = shoal_stat(worker->shoal, other->name, &other->version);
-    const int rc = shoal_file_info(op, &f);
-    if (rc == 0 && !f->has_customer_key && has_etag(c->root, e, worker->block, &f->system)) {
-        e->has_digest = true;
-        e->digest = other->digest;
+    const int rc = shoal_file_info(op, &file);
+
+    if (rc == 0 && !file->has_customer_key && has_etag(c->root, entry, worker->block, &file->system)) {
+        entry->has_digest = true;
+        entry->digest = other->digest;
     }
     int exit_code = CLI_DONE;
     if (rc != SHOAL_ERR_NOT_FOUND) {
@@ -98,38 +108,41 @@ int sse_compare(struct tree_options *options, const struct scan_params *scan, st
     for (size_t i = 0; i < stored->count; i++) {
         const struct tree_entry *other = stored->all[i];
         const bool is_paired = other->has_sse && entries_find(stored, other->path, false) == other;
+
         if (!is_paired) {
             continue;
         }
-        struct tree_entry *e = entries_find(local, other->path, false);
-        if (!e || e->state != ENTRY_PRESENT) {
+
+        struct tree_entry *entry = entries_find(local, other->path, false);
+        if (!entry || entry->state != ENTRY_PRESENT) {
             continue;
         }
-        if (!plan_compares_digests(stores ? e : other, stores ? other : e, &options->plan)) {
+        if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, &options->plan)) {
             continue;
         }
-        if (filter_judge(&options->filter, e->path, false) != FILTER_TAKEN) {
+        if (filter_judge(&options->filter, entry->path, false) != FILTER_TAKEN) {
             continue;
         }
-        if (!pool_submit(pool, e)) {
+        if (!pool_submit(pool, entry)) {
             break;
         }
     }
+
     const int exit_code = pool_finish(pool);
     free(pool);
     return exit_code;
 }
 
 static bool is_empty(const struct tree_options *options, const char *folder) {
-    const struct shoal_file *f;
-    struct shoal *s;
-    if (cli_connect(options->args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) !=
+    const struct shoal_file *file;
+    struct shoal *shoal;
+    if (cli_connect(options->args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &shoal) !=
         CLI_DONE) {
         return false;
     }
-    struct shoal_op *op = shoal_list(s, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
-    const int rc = shoal_file_next(shoal_op_set_timeout(op, PROBE_MS), &f);
-    shoal_close(s);
+    struct shoal_op *op = shoal_list(shoal, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
+    const int rc = shoal_file_next(shoal_op_set_timeout(op, PROBE_MS), &file);
+    shoal_close(shoal);
     return rc == SHOAL_DONE;
 }
 

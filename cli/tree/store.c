@@ -35,11 +35,13 @@ static int store_file(struct tree_storing *s, struct tree_entry *entry, struct u
     if (upload->fd < 0 || fstat(upload->fd, &upload->opened) != 0) {
         return transfer_error(&s->transfer, s->transfer.from, entry->path, strerror(errno));
     }
-    if (!S_ISREG(upload->opened.st_mode) || upload->opened.st_mode != entry->metadata.mode ||
-        upload->opened.st_uid != entry->metadata.uid) {
+    const bool has_changed =
+        upload->opened.st_mode != entry->metadata.mode || upload->opened.st_uid != entry->metadata.uid;
+    if (!S_ISREG(upload->opened.st_mode) || has_changed) {
         return transfer_error(&s->transfer, s->transfer.from, entry->path,
                               "its type, mode or owner just changed; retry");
     }
+
     if (!s->transfer.options->plan.skip_unchanged) {
         upload->xattr_error = metadata_read_xattrs((struct metadata_file){.fd = upload->fd},
                                                    &s->transfer.options->policy, &entry->metadata);
@@ -50,6 +52,7 @@ static int store_file(struct tree_storing *s, struct tree_entry *entry, struct u
     while (offers && sem_wait(&s->offering) != 0) {
         CHECK(errno == EINTR);
     }
+
     const int exit_code = upload_run(upload);
     if (offers) {
         CHECK(sem_post(&s->offering) == 0);
@@ -73,48 +76,53 @@ static int store_other(struct tree_storing *s, const struct tree_entry *entry, s
 static int store_entry(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_storing *s = ctx;
     struct transfer *t = &s->transfer;
-    struct tree_entry *e = ((struct plan_action *)job)->entry;
+    struct tree_entry *entry = ((struct plan_action *)job)->entry;
     char name[REMOTE_NAME_SIZE], path[2 * PATH_MAX];
-    CHECK(remote_name(t->to, e, name));
+    const bool has_name = remote_name(t->to, entry, name);
+    CHECK(has_name);
     if (strchr(name, '/')[1] == '\0') {
         return CLI_DONE; /* a bucket has no metadata */
     }
-    const struct tree_entry *stored = e->counterpart && e->counterpart->name ? e->counterpart : NULL;
+
+    const struct tree_entry *stored = entry->counterpart && entry->counterpart->name ? entry->counterpart : NULL;
     if (stored) {
-        e->metadata.flags |= stored->metadata.flags & METADATA_ESCAPED;
+        entry->metadata.flags |= stored->metadata.flags & METADATA_ESCAPED;
     } else if (name_has_escapes(name)) {
-        e->metadata.flags |= METADATA_ESCAPED;
+        entry->metadata.flags |= METADATA_ESCAPED;
     }
-    if (e->is_mount) {
-        e->metadata.flags |= METADATA_MOUNT;
+    if (entry->is_mount) {
+        entry->metadata.flags |= METADATA_MOUNT;
     }
-    (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
-    struct upload u = {.shoal = worker->shoal,
-                       .progress = &t->progress,
-                       .block = worker->block,
-                       .path = path,
-                       .fd = -1,
-                       .in_tree = true,
-                       .metadata = &e->metadata,
-                       .xattr_error = e->error,
-                       .name = stored ? stored->name : name,
-                       .options.attributes = *s->pairs};
+    (void)snprintf(path, sizeof(path), "%s/%s", t->from, entry->path);
+
+    struct upload file_upload = {.shoal = worker->shoal,
+                                 .progress = &t->progress,
+                                 .block = worker->block,
+                                 .path = path,
+                                 .fd = -1,
+                                 .in_tree = true,
+                                 .metadata = &entry->metadata,
+                                 .xattr_error = entry->error,
+                                 .name = stored ? stored->name : name,
+                                 .options.attributes = *s->pairs};
+
     /* A name that was stored literally may spell the same as this escaped one. It must not be overwritten. */
-    bool may_collide = !stored && t->options->plan.skip_unchanged && (e->metadata.flags & METADATA_ESCAPED);
-    u.options.if_absent = may_collide;
+    bool may_collide = !stored && t->options->plan.skip_unchanged && (entry->metadata.flags & METADATA_ESCAPED);
+    file_upload.options.if_absent = may_collide;
     shoal_protect_sse(worker->shoal, s->may_replace_sse);
+
     int exit_code;
-    if (S_ISREG(e->metadata.mode)) {
-        exit_code = store_file(s, e, &u);
+    if (S_ISREG(entry->metadata.mode)) {
+        exit_code = store_file(s, entry, &file_upload);
     } else {
-        exit_code = store_other(s, e, &u);
+        exit_code = store_other(s, entry, &file_upload);
     }
-    upload_close(&u);
-    t->already_stored += u.before;
-    t->sent += u.sent;
-    t->uploaded += u.size;
+    upload_close(&file_upload);
+    t->already_stored += file_upload.before;
+    t->sent += file_upload.sent;
+    t->uploaded += file_upload.size;
     if (exit_code == CLI_DONE) {
-        transfer_check_sse(t, worker->shoal, e, u.name);
+        transfer_check_sse(t, worker->shoal, entry, file_upload.name);
         transfer_done(t, job);
     }
     return exit_code;
@@ -136,42 +144,44 @@ static int delete_entry(void *ctx, struct pool_worker *worker, void *job) {
 /* The swarm is listed first, so a file that is stored by another command during the scan is not deleted. */
 static int read_listings(struct tree_storing *s) {
     struct transfer *t = &s->transfer;
-    struct tree_options *o = t->options;
+    struct tree_options *options = t->options;
     struct node_guard guard;
     struct scan_params scan = {.root = s->root,
                                .root_path = t->from,
                                .prefix = t->to,
-                               .filter = &o->filter,
+                               .filter = &options->filter,
                                .guard = &guard,
-                               .policy = o->policy,
-                               .defers_xattrs = !o->plan.skip_unchanged,
-                               .one_file_system = o->one_file_system,
+                               .policy = options->policy,
+                               .defers_xattrs = !options->plan.skip_unchanged,
+                               .one_file_system = options->one_file_system,
                                .interrupt_fd = -1};
-    node_guard_init(&guard, o->args->dir);
+
+    node_guard_init(&guard, options->args->dir);
     if (node_guard_encloses(&guard, s->root)) {
         return transfer_error(t, t->from, "", "belongs to the data directory of a Shoal node, which is never stored");
     }
-    if (o->plan.skip_unchanged) {
-        TRY(remote_index_read(o, t->to, &t->destination));
+
+    if (options->plan.skip_unchanged) {
+        TRY(remote_index_read(options, t->to, &t->destination));
     } else {
         entries_finish(&t->destination);
     }
     scan_tree(&scan, &t->source);
     scan_secrets(&scan, &t->source, &t->destination);
-    scan_digests(&scan, &t->source, &t->destination, &o->filter, &o->plan);
-    s->may_replace_sse = sse_may_be_replaced(o, t->to, &t->destination);
-    TRY(sse_compare(o, &scan, &t->source, &t->destination));
-    return remote_index_load_records(o, &t->destination, &t->source);
+    scan_digests(&scan, &t->source, &t->destination, &options->filter, &options->plan);
+    s->may_replace_sse = sse_may_be_replaced(options, t->to, &t->destination);
+    TRY(sse_compare(options, &scan, &t->source, &t->destination));
+    return remote_index_load_records(options, &t->destination, &t->source);
 }
 
 /* Extended attributes that cannot be stored are an error in every run, not only when the file has changed. */
 static void report_incomplete(struct transfer *transfer) {
     for (size_t i = 0; i < transfer->source.count; i++) {
-        const struct tree_entry *e = transfer->source.all[i];
-        if (e->taken && !e->blocked && !e->changes && e->error) {
+        const struct tree_entry *entry = transfer->source.all[i];
+        if (entry->taken && !entry->blocked && !entry->changes && entry->error) {
             char path[2 * PATH_MAX];
-            (void)snprintf(path, sizeof(path), "%s/%s", transfer->from, e->path);
-            upload_report_xattrs(path, e->error);
+            (void)snprintf(path, sizeof(path), "%s/%s", transfer->from, entry->path);
+            upload_report_xattrs(path, entry->error);
             transfer->failed++;
         }
     }
@@ -183,6 +193,7 @@ static int run_store(struct tree_storing *s) {
     if (s->root < 0) {
         return transfer_error(t, t->from, "", strerror(errno));
     }
+
     TRY(read_listings(s));
     if (transfer_plan(t)) {
         report_incomplete(t);

@@ -1,3 +1,4 @@
+/* Adds up the space that files take on the nodes' disks, with several requests in flight. */
 #include "cli/tree/stored_sum.h"
 
 #include <stdio.h>
@@ -12,6 +13,7 @@ static int collect(struct stored_sum *s, struct shoal_op **op) {
     if (!*op) {
         return CLI_DONE;
     }
+
     const int rc = shoal_stored_size_result(*op, &bytes, &partial);
     int exit_code = CLI_DONE;
     if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
@@ -28,7 +30,8 @@ static int collect(struct stored_sum *s, struct shoal_op **op) {
 }
 
 int stored_sum_add(struct stored_sum *s, const struct shoal_file *file) {
-    struct shoal_op **op = &s->ops[s->next++ % STORED_SUM_WINDOW];
+    struct shoal_op **op = &s->ops[s->next % STORED_SUM_WINDOW];
+    s->next++;
     TRY(collect(s, op));
     if (file->size == 0) {
         return CLI_DONE;
@@ -67,6 +70,7 @@ int stored_sum_of_bucket(struct shoal *shoal, const char *bucket, uint64_t *ret_
         }
     }
     exit_code = cli_report(op, rc);
+
 done:
     shoal_op_free(op);
     if (exit_code != CLI_DONE) {

@@ -1,3 +1,4 @@
+/* The steps that all transfers of trees share: planning, running actions on workers, and reporting. */
 #include "cli/tree/transfer.h"
 
 #include <errno.h>
@@ -136,25 +137,33 @@ static void report_problem(struct transfer *t, const struct plan_action *action)
     } else {
         (void)transfer_error(t, local_root, action->entry->path, state_text(action->entry));
     }
-    t->failed += action->kind == ACTION_FAIL;
-    t->skipped += action->kind == ACTION_SKIP;
+    if (action->kind == ACTION_FAIL) {
+        t->failed++;
+    }
+    if (action->kind == ACTION_SKIP) {
+        t->skipped++;
+    }
 }
 
 /* Returns NULL for an action that users do not see. */
 static const char *shown_name(const struct transfer *t, const struct plan_action *action, char out[SHOWN_PATH_SIZE]) {
-    const struct tree_entry *e = action->entry;
+    const struct tree_entry *entry = action->entry;
     enum plan_direction direction = t->options->plan.direction;
+
     if (action->kind == ACTION_SKIP || action->kind == ACTION_FAIL || action->kind == ACTION_VACATE ||
-        action->kind == ACTION_SWAP || (e->is_directory && direction != PLAN_STORE)) {
+        action->kind == ACTION_SWAP) {
         return NULL;
     }
-    if (e->name) {
-        return e->name;
+    if (entry->is_directory && direction != PLAN_STORE) {
+        return NULL;
+    }
+    if (entry->name) {
+        return entry->name;
     }
     if (direction == PLAN_RESTORE) {
-        return join(t->to, e->path, out);
+        return join(t->to, entry->path, out);
     }
-    if (!remote_name(t->to, e, out) || strchr(out, '/')[1] == '\0') {
+    if (!remote_name(t->to, entry, out) || strchr(out, '/')[1] == '\0') {
         return NULL;
     }
     return out;
@@ -167,6 +176,7 @@ static void print_action(struct transfer *t, const struct plan_action *action) {
     if (!name) {
         return;
     }
+
     progress_clear(&t->progress);
     flockfile(stdout);
     if (t->options->json) {
@@ -190,7 +200,11 @@ static void print_action(struct transfer *t, const struct plan_action *action) {
 void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name) {
     const bool is_plain_file =
         !entry->is_directory && !S_ISLNK(entry->metadata.mode) && entry->size > 0 && !entry->has_sse;
-    if (is_plain_file && !atomic_exchange(&t->has_checked_sse, true)) {
+    if (!is_plain_file) {
+        return;
+    }
+    const bool was_checked = atomic_exchange(&t->has_checked_sse, true);
+    if (!was_checked) {
         progress_clear(&t->progress);
         bucket_sse_warn_if_plain(shoal, name);
     }
@@ -211,8 +225,8 @@ void transfer_done(struct transfer *t, const struct plan_action *action) {
 /* ---- running ----------------------------------------------------------------------------------------------------- */
 
 bool transfer_plan(struct transfer *t) {
-    struct tree_options *o = t->options;
-    plan_make(&t->source, &t->destination, &o->filter, &o->plan, &t->plan);
+    struct tree_options *options = t->options;
+    plan_make(&t->source, &t->destination, &options->filter, &options->plan, &t->plan);
     t->has_doubtful_pattern = !filter_review(t);
     if (t->has_doubtful_pattern) {
         return false;
@@ -220,22 +234,25 @@ bool transfer_plan(struct transfer *t) {
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         cli_error("%s: %s has no files, so --delete would remove %" PRIu64
                   " from %s; check that the source is mounted, or use --allow-empty",
-                  o->command, t->from, t->plan.deletions, t->to);
+                  options->command, t->from, t->plan.deletions, t->to);
         return false;
     }
+
     for (size_t i = 0; i < t->plan.count; i++) {
         if (t->plan.actions[i].kind == ACTION_SKIP || t->plan.actions[i].kind == ACTION_FAIL) {
             report_problem(t, &t->plan.actions[i]);
         }
     }
+
     if (t->source.is_incomplete && t->plan.deletions > 0) {
         cli_error("%s: --delete could remove files that existed at that time: give a later time, or omit --delete",
-                  o->command);
+                  options->command);
         t->failed++;
     }
-    if (!o->dry_run) {
+    if (!options->dry_run) {
         return true;
     }
+
     const bool shows_deletions = transfer_may_delete(t);
     for (size_t i = 0; i < t->plan.count; i++) {
         if (t->plan.actions[i].kind != ACTION_DELETE || shows_deletions) {
@@ -249,29 +266,36 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
     if (t->gave_up != CLI_DONE) {
         return;
     }
+
     pool_start(&t->pool, &(const struct pool_params){.args = t->options->source ? NULL : t->options->args,
                                                      .interrupt_fd = t->interrupt_fd,
                                                      .work = work,
                                                      .ctx = ctx});
     for (size_t i = 0; i < t->plan.count; i++) {
-        if ((kinds >> t->plan.actions[i].kind & 1) && !pool_submit(&t->pool, &t->plan.actions[i])) {
+        const bool is_selected = (kinds & (1u << t->plan.actions[i].kind)) != 0;
+        if (!is_selected) {
+            continue;
+        }
+        if (!pool_submit(&t->pool, &t->plan.actions[i])) {
             break;
         }
     }
+
     (void)pool_finish(&t->pool); /* its two causes are taken separately */
     t->failed += t->pool.failed;
     t->gave_up = t->pool.gave_up;
 }
 
 bool transfer_may_delete(struct transfer *t) {
-    const struct tree_options *o = t->options;
+    const struct tree_options *options = t->options;
     bool may = plan_may_delete(&t->plan, t->failed == 0 && t->gave_up == CLI_DONE);
     progress_clear(&t->progress);
     if (t->plan.refusal == PLAN_TOO_MANY) {
         cli_error("%s: nothing is deleted: %" PRIu64 " files in %s are not in the source, and --max-delete is %" PRIu64,
-                  o->command, t->plan.deletions, t->to, o->plan.max_delete);
+                  options->command, t->plan.deletions, t->to, options->plan.max_delete);
     } else if (!may && t->plan.deletions > 0) {
-        cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", o->command, t->to);
+        cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", options->command,
+                  t->to);
     }
     return may;
 }
@@ -279,24 +303,26 @@ bool transfer_may_delete(struct transfer *t) {
 /* ---- the summary ------------------------------------------------------------------------------------------------- */
 
 static void print_json_summary(const struct transfer *t) {
-    const struct tree_options *o = t->options;
-    struct json_writer w;
+    const struct tree_options *options = t->options;
+    struct json_writer writer;
+
     if (t->has_listed) {
-        w = t->json;
-        json_close(&w);
-        json_set_gap(&w, JSON_ONE_PER_LINE);
+        writer = t->json;
+        json_close(&writer);
+        json_set_gap(&writer, JSON_ONE_PER_LINE);
     } else {
-        w = json_begin_object(stdout);
-        if (o->verbose || o->dry_run) {
-            JSON_PUT(&w, json_texts("actions", NULL, 0));
+        writer = json_begin_object(stdout);
+        if (options->verbose || options->dry_run) {
+            JSON_PUT(&writer, json_texts("actions", NULL, 0));
         }
     }
-    JSON_PUT(&w, json_uint(verbs[o->plan.direction].done, t->progress.files));
-    json_set_gap(&w, NULL);
-    JSON_PUT(&w, json_uint("failed", t->failed), json_uint("size", t->progress.files_bytes),
+
+    JSON_PUT(&writer, json_uint(verbs[options->plan.direction].done, t->progress.files));
+    json_set_gap(&writer, NULL);
+    JSON_PUT(&writer, json_uint("failed", t->failed), json_uint("size", t->progress.files_bytes),
              json_uint("already_stored", t->already_stored), json_uint("unchanged", t->plan.unchanged),
              json_uint("removed", t->removed), json_uint("skipped", t->skipped), json_uint("sent", t->sent));
-    json_end(&w);
+    json_end(&writer);
 }
 
 static void print_count(unsigned long long count, const char *what) {
@@ -306,15 +332,16 @@ static void print_count(unsigned long long count, const char *what) {
 }
 
 static void print_summary(const struct transfer *t) {
-    const struct plan_options *o = &t->options->plan;
+    const struct plan_options *options = &t->options->plan;
     char size[FORMAT_SIZE_MAX];
-    printf("%" PRIu64 " %s", t->progress.files, verbs[o->direction].done);
-    if (o->direction == PLAN_STORE || o->direction == PLAN_RESTORE) {
+
+    printf("%" PRIu64 " %s", t->progress.files, verbs[options->direction].done);
+    if (options->direction == PLAN_STORE || options->direction == PLAN_RESTORE) {
         format_size(t->progress.files_bytes, size);
         printf(", %s", size);
     }
     upload_print_savings(t->uploaded, t->already_stored, t->sent);
-    if (o->skip_unchanged) {
+    if (options->skip_unchanged) {
         printf("; %" PRIu64 " unchanged", t->plan.unchanged);
     }
     print_count(t->removed, "removed");
@@ -331,6 +358,7 @@ int transfer_finish(struct transfer *t) {
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         return CLI_FAILED;
     }
+
     if (t->options->json) {
         print_json_summary(t);
     } else if (!t->options->dry_run) {
@@ -340,5 +368,6 @@ int transfer_finish(struct transfer *t) {
     if (t->gave_up != CLI_DONE) {
         return t->gave_up;
     }
-    return t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED ? CLI_FAILED : written;
+    const bool has_failed = t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED;
+    return has_failed ? CLI_FAILED : written;
 }

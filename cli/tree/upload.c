@@ -1,3 +1,4 @@
+/* Uploads one local file or pipe, and makes sure that a file has not changed while it was read. */
 #include "cli/tree/upload.h"
 
 #include <errno.h>
@@ -32,7 +33,10 @@ static bool open_input(struct upload *u) {
     } else {
         u->fd = open(u->path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     }
-    if (u->fd < 0 || fstat(u->fd, &u->opened) != 0) {
+    if (u->fd < 0) {
+        return false;
+    }
+    if (fstat(u->fd, &u->opened) != 0) {
         return false;
     }
     if (!S_ISREG(u->opened.st_mode)) {
@@ -87,6 +91,7 @@ static int read_block(struct upload *u, struct upload_reader *reader, size_t *re
     size_t size = 0;
     struct pollfd input = {.fd = u->fd, .events = POLLIN};
     bool is_file = S_ISREG(u->opened.st_mode);
+
     while (size < wanted && !reader->at_end) {
         int ready = 1;
         if (!is_file) {
@@ -95,6 +100,7 @@ static int read_block(struct upload *u, struct upload_reader *reader, size_t *re
         if (ready == 0) {
             break;
         }
+
         ssize_t got = -1;
         if (ready >= 0) {
             got = read(u->fd, u->block + size, wanted - size);
@@ -107,6 +113,7 @@ static int read_block(struct upload *u, struct upload_reader *reader, size_t *re
         }
         reader->at_end = got == 0;
     }
+
     reader->total += size;
     reader->at_end |= reader->total == reader->limit;
     if (is_file) {
@@ -147,14 +154,17 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     if (fstat(u->fd, &st) != 0) {
         return strerror(errno);
     }
-    if (st.st_size > was->st_size && reader->total == u->expected_size && reads_the_same(u, reader)) {
+
+    const bool has_grown = st.st_size > was->st_size && reader->total == u->expected_size;
+    if (has_grown && reads_the_same(u, reader)) {
         progress_clear(u->progress);
         cli_error("warning: %s grew while it was read; storing it as it was when opened", u->path);
         return NULL;
     }
+
     bool explained = st.st_nlink != was->st_nlink || st.st_mode != was->st_mode;
-    if (st.st_size != was->st_size || !same_time(&st.st_mtim, &was->st_mtim) ||
-        (!explained && !same_time(&st.st_ctim, &was->st_ctim))) {
+    const bool hides_write = !explained && !same_time(&st.st_ctim, &was->st_ctim);
+    if (st.st_size != was->st_size || !same_time(&st.st_mtim, &was->st_mtim) || hides_write) {
         return "it was changed while it was read, so it is not stored; retry";
     }
     if (was->st_size == 0 && reader->total > 0 && reader->total == reader->limit) {
@@ -164,12 +174,21 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
 }
 
 /* A file in /proc reports size 0 and has content all the same. An empty file that gets content changes its size. */
-static uint64_t read_limit(const struct upload *u) {
+static bool is_generated(const struct upload *u) {
     struct stat st;
     uint8_t byte;
-    bool is_generated = S_ISREG(u->opened.st_mode) && u->opened.st_size == 0 &&
-                        pread(u->fd, &byte, sizeof(byte), 0) != 0 && fstat(u->fd, &st) == 0 && st.st_size == 0;
-    if (!is_generated) {
+
+    if (!S_ISREG(u->opened.st_mode) || u->opened.st_size != 0) {
+        return false;
+    }
+    if (pread(u->fd, &byte, sizeof(byte), 0) == 0) {
+        return false;
+    }
+    return fstat(u->fd, &st) == 0 && st.st_size == 0;
+}
+
+static uint64_t read_limit(const struct upload *u) {
+    if (!is_generated(u)) {
         return u->expected_size;
     }
     return u->in_tree ? GENERATED_FILE_MAX : UINT64_MAX;
@@ -181,6 +200,7 @@ static uint64_t read_limit(const struct upload *u) {
 static bool next_block(struct upload *u, struct upload_reader *reader, size_t *ret_size) {
     const char *cause = NULL;
     const int error = read_block(u, reader, ret_size);
+
     if (error != 0) {
         cause = strerror(error);
     } else if (reader->at_end) {
@@ -201,19 +221,19 @@ static bool next_block(struct upload *u, struct upload_reader *reader, size_t *r
 /* Returns a status of libshoal. Sets *ret_exit if the input could not be read. *shown counts the bytes that the
  * progress line includes, which a second pass does not add again. */
 static int send_content(struct upload *u, struct shoal_op *op, uint64_t *shown, int *ret_exit) {
-    struct upload_reader r = {.limit = read_limit(u)};
-    while (!r.at_end) {
+    struct upload_reader reader = {.limit = read_limit(u)};
+    while (!reader.at_end) {
         size_t size = 0;
-        if (!next_block(u, &r, &size)) {
+        if (!next_block(u, &reader, &size)) {
             *ret_exit = CLI_FAILED;
             return 0;
         }
-        if (!r.at_end || size > 0) {
+        if (!reader.at_end || size > 0) {
             TRY(shoal_write(op, u->block, size, NULL));
         }
-        if (r.total > *shown) {
-            progress_add(u->progress, r.total - *shown);
-            *shown = r.total;
+        if (reader.total > *shown) {
+            progress_add(u->progress, reader.total - *shown);
+            *shown = reader.total;
         }
     }
     return shoal_write_end(op);
@@ -241,6 +261,7 @@ static int encode_options(struct upload *u, struct buf *space, struct shoal_chan
     *out = u->options;
     out->size = sizeof(*out);
     buf_init(space, SHOAL_ATTRIBUTES_MAX);
+
     int rc = metadata_encode(u->metadata, &u->options.attributes, space, &out->attributes);
     if (rc != 0 && u->metadata->xattrs_size > 0) {
         metadata_release(u->metadata);
@@ -263,6 +284,7 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     if (rc != 0) {
         return cli_report(op, rc);
     }
+
     u->version = stored->version;
     u->size = stored->size;
     u->before = stored->deduplicated;
@@ -279,9 +301,11 @@ static int send_all(struct upload *u, struct shoal_op *op) {
     const struct shoal_file *stored = NULL;
     uint64_t shown = 0;
     int rc = 0;
+
     if (!S_ISREG(u->opened.st_mode)) {
         rc = shoal_write(op, NULL, 0, NULL);
     }
+
     while (rc == 0 && !stored) {
         int exit_code = CLI_DONE;
         rc = send_content(u, op, &shown, &exit_code);

@@ -1,3 +1,4 @@
+/* Threads that take jobs from a bounded queue. They start as jobs arrive, and share a few handles. */
 #include "cli/tree/worker_pool.h"
 
 #include <stdlib.h>
@@ -15,6 +16,7 @@ static void *take(struct worker_pool *pool) {
     while (pool->count == 0 && !pool->over) {
         pthread_cond_wait(&pool->has_job, &pool->lock);
     }
+
     if (pool->count > 0) {
         job = pool->queue[pool->first];
         pool->first = (pool->first + 1) % POOL_QUEUE;
@@ -61,17 +63,18 @@ static void drop(const struct worker_pool *pool, void *job) {
 }
 
 static void *worker_main(void *arg) {
-    struct pool_worker *w = arg;
-    struct worker_pool *pool = w->pool;
+    struct pool_worker *worker = arg;
+    struct worker_pool *pool = worker->pool;
     void *job;
+
     while ((job = take(pool)) != NULL) {
         if (has_given_up(pool)) {
             drop(pool, job);
             continue;
         }
-        const int exit_code = pool->params.work(pool->params.ctx, w, job);
+        const int exit_code = pool->params.work(pool->params.ctx, worker, job);
         if (exit_code != CLI_DONE && !interrupt_came(pool->params.interrupt_fd)) {
-            check_connection(w);
+            check_connection(worker);
         }
     }
     return NULL;
@@ -99,21 +102,25 @@ static bool owns_handle(const struct worker_pool *pool, uint32_t worker) {
 /* Only the first worker is needed, so only its failure is reported. */
 static int add_worker(struct worker_pool *pool) {
     const struct cli_connect_params connect = {.lazy = pool->worker_count > 0, .quiet = pool->worker_count > 0};
-    struct pool_worker *w = &pool->workers[pool->worker_count];
+    struct pool_worker *worker = &pool->workers[pool->worker_count];
     bool owns = owns_handle(pool, pool->worker_count);
-    *w = (struct pool_worker){.pool = pool, .shoal = owns ? NULL : w[-1].shoal, .block = malloc(UPLOAD_BLOCK)};
+
+    *worker =
+        (struct pool_worker){.pool = pool, .shoal = owns ? NULL : worker[-1].shoal, .block = malloc(UPLOAD_BLOCK)};
     int exit_code = CLI_DONE;
     if (owns && pool->params.args) {
-        exit_code = cli_connect(pool->params.args, &connect, pool->params.interrupt_fd, &w->shoal);
+        exit_code = cli_connect(pool->params.args, &connect, pool->params.interrupt_fd, &worker->shoal);
     }
-    if (exit_code == CLI_DONE && w->block && pthread_create(&w->thread, NULL, worker_main, w) == 0) {
-        pool->worker_count++;
-        return CLI_DONE;
+    if (exit_code == CLI_DONE && worker->block) {
+        if (pthread_create(&worker->thread, NULL, worker_main, worker) == 0) {
+            pool->worker_count++;
+            return CLI_DONE;
+        }
     }
     if (owns) {
-        shoal_close(w->shoal);
+        shoal_close(worker->shoal);
     }
-    free(w->block);
+    free(worker->block);
     pool->workers_max = pool->worker_count;
     CHECK(pool->worker_count > 0 || exit_code != CLI_DONE);
     return pool->worker_count > 0 ? CLI_DONE : exit_code;
@@ -131,6 +138,7 @@ bool pool_submit(struct worker_pool *pool, void *job) {
     while (pool->count == POOL_QUEUE && pool->gave_up == CLI_DONE) {
         pthread_cond_wait(&pool->has_space, &pool->lock);
     }
+
     bool takes = pool->gave_up == CLI_DONE;
     if (takes) {
         pool->queue[(pool->first + pool->count) % POOL_QUEUE] = job;
@@ -158,6 +166,7 @@ int pool_finish(struct worker_pool *pool) {
         }
         free(pool->workers[i].block);
     }
+
     bool gave_up = has_given_up(pool); /* an interrupt may have ended the last job */
     pthread_cond_destroy(&pool->has_job);
     pthread_cond_destroy(&pool->has_space);
