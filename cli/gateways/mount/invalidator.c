@@ -1,3 +1,4 @@
+/* A thread that drops the kernel's cached pages. That can wait for a request, so the mount's own thread must not. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/eventfd.h>
@@ -31,7 +32,9 @@ bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct
 
 bool invalidator_add(struct invalidator *v, uint64_t inode) {
     const bool added = write(v->inodes[1], &inode, sizeof(inode)) == sizeof(inode);
-    v->sent += added;
+    if (added) {
+        v->sent++;
+    }
     return added;
 }
 

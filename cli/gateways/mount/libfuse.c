@@ -1,3 +1,4 @@
+/* Loads libfuse at run time, so that only the mount needs it. */
 #include "cli/gateways/mount/libfuse_internal.h"
 
 #include <dlfcn.h>

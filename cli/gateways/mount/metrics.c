@@ -47,16 +47,17 @@ void metrics_count(const struct kernel_request *request, int error, const struct
     if (!m || request->kind >= KINDS || !kind_names[request->kind]) {
         return;
     }
-    struct kind_metrics *k = &m->kinds[request->kind];
+    struct kind_metrics *kind = &m->kinds[request->kind];
     const uint64_t duration_us = (uv_hrtime() - request->started_ns) / 1000;
     size_t bound = 0;
     while (bound < BOUNDS && duration_us > bounds_us[bound]) {
         bound++;
     }
-    k->count++;
-    k->sum_us += duration_us;
-    k->durations[bound]++;
-    k->errors[error < ERRORS ? error : EIO]++;
+
+    kind->count++;
+    kind->sum_us += duration_us;
+    kind->durations[bound]++;
+    kind->errors[error < ERRORS ? error : EIO]++;
     if (error == 0 && request->kind == SHOAL_FS_READ) {
         m->read_bytes += result->data_size;
     }

@@ -10,9 +10,11 @@
 
 #include "cli/gateways/mount/internal.h"
 
-#define NS 1000000000
+#define NS_PER_SECOND 1000000000
 #define ENTRY_SIZE_MIN 32 /* in a reply, without attributes */
 #define ENTRY_PLUS_SIZE_MIN 160
+#define BACKGROUND_REQUESTS_MAX 64
+#define SETTABLE_PARTS (2 * SHOAL_FS_MODIFIED - 1)
 #define USABLE_VALID_MS 2000
 #define USABLE_TIMEOUT_MS 1000
 
@@ -39,7 +41,7 @@ static void on_init(void *ctx, struct fuse_conn_info *conn) {
     conn->want &= ~(unsigned)(FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_ATOMIC_O_TRUNC);
     conn->want |= conn->capable & FUSE_CAP_CACHE_SYMLINKS;
     conn->max_write = SHOAL_FS_BLOCK;
-    conn->max_background = 64;
+    conn->max_background = BACKGROUND_REQUESTS_MAX;
     conn->time_gran = 1;
 }
 
@@ -136,13 +138,13 @@ static void on_getattr(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *
 
 /* Times are limited to the years 1678 to 2262. */
 static int64_t ns_of(struct timespec t) {
-    if (t.tv_sec >= INT64_MAX / NS) {
+    if (t.tv_sec >= INT64_MAX / NS_PER_SECOND) {
         return INT64_MAX;
     }
-    if (t.tv_sec <= INT64_MIN / NS) {
+    if (t.tv_sec <= INT64_MIN / NS_PER_SECOND) {
         return INT64_MIN;
     }
-    return t.tv_sec * NS + t.tv_nsec;
+    return t.tv_sec * NS_PER_SECOND + t.tv_nsec;
 }
 
 static void on_setattr(fuse_req_t req, fuse_ino_t inode, struct stat *to, int parts, struct fuse_file_info *file) {
@@ -150,10 +152,11 @@ static void on_setattr(fuse_req_t req, fuse_ino_t inode, struct stat *to, int pa
                        FUSE_SET_ATTR_GID == SHOAL_FS_GID && FUSE_SET_ATTR_SIZE == SHOAL_FS_SIZE &&
                        FUSE_SET_ATTR_ATIME == SHOAL_FS_ACCESSED && FUSE_SET_ATTR_MTIME == SHOAL_FS_MODIFIED,
                    "the parts have the kernel's numbers");
+
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     CALL(req, reply_attr, .kind = SHOAL_FS_SETATTR, .inode = inode, .handle = handle_of(file), .now_ns = ns_of(now),
-         .parts = (uint32_t)parts & (2 * SHOAL_FS_MODIFIED - 1),
+         .parts = (uint32_t)parts & SETTABLE_PARTS,
          .to = {.mode = to->st_mode,
                 .uid = to->st_uid,
                 .gid = to->st_gid,
@@ -227,9 +230,10 @@ static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset,
 static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *file) {
     (void)inode;
+    const bool appends = (file->flags & O_APPEND) && !file->writepage;
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_write, .size = size},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_WRITE,
-                                          .flags = (file->flags & O_APPEND) && !file->writepage ? SHOAL_FS_APPEND : 0,
+                                          .flags = appends ? SHOAL_FS_APPEND : 0,
                                           .handle = handle_of(file),
                                           .offset = (uint64_t)offset,
                                           .data = bytes,
@@ -288,6 +292,7 @@ static struct shoal_fs_lock lock_of(const struct flock *range, const struct fuse
                                  .last = INT64_MAX,
                                  .pid = (uint32_t)range->l_pid,
                                  .mode = SHOAL_FS_UNLOCKED};
+
     if (range->l_len != 0) {
         lock.last = lock.first + (uint64_t)range->l_len - 1;
     }
@@ -326,7 +331,7 @@ static void on_flock(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *fi
 
 /* ---- free space ---- */
 
-static void status_read(struct shoal_op *op, void *req) {
+static void status_arrived(struct shoal_op *op, void *req) {
     const struct shoal_swarm *swarm = NULL;
     int rc = shoal_status_result(op, &swarm);
     if (rc == SHOAL_PENDING) {
@@ -345,7 +350,7 @@ static void on_statfs(fuse_req_t req, fuse_ino_t inode) {
     (void)inode;
     if (!adapter->usable.op && shoal_now_ms() >= adapter->usable.read_ms + USABLE_VALID_MS) {
         adapter->usable.op = shoal_op_set_timeout(shoal_status_get(adapter->params->shoal, true), USABLE_TIMEOUT_MS);
-        if (shoal_op_notify(adapter->usable.op, status_read, req)) {
+        if (shoal_op_notify(adapter->usable.op, status_arrived, req)) {
             return;
         }
     }
@@ -384,6 +389,7 @@ void operations_get(struct fuse_lowlevel_ops *out, bool with_locks) {
                                       .fallocate = on_fallocate,
                                       .copy_file_range = on_copy,
                                       .lseek = on_lseek};
+
     if (with_locks) {
         out->getlk = on_getlk;
         out->setlk = on_setlk;

@@ -6,15 +6,21 @@
 #include "cli/gateways/mount/internal.h"
 #include "crypto/minmax.h"
 
-#define NS 1000000000
+#define NS_PER_SECOND 1000000000
 #define IO_SIZE (128 * 1024) /* programs size their buffers by it */
 #define SECTOR 512
 #define STATFS_BLOCK 4096
 #define UNKNOWN_FREE_BYTES ((uint64_t)1 << 50) /* a client with prefixes may not see the swarm's usage */
 
 static struct timespec time_of(int64_t ns) {
-    const int64_t rest = ns % NS;
-    return (struct timespec){.tv_sec = ns / NS - (rest < 0), .tv_nsec = rest < 0 ? rest + NS : rest};
+    struct timespec result = {.tv_sec = ns / NS_PER_SECOND, .tv_nsec = ns % NS_PER_SECOND};
+
+    /* Division rounds a time before 1970 upwards. */
+    if (result.tv_nsec < 0) {
+        result.tv_sec--;
+        result.tv_nsec += NS_PER_SECOND;
+    }
+    return result;
 }
 
 static struct fuse_entry_param entry_of(const struct shoal_fs_stat *stat) {
@@ -36,24 +42,24 @@ static struct fuse_entry_param entry_of(const struct shoal_fs_stat *stat) {
 }
 
 void reply_entry(struct kernel_request *request, const struct shoal_fs_result *result) {
-    const struct fuse_entry_param e = entry_of(&result->stat);
-    request->adapter->fuse.reply_entry(request->req, &e);
+    const struct fuse_entry_param entry = entry_of(&result->stat);
+    request->adapter->fuse.reply_entry(request->req, &entry);
 }
 
 void reply_attr(struct kernel_request *request, const struct shoal_fs_result *result) {
-    const struct fuse_entry_param e = entry_of(&result->stat);
-    request->adapter->fuse.reply_attr(request->req, &e.attr, e.attr_timeout);
+    const struct fuse_entry_param entry = entry_of(&result->stat);
+    request->adapter->fuse.reply_attr(request->req, &entry.attr, entry.attr_timeout);
 }
 
 /* The invalidator has dropped the pages if that was needed. A reply fails if the kernel no longer waits for it. */
 void reply_open(struct kernel_request *request, const struct shoal_fs_result *result) {
-    const struct fuse_entry_param e = entry_of(&result->stat);
+    const struct fuse_entry_param entry = entry_of(&result->stat);
     const struct libfuse *fuse = &request->adapter->fuse;
     request->file.fh = (uintptr_t)result->handle;
     request->file.keep_cache = request->kind != SHOAL_FS_OPENDIR;
     int rc;
     if (request->kind == SHOAL_FS_CREATE) {
-        rc = fuse->reply_create(request->req, &e, &request->file);
+        rc = fuse->reply_create(request->req, &entry, &request->file);
     } else {
         rc = fuse->reply_open(request->req, &request->file);
     }
@@ -96,6 +102,7 @@ void reply_xattr_names(struct kernel_request *request, const struct shoal_fs_res
         request->adapter->fuse.reply_err(request->req, ENOMEM);
         return;
     }
+
     for (size_t at = 0, size; at < result->data_size; at += size) {
         size = strnlen(all + at, result->data_size - at) + 1;
         if (size <= result->data_size - at && !xattr_is_reserved(all + at)) {
@@ -182,13 +189,14 @@ void reply_statfs(struct kernel_request *request, const struct shoal_fs_result *
         left_of(result->usage.inodes_max, inodes, left_of(SHOAL_FS_INODES_MAX, inodes, UINT64_MAX));
     request->adapter->size_blocks =
         size_blocks(usable == 0 ? request->adapter->size_blocks : 0, result->usage.bytes, free_blocks);
-    const struct statvfs s = {.f_bsize = STATFS_BLOCK,
-                              .f_frsize = STATFS_BLOCK,
-                              .f_blocks = request->adapter->size_blocks,
-                              .f_bfree = free_blocks,
-                              .f_bavail = free_blocks,
-                              .f_files = inodes + free_inodes,
-                              .f_ffree = free_inodes,
-                              .f_namemax = SHOAL_FS_NAME_MAX};
-    request->adapter->fuse.reply_statfs(request->req, &s);
+
+    const struct statvfs usage = {.f_bsize = STATFS_BLOCK,
+                                  .f_frsize = STATFS_BLOCK,
+                                  .f_blocks = request->adapter->size_blocks,
+                                  .f_bfree = free_blocks,
+                                  .f_bavail = free_blocks,
+                                  .f_files = inodes + free_inodes,
+                                  .f_ffree = free_inodes,
+                                  .f_namemax = SHOAL_FS_NAME_MAX};
+    request->adapter->fuse.reply_statfs(request->req, &usage);
 }

@@ -15,6 +15,10 @@
 #define LOG_EVERY_MS 1000
 #define SLOW_MS 1000
 #define PROCESS_EXITING 4u /* PF_EXITING in proc(5) */
+#define STAT_FIELD_FLAGS 9
+#define STAT_FIELD_SIGNALS 31
+#define SLOW_CLOSE_MS 10000
+#define NS_PER_SECOND 1000000000
 
 void adapter_log(struct fuse_adapter *adapter, const char *format, ...) {
     char line[1024];
@@ -57,6 +61,7 @@ static int take_result(struct kernel_request *request, const struct shoal_fs_res
         log_failure(request->adapter, "", shoal_op_error(request->op));
         return rc == SHOAL_ERR_NOMEM ? ENOMEM : EIO;
     }
+
     const struct shoal_fs_result *result = *ret_result;
     const bool is_unreported = request->kind == SHOAL_FS_RELEASE && result->error != 0;
     if (result->status != 0 || is_unreported) {
@@ -101,13 +106,15 @@ static void call_progressed(struct shoal_op *op, void *ctx) {
     }
     request->has_ended = true;
     TAILQ_REMOVE(&adapter->running, request, link);
-    if (rc == 0 && result->is_changed && !invalidator_add(&adapter->invalidator, result->stat.inode)) {
-        adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
+    if (rc == 0 && result->is_changed) {
+        if (!invalidator_add(&adapter->invalidator, result->stat.inode)) {
+            adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
+        }
     }
 
     request->after = adapter->invalidator.sent;
-    if ((request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK) &&
-        request->after > adapter->invalidator.done) {
+    const bool promises_current = request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;
+    if (promises_current && request->after > adapter->invalidator.done) {
         TAILQ_INSERT_TAIL(&adapter->delayed, request, link);
     } else {
         request_end(request);
@@ -124,7 +131,7 @@ void requests_invalidated(struct fuse_adapter *adapter) {
     }
 }
 
-static void interrupted(fuse_req_t req, void *ctx) {
+static void request_interrupted(fuse_req_t req, void *ctx) {
     (void)req;
     shoal_fs_interrupt(((struct kernel_request *)ctx)->op);
 }
@@ -140,7 +147,7 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
     if (!call->now_ns) {
-        call->now_ns = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+        call->now_ns = (int64_t)now.tv_sec * NS_PER_SECOND + now.tv_nsec;
     }
 
     call->thread = (uint32_t)pid;
@@ -165,7 +172,7 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     request->started_ns = started_ns;
     TAILQ_INSERT_TAIL(&adapter->running, request, link);
     if (call->flags & SHOAL_FS_WAIT) {
-        adapter->fuse.req_interrupt_func(request->req, interrupted, request);
+        adapter->fuse.req_interrupt_func(request->req, request_interrupted, request);
     }
 }
 
@@ -178,16 +185,18 @@ static bool is_dying(pid_t pid) {
     if (!file) {
         return false;
     }
+
     const size_t size = fread(text, 1, sizeof(text) - 1, file);
     (void)fclose(file);
     text[size] = '\0';
+
     unsigned long long flags = 0, pending = 0;
     const char *at = strrchr(text, ')'); /* the end of field 2, the name */
     for (int field = 3; at && (at = strchr(at + 1, ' ')) != NULL; field++) {
-        if (field == 9) {
+        if (field == STAT_FIELD_FLAGS) {
             flags = strtoull(at, NULL, 10);
         }
-        if (field == 31) {
+        if (field == STAT_FIELD_SIGNALS) {
             pending = strtoull(at, NULL, 10);
         }
     }
@@ -199,8 +208,9 @@ void requests_check_callers(struct fuse_adapter *adapter) {
     const uint64_t now = shoal_now_ms();
     struct kernel_request *request;
     TAILQ_FOREACH(request, &adapter->running, link) {
-        const uint64_t slow_ms = request->kind == SHOAL_FS_CLOSE ? 10 * SLOW_MS : SLOW_MS;
-        if (request->req && request->pid > 0 && now >= request->started_ms + slow_ms && is_dying(request->pid)) {
+        const uint64_t slow_ms = request->kind == SHOAL_FS_CLOSE ? SLOW_CLOSE_MS : SLOW_MS;
+        const bool is_slow = now >= request->started_ms + slow_ms;
+        if (request->req && request->pid > 0 && is_slow && is_dying(request->pid)) {
             adapter->fuse.reply_err(request->req, EINTR);
             request->req = NULL;
             shoal_fs_interrupt(request->op);

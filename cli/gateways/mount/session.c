@@ -1,3 +1,4 @@
+/* Mounts the file system, serves the kernel until it is unmounted, and then commits the last writes. */
 #include "cli/gateways/mount/session.h"
 
 #include <errno.h>
@@ -23,6 +24,7 @@
 #define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
 #define LAST_SYNC_MS 30000
+#define LAST_REQUESTS_POLL_MS 10
 
 /* ---- mounting ---- */
 
@@ -38,6 +40,7 @@ static void clear_stale_mount(const char *directory) {
     if (umount2(directory, MNT_DETACH) == 0) {
         return;
     }
+
     (void)snprintf(path, sizeof(path), "%s", directory);
     if (posix_spawnp(&pid, program, NULL, NULL, argv, environ) == 0) {
         (void)waitpid(pid, NULL, 0);
@@ -47,7 +50,10 @@ static void clear_stale_mount(const char *directory) {
 /* Sets errno if it returns false. */
 static bool resolve_directory(const char *path, char out[PATH_MAX]) {
     struct stat status;
-    if (!realpath(path, out) || stat(out, &status) != 0) {
+    if (!realpath(path, out)) {
+        return false;
+    }
+    if (stat(out, &status) != 0) {
         return false;
     }
     if (!S_ISDIR(status.st_mode)) {
@@ -59,24 +65,26 @@ static bool resolve_directory(const char *path, char out[PATH_MAX]) {
 
 /* libfuse prints its own errors. Only root may admit other users without an entry in /etc/fuse.conf. */
 static bool session_mount(struct fuse_adapter *adapter) {
-    const struct mount_params *p = adapter->params;
+    const struct mount_params *params = adapter->params;
     char program[] = "shoal", option[] = "-o", *options = NULL, directory[PATH_MAX];
     struct fuse_lowlevel_ops operations;
-    clear_stale_mount(p->directory);
-    if (!resolve_directory(p->directory, directory)) {
-        cli_error("mount: %s: %s; the mount point must be a directory that exists", p->directory, strerror(errno));
+
+    clear_stale_mount(params->directory);
+    if (!resolve_directory(params->directory, directory)) {
+        cli_error("mount: %s: %s; the mount point must be a directory that exists", params->directory, strerror(errno));
         return false;
     }
-    if (asprintf(&options, "fsname=%s,subtype=shoal,default_permissions,noatime%s%s%s%s", p->bucket,
-                 geteuid() == 0 ? ",allow_other" : "", p->options ? "," : "", p->options ? p->options : "",
-                 p->read_only ? ",ro" : "") < 0) {
+    const int size = asprintf(&options, "fsname=%s,subtype=shoal,default_permissions,noatime%s%s%s%s", params->bucket,
+                              geteuid() == 0 ? ",allow_other" : "", params->options ? "," : "",
+                              params->options ? params->options : "", params->read_only ? ",ro" : "");
+    if (size < 0) {
         cli_error("mount: out of memory");
         return false;
     }
 
     char *argv[] = {program, option, options};
     struct fuse_args args = FUSE_ARGS_INIT(sizeof(argv) / sizeof(argv[0]), argv);
-    operations_get(&operations, !p->read_only); /* without them, the kernel keeps locks for this machine alone */
+    operations_get(&operations, !params->read_only); /* without them, the kernel keeps locks for this machine alone */
     adapter->session = adapter->fuse.session_new(&args, &operations, sizeof(operations), adapter);
     adapter->fuse.opt_free_args(&args);
     free(options);
@@ -98,38 +106,43 @@ static bool read_requests(struct fuse_adapter *adapter, struct fuse_buf *buffer)
     return !adapter->fuse.session_exited(adapter->session) && (rc > 0 || rc == -EAGAIN || rc == -EINTR);
 }
 
-static bool is_told_to_stop(int signal_fd) {
+static bool take_stop_signal(int signal_fd) {
     struct signalfd_siginfo info;
     return read(signal_fd, &info, sizeof(info)) == sizeof(info) && info.ssi_signo != SIGHUP;
 }
 
 static void serve(struct fuse_adapter *adapter, int signal_fd) {
-    struct shoal *s = adapter->params->shoal;
-    struct pollfd fds[] = {{.fd = adapter->fuse.session_fd(adapter->session), .events = POLLIN},
-                           {.fd = shoal_fd(s), .events = POLLIN},
-                           {.fd = adapter->invalidator.done_fd, .events = POLLIN},
-                           {.fd = signal_fd, .events = POLLIN},
-                           {.fd = metrics_fd(adapter->metrics), .events = POLLIN}};
+    struct shoal *shoal = adapter->params->shoal;
+    enum { KERNEL, SWARM, INVALIDATOR, SIGNALS, METRICS };
+    struct pollfd fds[] = {[KERNEL] = {.fd = adapter->fuse.session_fd(adapter->session), .events = POLLIN},
+                           [SWARM] = {.fd = shoal_fd(shoal), .events = POLLIN},
+                           [INVALIDATOR] = {.fd = adapter->invalidator.done_fd, .events = POLLIN},
+                           [SIGNALS] = {.fd = signal_fd, .events = POLLIN},
+                           [METRICS] = {.fd = metrics_fd(adapter->metrics), .events = POLLIN}};
     struct fuse_buf buffer = {0};
     uint64_t checked_ms = 0;
-    bool runs = fcntl(fds[0].fd, F_SETFL, O_NONBLOCK) == 0;
+    bool runs = fcntl(fds[KERNEL].fd, F_SETFL, O_NONBLOCK) == 0;
+
     while (runs) {
-        int timeout_ms = metrics_serve(adapter->metrics, fds[4].revents != 0, shoal_poll_timeout(s));
+        const int swarm_ms = shoal_poll_timeout(shoal);
+        int timeout_ms = metrics_serve(adapter->metrics, fds[METRICS].revents != 0, swarm_ms);
+
         if (!TAILQ_EMPTY(&adapter->running) && (timeout_ms < 0 || timeout_ms > CHECK_CALLERS_MS)) {
             timeout_ms = CHECK_CALLERS_MS;
         }
+
         const int ready = poll(fds, sizeof(fds) / sizeof(fds[0]), timeout_ms);
-        if (fds[0].revents) {
+        if (fds[KERNEL].revents) {
             runs = read_requests(adapter, &buffer);
         }
-        if (runs && fds[3].revents) {
-            runs = !is_told_to_stop(signal_fd);
+        if (runs && fds[SIGNALS].revents) {
+            runs = !take_stop_signal(signal_fd);
         }
-        if (fds[2].revents) {
+        if (fds[INVALIDATOR].revents) {
             requests_invalidated(adapter);
         }
-        if (ready <= 0 || timeout_ms == 0 || fds[1].revents) {
-            (void)shoal_run(s, 0);
+        if (ready <= 0 || timeout_ms == 0 || fds[SWARM].revents) {
+            (void)shoal_run(shoal, 0);
         }
         if (shoal_now_ms() >= checked_ms + CHECK_CALLERS_MS) {
             checked_ms = shoal_now_ms();
@@ -146,6 +159,7 @@ static int sync_files(struct fuse_adapter *adapter) {
     int rc = shoal_fs_result(op, &result);
     int exit_code = CLI_DONE;
     const char *cause = NULL;
+
     if (rc != 0) {
         exit_code = CLI_UNSURE;
         cause = shoal_status_text(rc);
@@ -184,10 +198,12 @@ static int run_mounted(struct fuse_adapter *adapter) {
     serve(adapter, signals.fd);
     int exit_code = sync_files(adapter);
     requests_abort(adapter);
+
     /* The thread may be waiting for a page, and so for a request that has not been read. */
     while (adapter->invalidator.done < adapter->invalidator.sent && !adapter->fuse.session_exited(adapter->session)) {
         struct fuse_buf buffer = {0};
-        (void)poll(&(struct pollfd){.fd = adapter->fuse.session_fd(adapter->session), .events = POLLIN}, 1, 10);
+        (void)poll(&(struct pollfd){.fd = adapter->fuse.session_fd(adapter->session), .events = POLLIN}, 1,
+                   LAST_REQUESTS_POLL_MS);
         (void)read_requests(adapter, &buffer);
         requests_abort(adapter);
         invalidator_collect(&adapter->invalidator);
@@ -200,6 +216,7 @@ static int run_mounted(struct fuse_adapter *adapter) {
 int session_run(const struct mount_params *params) {
     struct fuse_adapter adapter = {.params = params, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
+
     heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
@@ -218,6 +235,7 @@ int session_run(const struct mount_params *params) {
 
     exit_code = run_mounted(&adapter);
     adapter.fuse.session_unmount(adapter.session);
+
 done:
     if (adapter.session) {
         adapter.fuse.session_destroy(adapter.session);

@@ -27,30 +27,31 @@ static const char *describe_ticket(struct web_request *r, const struct shoal_inv
 }
 
 static void ticket_created(struct web_request *r) {
-    const struct shoal_invite_options *o = r->state;
+    const struct shoal_invite_options *options = r->state;
     const char *ticket;
-    if (web_has_result(r, shoal_invite_result(r->op, &ticket))) {
+    const int rc = shoal_invite_result(r->op, &ticket);
+    if (web_has_result(r, rc)) {
         const char *command =
-            http_arena_printf(&r->arena, "%s %s", o->client ? "shoal login" : "sudo shoal setup --join", ticket);
-        WEB_SEND(r, json_text("message", describe_ticket(r, o)), json_text("ticket", ticket),
-                 json_text("command", command), json_time("expires", sys_wall_ms() + o->lifetime_ms));
+            http_arena_printf(&r->arena, "%s %s", options->client ? "shoal login" : "sudo shoal setup --join", ticket);
+        WEB_SEND(r, json_text("message", describe_ticket(r, options)), json_text("ticket", ticket),
+                 json_text("command", command), json_time("expires", sys_wall_ms() + options->lifetime_ms));
     }
 }
 
 static struct shoal_invite_options *read_invitation(struct web_request *r) {
-    struct shoal_invite_options *o = web_new_state(r, sizeof(*o));
-    o->size = sizeof(*o);
-    o->lifetime_ms = web_duration(r, "expires", TICKET_DEFAULT_MS, TICKET_MAX_MS);
-    o->uses = (uint32_t)web_count(r, "uses", 1, 1, TICKET_USES_MAX);
-    return o;
+    struct shoal_invite_options *options = web_new_state(r, sizeof(*options));
+    options->size = sizeof(*options);
+    options->lifetime_ms = web_duration(r, "expires", TICKET_DEFAULT_MS, TICKET_MAX_MS);
+    options->uses = (uint32_t)web_count(r, "uses", 1, 1, TICKET_USES_MAX);
+    return options;
 }
 
 void web_route_invite_node(struct web_request *r) {
-    const struct shoal_invite_options *o = read_invitation(r);
+    const struct shoal_invite_options *options = read_invitation(r);
     if (web_flag(r, "dry_run")) {
-        WEB_SEND(r, json_text("message", describe_ticket(r, o)), json_bool("safe", true));
+        WEB_SEND(r, json_text("message", describe_ticket(r, options)), json_bool("safe", true));
     } else if (!r->over) {
-        web_follow(r, shoal_invite(r->shoal, o), ticket_created);
+        web_follow(r, shoal_invite(r->shoal, options), ticket_created);
     }
 }
 
@@ -69,14 +70,14 @@ static void read_client_rights(struct web_request *r, struct shoal_invite_option
 }
 
 void web_route_invite_client(struct web_request *r) {
-    struct shoal_invite_options *o = read_invitation(r);
+    struct shoal_invite_options *options = read_invitation(r);
     const char *name = web_text(r, "name", "");
-    o->client = true;
-    o->client_name = name[0] != '\0' ? name : NULL;
-    o->client_lifetime_ms = web_duration(r, "valid_for", 0, CLIENT_MAX_MS);
-    read_client_rights(r, o);
+    options->client = true;
+    options->client_name = name[0] != '\0' ? name : NULL;
+    options->client_lifetime_ms = web_duration(r, "valid_for", 0, CLIENT_MAX_MS);
+    read_client_rights(r, options);
     if (!r->over) {
-        web_follow(r, shoal_invite(r->shoal, o), ticket_created);
+        web_follow(r, shoal_invite(r->shoal, options), ticket_created);
     }
 }
 
@@ -119,11 +120,11 @@ void web_route_clients(struct web_request *r) {
 }
 
 void web_route_set_client(struct web_request *r) {
-    struct shoal_invite_options o = {.size = sizeof(o)};
+    struct shoal_invite_options options = {.size = sizeof(options)};
     const char *name = web_text(r, "name", "");
-    read_client_rights(r, &o);
+    read_client_rights(r, &options);
     if (!r->over) {
-        web_finish(r, shoal_client_set(r->shoal, name, &o));
+        web_finish(r, shoal_client_set(r->shoal, name, &options));
     }
 }
 
@@ -137,6 +138,7 @@ void web_route_revoke_client(struct web_request *r) {
 static void s3_keys_arrived(struct web_request *r) {
     const struct shoal_key *row;
     int rc;
+
     while ((rc = shoal_key_next(r->op, &row)) == 0) {
         struct s3_key key;
         if (s3_key_note_creator(r->state, row)) {
@@ -151,6 +153,7 @@ static void s3_keys_arrived(struct web_request *r) {
         }
         s3_key_release(&key);
     }
+
     if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
         web_send(r);
     }
@@ -185,19 +188,27 @@ static void s3_key_stored(struct web_request *r) {
     }
 }
 
-static void read_rights(struct web_request *r, struct s3_key_change *out) {
-    const char *target = web_text(r, "bucket", ""), *allow = web_text(r, "allow", "write"), *prefix;
-    unsigned rights;
-    if (strcmp(allow, "read") == 0) {
-        rights = S3_RIGHT_READ;
-    } else if (strcmp(allow, "write") == 0) {
-        rights = S3_RIGHT_READ | S3_RIGHT_WRITE;
-    } else if (strcmp(allow, "owner") == 0) {
-        rights = S3_RIGHTS_ALL;
-    } else {
-        rights = 0;
+/* Returns 0 for an unknown name. */
+static unsigned rights_named(const char *name) {
+    if (strcmp(name, "read") == 0) {
+        return S3_RIGHT_READ;
     }
+    if (strcmp(name, "write") == 0) {
+        return S3_RIGHT_READ | S3_RIGHT_WRITE;
+    }
+    if (strcmp(name, "owner") == 0) {
+        return S3_RIGHTS_ALL;
+    }
+    return 0;
+}
+
+static void read_rights(struct web_request *r, struct s3_key_change *out) {
+    const char *target = web_text(r, "bucket", "");
+    const char *allow = web_text(r, "allow", "write");
+    const char *prefix;
+    const unsigned rights = rights_named(allow);
     char bucket[SHOAL_BUCKET_MAX + 1], why[S3_TARGET_ERROR_SIZE];
+
     if (rights == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "allow: expected read, write or owner");
     } else if (target[0] == '\0') {
@@ -218,6 +229,7 @@ static void read_rights(struct web_request *r, struct s3_key_change *out) {
 void web_route_create_s3_key(struct web_request *r) {
     const char *name = s3_key_name(r);
     const char *creator = "local dashboard user";
+
     if (r->handle) {
         creator = http_arena_printf(&r->arena, "client %s", r->user->name);
     }
@@ -228,6 +240,7 @@ void web_route_create_s3_key(struct web_request *r) {
     }
     read_rights(r, &change);
     s3_key_apply(&key, &change);
+
     char *json = s3_key_encode(&key);
     if (!json) {
         web_fail(r, SHOAL_ERR_NOMEM, "cannot encode the key");

@@ -1,3 +1,4 @@
+/* Polls the activity of all nodes, and keeps the recent rates and events in two rings. */
 #include "cli/gateways/web/activity.h"
 
 #include <stdlib.h>
@@ -24,7 +25,7 @@ struct web_source {
 
 struct web_kept_event {
     struct web_event event;
-    char *texts[3];
+    char *level, *kind, *message;
 };
 
 struct web_activity {
@@ -99,18 +100,22 @@ const struct web_sample *web_activity_sample(const struct web_activity *a, size_
 /* ---- events ----------------------------------------------------------------------------------------------------- */
 
 static void release_event(struct web_kept_event *kept) {
-    for (size_t i = 0; i < sizeof(kept->texts) / sizeof(kept->texts[0]); i++) {
-        free(kept->texts[i]);
-    }
+    free(kept->level);
+    free(kept->kind);
+    free(kept->message);
 }
 
 static void keep_event(struct web_activity *a, uint32_t node, const struct shoal_event *event) {
-    struct web_kept_event *kept = &a->events[a->event_count++ % EVENTS_MAX];
+    struct web_kept_event *kept = &a->events[a->event_count % EVENTS_MAX];
+    a->event_count++;
     release_event(kept);
-    *kept = (struct web_kept_event){.texts = {strdup(event->level), strdup(event->kind), strdup(event->message)}};
-    CHECK(kept->texts[0] && kept->texts[1] && kept->texts[2]);
+
+    kept->level = strdup(event->level);
+    kept->kind = strdup(event->kind);
+    kept->message = strdup(event->message);
+    CHECK(kept->level && kept->kind && kept->message);
     kept->event = (struct web_event){
-        a->first_id + a->event_count, node, {event->time_ms, kept->texts[0], kept->texts[1], kept->texts[2]}};
+        a->first_id + a->event_count, node, {event->time_ms, kept->level, kept->kind, kept->message}};
 }
 
 const struct web_event *web_activity_event(const struct web_activity *a, size_t back) {
@@ -122,37 +127,41 @@ const struct web_event *web_activity_event(const struct web_activity *a, size_t 
 
 /* ---- polling ---------------------------------------------------------------------------------------------------- */
 
-static void take_activity(struct web_source *s, const struct shoal_activity *now) {
+static void take_activity(struct web_source *source, const struct shoal_activity *now) {
     const uint64_t now_ms = shoal_now_ms();
     const struct shoal_event *event;
-    if (s->last_at_ms != 0 && now_ms > s->last_at_ms && now->cursor.started_ms == s->last.cursor.started_ms) {
-        add_rates(s->all, now, &s->last, (double)(now_ms - s->last_at_ms) / 1000);
+    const bool is_same_run = now->cursor.started_ms == source->last.cursor.started_ms;
+    if (source->last_at_ms != 0 && now_ms > source->last_at_ms && is_same_run) {
+        add_rates(source->all, now, &source->last, (double)(now_ms - source->last_at_ms) / 1000);
     }
-    s->all->sum.repairs_waiting += now->repairs_waiting;
-    (void)snprintf(s->release, sizeof(s->release), "%s", now->release);
-    s->last = *now;
-    s->last_at_ms = now_ms;
-    while (shoal_event_next(s->op, &event) == 0) {
-        keep_event(s->all, s->node, event);
+    source->all->sum.repairs_waiting += now->repairs_waiting;
+    (void)snprintf(source->release, sizeof(source->release), "%s", now->release);
+    source->last = *now;
+    source->last_at_ms = now_ms;
+    while (shoal_event_next(source->op, &event) == 0) {
+        keep_event(source->all, source->node, event);
     }
 }
 
 static void activity_arrived(struct shoal_op *op, void *ctx) {
-    struct web_source *s = ctx;
+    struct web_source *source = ctx;
     const struct shoal_activity *now;
     int rc = shoal_activity_result(op, &now);
     if (rc == SHOAL_PENDING) {
         return;
     }
+
     if (rc == 0) {
-        take_activity(s, now);
+        take_activity(source, now);
     } else {
-        s->last_at_ms = 0;
+        source->last_at_ms = 0;
     }
     shoal_op_free(op);
-    s->op = NULL;
-    if (--s->all->pending == 0) {
-        end_round(s->all);
+    source->op = NULL;
+    CHECK(source->all->pending > 0);
+    source->all->pending--;
+    if (source->all->pending == 0) {
+        end_round(source->all);
     }
 }
 
@@ -169,18 +178,22 @@ void web_activity_poll(struct web_activity *a, const struct shoal_swarm *swarm) 
     if (a->pending > 0) {
         return;
     }
+
     for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
         if (node->number > MEMBERS_MAX || node->state == SHOAL_NODE_GONE) {
             continue;
         }
-        struct web_source *s = source_of(a, node->number);
+        struct web_source *source = source_of(a, node->number);
         if (!node->reachable) {
-            s->last_at_ms = 0;
-        } else if (!s->op) {
-            struct shoal_op *op = shoal_op_set_timeout(shoal_activity(a->shoal, s->node, &s->last.cursor), TIMEOUT_MS);
-            s->op = shoal_op_notify(op, activity_arrived, s);
-            a->pending += s->op != NULL;
+            source->last_at_ms = 0;
+        } else if (!source->op) {
+            struct shoal_op *op =
+                shoal_op_set_timeout(shoal_activity(a->shoal, source->node, &source->last.cursor), TIMEOUT_MS);
+            source->op = shoal_op_notify(op, activity_arrived, source);
+            if (source->op) {
+                a->pending++;
+            }
         }
     }
 }
@@ -189,8 +202,8 @@ const char *web_activity_release(const struct web_activity *a, uint32_t node) {
     if (node > MEMBERS_MAX) {
         return NULL;
     }
-    const struct web_source *s = a->sources[node];
-    return s && s->last_at_ms != 0 ? s->release : NULL;
+    const struct web_source *source = a->sources[node];
+    return source && source->last_at_ms != 0 ? source->release : NULL;
 }
 
 /* Ids start from the time, so that a page's cursor stays valid over a restart of the dashboard. */

@@ -39,29 +39,31 @@ static const struct web_asset *read_asset(struct web_request *r, const char *pat
     if (!file) {
         return NULL;
     }
-    struct web_asset *a = http_arena_alloc(&r->arena, sizeof(*a));
+
+    struct web_asset *asset = http_arena_alloc(&r->arena, sizeof(*asset));
     long size = -1;
     if (fseek(file, 0, SEEK_END) == 0) {
         size = MIN(ftell(file), FILE_SIZE_MAX);
     }
     unsigned char *bytes = http_arena_alloc(&r->arena, (size_t)MAX(size, 1));
     rewind(file);
-    *a = (struct web_asset){.path = path, .bytes = bytes, .size = fread(bytes, 1, (size_t)MAX(size, 0), file)};
+    const size_t read_size = fread(bytes, 1, (size_t)MAX(size, 0), file);
+    *asset = (struct web_asset){.path = path, .bytes = bytes, .size = read_size};
     (void)fclose(file);
-    return a;
+    return asset;
 }
 
 static const struct web_asset *find_asset(struct web_request *r, const char *path) {
-    const struct web_asset *a = NULL;
+    const struct web_asset *asset = NULL;
     if (r->service->assets_dir) {
-        a = read_asset(r, path);
+        asset = read_asset(r, path);
     }
-    for (const struct web_asset *row = web_assets; !a && row->path; row++) {
+    for (const struct web_asset *row = web_assets; !asset && row->path; row++) {
         if (strcmp(row->path, path) == 0) {
-            a = row;
+            asset = row;
         }
     }
-    return a;
+    return asset;
 }
 
 static ssize_t fill_asset(struct web_request *r, uint8_t *out, size_t size) {
@@ -80,23 +82,27 @@ void web_route_asset(struct web_request *r) {
     } else {
         path = r->path + strlen(PREFIX);
     }
-    const char *type = type_of(path), *cached = web_header(r, "If-None-Match");
-    const struct web_asset *a = NULL;
+
+    const char *type = type_of(path);
+    const char *cached = web_header(r, "If-None-Match");
+    const struct web_asset *asset = NULL;
     if (type) {
-        a = find_asset(r, path);
+        asset = find_asset(r, path);
     }
-    if (!a) {
+    if (!asset) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the dashboard has no such file");
         return;
     }
-    *(struct web_asset *)web_new_state(r, sizeof(*a)) = *a;
+
+    struct web_asset *rest = web_new_state(r, sizeof(*rest));
+    *rest = *asset;
     r->source = fill_asset;
     r->over = true;
     web_add_policy(r, POLICY, "private, no-cache");
     http_add_header(r->http, "Content-Type", type);
-    if (a->etag) {
-        http_add_header(r->http, "ETag", a->etag);
+    if (asset->etag) {
+        http_add_header(r->http, "ETag", asset->etag);
     }
-    const bool is_cached = a->etag && cached && strstr(cached, a->etag);
-    http_respond_stream(r->http, is_cached ? 304 : 200, a->size);
+    const bool is_cached = asset->etag && cached && strstr(cached, asset->etag);
+    http_respond_stream(r->http, is_cached ? 304 : 200, asset->size);
 }

@@ -1,3 +1,4 @@
+/* Limits the rate of failed logins, with a leaky bucket for each name. */
 #include "cli/gateways/web/attempts.h"
 
 #include <stdlib.h>
@@ -25,9 +26,9 @@ void web_attempts_free(struct web_attempts *all) {
 }
 
 static uint64_t *counter_of(struct web_attempts *all, enum web_attempt_kind kind, const char *name) {
-    struct digest d;
-    digest_of(name, strlen(name), &d);
-    return &all->cleared_at_ms[kind][get_u32(d.bytes) % COUNTERS];
+    struct digest digest;
+    digest_of(name, strlen(name), &digest);
+    return &all->cleared_at_ms[kind][get_u32(digest.bytes) % COUNTERS];
 }
 
 uint64_t web_attempt_begin(struct web_attempts *all, enum web_attempt_kind kind, const char *name, uint64_t now_ms) {

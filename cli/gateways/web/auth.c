@@ -1,3 +1,4 @@
+/* Identifies the user of a request by a token or a session cookie. */
 #include "cli/gateways/web/auth.h"
 
 #include <strings.h>
@@ -49,11 +50,13 @@ void web_become(struct web_request *r, const char *subject, web_step *next) {
         next(r);
         return;
     }
+
     int rc = web_handle_acquire(r->service->handles, r->subject, &r->handle);
     if (rc != 0) {
         web_fail(r, SHOAL_ERR_BUSY, "the dashboard cannot connect for another client: %s", shoal_status_text(rc));
         return;
     }
+
     r->identified = next;
     r->shoal = web_handle_shoal(r->handle);
     web_follow_stream(r, shoal_op_set_timeout(shoal_rights(r->shoal), RIGHTS_TIMEOUT_MS), rights_arrived);
@@ -62,16 +65,17 @@ void web_become(struct web_request *r, const char *subject, web_step *next) {
 /* ---- tokens ----------------------------------------------------------------------------------------------------- */
 
 static void token_verified(struct web_request *r) {
-    const struct shoal_attestation *a;
-    int rc = shoal_attestation_result(r->op, &a);
-    const bool lasts_too_long = rc == 0 && !a->client_key && a->expires_ms - a->issued_ms > WEB_LOCAL_TOKEN_MAX_MS;
+    const struct shoal_attestation *attestation;
+    int rc = shoal_attestation_result(r->op, &attestation);
+    const bool lasts_too_long = rc == 0 && !attestation->client_key &&
+                                attestation->expires_ms - attestation->issued_ms > WEB_LOCAL_TOKEN_MAX_MS;
     if (rc == SHOAL_ERR_EXPIRED) {
         web_fail(r, SHOAL_ERR_AUTH, "the token has expired; create one with 'shoal web token'");
     } else if (rc == SHOAL_ERR_INVALID || lasts_too_long) {
         web_fail(r, SHOAL_ERR_AUTH, "the token is invalid; create one with 'shoal web token'");
     } else if (web_has_result(r, rc)) {
-        r->expires_ms = a->expires_ms;
-        web_become(r, a->client_key, r->identified);
+        r->expires_ms = attestation->expires_ms;
+        web_become(r, attestation->client_key, r->identified);
     }
 }
 
@@ -105,7 +109,8 @@ void web_set_cookie(struct web_request *r, const char *value, uint64_t lifetime_
 }
 
 static const char *find_cookie(struct web_request *r) {
-    const char *name = cookie_name(r), *at = web_header(r, "Cookie");
+    const char *name = cookie_name(r);
+    const char *at = web_header(r, "Cookie");
     for (; at && *at; at += strcspn(at, ";"), at += strspn(at, "; ")) {
         if (http_starts_with(at, name)) {
             return http_arena_copy(&r->arena, at + strlen(name), strcspn(at + strlen(name), ";"));
@@ -117,9 +122,9 @@ static const char *find_cookie(struct web_request *r) {
 static const char *derive(struct web_request *r, const char *use, const char *cookie) {
     const struct digest_part parts[] = {{use, strlen(use) + 1}, {cookie, strlen(cookie)}};
     char *text = http_arena_alloc(&r->arena, HEX_SIZE(DIGEST_SIZE));
-    struct digest d;
-    digest_of_parts(parts, 2, &d);
-    hex_encode(d.bytes, DIGEST_SIZE, text);
+    struct digest digest;
+    digest_of_parts(parts, 2, &digest);
+    hex_encode(digest.bytes, DIGEST_SIZE, text);
     return text;
 }
 
@@ -129,12 +134,18 @@ const char *web_session_key(struct web_request *r, const char *cookie) {
 
 /* SameSite does not separate the ports or the subdomains of a site, so a change also needs the session's secret. */
 static bool is_from_own_page(struct web_request *r) {
-    const char *csrf = web_header(r, "X-Shoal-CSRF"), *site = web_header(r, "Sec-Fetch-Site");
-    if (strcmp(r->http->method, "GET") == 0 || strcmp(r->http->method, "HEAD") == 0) {
-        return !http_starts_with(r->path, "/api/") || !site || strcmp(site, "same-origin") == 0 ||
-               strcmp(site, "none") == 0;
+    const char *csrf = web_header(r, "X-Shoal-CSRF");
+    const char *site = web_header(r, "Sec-Fetch-Site");
+    const bool is_same_origin = !site || strcmp(site, "same-origin") == 0;
+    const bool reads = strcmp(r->http->method, "GET") == 0 || strcmp(r->http->method, "HEAD") == 0;
+
+    if (!reads) {
+        return csrf && web_secrets_equal(csrf, r->csrf) && is_same_origin;
     }
-    return csrf && web_secrets_equal(csrf, r->csrf) && (!site || strcmp(site, "same-origin") == 0);
+    if (!http_starts_with(r->path, "/api/")) {
+        return true;
+    }
+    return is_same_origin || strcmp(site, "none") == 0;
 }
 
 /* A removed node may be in other hands, and whoever has it could have made the link for any client. The monitor's
@@ -170,9 +181,11 @@ static void record_arrived(struct web_request *r) {
     const struct shoal_key *record;
     const int rc = shoal_key_next(r->op, &record);
     const char *subject = NULL;
+
     if (rc == 0) {
         subject = web_record_text(r, record, "subject");
     }
+
     const bool is_invalid = rc == 0 && (!subject || web_code_outlasts(r->cookie, web_session_lifetime_ms(subject)));
     if (rc == SHOAL_ERR_NOT_FOUND || is_invalid) {
         web_session_end(all, r->cookie);
@@ -180,20 +193,22 @@ static void record_arrived(struct web_request *r) {
     } else if (known && rc != SHOAL_PENDING) {
         use_session(r, known);
     } else if (web_has_result(r, rc) && subject) {
-        struct web_session s = {.signer = (uint32_t)web_record_number(record, "signer"),
-                                .checked_ms = now_ms,
-                                .expires_ms = web_code_expiry(r->cookie)};
-        (void)snprintf(s.subject, sizeof(s.subject), "%s", subject);
-        (void)web_session_add(all, &s, r->cookie, NULL, now_ms);
-        use_session(r, &s);
+        struct web_session session = {.signer = (uint32_t)web_record_number(record, "signer"),
+                                      .checked_ms = now_ms,
+                                      .expires_ms = web_code_expiry(r->cookie)};
+        (void)snprintf(session.subject, sizeof(session.subject), "%s", subject);
+        (void)web_session_add(all, &session, r->cookie, NULL, now_ms);
+        use_session(r, &session);
     }
 }
 
 void web_authenticate(struct web_request *r, web_step *next) {
-    const char *authorization = web_header(r, "Authorization"), *cookie = find_cookie(r);
+    const char *authorization = web_header(r, "Authorization");
+    const char *cookie = find_cookie(r);
     const uint64_t now_ms = sys_wall_ms();
     const bool has_cookie = cookie && web_code_expiry(cookie) > now_ms;
     r->identified = next;
+
     /* A browser may add the credentials of a proxy in front of the dashboard. */
     if (authorization && (!has_cookie || strncasecmp(authorization, BEARER, strlen(BEARER)) == 0)) {
         use_token(r, authorization);
@@ -203,17 +218,18 @@ void web_authenticate(struct web_request *r, web_step *next) {
         web_fail(r, SHOAL_ERR_AUTH, NOT_LOGGED_IN);
         return;
     }
-    struct web_session *s = web_session_find(r->service->sessions, cookie, now_ms);
+
+    struct web_session *session = web_session_find(r->service->sessions, cookie, now_ms);
     r->cookie = cookie;
-    if (s && (s->offline || now_ms - s->checked_ms < RECHECK_MS)) {
-        use_session(r, s);
+    if (session && (session->offline || now_ms - session->checked_ms < RECHECK_MS)) {
+        use_session(r, session);
         return;
     }
-    if (s) {
-        s->checked_ms = now_ms;
+    if (session) {
+        session->checked_ms = now_ms;
     }
     struct shoal_op *get = shoal_kv_get(r->service->shoal, WEB_SESSIONS_SPACE, web_session_key(r, cookie), NULL);
-    web_follow_stream(r, shoal_op_set_timeout(get, s ? RECHECK_TIMEOUT_MS : RECORD_TIMEOUT_MS), record_arrived);
+    web_follow_stream(r, shoal_op_set_timeout(get, session ? RECHECK_TIMEOUT_MS : RECORD_TIMEOUT_MS), record_arrived);
 }
 
 /* ---- routes ------------------------------------------------------------------------------------------------------ */
@@ -242,8 +258,9 @@ void web_route_logout(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "a token has no session; it ends when it expires or its client is revoked");
         return;
     }
-    const struct web_session *s = web_session_find(r->service->sessions, r->cookie, sys_wall_ms());
-    const bool offline = s && s->offline;
+
+    const struct web_session *session = web_session_find(r->service->sessions, r->cookie, sys_wall_ms());
+    const bool offline = session && session->offline;
     web_session_end(r->service->sessions, r->cookie);
     web_set_cookie(r, "", 0);
     if (offline) {

@@ -21,7 +21,8 @@ static bool take_policy(struct web_request *r, struct shoal_storage_policy *out)
 }
 
 static const char *bucket_name(struct web_request *r) {
-    const char *name = web_text(r, "name", ""), *probe = http_arena_printf(&r->arena, "%s/x", name);
+    const char *name = web_text(r, "name", "");
+    const char *probe = http_arena_printf(&r->arena, "%s/x", name);
     if (name[0] == '\0' || strchr(name, '/') || shoal_check_name(probe, strlen(probe), NULL) != 0) {
         web_fail(r, SHOAL_ERR_INVALID, "name: expected up to %d characters from [a-z0-9.-]", SHOAL_BUCKET_MAX);
     }
@@ -39,24 +40,24 @@ struct web_bucket_list {
 static void print_next_bucket(struct web_request *r);
 
 static void policy_arrived(struct web_request *r) {
-    const struct shoal_bucket *b = &((const struct web_bucket_list *)r->state)->buckets[json_count(&r->json)];
+    const struct shoal_bucket *bucket = &((const struct web_bucket_list *)r->state)->buckets[json_count(&r->json)];
     struct shoal_storage_policy policy;
     if (take_policy(r, &policy)) {
         json_open_object(&r->json, NULL);
-        bucket_print_members(&r->json, b, &policy);
-        bucket_print_settings(&r->json, b, &policy);
+        bucket_print_members(&r->json, bucket, &policy);
+        bucket_print_settings(&r->json, bucket, &policy);
         json_close(&r->json);
         print_next_bucket(r);
     }
 }
 
 static void print_next_bucket(struct web_request *r) {
-    const struct web_bucket_list *l = r->state;
-    if (json_count(&r->json) < l->count) {
-        web_follow(r, shoal_bucket_storage(r->shoal, l->buckets[json_count(&r->json)].name), policy_arrived);
+    const struct web_bucket_list *list = r->state;
+    if (json_count(&r->json) < list->count) {
+        web_follow(r, shoal_bucket_storage(r->shoal, list->buckets[json_count(&r->json)].name), policy_arrived);
     } else {
         json_close(&r->json);
-        WEB_SEND(r, json_bool("more", l->more));
+        WEB_SEND(r, json_bool("more", list->more));
     }
 }
 
@@ -68,17 +69,17 @@ static struct shoal_bucket copy_bucket(struct web_request *r, const struct shoal
 }
 
 static void buckets_arrived(struct web_request *r) {
-    struct web_bucket_list *l = r->state;
-    const struct shoal_bucket *b;
+    struct web_bucket_list *list = r->state;
+    const struct shoal_bucket *bucket;
     int rc;
-    while ((rc = shoal_bucket_next(r->op, &b)) == 0 && l->count < WEB_PAGE_MAX) {
-        l->buckets[l->count] = copy_bucket(r, b);
-        if (web_s3_may_see(r, &l->buckets[l->count])) {
-            l->count++;
+    while ((rc = shoal_bucket_next(r->op, &bucket)) == 0 && list->count < WEB_PAGE_MAX) {
+        list->buckets[list->count] = copy_bucket(r, bucket);
+        if (web_s3_may_see(r, &list->buckets[list->count])) {
+            list->count++;
         }
     }
     if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
-        l->more = rc == 0;
+        list->more = rc == 0;
         print_next_bucket(r);
     }
 }
@@ -115,54 +116,58 @@ struct web_bucket_change {
     bool sets_limits, sets_storage, has_begun;
 };
 
-static void read_setting(struct web_request *r, struct web_bucket_change *c, const char *key, const char *text) {
+static void read_setting(struct web_request *r, struct web_bucket_change *change, const char *key, const char *text) {
     const struct bucket_setting *setting = bucket_setting_named(key, strlen(key));
     if (!setting) {
         web_fail(r, SHOAL_ERR_INVALID, "unknown setting '%.64s'; see 'shoal help bucket'", key);
         return;
     }
+
     int rc;
     if (!text) {
         rc = SHOAL_ERR_INVALID;
     } else if (setting->take) {
-        rc = setting->take(text, &c->bucket.settings);
+        rc = setting->take(text, &change->bucket.settings);
     } else if (setting->take_record) {
-        rc = setting->take_record(text, &c->record);
+        rc = setting->take_record(text, &change->record);
     } else {
-        rc = setting->take_storage(text, &c->policy);
+        rc = setting->take_storage(text, &change->policy);
     }
     if (rc != 0) {
         web_fail(r, SHOAL_ERR_INVALID, "%s: %s", key, setting->remedy);
     }
-    c->sets_limits |= setting->take != NULL;
-    c->sets_storage |= setting->take_storage != NULL;
+    change->sets_limits |= setting->take != NULL;
+    change->sets_storage |= setting->take_storage != NULL;
 }
 
-static void read_settings(struct web_request *r, struct web_bucket_change *c) {
-    json_t *settings = json_object_get(r->parameters, "settings"), *value;
+static void read_settings(struct web_request *r, struct web_bucket_change *change) {
+    json_t *settings = json_object_get(r->parameters, "settings");
+    json_t *value;
     const char *key;
     if (json_object_size(settings) == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "settings: expected an object such as {\"size\": \"2 GB\"}");
     }
     json_object_foreach(settings, key, value) {
-        read_setting(r, c, key, web_value_text(r, value));
+        read_setting(r, change, key, web_value_text(r, value));
     }
-    if (!bucket_record_complete(&c->record)) {
+
+    if (!bucket_record_complete(&change->record)) {
         web_fail(r, SHOAL_ERR_INVALID, "object-lock needs versioning to be enabled");
     }
-    if (c->policy.storage_class != SHOAL_CLASS_CODED) {
-        if (c->policy.after_ms > 0 && json_object_get(settings, "after")) {
+    if (change->policy.storage_class != SHOAL_CLASS_CODED) {
+        if (change->policy.after_ms > 0 && json_object_get(settings, "after")) {
             web_fail(r, SHOAL_ERR_INVALID, "after needs the class coded");
         }
-        c->policy.after_ms = 0;
+        change->policy.after_ms = 0;
     }
 }
 
-static void send_warnings(struct web_request *r, const struct web_bucket_change *c) {
-    json_t *settings = json_object_get(r->parameters, "settings"), *value;
+static void send_warnings(struct web_request *r, const struct web_bucket_change *change) {
+    json_t *settings = json_object_get(r->parameters, "settings");
+    json_t *value;
     const char *key, *text = "";
     json_object_foreach(settings, key, value) {
-        const char *warning = bucket_setting_warning(&c->traits, key);
+        const char *warning = bucket_setting_warning(&change->traits, key);
         if (warning) {
             text = http_arena_printf(&r->arena, "%s%sThe setting %s %s.", text, text[0] ? " " : "", key, warning);
         }
@@ -172,32 +177,38 @@ static void send_warnings(struct web_request *r, const struct web_bucket_change 
 
 /* The record comes first, because the bucket's kind may refuse it. */
 static void send_next_change(struct web_request *r) {
-    struct web_bucket_change *c = r->state;
+    struct web_bucket_change *change = r->state;
     if (r->over) {
         return;
     }
-    if (c->has_begun && !web_has_result(r, shoal_wait(r->op))) {
-        return;
+
+    if (change->has_begun) {
+        const int rc = shoal_wait(r->op);
+        if (!web_has_result(r, rc)) {
+            return;
+        }
     }
-    c->has_begun = true;
-    if (c->record.versioning != SHOAL_VERSIONING_OFF) {
-        const struct shoal_bucket_options options = bucket_record_change(&c->record, &c->bucket.record);
-        c->record.versioning = SHOAL_VERSIONING_OFF;
-        web_follow(r, shoal_bucket_update(r->shoal, c->bucket.name, &options), send_next_change);
-    } else if (c->sets_storage) {
-        c->sets_storage = false;
-        web_follow(r, shoal_bucket_set_storage(r->shoal, c->bucket.name, &c->policy), send_next_change);
-    } else if (c->sets_limits) {
-        c->sets_limits = false;
-        web_follow(r, shoal_bucket_set(r->shoal, c->bucket.name, &c->bucket.settings), send_next_change);
+
+    change->has_begun = true;
+    if (change->record.versioning != SHOAL_VERSIONING_OFF) {
+        const struct shoal_bucket_options options = bucket_record_change(&change->record, &change->bucket.record);
+        change->record.versioning = SHOAL_VERSIONING_OFF;
+        web_follow(r, shoal_bucket_update(r->shoal, change->bucket.name, &options), send_next_change);
+    } else if (change->sets_storage) {
+        change->sets_storage = false;
+        web_follow(r, shoal_bucket_set_storage(r->shoal, change->bucket.name, &change->policy), send_next_change);
+    } else if (change->sets_limits) {
+        change->sets_limits = false;
+        web_follow(r, shoal_bucket_set(r->shoal, change->bucket.name, &change->bucket.settings), send_next_change);
     } else {
-        send_warnings(r, c);
+        send_warnings(r, change);
     }
 }
 
 static void layout_found(struct web_request *r) {
-    struct web_bucket_change *c = r->state;
-    if (web_has_result(r, fs_probe_result(r->op, &c->traits.is_fs))) {
+    struct web_bucket_change *change = r->state;
+    const int rc = fs_probe_result(r->op, &change->traits.is_fs);
+    if (web_has_result(r, rc)) {
         send_next_change(r);
     }
 }
@@ -207,35 +218,36 @@ static void close_file_system(struct web_request *r) {
 }
 
 static void encryption_found(struct web_request *r) {
-    struct web_bucket_change *c = r->state;
-    if (web_has_result(r, bucket_encrypts_result(r->op, &c->traits.encrypts))) {
-        c->fs = shoal_fs_open(r->shoal, c->bucket.name, NULL);
+    struct web_bucket_change *change = r->state;
+    const int rc = bucket_encrypts_result(r->op, &change->traits.encrypts);
+    if (web_has_result(r, rc)) {
+        change->fs = shoal_fs_open(r->shoal, change->bucket.name, NULL);
         r->release = close_file_system;
-        web_follow(r, fs_probe(c->fs), layout_found);
+        web_follow(r, fs_probe(change->fs), layout_found);
     }
 }
 
 static void policy_found(struct web_request *r) {
-    struct web_bucket_change *c = r->state;
-    if (!take_policy(r, &c->policy)) {
+    struct web_bucket_change *change = r->state;
+    if (!take_policy(r, &change->policy)) {
         return;
     }
-    read_settings(r, c);
+    read_settings(r, change);
     if (!r->over) {
-        c->traits = bucket_traits_of(&c->bucket, &c->record, &c->policy);
-        web_follow(r, shoal_bucket_key_id(r->shoal, c->bucket.name), encryption_found);
+        change->traits = bucket_traits_of(&change->bucket, &change->record, &change->policy);
+        web_follow(r, shoal_bucket_key_id(r->shoal, change->bucket.name), encryption_found);
     }
 }
 
 static void bucket_found(struct web_request *r) {
-    struct web_bucket_change *c = r->state;
-    const struct shoal_bucket *b;
-    const int rc = shoal_bucket_next(r->op, &b);
+    struct web_bucket_change *change = r->state;
+    const struct shoal_bucket *bucket;
+    const int rc = shoal_bucket_next(r->op, &bucket);
     if (rc == SHOAL_DONE) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such bucket");
     } else if (web_has_result(r, rc)) {
-        c->bucket = copy_bucket(r, b);
-        web_follow(r, shoal_bucket_storage(r->shoal, c->bucket.name), policy_found);
+        change->bucket = copy_bucket(r, bucket);
+        web_follow(r, shoal_bucket_storage(r->shoal, change->bucket.name), policy_found);
     }
 }
 

@@ -12,6 +12,7 @@
 #define PAGE_BYTES_MAX (1 << 20)                    /* of keys and values */
 #define LAST_KEY "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* twice the last character of Unicode */
 #define HIDDEN_VALUE "(hidden: this is the record of an S3 key)"
+#define AFTER_ITEMS "j" /* sorts just after the keys below "item/" */
 
 /* ---- spaces and keys -------------------------------------------------------------------------------------------- */
 
@@ -43,38 +44,44 @@ static void put_key(struct web_request *r, const char *space, struct shoal_key k
 }
 
 static void keys_arrived(struct web_request *r) {
-    struct web_key_page *p = r->state;
+    struct web_key_page *page = r->state;
     const struct shoal_key *key;
     int rc;
-    while ((rc = shoal_key_next(r->op, &key)) == 0 && http_starts_with(key->key, p->prefix) &&
-           json_count(&r->json) < p->limit && p->bytes < PAGE_BYTES_MAX) {
-        if (strcmp(key->key, p->after) != 0) {
-            put_key(r, p->space, *key);
-            p->bytes += key->key_size + key->value_size;
-            (void)snprintf(p->last, sizeof(p->last), "%s", key->key);
+
+    while ((rc = shoal_key_next(r->op, &key)) == 0) {
+        const bool is_full = json_count(&r->json) >= page->limit || page->bytes >= PAGE_BYTES_MAX;
+        if (is_full || !http_starts_with(key->key, page->prefix)) {
+            break;
+        }
+        if (strcmp(key->key, page->after) != 0) {
+            put_key(r, page->space, *key);
+            page->bytes += key->key_size + key->value_size;
+            (void)snprintf(page->last, sizeof(page->last), "%s", key->key);
         }
     }
+
     if (web_has_result(r, rc)) {
         json_close(&r->json);
-        const bool has_more = rc == 0 && http_starts_with(key->key, p->prefix);
-        WEB_SEND(r, json_text("next", has_more ? p->last : NULL));
+        const bool has_more = rc == 0 && http_starts_with(key->key, page->prefix);
+        WEB_SEND(r, json_text("next", has_more ? page->last : NULL));
     }
 }
 
 void web_route_keys(struct web_request *r) {
-    struct web_key_page *p = web_new_state(r, sizeof(*p));
-    p->space = web_text(r, "space", "");
-    p->prefix = web_text(r, "prefix", "");
-    p->after = web_text(r, "after", "");
-    p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
-    const char *first = p->prefix, *end = NULL;
-    if (strcmp(p->after, p->prefix) > 0) {
-        first = p->after;
+    struct web_key_page *page = web_new_state(r, sizeof(*page));
+    page->space = web_text(r, "space", "");
+    page->prefix = web_text(r, "prefix", "");
+    page->after = web_text(r, "after", "");
+    page->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
+
+    const char *first = page->prefix, *end = NULL;
+    if (strcmp(page->after, page->prefix) > 0) {
+        first = page->after;
         end = LAST_KEY;
     }
     if (!r->over) {
         json_open_array(&r->json, "keys");
-        web_follow(r, shoal_kv_list(r->shoal, p->space, first, SHOAL_OPTIONS(shoal_read_options, .end = end)),
+        web_follow(r, shoal_kv_list(r->shoal, page->space, first, SHOAL_OPTIONS(shoal_read_options, .end = end)),
                    keys_arrived);
     }
 }
@@ -99,14 +106,15 @@ static void key_changed(struct web_request *r) {
 
 /* The revision of a missing key is 0. */
 static void change_key(struct web_request *r, int kind) {
-    const char *space = changed_space(r), *key = web_text(r, "key", ""), *value = web_text(r, "value", NULL);
+    const char *space = changed_space(r);
+    const char *key = web_text(r, "key", "");
+    const char *value = web_text(r, "value", NULL);
+    const uint64_t revision = web_count(r, "if_revision", 0, 0, INT64_MAX);
+    const uint64_t lease = web_count(r, "lease", 0, 0, INT64_MAX);
+
     const struct shoal_step steps[] = {
-        {.kind = SHOAL_IF_REVISION, .key = key, .number = web_count(r, "if_revision", 0, 0, INT64_MAX)},
-        {.kind = kind,
-         .key = key,
-         .value = value,
-         .value_size = value ? strlen(value) : 0,
-         .number = web_count(r, "lease", 0, 0, INT64_MAX)}};
+        {.kind = SHOAL_IF_REVISION, .key = key, .number = revision},
+        {.kind = kind, .key = key, .value = value, .value_size = value ? strlen(value) : 0, .number = lease}};
     const bool is_conditional = web_text(r, "if_revision", NULL) != NULL;
     const size_t first = is_conditional ? 0 : 1;
     if (!r->over) {
@@ -178,37 +186,40 @@ void web_route_locks(struct web_request *r) {
 enum { QUEUE_FAILED, QUEUE_TAKEN, QUEUE_BOOKKEEPING };
 
 static void claims_arrived(struct web_request *r) {
-    struct web_walk *w = r->state;
+    struct web_walk *walk = r->state;
     const struct shoal_key *key;
     int rc;
     while ((rc = shoal_key_next(r->op, &key)) == 0) {
         if (http_starts_with(key->key, "taken/")) {
-            w->counts[QUEUE_TAKEN]++;
+            walk->counts[QUEUE_TAKEN]++;
         } else {
-            w->counts[QUEUE_BOOKKEEPING]++;
+            walk->counts[QUEUE_BOOKKEEPING]++;
         }
     }
+
     if (visit_has_ended(r, rc)) {
-        const uint64_t keys = w->current->space.keys;
-        const uint64_t others = w->counts[QUEUE_FAILED] + 2 * w->counts[QUEUE_TAKEN] + w->counts[QUEUE_BOOKKEEPING];
-        JSON_PUT_OBJECT(&r->json, NULL, json_text("name", w->current->name),
-                        json_uint("waiting", keys - MIN(keys, others)), json_uint("taken", w->counts[QUEUE_TAKEN]),
-                        json_uint("failed", w->counts[QUEUE_FAILED]));
+        const uint64_t keys = walk->current->space.keys;
+        const uint64_t others =
+            walk->counts[QUEUE_FAILED] + 2 * walk->counts[QUEUE_TAKEN] + walk->counts[QUEUE_BOOKKEEPING];
+        JSON_PUT_OBJECT(&r->json, NULL, json_text("name", walk->current->name),
+                        json_uint("waiting", keys - MIN(keys, others)), json_uint("taken", walk->counts[QUEUE_TAKEN]),
+                        json_uint("failed", walk->counts[QUEUE_FAILED]));
         web_walk_continue(r);
     }
 }
 
 static void failures_arrived(struct web_request *r) {
-    struct web_walk *w = r->state;
+    struct web_walk *walk = r->state;
     const struct shoal_key *key;
     int rc;
     while ((rc = shoal_key_next(r->op, &key)) == 0) {
-        w->counts[QUEUE_FAILED]++;
+        walk->counts[QUEUE_FAILED]++;
     }
     if (visit_has_ended(r, rc)) {
-        web_follow(
-            r, shoal_kv_list(r->shoal, w->current->space.name, "j", SHOAL_OPTIONS(shoal_read_options, .end = LAST_KEY)),
-            claims_arrived);
+        web_follow(r,
+                   shoal_kv_list(r->shoal, walk->current->space.name, AFTER_ITEMS,
+                                 SHOAL_OPTIONS(shoal_read_options, .end = LAST_KEY)),
+                   claims_arrived);
     }
 }
 
@@ -241,7 +252,8 @@ static bool value_was_there(struct web_request *r, int rc) {
 }
 
 static void value_retried(struct web_request *r) {
-    if (value_was_there(r, shoal_wait(r->op))) {
+    const int rc = shoal_wait(r->op);
+    if (value_was_there(r, rc)) {
         web_send(r);
     }
 }
@@ -249,7 +261,8 @@ static void value_retried(struct web_request *r) {
 /* One transaction moves the value to the end of the queue, so it is neither lost nor doubled. */
 static void failed_value_found(struct web_request *r) {
     const struct shoal_key *failed;
-    if (value_was_there(r, shoal_key_next(r->op, &failed))) {
+    const int rc = shoal_key_next(r->op, &failed);
+    if (value_was_there(r, rc)) {
         const struct shoal_step steps[] = {
             {.kind = SHOAL_IF_REVISION, .key = failed->key, .number = failed->revision},
             {.kind = SHOAL_STEP_REMOVE, .key = failed->key},
@@ -260,7 +273,8 @@ static void failed_value_found(struct web_request *r) {
 }
 
 void web_route_retry_value(struct web_request *r) {
-    const char *space = queue_space(r), *key = web_text(r, "key", "");
+    const char *space = queue_space(r);
+    const char *key = web_text(r, "key", "");
     if (!http_starts_with(key, "failed/")) {
         web_fail(r, SHOAL_ERR_INVALID, "key: expected a key of the queue's space that begins with failed/");
     }
@@ -280,6 +294,7 @@ static void instances_arrived(struct web_request *r) {
         end_entries(r, rc);
         return;
     }
+
     while ((rc = shoal_service_next(r->op, &listed)) == 0 && json_count(&r->json) < ENTRIES_MAX) {
         if (service_instance_read(listed, NULL, &instance)) {
             service_instance_print_json(&r->json, &instance, stale);

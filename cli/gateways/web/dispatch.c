@@ -1,3 +1,4 @@
+/* Takes a request from its head to its handler: the host, the route, the user, the rights and the parameters. */
 #include "cli/gateways/web/dispatch.h"
 
 #include "cli/term/client_print.h"
@@ -44,6 +45,7 @@ static void refuse_route(struct web_request *r) {
             }
         }
     }
+
     if (allowed) {
         http_add_header(r->http, "Allow", allowed);
         web_fail_as(r, 405, SHOAL_ERR_INVALID, http_arena_printf(&r->arena, "this path takes only %s", allowed));
@@ -96,6 +98,7 @@ static void user_identified(struct web_request *r) {
         refuse_route(r);
         return;
     }
+
     const enum web_need need = r->route->need;
     enum shoal_access access;
     if (need == WEB_ADMIN) {
@@ -105,14 +108,17 @@ static void user_identified(struct web_request *r) {
     } else {
         access = SHOAL_ACCESS_READ;
     }
+
     const bool is_status = need == WEB_MONITOR || need == WEB_METRICS;
     const bool writes_somewhere = need == WEB_WRITE && r->user->write_prefix_count > 0;
+    const bool lacks_access = r->user->access < access && !writes_somewhere;
+    const bool shows_whole_swarm = need == WEB_SWARM || is_status;
     if (r->s3 && !web_s3_may_use(r->route)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: an S3 key gives access only to files");
-    } else if ((r->user->access < access && !writes_somewhere) || (r->user->monitor && !is_status)) {
+    } else if (lacks_access || (r->user->monitor && !is_status)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: this needs %s access, and client %s has %s access",
                  shoal_access_name(access), r->user->name, client_access_name(r->user));
-    } else if ((need == WEB_SWARM || is_status) && r->user->prefix_count > 0 && !r->user->monitor) {
+    } else if (shows_whole_swarm && r->user->prefix_count > 0 && !r->user->monitor) {
         web_fail(r, SHOAL_ERR_DENIED,
                  "permission denied: this shows the whole swarm, and client %s is limited to prefixes", r->user->name);
     } else {
@@ -146,17 +152,28 @@ static void add_slash(struct web_request *r) {
     web_send_bytes(r, 308, "text/plain", "", 0);
 }
 
+static bool accept_host(struct web_request *r) {
+    const char *host = web_header(r, "Host");
+    if (!host) {
+        return false;
+    }
+    if (!web_normalize_host(host, r->host)) {
+        return false;
+    }
+    return web_host_is_allowed(r->host, r->service->hosts, r->service->host_count);
+}
+
 static void head_arrived(struct http_request *http, void *ctx) {
     struct web_service *service = ctx;
-    struct web_request *r = http->data = web_request_new(service, http);
-    const char *host = web_header(r, "Host");
+    struct web_request *r = web_request_new(service, http);
+    http->data = r;
+
     service->request_count++;
     r->path = without_base(http_arena_copy(&r->arena, http->target, strcspn(http->target, "?")), service->base_path);
     r->route = find_route(http->method, r->path);
     if (http->head_too_large) {
         web_fail_as(r, 431, SHOAL_ERR_TOO_LARGE, "the address and the headers exceed 32 KiB");
-    } else if (!host || !web_normalize_host(host, r->host) ||
-               !web_host_is_allowed(r->host, service->hosts, service->host_count)) {
+    } else if (!accept_host(r)) {
         web_fail_as(r, 421, SHOAL_ERR_DENIED,
                     "the dashboard does not serve this host name; add it with 'shoal web --host NAME'");
     } else if (!r->route && r->path[0] != '\0' && strcmp(r->path, service->base_path) == 0) {

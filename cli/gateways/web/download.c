@@ -67,9 +67,11 @@ static int peek(struct web_request *r, struct web_download *d) {
             const bool has_wrong_size = rc == 0 || rc == SHOAL_DONE;
             return has_wrong_size ? SHOAL_ERR_PROTOCOL : rc;
         }
+
         d->left -= d->size;
         if (d->size > 0 && d->left == 0) {
-            d->last_byte = d->bytes[--d->size];
+            d->size--;
+            d->last_byte = d->bytes[d->size];
             d->holds_last_byte = true;
         }
     }
@@ -119,7 +121,10 @@ static void content_arrived(struct web_request *r) {
     struct web_download *d = r->state;
     if (r->over) {
         http_resume(r->http);
-    } else if (web_has_result(r, peek(r, d))) {
+        return;
+    }
+    const int rc = peek(r, d);
+    if (web_has_result(r, rc)) {
         send_head(r, d->partial ? 206 : 200);
     }
 }
@@ -129,8 +134,8 @@ static bool choose_range(struct web_request *r, struct web_download *d) {
     const char *condition = web_header(r, "If-Range");
     struct http_range_spec spec;
     d->range = (struct http_range){0, d->file_size};
-    d->partial = d->file_size > 0 && http_parse_range(web_header(r, "Range"), &spec) &&
-                 (!condition || strcmp(condition, d->etag) == 0);
+    const bool is_same_version = !condition || strcmp(condition, d->etag) == 0;
+    d->partial = d->file_size > 0 && http_parse_range(web_header(r, "Range"), &spec) && is_same_version;
     if (d->partial && !http_resolve_range(&spec, d->file_size, &d->range)) {
         http_add_header(r->http, "Content-Range", http_arena_printf(&r->arena, "bytes */%" PRIu64, d->file_size));
         web_fail_as(r, 416, SHOAL_ERR_INVALID, "the range lies outside the file");
@@ -140,16 +145,16 @@ static bool choose_range(struct web_request *r, struct web_download *d) {
 
 /* An S3 gateway keeps the type with its own data, and the commands keep it in the metadata. */
 static const char *stored_type(struct web_request *r, const struct shoal_file *file) {
-    struct s3_object o;
+    struct s3_object object;
     for (size_t i = 0; i < file->meta_count; i++) {
         if (strcasecmp(file->meta[i].key, "content-type") == 0) {
             return file->meta[i].value;
         }
     }
-    if (s3_object_decode(&r->arena, file, &o) != 0) {
+    if (s3_object_decode(&r->arena, file, &object) != 0) {
         return NULL;
     }
-    return http_pair_value(o.headers, o.header_count, "content-type");
+    return http_pair_value(object.headers, object.header_count, "content-type");
 }
 
 /* Returns only the types of this table: the one of the name's extension, or else the stored one. */
@@ -165,7 +170,10 @@ static const char *preview_type(struct web_request *r, const char *name, const s
                                            {".m4v", "video/mp4"},   {".mov", "video/quicktime"},
                                            {".webm", "video/webm"}, {".mkv", "video/x-matroska"},
                                            {".ogv", "video/ogg"},   {".pdf", PDF}};
-    const char *extension = strrchr(name, '.'), *stored = stored_type(r, file), *type = BINARY;
+    const char *extension = strrchr(name, '.');
+    const char *stored = stored_type(r, file);
+    const char *type = BINARY;
+
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
         if (extension && strcasecmp(extension, types[i][0]) == 0) {
             return types[i][1];
@@ -186,38 +194,52 @@ static bool is_shared_version(struct web_request *r, const struct web_download *
 
 static void file_found(struct web_request *r) {
     struct web_download *d = r->state;
-    const struct shoal_file *f;
-    const int rc = shoal_file_info(r->op, &f);
-    if (d->shared && (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && !is_shared_version(r, d, f)))) {
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(r->op, &file);
+
+    if (d->shared && (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && !is_shared_version(r, d, file)))) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the shared file was replaced or removed");
     }
-    if (r->over || !web_has_result(r, rc) || !web_check_no_sse(r, f)) {
+    if (r->over) {
         return;
     }
-    d->file_size = f->size;
+    if (!web_has_result(r, rc)) {
+        return;
+    }
+    if (!web_check_no_sse(r, file)) {
+        return;
+    }
+
+    d->file_size = file->size;
     if (d->preview) {
-        d->type = preview_type(r, d->name, f);
+        d->type = preview_type(r, d->name, file);
     } else {
         d->type = BINARY;
     }
-    d->etag = web_etag(r, &f->version);
-    if (!web_if_match_holds(r, f)) {
+
+    d->etag = web_etag(r, &file->version);
+    if (!web_if_match_holds(r, file)) {
         web_fail_precondition(r);
     }
-    if (r->over || !choose_range(r, d)) {
+    if (r->over) {
         return;
     }
+    if (!choose_range(r, d)) {
+        return;
+    }
+
     d->left = d->range.length;
-    if (!web_if_none_match_holds(r, f)) {
+    if (!web_if_none_match_holds(r, file)) {
         send_head(r, 304);
     } else if (d->left == 0 || strcmp(r->http->method, "HEAD") == 0) {
         send_head(r, d->partial ? 206 : 200);
     } else {
-        web_follow_stream(r,
-                          shoal_get(r->shoal, d->name,
-                                    SHOAL_OPTIONS(shoal_get_options, .version = f->version, .offset = d->range.offset,
-                                                  .length = d->partial ? d->range.length : 0, .window = WINDOW_BYTES)),
-                          content_arrived);
+        web_follow_stream(
+            r,
+            shoal_get(r->shoal, d->name,
+                      SHOAL_OPTIONS(shoal_get_options, .version = file->version, .offset = d->range.offset,
+                                    .length = d->partial ? d->range.length : 0, .window = WINDOW_BYTES)),
+            content_arrived);
     }
 }
 

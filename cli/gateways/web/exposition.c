@@ -1,3 +1,4 @@
+/* Merges the metrics of all nodes into one Prometheus exposition, and adds those of the swarm's status. */
 #include "cli/gateways/web/exposition.h"
 
 #include <inttypes.h>
@@ -51,32 +52,38 @@ static struct web_family *family_of(struct web_exposition *e, const char *name, 
     if (size >= NAME_SIZE || e->count == FAMILIES_MAX) {
         return NULL;
     }
-    struct web_family *f = &e->families[e->count++];
-    memcpy(f->name, name, size);
-    f->first_node = node;
-    f->out = open_memstream(&f->text, &f->size);
-    CHECK(f->out);
-    return f;
+
+    struct web_family *family = &e->families[e->count++];
+    memcpy(family->name, name, size);
+    family->first_node = node;
+    family->out = open_memstream(&family->text, &family->size);
+    CHECK(family->out);
+    return family;
 }
 
-static void add_sample(struct web_family *f, uint32_t node, const char *line, size_t size) {
+static void add_sample(struct web_family *family, uint32_t node, const char *line, size_t size) {
     const size_t name_size = strcspn(line, "{ \n");
     const bool has_labels = line[name_size] == '{';
-    fprintf(f->out, "%.*s{node=\"%" PRIu32 "\"%c%.*s\n", (int)name_size, line, node, has_labels ? ',' : '}',
-            (int)(size - name_size - has_labels), line + name_size + has_labels);
+    const size_t rest_at = has_labels ? name_size + 1 : name_size;
+    fprintf(family->out, "%.*s{node=\"%" PRIu32 "\"%c%.*s\n", (int)name_size, line, node, has_labels ? ',' : '}',
+            (int)(size - rest_at), line + rest_at);
 }
 
 void web_exposition_add(struct web_exposition *e, uint32_t node, const char *text) {
-    struct web_family *f = NULL;
-    for (size_t size; *text; text += size + (text[size] == '\n')) {
-        size = strcspn(text, "\n");
+    struct web_family *family = NULL;
+    while (*text != '\0') {
+        const size_t size = strcspn(text, "\n");
         if (strncmp(text, HELP, strlen(HELP)) == 0) {
-            f = family_of(e, text + strlen(HELP), node);
+            family = family_of(e, text + strlen(HELP), node);
         }
-        if (f && text[0] == '#' && f->first_node == node) {
-            fprintf(f->out, "%.*s\n", (int)size, text);
-        } else if (f && text[0] != '#' && size > 0) {
-            add_sample(f, node, text, size);
+        if (family && text[0] == '#' && family->first_node == node) {
+            fprintf(family->out, "%.*s\n", (int)size, text);
+        } else if (family && text[0] != '#' && size > 0) {
+            add_sample(family, node, text, size);
+        }
+        text += size;
+        if (*text == '\n') {
+            text++;
         }
     }
 }
@@ -89,24 +96,25 @@ static void write_nodes(struct prometheus *prometheus, const struct shoal_swarm 
         [UP] = {"shoal_node_up", "Whether the node is reachable."},
         [MAINTENANCE] = {"shoal_node_maintenance", "Whether the node is in maintenance."},
         [INFO] = {"shoal_node_info", "The node's settings and state, in its labels."}};
+
     for (int family = 0; family < FAMILIES; family++) {
         prometheus_family(prometheus, families[family][0], "gauge", families[family][1]);
         for (size_t i = 0; i < swarm->node_count; i++) {
-            const struct shoal_node *n = swarm->nodes[i];
+            const struct shoal_node *node = swarm->nodes[i];
             char number[NUMBER_SIZE];
-            if (n->state == SHOAL_NODE_GONE) {
+            if (node->state == SHOAL_NODE_GONE) {
                 continue;
             }
-            (void)snprintf(number, sizeof(number), "%" PRIu32, n->number);
+            (void)snprintf(number, sizeof(number), "%" PRIu32, node->number);
             if (family == INFO) {
                 prometheus_sample(prometheus,
-                                  PROMETHEUS_LABELS("node", number, "name", n->name, "host", n->host, "zone", n->zone,
-                                                    "state", n->state_name),
+                                  PROMETHEUS_LABELS("node", number, "name", node->name, "host", node->host, "zone",
+                                                    node->zone, "state", node->state_name),
                                   1);
             } else if (family == UP) {
-                prometheus_sample(prometheus, PROMETHEUS_LABELS("node", number), n->reachable);
+                prometheus_sample(prometheus, PROMETHEUS_LABELS("node", number), node->reachable);
             } else {
-                prometheus_sample(prometheus, PROMETHEUS_LABELS("node", number), n->maintenance_ms > 0);
+                prometheus_sample(prometheus, PROMETHEUS_LABELS("node", number), node->maintenance_ms > 0);
             }
         }
     }
@@ -118,16 +126,19 @@ static void write_verdict(struct prometheus *prometheus, const struct shoal_swar
     prometheus_sample(prometheus, NULL, (uint64_t)swarm->health);
     prometheus_family(prometheus, "shoal_swarm_reason", "gauge", "The reasons and notes of the verdict.");
     for (size_t i = 0; i < swarm->reason_count; i++) {
-        const struct shoal_reason *r = &swarm->reasons[i];
+        const struct shoal_reason *reason = &swarm->reasons[i];
+
+        /* A sample must be unique, so only the first reason of a name gets one. */
         size_t first = 0;
-        while (strcmp(swarm->reasons[first].name, r->name) != 0) {
+        while (strcmp(swarm->reasons[first].name, reason->name) != 0) {
             first++;
         }
         if (first == i) {
-            prometheus_sample(prometheus, PROMETHEUS_LABELS("reason", r->name, "state", shoal_health_name(r->health)),
-                              1);
+            prometheus_sample(prometheus,
+                              PROMETHEUS_LABELS("reason", reason->name, "state", shoal_health_name(reason->health)), 1);
         }
     }
+
     prometheus_family(prometheus, "shoal_swarm_arcs", "gauge", "Arcs of the swarm, by state.");
     prometheus_sample(prometheus, PROMETHEUS_LABELS("state", "healthy"), swarm->arcs_healthy);
     prometheus_sample(prometheus, PROMETHEUS_LABELS("state", "under_replicated"), swarm->arcs_under_replicated);
@@ -140,14 +151,14 @@ static void write_verdict(struct prometheus *prometheus, const struct shoal_swar
 
 void web_exposition_print(struct web_exposition *e, const struct shoal_swarm *swarm, FILE *out) {
     struct buf status;
-    struct prometheus p = {.out = &status};
+    struct prometheus writer = {.out = &status};
     for (size_t i = 0; i < e->count; i++) {
         CHECK(fflush(e->families[i].out) == 0);
         (void)fwrite(e->families[i].text, 1, e->families[i].size, out);
     }
     buf_init(&status, STATUS_SIZE_MAX);
-    write_nodes(&p, swarm);
-    write_verdict(&p, swarm);
+    write_nodes(&writer, swarm);
+    write_verdict(&writer, swarm);
     CHECK(!status.error);
     (void)fwrite(status.bytes, 1, status.size, out);
     buf_release(&status);

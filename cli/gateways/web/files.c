@@ -16,18 +16,21 @@ struct web_listing {
 };
 
 /* Returns false if the page is full. */
-static bool take_entry(struct web_request *r, struct web_listing *l, const struct shoal_file *file) {
-    if ((l->removed && strcmp(file->key, l->last) == 0) || file->is_marker || !web_s3_may_list(r, file)) {
+static bool take_entry(struct web_request *r, struct web_listing *listing, const struct shoal_file *file) {
+    const bool is_further_version = listing->removed && strcmp(file->key, listing->last) == 0;
+    if (is_further_version || file->is_marker || !web_s3_may_list(r, file)) {
         return true; /* a further version, one without content, or a hidden name */
     }
-    if (json_count(&r->json) == l->limit) {
+    if (json_count(&r->json) == listing->limit) {
         return false;
     }
-    if (l->scanned++ == REMOVED_SCAN_MAX) {
+    if (listing->scanned == REMOVED_SCAN_MAX) {
         return false;
     }
-    (void)snprintf(l->last, sizeof(l->last), "%s", file->key);
-    if (!l->removed) {
+
+    listing->scanned++;
+    (void)snprintf(listing->last, sizeof(listing->last), "%s", file->key);
+    if (!listing->removed) {
         file_json_entry(&r->json, file, file->is_folder, false);
     } else if (file->is_old) {
         json_open_object(&r->json, NULL);
@@ -39,43 +42,54 @@ static bool take_entry(struct web_request *r, struct web_listing *l, const struc
 }
 
 static void entries_arrived(struct web_request *r) {
-    struct web_listing *l = r->state;
-    const struct shoal_file *f;
+    struct web_listing *listing = r->state;
+    const struct shoal_file *file;
     int rc;
     do {
-        rc = shoal_file_next(r->op, &f);
-    } while (rc == 0 && take_entry(r, l, f));
+        rc = shoal_file_next(r->op, &file);
+    } while (rc == 0 && take_entry(r, listing, file));
     if (web_has_result(r, rc)) {
         json_close(&r->json);
-        WEB_SEND(r, json_text("next", rc == 0 ? l->last : NULL));
+        WEB_SEND(r, json_text("next", rc == 0 ? listing->last : NULL));
     }
 }
 
 void web_route_files(struct web_request *r) {
-    struct web_listing *l = web_new_state(r, sizeof(*l));
-    const char *prefix = web_text(r, "prefix", ""), *after = web_text(r, "after", "");
+    struct web_listing *listing = web_new_state(r, sizeof(*listing));
+    const char *prefix = web_text(r, "prefix", "");
+    const char *after = web_text(r, "after", "");
     const bool recursive = web_flag(r, "recursive");
-    l->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
-    l->removed = web_flag(r, "removed");
+    listing->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
+    listing->removed = web_flag(r, "removed");
     if (r->over) {
         return;
     }
-    (void)snprintf(l->last, sizeof(l->last), "%s", after);
+
+    (void)snprintf(listing->last, sizeof(listing->last), "%s", after);
     json_open_array(&r->json, "files");
-    web_follow(r,
-               web_s3_list(r, prefix,
-                           SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !l->removed,
-                                         .old_versions = l->removed, .end_times = l->removed, .after = after,
-                                         .page_size = l->removed ? 0 : (uint32_t)l->limit + 1)),
-               entries_arrived);
+    web_follow(
+        r,
+        web_s3_list(r, prefix,
+                    SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !listing->removed,
+                                  .old_versions = listing->removed, .end_times = listing->removed, .after = after,
+                                  .page_size = listing->removed ? 0 : (uint32_t)listing->limit + 1)),
+        entries_arrived);
 }
 
 /* ---- one file --------------------------------------------------------------------------------------------------- */
 
+/* The name of the file becomes the state of the request. */
+static const char *keep_name(struct web_request *r) {
+    const char **name = (const char **)web_new_state(r, sizeof(*name));
+    *name = web_file_name(r, "name");
+    return *name;
+}
+
 static void file_described(struct web_request *r) {
-    const struct shoal_file *f;
-    if (web_has_result(r, shoal_file_info(r->op, &f))) {
-        file_json_details(&r->json, f);
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(r->op, &file);
+    if (web_has_result(r, rc)) {
+        file_json_details(&r->json, file);
         web_send(r);
     }
 }
@@ -91,22 +105,24 @@ void web_route_file(struct web_request *r) {
 /* The name is listed as a prefix, so longer names follow its versions. */
 static void versions_arrived(struct web_request *r) {
     const char *name = *(const char **)r->state;
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     int rc;
-    while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->name, name) == 0 &&
+    while ((rc = shoal_file_next(r->op, &file)) == 0 && strcmp(file->name, name) == 0 &&
            json_count(&r->json) < WEB_PAGE_MAX) {
-        if (web_s3_may_list(r, f)) {
-            file_json_entry(&r->json, f, false, true);
+        if (web_s3_may_list(r, file)) {
+            file_json_entry(&r->json, file, false, true);
         }
     }
+
     if (web_has_result(r, rc)) {
         json_close(&r->json);
-        WEB_SEND(r, json_bool("more", rc == 0 && strcmp(f->name, name) == 0 && web_s3_may_list(r, f)));
+        const bool has_more = rc == 0 && strcmp(file->name, name) == 0 && web_s3_may_list(r, file);
+        WEB_SEND(r, json_bool("more", has_more));
     }
 }
 
 void web_route_versions(struct web_request *r) {
-    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r, "name");
+    const char *name = keep_name(r);
     if (!r->over) {
         json_open_array(&r->json, "versions");
         web_follow(
@@ -118,8 +134,8 @@ void web_route_versions(struct web_request *r) {
 }
 
 static void removed_version_found(struct web_request *r) {
-    const struct shoal_file *f;
-    const int rc = shoal_file_info(r->op, &f);
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(r->op, &file);
     const bool is_gone = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_NO_BUCKET;
     if (rc != SHOAL_PENDING) {
         WEB_SEND(r, json_or_null(rc == 0 || is_gone, json_bool("kept", rc == 0)));
@@ -128,7 +144,8 @@ static void removed_version_found(struct web_request *r) {
 
 /* Only a conditional removal knows its version. */
 static void file_removed(struct web_request *r) {
-    if (!web_has_result(r, shoal_wait(r->op))) {
+    const int rc = shoal_wait(r->op);
+    if (!web_has_result(r, rc)) {
         return;
     }
     const char *name = *(const char **)r->state;
@@ -151,7 +168,7 @@ static void start_removal(struct web_request *r) {
 }
 
 void web_route_remove_file(struct web_request *r) {
-    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r, "name");
+    const char *name = keep_name(r);
     if (!r->over) {
         web_check_preconditions(r, name, start_removal);
     }
@@ -168,7 +185,8 @@ void web_route_undo(struct web_request *r) {
 }
 
 static void transfer(struct web_request *r, bool moves) {
-    const char *from = web_file_name(r, "from"), *to = web_file_name(r, "to");
+    const char *from = web_file_name(r, "from");
+    const char *to = web_file_name(r, "to");
     const struct shoal_change_options options = {.size = sizeof(options), .if_absent = web_flag(r, "if_absent")};
     if (r->over) {
         return;

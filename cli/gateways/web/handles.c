@@ -1,3 +1,4 @@
+/* One handle for each logged-in client, so that the nodes enforce that client's rights. */
 #include "cli/gateways/web/handles.h"
 
 #include <bsd/sys/queue.h>
@@ -69,12 +70,14 @@ static int handle_open(struct web_handles *set, const char *key, struct web_hand
         shoal_close(s);
         return rc;
     }
-    struct web_handle *h = *ret_handle = calloc(1, sizeof(*h));
+
+    struct web_handle *h = calloc(1, sizeof(*h));
     CHECK(h);
     (void)snprintf(h->key, sizeof(h->key), "%s", key);
     h->shoal = s;
     LIST_INSERT_HEAD(&set->all, h, link);
     set->count++;
+    *ret_handle = h;
     return 0;
 }
 

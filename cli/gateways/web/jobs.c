@@ -30,7 +30,8 @@ static void read_pool(struct web_request *r, web_step *step) {
 static void send_jobs(struct web_request *r) {
     const struct shoal_job_info *job;
     const struct shoal_agent_info *agent;
-    if (!web_has_result(r, shoal_pool_next(r->op, NULL))) {
+    const int rc = shoal_pool_next(r->op, NULL);
+    if (!web_has_result(r, rc)) {
         return;
     }
     json_open_array(&r->json, "jobs");
@@ -39,6 +40,7 @@ static void send_jobs(struct web_request *r) {
         job_print_members(&r->json, job);
         json_close(&r->json);
     }
+
     json_close(&r->json);
     json_open_array(&r->json, "agents");
     for (size_t i = 0; shoal_pool_agent(r->op, NULL, i, &agent) == 0; i++) {
@@ -54,7 +56,8 @@ void web_route_jobs(struct web_request *r) {
 /* Returns NULL while the view is pending, or after sending an error. */
 static const struct shoal_job_info *named_job(struct web_request *r) {
     const struct shoal_job_info *job;
-    if (!web_has_result(r, shoal_pool_next(r->op, NULL))) {
+    const int rc = shoal_pool_next(r->op, NULL);
+    if (!web_has_result(r, rc)) {
         return NULL;
     }
     if (!web_has_result(r, shoal_pool_job(r->op, web_text(r, "name", ""), 0, &job))) {
@@ -78,7 +81,8 @@ void web_route_job(struct web_request *r) {
 typedef struct shoal_op *job_control(struct shoal *s, const char *pool, const char *name);
 
 static void control_job(struct web_request *r, job_control *control) {
-    const char *pool = web_text(r, "pool", NULL), *name = web_text(r, "name", "");
+    const char *pool = web_text(r, "pool", NULL);
+    const char *name = web_text(r, "name", "");
     if (!r->over) {
         web_finish(r, control(r->shoal, pool, name));
     }
@@ -113,55 +117,57 @@ struct web_job_log {
 };
 
 static void release_log(struct web_request *r) {
-    struct web_job_log *l = r->state;
-    buf_release(&l->segment);
-    buf_release(&l->text);
+    struct web_job_log *log = r->state;
+    buf_release(&log->segment);
+    buf_release(&log->text);
 }
 
-static void put_output(struct web_request *r, struct web_job_log *l) {
-    if (l->text.size > 0 || l->lost > 0) {
-        JSON_PUT_OBJECT(&r->json, NULL, json_text("stream", l->stream == LOG_STDERR ? "stderr" : "stdout"),
-                        json_uint("lost", l->lost), json_sized_text("text", (const char *)l->text.bytes, l->text.size));
+static void put_output(struct web_request *r, struct web_job_log *log) {
+    if (log->text.size > 0 || log->lost > 0) {
+        JSON_PUT_OBJECT(&r->json, NULL, json_text("stream", log->stream == LOG_STDERR ? "stderr" : "stdout"),
+                        json_uint("lost", log->lost),
+                        json_sized_text("text", (const char *)log->text.bytes, log->text.size));
     }
-    buf_clear(&l->text);
+    buf_clear(&log->text);
 }
 
 static bool take_frame(void *ctx, enum log_stream stream, const uint8_t *bytes, size_t size, uint64_t lost) {
     struct web_request *r = ctx;
-    struct web_job_log *l = r->state;
-    if (stream != l->stream || lost > 0) {
-        put_output(r, l);
-        l->stream = stream;
-        l->lost = lost;
+    struct web_job_log *log = r->state;
+    if (stream != log->stream || lost > 0) {
+        put_output(r, log);
+        log->stream = stream;
+        log->lost = lost;
     }
-    buf_append(&l->text, bytes, size);
-    return !l->text.error;
+    buf_append(&log->text, bytes, size);
+    return !log->text.error;
 }
 
 static void send_log(struct web_request *r, bool more) {
-    struct web_job_log *l = r->state;
-    put_output(r, l);
+    struct web_job_log *log = r->state;
+    put_output(r, log);
     const char *next =
-        http_arena_printf(&r->arena, "%s.%" PRIu64 ".%" PRIu64, l->latest, l->reader.segment, l->reader.offset);
+        http_arena_printf(&r->arena, "%s.%" PRIu64 ".%" PRIu64, log->latest, log->reader.segment, log->reader.offset);
     json_close(&r->json);
     WEB_SEND(r, json_text("next", next), json_bool("more", more));
 }
 
 static void segment_arrived(struct web_request *r) {
-    struct web_job_log *l = r->state;
+    struct web_job_log *log = r->state;
     const uint8_t *bytes;
     size_t size;
     int rc;
-    while ((rc = shoal_read(r->op, &bytes, &size)) == 0 && !l->segment.error) {
-        buf_append(&l->segment, bytes, size);
+    while ((rc = shoal_read(r->op, &bytes, &size)) == 0 && !log->segment.error) {
+        buf_append(&log->segment, bytes, size);
     }
     if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
         return;
     }
+
     if (rc == SHOAL_ERR_NOT_FOUND) {
         rc = SHOAL_DONE;
     } else {
-        rc = log_reader_take(&l->reader, &l->segment, take_frame, r);
+        rc = log_reader_take(&log->reader, &log->segment, take_frame, r);
     }
     if (rc < 0) {
         web_fail(r, rc, "the log is corrupt, or was written by a newer release");
@@ -172,65 +178,68 @@ static void segment_arrived(struct web_request *r) {
 
 /* Tokens have a fixed number of digits, so the last folder is that of the latest attempt. */
 static void attempts_arrived(struct web_request *r) {
-    struct web_job_log *l = r->state;
-    const struct shoal_file *f;
+    struct web_job_log *log = r->state;
+    const struct shoal_file *file;
     char name[LOG_FILE_NAME_SIZE];
     int rc;
-    while ((rc = shoal_file_next(r->op, &f)) == 0) {
+
+    while ((rc = shoal_file_next(r->op, &file)) == 0) {
         const char *token = "";
-        if (http_starts_with(f->name, l->attempts)) {
-            token = f->name + strlen(l->attempts);
+        if (http_starts_with(file->name, log->attempts)) {
+            token = file->name + strlen(log->attempts);
         }
         if (strspn(token, "0123456789abcdef") == TOKEN_DIGITS && token[TOKEN_DIGITS] == '/') {
-            memcpy(l->latest, token, TOKEN_DIGITS);
+            memcpy(log->latest, token, TOKEN_DIGITS);
         }
     }
     if (!web_has_result(r, rc)) {
         return;
     }
-    if (strcmp(l->latest, l->token) != 0) {
-        l->reader.segment = l->reader.offset = 0;
+
+    if (strcmp(log->latest, log->token) != 0) {
+        log->reader.segment = log->reader.offset = 0;
     }
-    if (l->latest[0] == '\0') {
+    if (log->latest[0] == '\0') {
         send_log(r, false);
         return;
     }
-    log_segment_name(http_arena_printf(&r->arena, "%s%s/log/", l->attempts, l->latest), l->reader.segment, name);
+    log_segment_name(http_arena_printf(&r->arena, "%s%s/log/", log->attempts, log->latest), log->reader.segment, name);
     web_follow(r, shoal_get(r->shoal, name, NULL), segment_arrived);
 }
 
 static void find_attempt(struct web_request *r) {
-    struct web_job_log *l = r->state;
+    struct web_job_log *log = r->state;
     const struct shoal_job_info *job = named_job(r);
     if (job) {
-        l->attempts = http_arena_printf(&r->arena, "%stask/%" PRIu64 "/", job->files, l->task);
+        log->attempts = http_arena_printf(&r->arena, "%stask/%" PRIu64 "/", job->files, log->task);
         json_open_array(&r->json, "output");
-        web_follow(r, shoal_list(r->shoal, l->attempts, SHOAL_OPTIONS(shoal_list_options, .folders = true)),
+        web_follow(r, shoal_list(r->shoal, log->attempts, SHOAL_OPTIONS(shoal_list_options, .folders = true)),
                    attempts_arrived);
     }
 }
 
-static bool parse_cursor(struct web_request *r, const char *text, struct web_job_log *l) {
-    const char *first = strchr(text, '.'), *last = strrchr(text, '.');
+static bool parse_cursor(struct web_request *r, const char *text, struct web_job_log *log) {
+    const char *first = strchr(text, '.');
+    const char *last = strrchr(text, '.');
     if (first == last || first - text > TOKEN_DIGITS) {
         return false;
     }
-    memcpy(l->token, text, (size_t)(first - text));
-    if (parse_count(http_arena_copy(&r->arena, first + 1, (size_t)(last - first - 1)), 0, INT64_MAX,
-                    &l->reader.segment) != 0) {
+    memcpy(log->token, text, (size_t)(first - text));
+    const char *segment = http_arena_copy(&r->arena, first + 1, (size_t)(last - first - 1));
+    if (parse_count(segment, 0, INT64_MAX, &log->reader.segment) != 0) {
         return false;
     }
-    return parse_count(last + 1, 0, INT64_MAX, &l->reader.offset) == 0;
+    return parse_count(last + 1, 0, INT64_MAX, &log->reader.offset) == 0;
 }
 
 void web_route_job_log(struct web_request *r) {
-    struct web_job_log *l = web_new_state(r, sizeof(*l));
+    struct web_job_log *log = web_new_state(r, sizeof(*log));
     const char *after = web_text(r, "after", "");
-    buf_init(&l->segment, LOG_SEGMENT_MAX);
-    buf_init(&l->text, LOG_SEGMENT_MAX);
+    buf_init(&log->segment, LOG_SEGMENT_MAX);
+    buf_init(&log->text, LOG_SEGMENT_MAX);
     r->release = release_log;
-    l->task = web_count(r, "task", 0, 0, INT64_MAX);
-    if (after[0] != '\0' && !parse_cursor(r, after, l)) {
+    log->task = web_count(r, "task", 0, 0, INT64_MAX);
+    if (after[0] != '\0' && !parse_cursor(r, after, log)) {
         web_fail(r, SHOAL_ERR_INVALID, "after: expected the 'next' of an earlier response");
     }
     read_pool(r, find_attempt);

@@ -104,19 +104,20 @@ static void record_link(struct web_request *r) {
 /* The session comes first, so that the limit on a subject's new sessions also limits its records. */
 static void start_session(struct web_request *r) {
     struct web_login *login = r->state;
-    struct web_session *s = &login->session;
-    (void)snprintf(s->subject, sizeof(s->subject), "%s", r->subject);
-    s->started_ms = s->checked_ms = sys_wall_ms();
-    s->expires_ms = s->started_ms + web_session_lifetime_ms(r->subject);
-    login->cookie = web_code_new(r, s->expires_ms);
-    const int rc = web_session_add(r->service->sessions, s, login->cookie, login->link, s->started_ms);
+    struct web_session *session = &login->session;
+    (void)snprintf(session->subject, sizeof(session->subject), "%s", r->subject);
+    session->started_ms = session->checked_ms = sys_wall_ms();
+    session->expires_ms = session->started_ms + web_session_lifetime_ms(r->subject);
+    login->cookie = web_code_new(r, session->expires_ms);
+    const int rc = web_session_add(r->service->sessions, session, login->cookie, login->link, session->started_ms);
     if (rc != 0) {
         if (!refuse_link(r, rc)) {
             web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
         }
         return;
     }
-    if (s->offline) {
+
+    if (session->offline) {
         send_session(r);
     } else if (login->link) {
         record_link(r);
@@ -140,30 +141,35 @@ static const char *offline_fault(const struct web_service *service, const struct
 
 static void link_verified(struct web_request *r) {
     struct web_login *login = r->state;
-    const struct shoal_attestation *a;
-    const int rc = shoal_attestation_result(r->op, &a);
-    if (refuse_link(r, rc) || !web_has_result(r, rc)) {
+    const struct shoal_attestation *attestation;
+    const int rc = shoal_attestation_result(r->op, &attestation);
+    if (refuse_link(r, rc)) {
         return;
     }
+    if (!web_has_result(r, rc)) {
+        return;
+    }
+
     const char *fault = NULL;
     if (login->session.offline) {
-        fault = offline_fault(r->service, a);
+        fault = offline_fault(r->service, attestation);
     }
     if (fault) {
         web_fail(r, SHOAL_ERR_AUTH, "this offline login link %s; " NEW_OFFLINE_LINK, fault);
-    } else if (a->expires_ms - a->issued_ms > WEB_LINK_MS) {
+    } else if (attestation->expires_ms - attestation->issued_ms > WEB_LINK_MS) {
         (void)refuse_link(r, SHOAL_ERR_INVALID);
     } else {
-        login->link = http_arena_printf(&r->arena, "%s", a->text);
-        login->session.signer = a->signer;
-        web_become(r, a->client_key, start_session);
+        login->link = http_arena_printf(&r->arena, "%s", attestation->text);
+        login->session.signer = attestation->signer;
+        web_become(r, attestation->client_key, start_session);
     }
 }
 
 /* Programs that check links send HEAD, which must not use one up. */
 void web_route_login(struct web_request *r) {
     struct web_login *login = web_new_state(r, sizeof(*login));
-    const bool offline = login->session.offline = web_flag(r, "offline");
+    const bool offline = web_flag(r, "offline");
+    login->session.offline = offline;
     const char *purpose =
         http_arena_printf(&r->arena, "%s%s", offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, r->host);
     if (strcmp(r->http->method, "HEAD") == 0) {
@@ -198,6 +204,7 @@ static void check_s3_secret(struct web_request *r, const struct s3_key *key) {
     if (!may_try) {
         return;
     }
+
     if (key && web_secrets_equal(key->secret_key, web_text(r, "secret", ""))) {
         web_attempt_forgive(r->service->attempts, WEB_ATTEMPT_KEY, key->name);
         r->subject = web_s3_subject(r, key);
@@ -213,13 +220,14 @@ static void s3_keys_arrived(struct web_request *r) {
     int rc = 0;
     while (!found && (rc = shoal_key_next(r->op, &row)) == 0) {
         struct s3_key key;
-        found = s3_key_decode(row->value, row->value_size, &key) &&
-                strcmp(key.access_key, web_text(r, "access_key", "")) == 0;
+        const bool is_decoded = s3_key_decode(row->value, row->value_size, &key);
+        found = is_decoded && strcmp(key.access_key, web_text(r, "access_key", "")) == 0;
         if (found) {
             check_s3_secret(r, &key);
         }
         s3_key_release(&key);
     }
+
     if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_DONE) {
         check_s3_secret(r, NULL);
     } else if (rc < 0) {
@@ -235,9 +243,14 @@ static bool read_credentials(const char *text, char out_key[HEX_SIZE(IDENTITY_PU
         text += strcspn(text, BLANKS);
         text += strspn(text, BLANKS);
     }
-    const bool valid = strcspn(text, BLANKS) == strlen("key=") + 2 * sizeof(seed) &&
-                       http_parse_hex(text + strlen("key="), sizeof(seed), seed) &&
-                       identity_from_seed(seed, &identity) == 0;
+
+    bool valid = strcspn(text, BLANKS) == strlen("key=") + 2 * sizeof(seed);
+    if (valid) {
+        valid = http_parse_hex(text + strlen("key="), sizeof(seed), seed);
+    }
+    if (valid) {
+        valid = identity_from_seed(seed, &identity) == 0;
+    }
     if (valid) {
         hex_encode(identity.public_key, sizeof(identity.public_key), out_key);
     }
@@ -262,7 +275,8 @@ static bool may_come_from_own_page(const struct web_request *r) {
 }
 
 void web_route_log_in_with_secret(struct web_request *r) {
-    const char *access_key = web_text(r, "access_key", ""), *secret = web_text(r, "secret", "");
+    const char *access_key = web_text(r, "access_key", "");
+    const char *secret = web_text(r, "secret", "");
     char client_key[HEX_SIZE(IDENTITY_PUBLIC_SIZE)];
     (void)web_new_state(r, sizeof(struct web_login));
     if (!may_come_from_own_page(r)) {
@@ -271,6 +285,7 @@ void web_route_log_in_with_secret(struct web_request *r) {
     if (r->over) {
         return;
     }
+
     if (access_key[0] != '\0') {
         web_follow(r, shoal_kv_list(r->service->shoal, S3_CONFIG_SPACE, S3_KEY_ROW, NULL), s3_keys_arrived);
     } else if (!read_credentials(secret, client_key)) {

@@ -1,4 +1,6 @@
-/*   IDLE ──timer──▶ status ──changed, or due──▶ status with the verdict ──▶ arcs ──▶ peers ──▶ publish ──▶ IDLE
+/* Reads the state of the swarm once for all pages.
+ *
+ * IDLE ──timer──▶ status ──changed, or due──▶ status with the verdict ──▶ arcs ──▶ peers ──▶ publish ──▶ IDLE
  *
  * A failure at any step keeps the previous reading, and records the error. */
 #include "cli/gateways/web/monitor.h"
@@ -85,15 +87,17 @@ static struct digest fingerprint_of(const struct shoal_swarm *swarm) {
                              swarm->clocks_differ_ms > 0};
     struct digest_state state;
     struct digest digest;
+
     digest_begin(&state);
     digest_add(&state, head, sizeof(head));
     digest_add(&state, swarm->copies, swarm->copies_count * sizeof(swarm->copies[0]));
     for (size_t i = 0; i < swarm->node_count; i++) {
-        const struct shoal_node *n = swarm->nodes[i];
-        const uint64_t row[] = {n->reachable, n->leaders, n->replicas, n->maintenance_ms > 0, n->corruption_found};
+        const struct shoal_node *node = swarm->nodes[i];
+        const uint64_t row[] = {node->reachable, node->leaders, node->replicas, node->maintenance_ms > 0,
+                                node->corruption_found};
         digest_add(&state, row, sizeof(row));
-        if (n->reachable) {
-            digest_add(&state, n->disk, strlen(n->disk));
+        if (node->reachable) {
+            digest_add(&state, node->disk, strlen(node->disk));
         }
     }
     digest_end(&state, &digest);
@@ -112,7 +116,9 @@ static bool is_due(const struct web_monitor *m, uint64_t last_at_ms, uint64_t pe
 static size_t member_count(const struct web_monitor *m) {
     size_t count = 0;
     for (size_t i = 0; m->reading.swarm && i < m->reading.swarm->node_count; i++) {
-        count += m->reading.swarm->nodes[i]->state != SHOAL_NODE_GONE;
+        if (m->reading.swarm->nodes[i]->state != SHOAL_NODE_GONE) {
+            count++;
+        }
     }
     return count;
 }
@@ -142,7 +148,9 @@ static char *print_status(const struct shoal_swarm *swarm) {
 
 static void publish(struct web_monitor *m) {
     char *ring = web_ring_json(&m->next_ring, m->next_swarm);
-    m->reading.ring_version += !m->ring || strcmp(ring, m->ring) != 0;
+    if (!m->ring || strcmp(ring, m->ring) != 0) {
+        m->reading.ring_version++;
+    }
     CHECK(fclose(m->next_peers) == 0);
     shoal_op_free(m->status_op);
     free(m->status);
@@ -192,7 +200,11 @@ static void arcs_arrived(struct shoal_op *op, void *ctx) {
 
 static void verdict_arrived(struct shoal_op *op, void *ctx) {
     struct web_monitor *m = ctx;
-    if (op == m->op && has_result(m, shoal_status_result(op, &m->next_swarm))) {
+    if (op != m->op) {
+        return;
+    }
+    const int rc = shoal_status_result(op, &m->next_swarm);
+    if (has_result(m, rc)) {
         m->next_status_op = op;
         m->op = NULL;
         web_ring_init(&m->next_ring, m->next_swarm);
@@ -203,7 +215,8 @@ static void verdict_arrived(struct shoal_op *op, void *ctx) {
 static void status_arrived(struct shoal_op *op, void *ctx) {
     struct web_monitor *m = ctx;
     const struct shoal_swarm *swarm;
-    if (!has_result(m, shoal_status_result(op, &swarm))) {
+    const int rc = shoal_status_result(op, &swarm);
+    if (!has_result(m, rc)) {
         return;
     }
     const struct digest fingerprint = fingerprint_of(swarm);
@@ -249,7 +262,8 @@ const struct web_reading *web_monitor_reading(const struct web_monitor *m) {
 
 struct web_monitor *web_monitor_open(struct shoal *shoal, struct uv_loop_s *loop) {
     struct web_monitor *m = calloc(1, sizeof(*m));
-    CHECK(m && uv_timer_init(loop, &m->timer) == 0);
+    CHECK(m);
+    CHECK(uv_timer_init(loop, &m->timer) == 0);
     m->shoal = shoal;
     m->timer.data = m;
     m->reading.activity = m->activity = web_activity_new(shoal);

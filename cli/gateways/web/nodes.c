@@ -41,7 +41,8 @@ static struct web_node_change *read_change(struct web_request *r) {
 /* Returns NULL while the status is pending, or after sending an error. */
 static const struct shoal_node *node_of_status(struct web_request *r, const struct shoal_swarm **ret_swarm) {
     const struct web_node_change *c = r->state;
-    if (!web_has_result(r, shoal_status_result(r->op, ret_swarm))) {
+    const int rc = shoal_status_result(r->op, ret_swarm);
+    if (!web_has_result(r, rc)) {
         return NULL;
     }
     for (size_t i = 0; i < (*ret_swarm)->node_count; i++) {
@@ -75,6 +76,7 @@ void web_route_maintain(struct web_request *r) {
     if (r->over) {
         return;
     }
+
     format_duration(ms, span);
     if (c->dry_run && ends) {
         c->message =
@@ -105,18 +107,20 @@ static void describe_departure(struct web_request *r) {
     const struct shoal_node *node = node_of_status(r, &swarm);
     char *text = NULL;
     size_t size = 0;
-    if (node) {
-        FILE *out = open_memstream(&text, &size);
-        CHECK(out);
-        if (c->removes) {
-            removal_print_forecast(out, swarm, node, c->force);
-        } else {
-            drain_print_forecast(out, swarm, node);
-        }
-        CHECK(fclose(out) == 0);
-        send_outcome(r, text, true);
-        free(text);
+    if (!node) {
+        return;
     }
+
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
+    if (c->removes) {
+        removal_print_forecast(out, swarm, node, c->force);
+    } else {
+        drain_print_forecast(out, swarm, node);
+    }
+    CHECK(fclose(out) == 0);
+    send_outcome(r, text, true);
+    free(text);
 }
 
 void web_route_drain(struct web_request *r) {
@@ -125,6 +129,7 @@ void web_route_drain(struct web_request *r) {
     if (r->over) {
         return;
     }
+
     const char *outcome = "is draining";
     if (cancels) {
         outcome = c->dry_run ? "would stay, and get its arcs back" : "stays";
@@ -134,6 +139,7 @@ void web_route_drain(struct web_request *r) {
         web_follow(r, shoal_status_get(r->shoal, false), describe_harmless);
         return;
     }
+
     int action;
     if (cancels) {
         action = SHOAL_NODE_CANCEL_DRAIN;
@@ -152,6 +158,7 @@ void web_route_remove_node(struct web_request *r) {
     if (r->over) {
         return;
     }
+
     if (c->dry_run) {
         c->removes = true;
         c->force = force;

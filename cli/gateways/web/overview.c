@@ -63,15 +63,22 @@ static bool may_see(const struct web_request *r, const struct web_event *event) 
     return r->user->access == SHOAL_ACCESS_ADMIN || !shoal_event_needs_admin(&event->event);
 }
 
+static const struct web_event *last_visible_event(const struct web_request *r, const struct web_activity *activity) {
+    for (size_t back = 0;; back++) {
+        const struct web_event *event = web_activity_event(activity, back);
+        if (!event || may_see(r, event)) {
+            return event;
+        }
+    }
+}
+
 static void send_overview(struct web_request *r) {
     const struct web_reading *reading = reading_of(r);
-    const struct web_event *last;
     if (!reading) {
         return;
     }
-    for (size_t back = 0; (last = web_activity_event(reading->activity, back)) != NULL && !may_see(r, last);) {
-        back++;
-    }
+
+    const struct web_event *last = last_visible_event(r, reading->activity);
     put_status(r, reading);
     put_capacity(&r->json, reading->swarm);
     put_repair(&r->json, reading);
@@ -100,6 +107,7 @@ static void send_nodes(struct web_request *r) {
     if (!reading) {
         return;
     }
+
     put_status(r, reading);
     fputs(reading->peers, json_start_value(&r->json, "peers"));
     json_open_array(&r->json, "releases");
@@ -133,10 +141,14 @@ static void send_charts(struct web_request *r) {
     const struct web_activity *activity = web_monitor_reading(r->service->monitor)->activity;
     const uint64_t after_ms = web_count(r, "after", 0, 0, INT64_MAX), now_ms = sys_wall_ms();
     size_t count = 0;
-    for (const struct web_sample *s; (s = web_activity_sample(activity, count)) != NULL && s->time_ms > after_ms &&
-                                     s->time_ms + HISTORY_MS > now_ms;) {
+    for (;;) {
+        const struct web_sample *sample = web_activity_sample(activity, count);
+        if (!sample || sample->time_ms <= after_ms || sample->time_ms + HISTORY_MS <= now_ms) {
+            break;
+        }
         count++;
     }
+
     json_open_array(&r->json, "samples");
     while (count-- > 0) {
         put_sample(&r->json, web_activity_sample(activity, count));
@@ -151,18 +163,19 @@ void web_route_charts(struct web_request *r) {
 static void send_events(struct web_request *r) {
     const struct web_activity *activity = web_monitor_reading(r->service->monitor)->activity;
     const uint64_t after = web_count(r, "after", 0, 0, INT64_MAX);
-    const struct web_event *e;
+    const struct web_event *event;
     size_t count = 0;
-    while ((e = web_activity_event(activity, count)) != NULL && e->id > after) {
+    while ((event = web_activity_event(activity, count)) != NULL && event->id > after) {
         count++;
     }
+
     json_open_array(&r->json, "events");
     while (count-- > 0) {
-        e = web_activity_event(activity, count);
-        if (may_see(r, e)) {
-            JSON_PUT_OBJECT(&r->json, NULL, json_uint("id", e->id), json_uint("time_ms", e->event.time_ms),
-                            json_uint("node", e->node), json_text("level", e->event.level),
-                            json_text("kind", e->event.kind), json_text("message", e->event.message));
+        event = web_activity_event(activity, count);
+        if (may_see(r, event)) {
+            JSON_PUT_OBJECT(&r->json, NULL, json_uint("id", event->id), json_uint("time_ms", event->event.time_ms),
+                            json_uint("node", event->node), json_text("level", event->event.level),
+                            json_text("kind", event->event.kind), json_text("message", event->event.message));
         }
     }
     web_send(r);

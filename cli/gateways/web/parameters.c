@@ -1,3 +1,4 @@
+/* Reads the parameters of a route from its query or its JSON body. An invalid one fails the request. */
 #include "cli/gateways/web/parameters.h"
 
 #include "cli/term/parse.h"
@@ -10,7 +11,7 @@
 
 static const char *next_word(const char *at) {
     at += strcspn(at, " ");
-    return at + (*at == ' ');
+    return *at == ' ' ? at + 1 : at;
 }
 
 static bool is_listed(const char *list, const char *name) {
@@ -32,10 +33,12 @@ static bool check_names(struct web_request *r) {
                      list[0] ? list : "none");
         }
     }
+
     for (const char *at = list; *at; at = next_word(at)) {
         const size_t size = strcspn(at, "? ");
         value = json_object_get(r->parameters, http_arena_copy(&r->arena, at, size));
-        if (at[size] != '?' && (!value || json_is_null(value))) {
+        const bool is_required = at[size] != '?';
+        if (is_required && (!value || json_is_null(value))) {
             web_fail(r, SHOAL_ERR_INVALID, "the parameter '%.*s' is missing", (int)size, at);
         }
     }
@@ -46,6 +49,7 @@ static bool check_names(struct web_request *r) {
 static const char *without_unknown(struct web_request *r, const char *query) {
     char *kept = http_arena_alloc(&r->arena, strlen(query) + 2);
     size_t kept_size = 0;
+
     for (const char *at = query; *at; at += strspn(at, "&")) {
         const size_t size = strcspn(at, "&");
         const char *name = http_url_decode(&r->arena, at, strcspn(at, "&="), true);
@@ -61,17 +65,22 @@ static const char *without_unknown(struct web_request *r, const char *query) {
 }
 
 bool web_parse_query(struct web_request *r) {
-    const char *mark = strchr(r->http->target, '?'), *query = mark ? mark + 1 : "";
+    const char *mark = strchr(r->http->target, '?');
+    const char *query = mark ? mark + 1 : "";
     struct http_pair *pairs;
     size_t count;
+
     if (r->route->need == WEB_CODE) {
         query = without_unknown(r, query);
     }
+
     bool valid = http_parse_query(&r->arena, query, PARAMETERS_MAX, &pairs, &count);
     r->parameters = json_object();
     for (size_t i = 0; valid && i < count; i++) {
-        valid = !json_object_get(r->parameters, pairs[i].name) &&
-                json_object_set_new(r->parameters, pairs[i].name, json_string(pairs[i].value)) == 0;
+        valid = !json_object_get(r->parameters, pairs[i].name);
+        if (valid) {
+            valid = json_object_set_new(r->parameters, pairs[i].name, json_string(pairs[i].value)) == 0;
+        }
     }
     if (!valid) {
         web_fail(r, SHOAL_ERR_INVALID,
@@ -93,6 +102,7 @@ bool web_parse_body(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "cannot read the body: %s", text_strerror(cause));
         return false;
     }
+
     if (r->body.size == 0) {
         r->parameters = json_object();
     } else {
@@ -153,7 +163,12 @@ uint64_t web_duration(struct web_request *r, const char *name, uint64_t fallback
     const char *text = web_text(r, name, NULL);
     char most[FORMAT_DURATION_MAX];
     uint64_t ms = fallback_ms;
-    if (text && (parse_duration(text, &ms) != 0 || ms < DURATION_MIN_MS || ms > most_ms)) {
+    if (!text) {
+        return fallback_ms;
+    }
+
+    const int rc = parse_duration(text, &ms);
+    if (rc != 0 || ms < DURATION_MIN_MS || ms > most_ms) {
         format_duration(most_ms, most);
         web_fail(r, SHOAL_ERR_INVALID, "%s: expected a duration from 1s to %s, such as 30m", name, most);
         return fallback_ms;
@@ -186,11 +201,13 @@ const char *web_file_name(struct web_request *r, const char *parameter) {
 const char *const *web_texts(struct web_request *r, const char *name, size_t *ret_count) {
     json_t *value = json_object_get(r->parameters, name);
     json_t *list;
+
     if (json_is_string(value)) {
         list = json_loads(json_string_value(value), 0, NULL);
     } else {
         list = json_incref(value);
     }
+
     const char **texts = (const char **)http_arena_alloc(&r->arena, (json_array_size(list) + 1) * sizeof(char *));
     bool valid = !value || json_is_null(value) || json_is_array(list);
     for (size_t i = 0; valid && i < json_array_size(list); i++) {
@@ -200,6 +217,7 @@ const char *const *web_texts(struct web_request *r, const char *name, size_t *re
             texts[i] = http_arena_copy(&r->arena, json_string_value(item), json_string_length(item));
         }
     }
+
     if (valid) {
         *ret_count = json_array_size(list);
     } else {

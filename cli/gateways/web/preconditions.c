@@ -1,3 +1,4 @@
+/* ETags, If-Match and If-None-Match (RFC 9110 §13). The ETag of a file is its version. */
 #include "cli/gateways/web/preconditions.h"
 
 #include <strings.h>
@@ -17,7 +18,10 @@ const char *web_etag(struct web_request *r, const struct shoal_version *version)
 
 /* A list may be spread over several headers (RFC 9110 §5.3). */
 static bool is_listed(struct web_request *r, const char *header, const struct shoal_file *file, bool weakly) {
-    for (size_t i = 0; file && i < r->http->header_count; i++) {
+    if (!file) {
+        return false;
+    }
+    for (size_t i = 0; i < r->http->header_count; i++) {
         if (strcasecmp(r->http->headers[i].name, header) == 0 &&
             http_etag_is_listed(r->http->headers[i].value, web_etag(r, &file->version), weakly)) {
             return true;
@@ -51,6 +55,8 @@ static void current_found(struct web_request *r) {
         web_fail_precondition(r);
         return;
     }
+
+    /* The node repeats the check, because the file may change before the request is applied. */
     r->condition.if_absent = !file;
     if (file) {
         r->condition.if_version = file->version;

@@ -1,3 +1,4 @@
+/* The expiring records of sessions and share links. Their keys begin with the expiry, and so sort by it. */
 #include "cli/gateways/web/records.h"
 
 #include <stdlib.h>
@@ -43,19 +44,22 @@ struct web_new_record {
 
 /* An error of the listing recurs in the transaction, unless the space is only missing. */
 static void expired_records_arrived(struct web_request *r) {
-    struct web_new_record *n = r->record;
+    struct web_new_record *record = r->record;
     const struct shoal_key *key;
     int rc;
-    while ((rc = shoal_key_next(r->op, &key)) == 0 && n->expired++ < DELETED_MAX) {
-        n->deleted_end = http_arena_printf(&r->arena, "%s~", key->key);
+    while ((rc = shoal_key_next(r->op, &key)) == 0 && record->expired < DELETED_MAX) {
+        record->expired++;
+        record->deleted_end = http_arena_printf(&r->arena, "%s~", key->key);
     }
-    if (rc != SHOAL_PENDING) {
-        const struct shoal_step steps[] = {
-            {.kind = SHOAL_STEP_PUT, .key = n->key, .value = n->value, .value_size = strlen(n->value)},
-            {.kind = SHOAL_STEP_REMOVE, .key = FIRST_KEY, .end = n->deleted_end}};
-        struct shoal_op *txn = shoal_txn(r->service->shoal, n->space, steps, n->deleted_end ? 2 : 1, NULL);
-        web_follow_stream(r, shoal_op_set_timeout(txn, TIMEOUT_MS), n->next);
+    if (rc == SHOAL_PENDING) {
+        return;
     }
+
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_STEP_PUT, .key = record->key, .value = record->value, .value_size = strlen(record->value)},
+        {.kind = SHOAL_STEP_REMOVE, .key = FIRST_KEY, .end = record->deleted_end}};
+    struct shoal_op *txn = shoal_txn(r->service->shoal, record->space, steps, record->deleted_end ? 2 : 1, NULL);
+    web_follow_stream(r, shoal_op_set_timeout(txn, TIMEOUT_MS), record->next);
 }
 
 void web_record_add(struct web_request *r, const char *space, const char *key, json_t *value, web_step *next) {

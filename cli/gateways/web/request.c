@@ -1,3 +1,4 @@
+/* The life of a request: the operation that it follows, and its one response. */
 #include "cli/gateways/web/request.h"
 
 #include <stdarg.h>
@@ -33,6 +34,7 @@ void web_request_free(struct web_request *r) {
     if (r->release) {
         r->release(r);
     }
+
     web_handle_release(r->handle);
     (void)fclose(r->out);
     free(r->text);
@@ -65,7 +67,8 @@ const char *web_scheme(const struct web_request *r) {
 }
 
 void *web_new_state(struct web_request *r, size_t size) {
-    return r->state = http_arena_alloc(&r->arena, size);
+    r->state = http_arena_alloc(&r->arena, size);
+    return r->state;
 }
 
 /* ---- operations ------------------------------------------------------------------------------------------------- */
@@ -91,7 +94,8 @@ void web_follow(struct web_request *r, struct shoal_op *op, web_step *step) {
 }
 
 static void op_ended(struct web_request *r) {
-    if (web_has_result(r, shoal_wait(r->op))) {
+    const int rc = shoal_wait(r->op);
+    if (web_has_result(r, rc)) {
         web_send(r);
     }
 }
@@ -147,7 +151,20 @@ static void respond(struct web_request *r, unsigned status, const char *type, vo
 void web_send_bytes(struct web_request *r, unsigned status, const char *type, const void *bytes, size_t size) {
     void *copy = malloc(size + 1);
     CHECK(copy);
-    respond(r, status, type, memcpy(copy, bytes, size), size);
+    memcpy(copy, bytes, size);
+    respond(r, status, type, copy, size);
+}
+
+static size_t valid_prefix_size(const char *text, size_t size) {
+    size_t at = 0;
+    while (at < size) {
+        const size_t length = http_utf8_size(text + at, size - at);
+        if (length == 0) {
+            break;
+        }
+        at += length;
+    }
+    return at;
 }
 
 /* Logs, the values of keys and truncated messages may hold any bytes, but JSON is UTF-8 (RFC 8259 §8.1). */
@@ -156,14 +173,16 @@ static void send_json(struct web_request *r, unsigned status) {
     size_t size = 0;
     FILE *valid = open_memstream(&text, &size);
     json_end(&r->json);
-    CHECK(valid && fflush(r->out) == 0);
-    for (size_t start = 0, at = 0; start < r->size; start = ++at) {
-        for (size_t length; at < r->size && (length = http_utf8_size(r->text + at, r->size - at)) > 0;) {
-            at += length;
-        }
-        (void)fwrite(r->text + start, 1, at - start, valid);
+    CHECK(valid);
+    CHECK(fflush(r->out) == 0);
+
+    for (size_t at = 0; at < r->size;) {
+        const size_t length = valid_prefix_size(r->text + at, r->size - at);
+        (void)fwrite(r->text + at, 1, length, valid);
+        at += length;
         if (at < r->size) {
             fputs(REPLACEMENT, valid);
+            at++;
         }
     }
     CHECK(fclose(valid) == 0);
@@ -200,6 +219,7 @@ static unsigned http_status_of(int error) {
                 {SHOAL_ERR_LOCKED, 409},       {SHOAL_ERR_STALE, 409},     {SHOAL_ERR_VERSION, 409},
                 {SHOAL_ERR_LAYOUT, 409},       {SHOAL_ERR_TOO_LARGE, 413}, {SHOAL_ERR_FULL, 507},
                 {SHOAL_ERR_NO_SPACE, 507},     {SHOAL_ERR_ENCRYPTED, 409}};
+
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (rows[i].error == error) {
             return rows[i].status;

@@ -1,3 +1,4 @@
+/* Describes the arcs of the ring, and each node's share of them, in JSON. */
 #include "cli/gateways/web/ring.h"
 
 #include <inttypes.h>
@@ -12,9 +13,12 @@ void web_ring_init(struct web_ring *ring, const struct shoal_swarm *swarm) {
     uint32_t up = 0;
     *ring = (struct web_ring){0};
     for (size_t i = 0; i < swarm->node_count; i++) {
-        up += swarm->nodes[i]->state == SHOAL_NODE_UP;
+        if (swarm->nodes[i]->state == SHOAL_NODE_UP) {
+            up++;
+        }
         ring->node_max = MAX(ring->node_max, MIN(swarm->nodes[i]->number, MEMBERS_MAX));
     }
+
     ring->wanted = MIN(swarm->replicas, up);
     ring->arcs_of = calloc(ring->node_max + 1, sizeof(*ring->arcs_of));
     ring->out = open_memstream(&ring->text, &ring->size);
@@ -61,6 +65,7 @@ char *web_ring_json(struct web_ring *ring, const struct shoal_swarm *swarm) {
                             json_fixed("share", ring->arcs_of[node] / (double)MAX(ring->replicas, 1), 4));
         }
     }
+
     json_end(&ring->json);
     CHECK(fclose(ring->out) == 0);
     char *text = ring->text;

@@ -1,3 +1,4 @@
+/* Users who log in with an S3 key. The nodes do not know their rights, so the dashboard enforces them here. */
 #include "cli/gateways/web/s3_user.h"
 
 #include "cli/gateways/s3/auth/policy.h"
@@ -72,9 +73,9 @@ const char *web_s3_subject(struct web_request *r, const struct s3_key *key) {
     const struct digest_part parts[] = {{key->access_key, strlen(key->access_key) + 1},
                                         {key->secret_key, strlen(key->secret_key)}};
     char digits[HEX_SIZE(DIGEST_SIZE)];
-    struct digest d;
-    digest_of_parts(parts, 2, &d);
-    hex_encode(d.bytes, DIGEST_SIZE, digits);
+    struct digest digest;
+    digest_of_parts(parts, 2, &digest);
+    hex_encode(digest.bytes, DIGEST_SIZE, digits);
     return http_arena_printf(&r->arena, SUBJECT_PREFIX "%s:%s", key->name, digits);
 }
 
@@ -83,18 +84,20 @@ bool web_is_s3_subject(const char *subject) {
 }
 
 static bool may_write_anywhere(const struct s3_key *key) {
-    bool may = key->creates_buckets;
     for (size_t i = 0; i < key->rule_count; i++) {
-        may = may || (key->rules[i].allowed & S3_RIGHT_WRITE);
+        if (key->rules[i].allowed & S3_RIGHT_WRITE) {
+            return true;
+        }
     }
-    return may;
+    return key->creates_buckets;
 }
 
 /* Returns false unless the record is that of the subject's key. */
 static bool take_key(struct web_request *r, const struct shoal_key *row, struct s3_key *out) {
     struct s3_key key;
-    const bool same =
-        s3_key_decode(row->value, row->value_size, &key) && strcmp(web_s3_subject(r, &key), r->subject) == 0;
+    const bool is_decoded = s3_key_decode(row->value, row->value_size, &key);
+    const bool same = is_decoded && strcmp(web_s3_subject(r, &key), r->subject) == 0;
+
     memcpy(out->name, key.name, sizeof(key.name));
     out->creates_buckets = key.creates_buckets;
     out->rule_count = key.rule_count;
@@ -162,12 +165,23 @@ struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct s
 /* A folder is also shown if it leads to a readable prefix. */
 bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry) {
     const struct web_s3_user *u = r->s3;
-    bool may = !u || has_rights(&u->key, u->bucket, u->owns, entry->key, S3_RIGHT_READ);
-    for (size_t i = 0; !may && entry->is_folder && i < u->key.rule_count; i++) {
-        const char *prefix = u->key.rules[i].prefix;
-        may = http_starts_with(prefix, entry->key) && has_rights(&u->key, u->bucket, u->owns, prefix, S3_RIGHT_READ);
+    if (!u) {
+        return true;
     }
-    return may;
+    if (has_rights(&u->key, u->bucket, u->owns, entry->key, S3_RIGHT_READ)) {
+        return true;
+    }
+    if (!entry->is_folder) {
+        return false;
+    }
+
+    for (size_t i = 0; i < u->key.rule_count; i++) {
+        const char *prefix = u->key.rules[i].prefix;
+        if (http_starts_with(prefix, entry->key) && has_rights(&u->key, u->bucket, u->owns, prefix, S3_RIGHT_READ)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
@@ -178,6 +192,7 @@ bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
     if (!s3_bucket_is_visible(bucket)) {
         return false;
     }
+
     if (!has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_READ)) {
         bucket->files = bucket->bytes = bucket->retained = 0;
     }
@@ -244,7 +259,8 @@ static void accept_name(struct web_request *r) {
 /* Gateways also encrypt if only the record has the mode, as after an interrupted change. */
 static void sse_arrived(struct web_request *r) {
     int sse = SHOAL_SSE_OFF;
-    if (!web_has_result(r, shoal_bucket_sse_result(r->op, &sse))) {
+    const int rc = shoal_bucket_sse_result(r->op, &sse);
+    if (!web_has_result(r, rc)) {
         return;
     }
     if (sse == SHOAL_SSE_OFF) {
@@ -268,6 +284,7 @@ static void settings_arrived(struct web_request *r) {
     if (!web_has_result(r, rc)) {
         return;
     }
+
     if (stores(r->s3)) {
         web_follow(r, shoal_bucket_key_id(r->shoal, r->s3->bucket), sse_arrived);
     } else {
@@ -277,20 +294,21 @@ static void settings_arrived(struct web_request *r) {
 
 static void bucket_arrived(struct web_request *r) {
     struct web_s3_user *u = r->s3;
-    const struct shoal_bucket *b = NULL;
-    const int rc = shoal_bucket_next(r->op, &b);
+    const struct shoal_bucket *bucket = NULL;
+    const int rc = shoal_bucket_next(r->op, &bucket);
     if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
         return;
     }
-    u->owns = rc == 0 && is_owner(u, b);
-    u->has_versioning = rc == 0 && b->record.versioning != SHOAL_VERSIONING_OFF;
+
+    u->owns = rc == 0 && is_owner(u, bucket);
+    u->has_versioning = rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_OFF;
     if (!has_rights(&u->key, u->bucket, u->owns, u->name, u->rule->names[u->checked].rights)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: the S3 key %s lacks this right on %s/%s", u->key.name,
                  u->bucket, u->name);
-    } else if (rc != 0 || !s3_bucket_is_visible(b)) {
+    } else if (rc != 0 || !s3_bucket_is_visible(bucket)) {
         web_fail(r, SHOAL_ERR_NO_BUCKET, "there is no bucket %s", u->bucket);
     } else {
-        const char *rows = http_arena_printf(&r->arena, S3_BUCKET_ROW_FORMAT, u->bucket, b->record.created_ms, "");
+        const char *rows = http_arena_printf(&r->arena, S3_BUCKET_ROW_FORMAT, u->bucket, bucket->record.created_ms, "");
         web_follow(r, shoal_kv_list(r->shoal, S3_CONFIG_SPACE, rows, NULL), settings_arrived);
     }
 }
@@ -300,15 +318,15 @@ static void select_version(struct web_request *r, const struct shoal_file *file)
 }
 
 static void object_arrived(struct web_request *r) {
-    const struct shoal_file *f;
-    const int rc = shoal_file_info(r->op, &f);
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(r->op, &file);
     if (rc == SHOAL_ERR_NO_BUCKET) { /* The bucket has files, but no record. */
         web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such file or version");
-    } else if (rc == 0 && f->has_customer_key) {
+    } else if (rc == 0 && file->has_customer_key) {
         web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
     } else if (web_has_result(r, rc)) {
         if (json_object_get(r->parameters, "version")) { /* It may be an alias, such as the `null` version. */
-            select_version(r, f);
+            select_version(r, file);
         }
         r->s3->next(r);
     }
@@ -326,11 +344,11 @@ static void check_object(struct web_request *r) {
 
 /* An undo without a version gets the latest old one as its parameter, so that no concurrent change selects another. */
 static void versions_arrived(struct web_request *r) {
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     int rc;
-    while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->key, r->s3->name) == 0) {
-        if (f->is_old && !f->is_marker) {
-            select_version(r, f);
+    while ((rc = shoal_file_next(r->op, &file)) == 0 && strcmp(file->key, r->s3->name) == 0) {
+        if (file->is_old && !file->is_marker) {
+            select_version(r, file);
             check_object(r);
             return;
         }
@@ -368,7 +386,9 @@ static void check_next_name(struct web_request *r) {
         names_checked(r);
         return;
     }
-    const char *name = web_text(r, u->rule->names[u->checked].parameter, ""), *slash = strchr(name, '/');
+
+    const char *name = web_text(r, u->rule->names[u->checked].parameter, "");
+    const char *slash = strchr(name, '/');
     if (slash) {
         u->bucket = http_arena_copy(&r->arena, name, (size_t)(slash - name));
         u->name = slash + 1;
@@ -379,6 +399,7 @@ static void check_next_name(struct web_request *r) {
     if (u->bucket[0] == '\0') {
         web_fail(r, SHOAL_ERR_INVALID, "a name begins with its bucket");
     }
+
     /* A file system renames a directory with all its files, whatever the rights on those are. */
     if (u->rule->effect == EFFECT_MOVES && u->name[0] != '\0' && u->name[strlen(u->name) - 1] == '/') {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: an S3 key moves a folder file by file");

@@ -1,3 +1,4 @@
+/* Collects the metrics of all nodes. Concurrent requests share one scrape. */
 #include "cli/gateways/web/scraper.h"
 
 #include <stdlib.h>
@@ -39,7 +40,12 @@ struct web_scraper {
 };
 
 static void scrape_release(struct web_scrape *scrape) {
-    if (scrape && --scrape->references == 0) {
+    if (!scrape) {
+        return;
+    }
+    CHECK(scrape->references > 0);
+    scrape->references--;
+    if (scrape->references == 0) {
         free(scrape->text);
         free(scrape);
     }
@@ -54,6 +60,7 @@ static void end_scrape(struct web_scraper *s) {
     if (s->exposition) {
         web_exposition_print(s->exposition, s->swarm, out);
     }
+
     CHECK(fclose(out) == 0);
     scrape_release(s->last);
     s->last = scrape;
@@ -89,6 +96,7 @@ static void metrics_arrived(struct shoal_op *op, void *ctx) {
     if (rc == SHOAL_PENDING) {
         return;
     }
+
     if (rc == 0) {
         web_exposition_add(s->exposition, slot->node, text);
     }
@@ -110,6 +118,7 @@ static void status_arrived(struct shoal_op *op, void *ctx) {
     if (rc == SHOAL_PENDING) {
         return;
     }
+
     s->next = 0;
     if (rc == 0) {
         s->exposition = web_exposition_new();

@@ -1,3 +1,4 @@
+/* Starts the dashboard, runs its event loop, and lets requests finish before it stops. */
 #include "cli/gateways/web/server.h"
 
 #include <signal.h>
@@ -50,7 +51,8 @@ static void stop_requested(uv_signal_t *handle, int signal) {
 
 static void announce(const struct web_server *w, bool tls) {
     const char *address = http_server_address(w->http);
-    if (!tls && !http_starts_with(address, "127.") && !http_starts_with(address, "[::1]")) {
+    const bool is_loopback = http_starts_with(address, "127.") || http_starts_with(address, "[::1]");
+    if (!tls && !is_loopback) {
         cli_error("warning: logins and files cross the network unencrypted; use --cert and --key, or a proxy with TLS");
     }
     printf("ready: %s://%s\n", tls ? "https" : "http", address);
@@ -65,7 +67,8 @@ static void serve(struct web_server *w, const struct web_options *options) {
     service->handles = web_handles_open(options->swarm, &w->loop);
     service->monitor = web_monitor_open(service->shoal, &w->loop);
     service->scraper = web_scraper_new(service->shoal);
-    CHECK(uv_signal_init(&w->loop, &w->interrupt) == 0 && uv_signal_init(&w->loop, &w->terminate) == 0);
+    CHECK(uv_signal_init(&w->loop, &w->interrupt) == 0);
+    CHECK(uv_signal_init(&w->loop, &w->terminate) == 0);
     CHECK(uv_timer_init(&w->loop, &w->timer) == 0);
     w->interrupt.data = w->terminate.data = w->timer.data = w;
     CHECK(uv_signal_start(&w->interrupt, stop_requested, SIGINT) == 0);
@@ -89,10 +92,12 @@ static void serve(struct web_server *w, const struct web_options *options) {
 /* Reads the swarm's clock, which dates the login links. This also shows that the node is recent enough, and that the
  * handle has admin access, on which the logins of local users rely. Returns an exit code. */
 static int check_node(struct web_service *service) {
-    struct shoal *s = service->shoal;
-    const struct shoal_attestation *a;
+    struct shoal *shoal = service->shoal;
+    const struct shoal_attestation *attestation;
     const struct shoal_client *self;
-    struct shoal_op *rights = shoal_rights(s), *attest = shoal_attest(s, "web start", 1);
+    struct shoal_op *rights = shoal_rights(shoal);
+    struct shoal_op *attest = shoal_attest(shoal, "web start", 1);
+
     int exit_code = cli_report(rights, shoal_rights_result(rights, &self));
     if (exit_code != CLI_DONE) {
         goto done;
@@ -105,12 +110,14 @@ static int check_node(struct web_service *service) {
         exit_code = CLI_FAILED;
         goto done;
     }
-    exit_code = cli_report(attest, shoal_attestation_result(attest, &a));
+
+    exit_code = cli_report(attest, shoal_attestation_result(attest, &attestation));
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    service->started_ms = a->issued_ms;
-    service->own_node = shoal_is_remote(s) ? 0 : a->signer;
+    service->started_ms = attestation->issued_ms;
+    service->own_node = shoal_is_remote(shoal) ? 0 : attestation->signer;
+
 done:
     shoal_op_free(rights);
     shoal_op_free(attest);
@@ -141,12 +148,14 @@ int web_server_run(struct shoal *shoal, const struct web_options *options) {
         shoal_close(shoal);
         return CLI_FAILED;
     }
+
     (void)signal(SIGPIPE, SIG_IGN);
     heap_reuse_buffers(HEAP_KEPT_MIB);
     int exit_code = check_node(&w.service);
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     exit_code = cli_report_last(shoal_attach_uv(shoal, &w.loop));
     if (exit_code != CLI_DONE) {
         goto done;
@@ -156,6 +165,7 @@ int web_server_run(struct shoal *shoal, const struct web_options *options) {
         goto done;
     }
     serve(&w, options);
+
 done:
     shoal_close(shoal);
     (void)uv_run(&w.loop, UV_RUN_DEFAULT);

@@ -1,3 +1,4 @@
+/* The sessions that this dashboard knows, and the login links that they have used up. */
 #include "cli/gateways/web/sessions.h"
 
 #include <stdlib.h>
@@ -19,14 +20,15 @@ struct web_sessions {
 };
 
 static struct digest digest_of_text(const char *text) {
-    struct digest d;
-    digest_of(text, strlen(text), &d);
-    return d;
+    struct digest digest;
+    digest_of(text, strlen(text), &digest);
+    return digest;
 }
 
 bool web_secrets_equal(const char *a, const char *b) {
-    const struct digest x = digest_of_text(a), y = digest_of_text(b);
-    return digest_equal(&x, &y);
+    const struct digest of_a = digest_of_text(a);
+    const struct digest of_b = digest_of_text(b);
+    return digest_equal(&of_a, &of_b);
 }
 
 struct web_sessions *web_sessions_new(void) {
@@ -39,12 +41,12 @@ void web_sessions_free(struct web_sessions *all) {
     free(all);
 }
 
-static bool is_live(const struct web_slot *s, uint64_t now_ms) {
-    return !s->ended && now_ms < s->session.expires_ms;
+static bool is_live(const struct web_slot *slot, uint64_t now_ms) {
+    return !slot->ended && now_ms < slot->session.expires_ms;
 }
 
-static bool is_recent(const struct web_slot *s, uint64_t now_ms) {
-    return now_ms < s->session.started_ms + WEB_REMEMBER_MS;
+static bool is_recent(const struct web_slot *slot, uint64_t now_ms) {
+    return now_ms < slot->session.started_ms + WEB_REMEMBER_MS;
 }
 
 /* Frees the slots that are no longer needed, and one of this subject's if it has its share. Returns whether the subject
@@ -52,16 +54,19 @@ static bool is_recent(const struct web_slot *s, uint64_t now_ms) {
 static bool free_slot(struct web_sessions *all, const char *subject, uint64_t now_ms) {
     size_t kept = 0, own = 0;
     for (size_t i = 0; i < all->count; i++) {
-        const struct web_slot *s = &all->slots[i];
-        own += strcmp(s->session.subject, subject) == 0 && (is_live(s, now_ms) || is_recent(s, now_ms));
+        const struct web_slot *slot = &all->slots[i];
+        if (strcmp(slot->session.subject, subject) == 0 && (is_live(slot, now_ms) || is_recent(slot, now_ms))) {
+            own++;
+        }
     }
+
     for (size_t i = 0; i < all->count; i++) {
-        const struct web_slot *s = &all->slots[i];
-        const bool yields = own == WEB_SESSIONS_PER_CLIENT && strcmp(s->session.subject, subject) == 0;
-        if (is_recent(s, now_ms) || (is_live(s, now_ms) && !yields)) {
-            all->slots[kept++] = *s;
-        } else {
-            own -= yields && is_live(s, now_ms);
+        const struct web_slot *slot = &all->slots[i];
+        const bool yields = own == WEB_SESSIONS_PER_CLIENT && strcmp(slot->session.subject, subject) == 0;
+        if (is_recent(slot, now_ms) || (is_live(slot, now_ms) && !yields)) {
+            all->slots[kept++] = *slot;
+        } else if (yields && is_live(slot, now_ms)) {
+            own--;
         }
     }
     all->count = kept;
@@ -73,10 +78,10 @@ int web_session_add(struct web_sessions *all, const struct web_session *session,
     struct digest id = {0};
     if (link) {
         id = digest_of_text(link);
-    }
-    for (size_t i = 0; link && i < all->count; i++) {
-        if (digest_equal(&all->slots[i].link, &id)) {
-            return SHOAL_ERR_USED_UP;
+        for (size_t i = 0; i < all->count; i++) {
+            if (digest_equal(&all->slots[i].link, &id)) {
+                return SHOAL_ERR_USED_UP;
+            }
         }
     }
     if (!free_slot(all, session->subject, now_ms)) {
@@ -97,16 +102,16 @@ static struct web_slot *slot_of(struct web_sessions *all, const char *cookie) {
 }
 
 struct web_session *web_session_find(struct web_sessions *all, const char *cookie, uint64_t now_ms) {
-    struct web_slot *s = slot_of(all, cookie);
-    if (!s || !is_live(s, now_ms)) {
+    struct web_slot *slot = slot_of(all, cookie);
+    if (!slot || !is_live(slot, now_ms)) {
         return NULL;
     }
-    return &s->session;
+    return &slot->session;
 }
 
 void web_session_end(struct web_sessions *all, const char *cookie) {
-    struct web_slot *s = slot_of(all, cookie);
-    if (s) {
-        s->ended = true;
+    struct web_slot *slot = slot_of(all, cookie);
+    if (slot) {
+        slot->ended = true;
     }
 }

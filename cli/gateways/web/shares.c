@@ -69,17 +69,19 @@ static bool may_share(struct web_request *r, const char *name) {
     if (!strchr(name, '/')) {
         full_name = http_arena_printf(&r->arena, "default/%s", name);
     }
-    bool may = r->user->access >= SHOAL_ACCESS_WRITE;
     for (size_t i = 0; i < r->user->write_prefix_count; i++) {
-        may = may || http_starts_with(full_name, r->user->write_prefixes[i]);
+        if (http_starts_with(full_name, r->user->write_prefixes[i])) {
+            return true;
+        }
     }
-    return may;
+    return r->user->access >= SHOAL_ACCESS_WRITE;
 }
 
 /* ---- creating --------------------------------------------------------------------------------------------------- */
 
 static void share_recorded(struct web_request *r) {
-    if (web_has_result(r, shoal_wait(r->op))) {
+    const int rc = shoal_wait(r->op);
+    if (web_has_result(r, rc)) {
         put_link(r, r->state);
         web_send(r);
     }
@@ -87,18 +89,23 @@ static void share_recorded(struct web_request *r) {
 
 static void file_found(struct web_request *r) {
     struct web_share *s = r->state;
-    const struct shoal_file *f;
-    if (web_has_result(r, shoal_file_info(r->op, &f)) && web_check_no_sse(r, f)) {
-        const uint64_t now_ms = sys_wall_ms();
-        s->version = web_version_text(r, &f->version);
-        s->returns = web_returns_of(f);
-        s->code = web_code_new(r, now_ms + s->lifetime_ms);
-        web_record_add(r, WEB_SHARES_SPACE, s->code,
-                       json_pack("{sssssIsssssI}", "name", s->name, "version", s->version, "returns",
-                                 (json_int_t)s->returns, "subject", r->subject, "created_by", r->user->name,
-                                 "created_ms", (json_int_t)now_ms),
-                       share_recorded);
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(r->op, &file);
+    if (!web_has_result(r, rc)) {
+        return;
     }
+    if (!web_check_no_sse(r, file)) {
+        return;
+    }
+
+    const uint64_t now_ms = sys_wall_ms();
+    s->version = web_version_text(r, &file->version);
+    s->returns = web_returns_of(file);
+    s->code = web_code_new(r, now_ms + s->lifetime_ms);
+    json_t *record =
+        json_pack("{sssssIsssssI}", "name", s->name, "version", s->version, "returns", (json_int_t)s->returns,
+                  "subject", r->subject, "created_by", r->user->name, "created_ms", (json_int_t)now_ms);
+    web_record_add(r, WEB_SHARES_SPACE, s->code, record, share_recorded);
 }
 
 static void count_links(struct web_request *r) {
@@ -107,8 +114,11 @@ static void count_links(struct web_request *r) {
     int rc;
     while ((rc = shoal_key_next(r->op, &record)) == 0) {
         const char *subject = web_record_text(r, record, "subject");
-        s->others += subject && strcmp(subject, r->subject) == 0;
+        if (subject && strcmp(subject, r->subject) == 0) {
+            s->others++;
+        }
     }
+
     if (s->others >= SHARES_PER_SUBJECT) {
         web_fail(r, SHOAL_ERR_REFUSED, "%s has reached the limit of %d share links; revoke one first", r->user->name,
                  SHARES_PER_SUBJECT);
@@ -134,8 +144,10 @@ void web_route_share(struct web_request *r) {
 /* Returns false for another user's link, unless the user is an admin. */
 static bool read_visible_record(struct web_request *r, const struct shoal_key *record, struct web_share *out) {
     const char *subject;
-    return read_record(r, record, out, &subject) &&
-           (r->user->access == SHOAL_ACCESS_ADMIN || strcmp(subject, r->subject) == 0);
+    if (!read_record(r, record, out, &subject)) {
+        return false;
+    }
+    return r->user->access == SHOAL_ACCESS_ADMIN || strcmp(subject, r->subject) == 0;
 }
 
 struct web_share_page {
@@ -144,13 +156,14 @@ struct web_share_page {
 };
 
 static void records_arrived(struct web_request *r) {
-    struct web_share_page *p = r->state;
+    struct web_share_page *page = r->state;
     const struct shoal_key *record;
     struct web_share s;
     int rc;
-    while ((rc = shoal_key_next(r->op, &record)) == 0 && json_count(&r->json) < p->limit) {
-        if (strcmp(record->key, p->last) != 0 && read_visible_record(r, record, &s)) {
-            p->last = http_arena_printf(&r->arena, "%s", s.code);
+
+    while ((rc = shoal_key_next(r->op, &record)) == 0 && json_count(&r->json) < page->limit) {
+        if (strcmp(record->key, page->last) != 0 && read_visible_record(r, record, &s)) {
+            page->last = http_arena_printf(&r->arena, "%s", s.code);
             json_open_object(&r->json, NULL);
             put_link(r, &s);
             JSON_PUT(&r->json, json_text("name", s.name), json_text("version", s.version),
@@ -159,24 +172,25 @@ static void records_arrived(struct web_request *r) {
             json_close(&r->json);
         }
     }
+
     if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
         json_close(&r->json);
-        WEB_SEND(r, json_text("next", rc == 0 ? p->last : NULL));
+        WEB_SEND(r, json_text("next", rc == 0 ? page->last : NULL));
     }
 }
 
 void web_route_shares(struct web_request *r) {
-    struct web_share_page *p = web_new_state(r, sizeof(*p));
+    struct web_share_page *page = web_new_state(r, sizeof(*page));
     const char *now = code_of_now(r);
     const char *after = web_text(r, "after", "");
-    p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
-    p->last = strcmp(after, now) > 0 ? after : now;
+    page->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
+    page->last = strcmp(after, now) > 0 ? after : now;
     if (after[0] != '\0' && web_code_expiry(after) == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "after: expected the 'next' of an earlier response");
     }
     if (!r->over) {
         json_open_array(&r->json, "shares");
-        list_records(r, p->last, records_arrived);
+        list_records(r, page->last, records_arrived);
     }
 }
 
@@ -233,14 +247,15 @@ static void used_record_found(struct web_request *r) {
 }
 
 static void attestation_verified(struct web_request *r) {
-    const struct shoal_attestation *a;
-    const int rc = shoal_attestation_result(r->op, &a);
+    const struct shoal_attestation *attestation;
+    const int rc = shoal_attestation_result(r->op, &attestation);
+    const bool lasts_too_long = rc == 0 && attestation->expires_ms - attestation->issued_ms > SHARE_MAX_MS;
     if (rc == SHOAL_ERR_EXPIRED) {
         refuse_link(r, "has expired");
-    } else if (rc == SHOAL_ERR_INVALID || (rc == 0 && a->expires_ms - a->issued_ms > SHARE_MAX_MS)) {
+    } else if (rc == SHOAL_ERR_INVALID || lasts_too_long) {
         refuse_link(r, "is invalid");
     } else if (web_has_result(r, rc)) {
-        web_become(r, a->client_key, creator_identified);
+        web_become(r, attestation->client_key, creator_identified);
     }
 }
 
@@ -255,6 +270,7 @@ void web_route_shared_file(struct web_request *r) {
     if (r->over) {
         return;
     }
+
     if (expires_ms == 0) {
         web_follow(r, shoal_verify(r->service->shoal, purpose_of(r, s), s->code), attestation_verified);
     } else if (expires_ms <= sys_wall_ms()) {

@@ -1,3 +1,4 @@
+/* Lists the spaces with certain prefixes, and visits them one at a time in the order of their names. */
 #include "cli/gateways/web/space_walk.h"
 
 #include <stdlib.h>
@@ -18,7 +19,11 @@ void web_walk_continue(struct web_request *r) {
         w->current = &w->spaces[w->next++];
         memset(w->counts, 0, sizeof(w->counts));
         const bool repeats = w->kind->merges && previous && strcmp(previous->name, w->current->name) == 0;
-        if (!repeats && w->kind->visit(r, w->current)) {
+        if (repeats) {
+            continue;
+        }
+        const bool is_pending = w->kind->visit(r, w->current);
+        if (is_pending) {
             return;
         }
     }
@@ -33,9 +38,13 @@ static void keep_space(struct web_request *r, const struct shoal_space *space) {
     while (prefixes[kind] && !http_starts_with(space->name, prefixes[kind])) {
         kind++;
     }
-    if (!prefixes[kind] || strcmp(space->name, prefixes[kind]) == 0 || (w->kind->skips_empty && space->keys == 0)) {
+    if (!prefixes[kind] || strcmp(space->name, prefixes[kind]) == 0) {
         return;
     }
+    if (w->kind->skips_empty && space->keys == 0) {
+        return;
+    }
+
     w->more = w->count == w->kind->limit;
     if (!w->more) {
         struct web_walked_space *kept = &w->spaces[w->count++];

@@ -41,22 +41,25 @@ static size_t write_body(struct web_request *r, const uint8_t *bytes, size_t siz
     const struct web_upload *u = r->state;
     size_t written = 0;
     if (u->failure == 0) {
-        (void)note_result(r, shoal_write(r->op, bytes, size, &written));
+        const int rc = shoal_write(r->op, bytes, size, &written);
+        (void)note_result(r, rc);
     }
     return u->failure == 0 ? written : size;
 }
 
 static void finish_upload(struct web_request *r) {
     struct web_upload *u = r->state;
-    const struct shoal_file *f;
+    const struct shoal_file *file;
+
     u->received = true;
     if (!u->ended && u->failure == 0) {
-        u->ended = note_result(r, shoal_write_end(r->op));
+        const int rc = shoal_write_end(r->op);
+        u->ended = note_result(r, rc);
     }
-    if (u->ended && note_result(r, shoal_file_info(r->op, &f))) {
-        http_add_header(r->http, "ETag", web_etag(r, &f->version));
-        WEB_SEND(r, json_text("name", u->name), json_uint("size", f->size),
-                 json_text("version", web_version_text(r, &f->version)));
+    if (u->ended && note_result(r, shoal_file_info(r->op, &file))) {
+        http_add_header(r->http, "ETag", web_etag(r, &file->version));
+        WEB_SEND(r, json_text("name", u->name), json_uint("size", file->size),
+                 json_text("version", web_version_text(r, &file->version)));
     } else if (u->failure != 0) {
         web_fail(r, u->failure, "%s", u->message);
     }
@@ -93,7 +96,9 @@ static void probe(struct web_request *r) {
         web_fail(r, u->failure, "%s", u->message);
         return;
     }
-    if (u->probes++ < PROBES) {
+
+    if (u->probes < PROBES) {
+        u->probes++;
         u->probe = shoal_op_notify(shoal_op_set_timeout(shoal_bucket_list(r->shoal, bucket), PROBE_TIMEOUT_MS),
                                    probe_returned, r);
     }
@@ -112,23 +117,29 @@ static void probe_returned(struct shoal_op *op, void *ctx) {
 /* Clients send these two types when they know none. */
 static const char *content_type(struct web_request *r) {
     const char *type = web_header(r, "Content-Type");
-    const bool known = type && type[0] != '\0' && strlen(type) <= TYPE_MAX && http_is_utf8(type, strlen(type)) &&
-                       strcmp(type, "application/octet-stream") != 0 &&
-                       strcmp(type, "application/x-www-form-urlencoded") != 0;
-    return known ? type : NULL;
+    if (!type || type[0] == '\0') {
+        return NULL;
+    }
+    if (strlen(type) > TYPE_MAX || !http_is_utf8(type, strlen(type))) {
+        return NULL;
+    }
+    const bool is_default =
+        strcmp(type, "application/octet-stream") == 0 || strcmp(type, "application/x-www-form-urlencoded") == 0;
+    return is_default ? NULL : type;
 }
 
 static void start_upload(struct web_request *r) {
     const struct web_upload *u = r->state;
     const struct shoal_meta type = {"content-type", content_type(r)};
     struct shoal_change_options options = r->condition;
+
     if (u->if_absent) {
         options = (struct shoal_change_options){.size = sizeof(options), .if_absent = true};
     }
     options.expected_size = r->http->body_size == HTTP_SIZE_UNKNOWN ? 0 : r->http->body_size;
     options.rewindable = true;
     options.meta = type.value ? &type : NULL;
-    options.meta_count = type.value != NULL;
+    options.meta_count = type.value ? 1 : 0;
     r->sink = write_body;
     r->body_ended = finish_upload;
     shoal_protect_sse(r->shoal, true);

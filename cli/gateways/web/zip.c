@@ -18,6 +18,7 @@
 #define REPORT_MAX ((size_t)1 << 20)
 #define REPORT_NAME "FILES-LEFT-OUT.txt"
 #define WINDOW_BYTES (2 << 20)
+#define NS_PER_MS 1000000
 
 struct web_zip {
     const char *prefix;
@@ -47,7 +48,8 @@ static void release_zip(struct web_request *r) {
 static void make_path(const char *key, char *out) {
     do {
         const size_t size = strcspn(key, "/\\");
-        if (size == strspn(key, ".") && size <= 2) {
+        const bool is_empty_or_dots = size == strspn(key, ".") && size <= 2;
+        if (is_empty_or_dots) {
             *out++ = '_';
         }
         memcpy(out, key, size);
@@ -96,10 +98,11 @@ static int open_file(struct web_request *r, struct web_zip *z, const struct shoa
     if (z->files > ZIP_FILES_MAX || z->path_bytes > ZIP_PATH_BYTES_MAX) {
         return SHOAL_ERR_TOO_LARGE;
     }
+
     (void)snprintf(z->name, sizeof(z->name), "%s", file->name);
     z->size = file->size;
     if (file->attributes.mode != 0) {
-        z->modified_ms = file->attributes.mtime_ns / 1000000;
+        z->modified_ms = file->attributes.mtime_ns / NS_PER_MS;
     } else {
         z->modified_ms = file->modified_ms;
     }
@@ -109,6 +112,7 @@ static int open_file(struct web_request *r, struct web_zip *z, const struct shoa
         }
         return 0;
     }
+
     z->has_header = false;
     z->get =
         shoal_op_notify(shoal_get(r->shoal, z->name,
@@ -121,22 +125,25 @@ static int open_file(struct web_request *r, struct web_zip *z, const struct shoa
 static int take_entry(struct web_request *r, struct web_zip *z) {
     const char *selected = z->only[z->only_index];
     const bool is_folder = selected[0] == '\0' || selected[strlen(selected) - 1] == '/';
-    const struct shoal_file *f;
-    const int rc = shoal_file_next(r->op, &f);
+    const struct shoal_file *file;
+    const int rc = shoal_file_next(r->op, &file);
     const char *relative = "";
+
     if (rc == 0) {
-        relative = f->key + strlen(strchr(z->prefix, '/') + 1);
+        relative = file->key + strlen(strchr(z->prefix, '/') + 1);
     }
     if (rc == 0 && (is_folder || strcmp(relative, selected) == 0)) {
-        if (relative[0] != '\0' && web_s3_may_list(r, f)) {
-            return open_file(r, z, f, relative);
+        if (relative[0] != '\0' && web_s3_may_list(r, file)) {
+            return open_file(r, z, file, relative);
         }
         return 0;
     }
     if (rc != 0 && rc != SHOAL_DONE) {
         return rc;
     }
-    if (++z->only_index == z->only_count) {
+
+    z->only_index++;
+    if (z->only_index == z->only_count) {
         return finish(z);
     }
     list_selection(r, z);
@@ -147,9 +154,13 @@ static int take_content(struct web_zip *z) {
     const uint8_t *bytes = NULL;
     size_t size = 0;
     int rc = shoal_read(z->get, &bytes, &size);
-    if (rc == SHOAL_PENDING || (rc < 0 && (z->has_header || shoal_status_is_transient(rc)))) {
+    if (rc == SHOAL_PENDING) {
         return rc;
     }
+    if (rc < 0 && (z->has_header || shoal_status_is_transient(rc))) {
+        return rc;
+    }
+
     if (rc < 0) {
         char line[2 * SHOAL_NAME_MAX];
         (void)snprintf(line, sizeof(line), "%s: %s\n", z->name, shoal_op_error(z->get));
@@ -162,6 +173,7 @@ static int take_content(struct web_zip *z) {
             return SHOAL_ERR_IO;
         }
     }
+
     z->has_header = true;
     if (rc != 0) {
         shoal_op_free(z->get);
@@ -207,6 +219,7 @@ static ssize_t fill_zip(struct web_request *r, uint8_t *out, size_t size) {
 static void zip_progressed(struct web_request *r) {
     struct web_zip *z = r->state;
     int rc = SHOAL_PENDING;
+
     if (!r->over) {
         rc = produce(r, z);
     }
@@ -228,6 +241,7 @@ static void zip_progressed(struct web_request *r) {
 void web_route_zip(struct web_request *r) {
     static const char *const everything[] = {""};
     struct web_zip *z = web_new_state(r, sizeof(*z));
+
     buf_init(&z->output, OUTPUT_MAX);
     buf_init(&z->report, REPORT_MAX);
     r->release = release_zip;

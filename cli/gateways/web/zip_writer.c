@@ -1,3 +1,4 @@
+/* Writes an uncompressed zip file with libarchive, which is loaded at run time. */
 #include "cli/gateways/web/zip_writer.h"
 
 #include <archive.h>
@@ -50,6 +51,7 @@ struct zip_writer *zip_writer_open(struct buf *out) {
         free(z);
         return NULL;
     }
+
     z->archive = z->write_new();
     CHECK(z->archive);
     CHECK(z->write_set_format_zip(z->archive) == ARCHIVE_OK);
@@ -84,7 +86,10 @@ bool zip_writer_begin(struct zip_writer *z, const char *path, uint64_t size, uin
 }
 
 bool zip_writer_add(struct zip_writer *z, const void *bytes, size_t size) {
-    return size == 0 || z->write_data(z->archive, bytes, size) == (la_ssize_t)size;
+    if (size == 0) {
+        return true;
+    }
+    return z->write_data(z->archive, bytes, size) == (la_ssize_t)size;
 }
 
 bool zip_writer_finish(struct zip_writer *z) {
