@@ -126,7 +126,7 @@ int snapshot_read_time(const struct cli_value *value) {
 
 struct snapshot_version {
     struct shoal_file entry;
-    char *name; /* owned; the entry points to it */
+    char *name; /* owned, with the summary behind it; the entry points to both */
 };
 
 struct snapshot {
@@ -153,6 +153,29 @@ static void finish_name(struct snapshot *s) {
     s->reaches_back = false;
 }
 
+/* The copy outlives the listing, so it keeps no pointer into it. */
+static struct snapshot_version copy_version(const struct shoal_file *file) {
+    const size_t name_size = strlen(file->name) + 1;
+    const size_t summary_size = file->system.summary_size;
+    char *name = malloc(name_size + summary_size);
+    CHECK(name);
+    uint8_t *summary = (uint8_t *)name + name_size;
+    memcpy(name, file->name, name_size);
+    if (summary_size > 0) {
+        memcpy(summary, file->system.summary, summary_size);
+    }
+
+    struct shoal_file entry = *file;
+    entry.name = name;
+    entry.key = NULL;
+    entry.is_old = false;
+    entry.meta = NULL;
+    entry.meta_count = 0;
+    entry.system = (struct shoal_system){.summary = summary, .summary_size = summary_size};
+    entry.attributes = (struct shoal_attributes){.mode = file->attributes.mode, .mtime_ns = file->attributes.mtime_ns};
+    return (struct snapshot_version){.entry = entry, .name = name};
+}
+
 static bool collect(void *ctx, const struct shoal_file *file) {
     struct snapshot *s = ctx;
     if (shoal_compare_names(file->name, s->name) != 0) {
@@ -174,14 +197,7 @@ static bool collect(void *ctx, const struct shoal_file *file) {
         CHECK(s->versions);
     }
 
-    struct snapshot_version *copy = &s->versions[s->count++];
-    *copy = (struct snapshot_version){.entry = *file, .name = strdup(file->name)};
-    CHECK(copy->name);
-    copy->entry.name = copy->name;
-    copy->entry.is_old = false;
-    copy->entry.meta_count = 0;
-    copy->entry.attributes =
-        (struct shoal_attributes){.mode = file->attributes.mode, .mtime_ns = file->attributes.mtime_ns};
+    s->versions[s->count++] = copy_version(file);
     return true;
 }
 

@@ -18,3 +18,8 @@ check_swarm 1
 found 2 --arcs 2 --replicas 1
 expect 0 "a restore" shoal 2 restore "$work/backup-4"
 check_swarm 2
+
+# The listing has ended when --at uses the summaries of its objects. MALLOC_PERTURB_ overwrites freed memory.
+export SHOAL_S3_SSE_KEYS_FILE="$work/sse.keys" MALLOC_PERTURB_=85 GLIBC_TUNABLES=glibc.malloc.tcache_count=0
+expect 0 "an encrypted folder at a time" shoal 1 get -r --at now required/ "$work/at"
+[ "$(cat "$work/at/file")" = secret ] || fail "the object of that time differs"
