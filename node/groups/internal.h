@@ -271,6 +271,7 @@ struct replica {
     uint8_t missing; /* An enum raft_missing. Unless RAFT_INTACT, the state is neither updated nor served. */
     uint8_t corrupt; /* 1 + the enum corruption_kind that was reported, or 0. */
     bool needs_reconcile, announced; /* Membership in the lists of struct groups. */
+    uint32_t refusers;               /* The followers that had no space for a snapshot, as a set of refuser_bit. */
     struct replica_list *apply_list; /* apply.now or apply.later of struct groups, or NULL. */
 
     bool led_elsewhere;       /* Since the replica became passive, another node has claimed to lead the group. */
@@ -313,6 +314,12 @@ struct replica {
     uint64_t removal_notice_ms; /* Time of the last removal notice to a replica that still requests votes. */
     TAILQ_ENTRY(replica) apply_link, reconcile_link, announce_link;
 };
+
+/* A group numbers its replicas in sequence, so two followers rarely share a bit. A put may then be refused needlessly.
+ */
+static inline uint32_t refuser_bit(uint64_t replica) {
+    return UINT32_C(1) << (replica % 32);
+}
 
 /* An idle group costs at most 2 KiB: its struct replica, its Raft core (tests/unit/test_raft_memory.c), its route, and
  * its slots in the arrays of struct groups. */

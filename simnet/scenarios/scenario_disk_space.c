@@ -596,10 +596,15 @@ void scenario_full_lagging(struct script *s) {
     sim_disk_fill(fixture_host(d, leader), 100 * MIB); /* It has no space for a backlog. */
     fixture_run_for(d, 3 * SOON_MS);
     sim_disk_fill(fixture_host(d, lagging), 96 * MIB + MIB / 2);
+    fixture_crash(d, full, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 1000);
+    int rc = fixture_put(d, leader, "a", SMALL);
+    script_expect(s, rc == ERR_NO_SPACE, "a put that needs the lagging follower returns %s", err_name(rc));
+
+    fixture_start(d, full);
     sim_disk_fill(fixture_host(d, full), NO_LOGS);
     fixture_run_for(d, 2000);
-
-    const int rc = fixture_put(d, leader, "a", SMALL);
+    rc = fixture_put(d, leader, "a", SMALL);
     script_expect(s, rc == ERR_NO_SPACE, "a put that only a reserve can hold returns %s", err_name(rc));
     script_expect(s, remove_one(d, leader, name) == 0, "nothing can be removed from full disks");
     fill_all(d, SIM_DISK_EMPTY);

@@ -74,6 +74,7 @@ static void finish(struct snapshot_out *s, bool ok) {
     if (r && r->id == s->from && !s->overtaken) {
         if (ok) {
             r->refusals = 0;
+            r->refusers &= ~refuser_bit(s->to);
         }
         struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT_SENT, .sent = {.replica = s->to, .index = s->index, .ok = ok}};
         (void)replica_step(r, &ev);
@@ -136,6 +137,7 @@ static void pause_after_refusal(struct snapshot_out *s) {
     release_slot(s);
     s->resume_ms = now_of(s) + ((uint64_t)GROUPS_TRANSFER_RETRY_MS << r->refusals);
     resume_in(s, (uint64_t)GROUPS_TRANSFER_RETRY_MS << busy_refusals(r), refusal_fire);
+    r->refusers |= refuser_bit(s->to);
     if (r->refusals < REFUSALS_MAX) {
         r->refusals++;
     }

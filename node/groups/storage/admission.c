@@ -49,7 +49,7 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
 /* Such a follower may report free space, but it has too little to catch up. */
 static bool snapshot_was_refused(const struct replica *r, uint64_t follower) {
     struct raft_status status;
-    if (r->refusals == 0) {
+    if (!(r->refusers & refuser_bit(follower))) {
         return false;
     }
     raft_status(r->raft, &status);
@@ -71,9 +71,10 @@ static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_leve
         if (!is_reachable(g, node)) {
             continue;
         }
-        if (admission_level_of(g, node) >= level) {
+        const bool cannot_catch_up = level != DISK_LEVEL_NO_ENTRIES && snapshot_was_refused(r, config->replicas[i].id);
+        if (admission_level_of(g, node) >= level || cannot_catch_up) {
             full++;
-        } else if (level == DISK_LEVEL_NO_ENTRIES || !snapshot_was_refused(r, config->replicas[i].id)) {
+        } else {
             accepting++;
         }
     }
