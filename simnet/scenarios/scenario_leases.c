@@ -105,6 +105,33 @@ void scenario_lease_guessed(struct script *s) {
 }
 
 /*
+ * An isolated leader stamps an entry that never commits. The others restart, so their time lacks the idle period before
+ * that. When the old leader leads again, it must continue from their time.
+ */
+void scenario_lease_replaced_stamp(struct script *s) {
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    const uint32_t leader = leader_of(d);
+    const uint64_t lease = space_grant_wait(d, leader, SPACE, 50000);
+    fixture_run_for(d, 45000);
+    script_require(s, renew(d, leader, lease) == 0, "the lease is renewed");
+
+    fixture_isolate(d, leader, true);
+    (void)space_send_step(d, leader, SPACE, step_put("other", "1", 0));
+    for (uint32_t node = 1; node <= 3; node++) {
+        if (node != leader) {
+            fixture_crash(d, node, SIM_CRASH_PROCESS);
+            fixture_start(d, node);
+        }
+    }
+    fixture_run_for(d, 8000);
+    fixture_isolate(d, leader, false);
+    fixture_run_for(d, 35000);
+    script_require(s, leader_of(d) == leader, "the leadership returns");
+    script_expect(s, renew(d, leader, lease) == 0, "a lease expires by the stamp of a replaced entry");
+    fixture_end(d);
+}
+
+/*
  * An isolated leader decides to expire a lease, which is then renewed through the next leader. The old decision must
  * have no effect.
  */

@@ -154,6 +154,7 @@
     X(settled_early, "settled-early", "a put dies between its reference and its bytes")                                \
     X(lease_restarts, "lease-restarts", "a lease survives a restart of all nodes with an uncertain downtime")          \
     X(lease_guessed, "lease-guessed", "a lease survives such a restart and the loss of the next leader")               \
+    X(lease_replaced_stamp, "lease-replaced-stamp", "a leader returns after its last entry was replaced")              \
     X(lease_flapping, "lease-flapping", "repeated leader changes neither end a lease nor keep it alive")               \
     X(lease_ended_late, "lease-ended-late", "a deposed leader must not expire a lease")                                \
     X(lease_renewed_late, "lease-renewed-late", "a lease is renewed while its expiry is being committed")              \

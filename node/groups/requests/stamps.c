@@ -58,7 +58,11 @@ static void note_stamp(struct replica *r, struct machine_time at, bool timed) {
     if (at.stamp_ms == 0 && at.wall_ms == 0) {
         return;
     }
-    if (stamp_follows(t->last.stamp_ms, at.stamp_ms)) {
+    /* The last stamp may be that of an entry that a later leader has replaced, and that leader's time may be behind.
+     * Counting on from the replaced stamp would make the group's time jump when this replica leads, and end leases
+     * early. */
+    const bool replaces = at.stamp_ms < t->last.stamp_ms && at.stamp_ms >= r->applied_time.stamp_ms;
+    if (replaces || stamp_follows(t->last.stamp_ms, at.stamp_ms)) {
         t->last = at;
         t->timed = timed;
         t->at_ms = clock_now_ms(r->groups->params.clock);
@@ -81,20 +85,33 @@ void stamps_loaded(struct replica *r, struct machine_time applied) {
     dates_loaded(r->groups, r->time.last.wall_ms);
 }
 
-/* Stamps only rise, so the last appended command suffices. */
-void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
+/* Returns the last command among these entries of the log, or NULL. */
+static const struct raft_entry *last_command(const struct replica *r, uint64_t from, uint64_t to) {
     for (uint64_t i = to; i >= from; i--) {
         const struct raft_entry *entry = raft_entry_at(r->raft, i);
         if (entry && entry->kind == RAFT_ENTRY_COMMAND) {
-            note_stamp(r, entry_time(entry), true);
-            dates_appended(r->groups, r->time.last.wall_ms);
-            return;
+            return entry;
         }
+    }
+    return NULL;
+}
+
+/* Stamps only rise within a log, so the last appended command suffices. */
+void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
+    const struct raft_entry *entry = last_command(r, from, to);
+    if (entry) {
+        note_stamp(r, entry_time(entry), true);
+        dates_appended(r->groups, r->time.last.wall_ms);
     }
 }
 
+/* If the log has a command after the snapshot, that one has given the time. */
 void stamps_installed(struct replica *r, struct machine_time at) {
-    note_stamp(r, at, true);
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    if (!last_command(r, r->applied + 1, status.last)) {
+        note_stamp(r, at, true);
+    }
 }
 
 static uint64_t add_saturating(uint64_t a, uint64_t b) {
