@@ -32,6 +32,7 @@ static void turnover_step(struct plan_fault *f) {
         return;
     }
     fault_step_after(f, turnover_step, TURNOVER_STEP_US);
+    operator_note_epoch(&p->sim_operator, f->host);
     if (!operator_done(&p->sim_operator) || swarm_has_clones(p->swarm)) {
         return;
     }

@@ -224,15 +224,20 @@ void operator_replace(struct sim_operator *e, uint32_t number) {
     start(a);
 }
 
-void operator_rejoin(struct sim_operator *e, uint32_t number) {
-    struct operator_task *a = operator_task_of(e, number);
-    a->returning = swarm_node(e->swarm, number)->number;
-    a->waited = 0;
+void operator_note_epoch(struct sim_operator *e, uint32_t number) {
+    struct operator_task *a = &e->list[number - 1];
     for (uint32_t i = 0; i < e->swarm->count; i++) {
         const struct swarm_node *n = &e->swarm->nodes[i];
         uint64_t epoch = n->ready ? members_epoch(node_members(n->node)) : 0;
         a->epoch = epoch > a->epoch ? epoch : a->epoch;
     }
+}
+
+void operator_rejoin(struct sim_operator *e, uint32_t number) {
+    struct operator_task *a = operator_task_of(e, number);
+    a->returning = swarm_node(e->swarm, number)->number;
+    a->waited = 0;
+    operator_note_epoch(e, number);
     start(a);
 }
 

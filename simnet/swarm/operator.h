@@ -49,6 +49,8 @@ void operator_replace(struct sim_operator *e, uint32_t number);
 void operator_clone(struct sim_operator *e, uint32_t number, uint32_t of, const struct sim_copy *copy);
 /* The member has missed changes of the table. If it does not learn them by itself, it is restarted with a ticket. */
 void operator_rejoin(struct sim_operator *e, uint32_t number);
+/* Notes the table that the absent host must learn, because all others may be down when it returns. */
+void operator_note_epoch(struct sim_operator *e, uint32_t number);
 /* Returns whether the host is to join, and has not been admitted yet. */
 bool operator_joining(const struct sim_operator *e, uint32_t number);
 bool operator_done(const struct sim_operator *e);
