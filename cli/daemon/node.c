@@ -34,8 +34,10 @@
 #include "node/store/disk_budget.h"
 #include "node/store/store_report.h"
 #include "node/system/system.h"
+#include "node/system/resources.h"
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
+#include "crypto/minmax.h"
 
 #define READY_ID 6 /* bytes of an id in the ready line */
 #define NODE_LINE_MAX 512
@@ -50,6 +52,7 @@ struct host {
     struct settings_history history;
     char name[MEMBER_NAME_SIZE];
     struct identity identity;
+    struct sys_resources resources;
     struct uv_world world;
     struct disk *disk;
     struct node *node;
@@ -394,12 +397,26 @@ static void host_warn_if_remote(struct host *h, enum disk_env env) {
     }
 }
 
+#define CHUNKS_AT_ONCE_MIN 16 /* a disk needs a queue, however few cores there are */
+#define CHUNKS_PER_CORE 8
+#define MEMORY_PER_CHUNK ((uint64_t)64 << 20)
+#define WORK_THREADS_MIN 2 /* short work does not wait for long work */
+
+/* The number of chunks that the node reads at once, and that it buffers for uploads and for downloads. */
+static uint32_t chunks_at_once(const struct sys_resources *r) {
+    const uint64_t affordable = MIN((uint64_t)r->cores * CHUNKS_PER_CORE, r->memory_bytes / MEMORY_PER_CHUNK);
+    return (uint32_t)MIN(MAX(affordable, CHUNKS_AT_ONCE_MIN), UV_DISK_READ_THREADS_MAX);
+}
+
 static int host_open_disk(struct host *h) {
+    const unsigned work_threads = MAX(h->resources.cores, WORK_THREADS_MIN);
     h->capacity = disk_budget_capacity(h->allowed, uv_disk_total_bytes(h->dir.path));
     char reason[STORE_REPORT_TEXT] = "";
     enum disk_env failed = DISK_LOG;
     const struct uv_disk_options options = {.dir = h->dir.path,
                                             .capacity = h->allowed,
+                                            .read_threads = chunks_at_once(&h->resources),
+                                            .work_threads = MIN(work_threads, UV_DISK_WORK_THREADS_MAX),
                                             .may_grow = true,
                                             .reason = reason,
                                             .reason_size = sizeof(reason),
@@ -466,6 +483,7 @@ static int host_start_node(struct host *h) {
         .log = &h->log,
     };
     node_tuning_default(&params.tuning);
+    node_tuning_buffer(&params.tuning, chunks_at_once(&h->resources));
     params.tuning.chunks.hash_lanes = (uint32_t)digest_kernel_lanes();
     params.tuning.members.out_after_ms = h->options.out_after_ms;
     params.tuning.members.hold_upgrade = h->options.hold_upgrade;
@@ -486,6 +504,7 @@ static int host_start_node(struct host *h) {
 }
 
 static int host_open_parts(struct host *h, const char *path) {
+    h->resources = sys_resources();
     TRY(host_count_files(h));
     TRY(host_open_dir(h, path));
     TRY(host_open_world(h));

@@ -190,8 +190,12 @@ static int mirror_store(const struct rescue_source *s, const char *scratch, enum
 int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch) {
     char reason[STORE_REPORT_TEXT] = "";
     enum disk_env failed = DISK_LOG;
-    struct uv_disk_options options = {
-        .dir = scratch, .pool_threads = 1, .reason = reason, .reason_size = sizeof(reason), .ret_failed = &failed};
+    struct uv_disk_options options = {.dir = scratch,
+                                      .read_threads = 1,
+                                      .work_threads = 1,
+                                      .reason = reason,
+                                      .reason_size = sizeof(reason),
+                                      .ret_failed = &failed};
     *s = (struct rescue_source){.path = path, .lock_fd = -1};
     TRY(check_source(s));
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {

@@ -8,7 +8,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 
-#define BATCHES_MAX 8 /* running at once; more than the pool has threads */
+#define BATCHES_MAX 8 /* running at once */
 
 struct hash_batch {
     struct disk_op op;

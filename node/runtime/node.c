@@ -52,6 +52,14 @@ void node_tuning_default(struct node_tuning *out) {
                                 .unused_ms = PEERS_UNUSED_MS};
 }
 
+/* All of them may use one link, which refuses requests beyond its limit. */
+void node_tuning_buffer(struct node_tuning *tuning, uint32_t chunks) {
+    chunks = MIN(chunks, PEERS_BULK_UNSENT_MAX / CHUNK_PLAIN_MAX);
+    tuning->files.put_window = MAX(tuning->files.put_window, chunks);
+    tuning->files.gets_chunks = MAX(tuning->files.gets_chunks, chunks);
+    tuning->service.intake_bytes = MAX(tuning->service.intake_bytes, chunks * CHUNK_PLAIN_MAX);
+}
+
 #define LEASE_PERCENT 80 /* of vote_embargo_ms, the time for which a follower refuses to vote */
 
 void node_tuning_lease(struct node_tuning *tuning) {

@@ -24,6 +24,8 @@ void node_tuning_default(struct node_tuning *out);
  * shorter than the time for which followers refuse to vote, so the rates of the clocks must differ by less than that.
  */
 void node_tuning_lease(struct node_tuning *tuning);
+/* Enlarges the buffers of uploads and downloads to this many chunks each, as far as the links can queue them. */
+void node_tuning_buffer(struct node_tuning *tuning, uint32_t chunks);
 
 struct node_ready {
     uint32_t node;

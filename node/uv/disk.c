@@ -444,18 +444,14 @@ static void checker_main(void *disk) {
     }
 }
 
-static int start_threads(struct disk *d, unsigned pool_threads) {
+static int start_threads(struct disk *d, const struct uv_disk_options *options) {
     for (; d->writers_started < DISK_ENVS; d->writers_started++) {
         struct writer *w = &d->writers[d->writers_started];
         if (uv_thread_create(&w->thread, writer_main, w) != 0) {
             return ERR_NOMEM;
         }
     }
-    for (; d->pool_started < pool_threads; d->pool_started++) {
-        if (uv_thread_create(&d->pool[d->pool_started], pool_main, d) != 0) {
-            return ERR_NOMEM;
-        }
-    }
+    TRY(pool_start_threads(d, options));
     if (!disk_checking(d)) {
         return 0;
     }
@@ -511,12 +507,10 @@ static int start_up(struct disk *d, const struct uv_disk_options *options, uint6
     }
     TRY(share_address_space(d, grown));
     TRY(open_stores(d));
-    return start_threads(d, d->pool_threads);
+    return start_threads(d, options);
 }
 
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk) {
-    unsigned pool_threads = options->pool_threads ? options->pool_threads : UV_DISK_POOL_THREADS;
-    CHECK(pool_threads <= UV_DISK_POOL_THREADS_MAX);
     struct disk *d = calloc(1, sizeof(*d));
     if (!d) {
         return ERR_NOMEM;
@@ -530,7 +524,6 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     memcpy(d->read_only, options->read_only, sizeof(d->read_only));
     d->waits_for_space = options->waits_for_space;
     d->checks_in_background = options->checks_in_background;
-    d->pool_threads = pool_threads;
     d->async.data = d;
     CHECK(uv_idle_init(loop, &d->turn) == 0);
     d->turn.data = d;

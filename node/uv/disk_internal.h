@@ -89,6 +89,7 @@ struct pool_lane {
     enum disk_env env;
     struct txn *view;        /* a view's transaction; NULL: begin one for each operation */
     bool busy;               /* pool_mutex; a view is read by one thread at a time */
+    unsigned threads_max;    /* constant; 0: no limit */
     unsigned taken;          /* pool_mutex; threads running operations of this lane */
     uint64_t pushed, popped; /* pool_mutex; operations so far */
 };
@@ -105,6 +106,8 @@ struct op_wait {
     uint64_t since_ms; /* time of the last completion, or of the first submission after being idle */
 };
 
+#define POOL_SPARE_THREADS 1 /* for the state, while chunk reads and work use all of theirs */
+#define POOL_THREADS_MAX (UV_DISK_READ_THREADS_MAX + UV_DISK_WORK_THREADS_MAX + POOL_SPARE_THREADS)
 #define LANE_WORK DISK_ENVS
 #define LANE_VIEWS (DISK_ENVS + 1)
 #define LANES (LANE_VIEWS + DISK_VIEWS_MAX)
@@ -130,9 +133,8 @@ struct disk {
     bool checker_started;
     atomic_bool checker_stop;
 
-    uv_thread_t pool[UV_DISK_POOL_THREADS_MAX];
+    uv_thread_t pool[POOL_THREADS_MAX];
     size_t pool_started;
-    unsigned pool_threads; /* constant */
     uv_mutex_t pool_mutex;
     uv_cond_t pool_wake;
     struct pool_lane lanes[LANES]; /* pool_mutex */
@@ -185,7 +187,7 @@ void writer_main(void *writer);
 void writer_expedite(struct writer *w, bool stop); /* makes it commit at once, or exit if `stop` */
 
 /* disk_pool.c */
-void pool_main(void *disk);
+int pool_start_threads(struct disk *d, const struct uv_disk_options *options); /* ERR_NOMEM */
 void pool_stop(struct disk *d);
 
 #endif

@@ -1,21 +1,21 @@
 /* The thread pool, for reads of committed data and for work without a transaction. */
+#include <sys/prctl.h>
+
 #include "node/uv/disk_internal.h"
 
-#define SLOW_READ_NS 100000 /* a read of the metadata that takes longer has waited for the disk */
+#define READ_THREADS_DEFAULT 3
+#define WORK_THREADS_DEFAULT 2
+#define STACK_BYTES (2u << 20) /* with the default of 8 MiB, many threads would not fit under `ulimit -v` */
+#define SLOW_READ_NS 100000    /* a read of the metadata that takes longer has waited for the disk */
 
-/* Chunk reads may not occupy all threads. Chunks may be on a separate disk, and its hang must not block other reads. */
-static bool lane_may_take(const struct disk *d, const struct pool_lane *lane) {
-    if (lane->busy) {
-        return false;
-    }
-    const bool needs_last_thread = lane->taken + 1 >= d->pool_threads && d->pool_threads > 1;
-    return lane != &d->lanes[DISK_CHUNKS] || !needs_last_thread;
+static bool lane_may_take(const struct pool_lane *lane) {
+    return !lane->busy && (lane->threads_max == 0 || lane->taken < lane->threads_max);
 }
 
 static struct pool_lane *pool_next_lane(struct disk *d) {
     for (size_t i = 0; i < LANES; i++) {
         struct pool_lane *lane = &d->lanes[(d->lane_next + i) % LANES];
-        if (lane->queue.first && lane_may_take(d, lane)) {
+        if (lane->queue.first && lane_may_take(lane)) {
             d->lane_next = (d->lane_next + i + 1) % LANES;
             return lane;
         }
@@ -27,7 +27,7 @@ static struct pool_lane *pool_next_lane(struct disk *d) {
  */
 static bool others_wait(const struct disk *d, const struct pool_lane *own) {
     for (const struct pool_lane *lane = d->lanes; lane < d->lanes + LANES; lane++) {
-        if (lane->queue.first && lane_may_take(d, lane) && (lane != own || own != &d->lanes[DISK_META])) {
+        if (lane->queue.first && lane_may_take(lane) && (lane != own || own != &d->lanes[DISK_META])) {
             return true;
         }
     }
@@ -120,9 +120,10 @@ static void pool_finish(struct disk *d, struct pool_lane *lane, struct disk_op *
     }
 }
 
-void pool_main(void *disk) {
+static void pool_main(void *disk) {
     struct disk *d = disk;
     struct pool_thread t = {0};
+    (void)prctl(PR_SET_NAME, "shoal-pool");
     struct disk_op *op = pool_take(d, &t);
     while (op) {
         const uint64_t began_ns = uv_hrtime();
@@ -145,6 +146,24 @@ void pool_main(void *disk) {
     }
 }
 
+/* Chunks may be on a separate disk, whose hang must not block other reads. Work gains nothing from more threads than
+ * cores, and would only crowd out the loop. */
+int pool_start_threads(struct disk *d, const struct uv_disk_options *options) {
+    const unsigned reads = options->read_threads ? options->read_threads : READ_THREADS_DEFAULT;
+    const unsigned works = options->work_threads ? options->work_threads : WORK_THREADS_DEFAULT;
+    CHECK(reads <= UV_DISK_READ_THREADS_MAX && works <= UV_DISK_WORK_THREADS_MAX);
+    d->lanes[DISK_CHUNKS].threads_max = reads;
+    d->lanes[LANE_WORK].threads_max = works;
+
+    const uv_thread_options_t thread = {.flags = UV_THREAD_HAS_STACK_SIZE, .stack_size = STACK_BYTES};
+    for (; d->pool_started < reads + works + POOL_SPARE_THREADS; d->pool_started++) {
+        if (uv_thread_create_ex(&d->pool[d->pool_started], &thread, pool_main, d) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    return 0;
+}
+
 void pool_stop(struct disk *d) {
     uv_mutex_lock(&d->pool_mutex);
     d->pool_stop = true;
@@ -160,11 +179,12 @@ static void pool_submit(struct disk *d, struct pool_lane *lane, struct disk_op *
     uv_mutex_lock(&d->pool_mutex);
     ops_push(&lane->queue, op);
     lane->pushed++;
+    const bool may_begin = lane_may_take(lane); /* otherwise a thread of the lane finds it next */
     uv_mutex_unlock(&d->pool_mutex);
     if (lane == &d->lanes[DISK_META]) {
         d->unannounced_reads++;
         disk_wake_soon(d);
-    } else {
+    } else if (may_begin) {
         uv_cond_signal(&d->pool_wake);
     }
 }

@@ -15,7 +15,8 @@
 struct uv_disk_options {
     const char *dir;       /* must exist; the environments are dir/log, dir/meta and dir/chunks */
     uint64_t capacity;     /* limit for all of them together, in bytes; 0: the whole file system */
-    unsigned pool_threads; /* 0: UV_DISK_POOL_THREADS */
+    unsigned read_threads; /* reads of chunks that run at once; 0: a few */
+    unsigned work_threads; /* the same for disk_work() */
     char *reason;          /* may be NULL; gets the cause of a failure to open, if details are known */
     size_t reason_size;
     enum disk_env *ret_failed; /* may be NULL; gets the environment that could not be opened */
@@ -26,8 +27,8 @@ struct uv_disk_options {
     bool checks_in_background; /* see disk_checking(); without it, the opening checks all of DISK_META */
 };
 
-#define UV_DISK_POOL_THREADS 4
-#define UV_DISK_POOL_THREADS_MAX 32
+#define UV_DISK_READ_THREADS_MAX 64
+#define UV_DISK_WORK_THREADS_MAX 16
 
 /* The size of the file system that holds the chunks of the node in `dir`, or will hold them; 0 if it is unknown. */
 uint64_t uv_disk_total_bytes(const char *dir);

@@ -26,6 +26,8 @@
 #define PIECE (16 * 4096 - 16 - TXN_SUM_SIZE) /* fills 16 pages */
 #define LARGE_ROWS 16
 #define LARGE_READS 50
+#define READ_THREADS 16
+#define WORK_THREADS 2
 #define LIMIT_MS 20000
 
 struct place {
@@ -71,7 +73,8 @@ static void on_limit(uv_timer_t *t) {
 }
 
 static void place_open(struct place *p) {
-    const struct uv_disk_options options = {.dir = p->directory, .capacity = CAPACITY};
+    const struct uv_disk_options options = {
+        .dir = p->directory, .capacity = CAPACITY, .read_threads = READ_THREADS, .work_threads = WORK_THREADS};
     assert_int_equal(uv_disk_open(&p->loop, &options, &p->disk), 0);
     disk_on_failed(p->disk, on_failed, p);
     p->open = 1;
@@ -529,9 +532,62 @@ static void test_a_directory_in_use_or_missing_is_refused(void **state) {
     write_some(p, DISK_META, 0, 1); /* the first is unharmed */
 }
 
+struct blocked_op {
+    struct disk_op op;
+    struct place *place;
+    uv_sem_t *began, *gate; /* without a gate it does not block */
+};
+
+static int run_blocked(struct txn *txn, struct disk_op *op) {
+    const struct blocked_op *b = (const struct blocked_op *)op;
+    (void)txn;
+    if (b->gate) {
+        uv_sem_post(b->began);
+        uv_sem_wait(b->gate);
+    }
+    return 0;
+}
+
+static void blocked_done(struct disk_op *op, int status) {
+    assert_int_equal(status, 0);
+    ((struct blocked_op *)op)->place->done++;
+}
+
+static void test_chunk_reads_and_work_use_their_threads_and_leave_one_for_the_state(void **state) {
+    enum { THREADS = READ_THREADS + WORK_THREADS };
+    struct place *p = *state;
+    struct blocked_op ops[2 * THREADS], state_read = {.op = {.run = run_blocked, .done = blocked_done}, .place = p};
+    uv_sem_t began, gate;
+    assert_int_equal(uv_sem_init(&began, 0), 0);
+    assert_int_equal(uv_sem_init(&gate, 0), 0);
+    for (size_t i = 0; i < 2 * THREADS; i++) {
+        ops[i] = (struct blocked_op){state_read.op, p, &began, &gate};
+        if (i < 2 * READ_THREADS) {
+            disk_read(p->disk, DISK_CHUNKS, &ops[i].op);
+        } else {
+            disk_work(p->disk, &ops[i].op);
+        }
+    }
+    for (size_t i = 0; i < THREADS; i++) {
+        uv_sem_wait(&began);
+    }
+    disk_read(p->disk, DISK_META, &state_read.op);
+    wait_done(p, 1);
+    assert_int_equal(uv_sem_trywait(&began), UV_EAGAIN);
+
+    for (size_t i = 0; i < 2 * THREADS; i++) {
+        uv_sem_post(&gate);
+    }
+    wait_done(p, 1 + 2 * THREADS);
+    uv_sem_destroy(&began);
+    uv_sem_destroy(&gate);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_writes_finish_in_order_and_share_commits, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_chunk_reads_and_work_use_their_threads_and_leave_one_for_the_state, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_batch_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lazy_writes_complete_at_once_and_are_batched, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lazy_writes_that_wait_are_bounded_in_number, setup, teardown),
