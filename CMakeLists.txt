@@ -149,7 +149,7 @@ shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_fs node/fs shoal_files shoal_spaces)
 shoal_library(shoal_service node/service shoal_fs shoal_members)
 shoal_library(shoal_node node/runtime shoal_service)
-shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node PkgConfig::UV PkgConfig::CARES Threads::Threads)
+shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node shoal_system PkgConfig::UV PkgConfig::CARES Threads::Threads)
 shoal_library(shoal_daemon node/daemon shoal_node shoal_text)
 shoal_library(shoal_import node/daemon/import shoal_store shoal_dht shoal_system)
 # Runs on the real or the simulated ports, whichever the program links.

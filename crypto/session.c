@@ -36,8 +36,11 @@ struct input {
     size_t size;
 };
 
+enum session_directions { SENDS_AND_RECEIVES, ONLY_SENDS, ONLY_RECEIVES };
+
 struct session {
     enum session_state state;
+    enum session_directions directions;
     bool started;
     bool opened;    /* has been OPEN: the peer is known */
     bool receiving; /* guards against calls from inside a callback */
@@ -182,6 +185,13 @@ enum session_state session_state(const struct session *s) {
     return s->state;
 }
 
+/* Returns the place of the record. */
+static uint8_t *put_length(uint8_t *at, size_t size) {
+    at[0] = (uint8_t)(size >> 8);
+    at[1] = (uint8_t)size;
+    return at + LENGTH_SIZE;
+}
+
 /* Allocates output for a record of this size, and writes its length prefix. */
 static int reserve_record(struct session *s, size_t size, session_reserve *reserve, void *ctx, uint8_t **ret_record) {
     uint8_t *at = NULL;
@@ -194,9 +204,7 @@ static int reserve_record(struct session *s, size_t size, session_reserve *reser
         return rc;
     }
     CHECK(at);
-    at[0] = (uint8_t)(size >> 8);
-    at[1] = (uint8_t)size;
-    *ret_record = at + LENGTH_SIZE;
+    *ret_record = put_length(at, size);
     return 0;
 }
 
@@ -438,7 +446,7 @@ static int receive_records(struct session *s, struct input input, const struct s
 }
 
 int session_receive(struct session *s, const uint8_t *bytes, size_t size, const struct session_callbacks *cb) {
-    CHECK(s->started);
+    CHECK(s->started && s->directions != ONLY_SENDS);
     CHECK(!s->receiving);
     CHECK(bytes || size == 0);
     if (s->state == SESSION_DEAD) {
@@ -455,7 +463,7 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
 
 int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *reserve, void *ctx) {
     CHECK(plain || size == 0);
-    CHECK(!s->sending);
+    CHECK(!s->sending && s->directions != ONLY_RECEIVES);
     if (s->state == SESSION_DEAD) {
         return ERR_CLOSED;
     }
@@ -474,6 +482,71 @@ int session_send(struct session *s, const uint8_t *plain, size_t size, session_r
         plain += piece;
         size -= piece;
     }
+    return 0;
+}
+
+struct session_records {
+    struct noise_key key;
+    size_t plain_size, count;
+    bool encrypted;
+};
+
+int session_records_new(struct session *s, size_t size, struct session_records **ret_records) {
+    CHECK(s->state == SESSION_OPEN && s->directions != ONLY_RECEIVES && !s->sending && size > 0);
+    struct session_records *r = aligned_alloc(alignof(struct session_records), sizeof(*r));
+    if (!r) {
+        return ERR_NOMEM;
+    }
+    r->key = s->send_key;
+    r->plain_size = size;
+    r->count = (size - 1) / SESSION_PLAIN_MAX + 1;
+    r->encrypted = false;
+
+    /* The session skips their nonces. */
+    for (size_t i = 0; i < r->count; i++) {
+        s->send_key.nonce++;
+        rekey_when_due(&s->send_key);
+    }
+    *ret_records = r;
+    return 0;
+}
+
+size_t session_records_size(const struct session_records *r) {
+    return r->plain_size + r->count * (LENGTH_SIZE + NOISE_TAG_SIZE);
+}
+
+void session_records_encrypt(struct session_records *r, const uint8_t *plain, uint8_t *out) {
+    CHECK(!r->encrypted); /* The following nonces belong to the session. */
+    r->encrypted = true;
+    for (size_t at = 0; at < r->plain_size; at += SESSION_PLAIN_MAX) {
+        const size_t piece = MIN(r->plain_size - at, SESSION_PLAIN_MAX);
+        out = put_length(out, piece + NOISE_TAG_SIZE);
+        noise_seal(&r->key, plain + at, piece, out);
+        rekey_when_due(&r->key);
+        out += piece + NOISE_TAG_SIZE;
+    }
+}
+
+void session_records_free(struct session_records *r) {
+    noise_key_release(&r->key);
+    free(r);
+}
+
+int session_detach_receiver(struct session *s, struct session **ret_receiver) {
+    CHECK(s->state == SESSION_OPEN && s->directions == SENDS_AND_RECEIVES && !s->receiving);
+    struct session *receiver = aligned_alloc(alignof(struct session), sizeof(*receiver));
+    if (!receiver) {
+        return ERR_NOMEM;
+    }
+    *receiver = *s;
+    receiver->directions = ONLY_RECEIVES;
+    noise_key_release(&receiver->send_key);
+
+    s->directions = ONLY_SENDS;
+    noise_key_release(&s->receive_key);
+    s->in = NULL;
+    s->in_used = s->in_capacity = 0;
+    *ret_receiver = receiver;
     return 0;
 }
 

@@ -87,6 +87,19 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
  * ERR_CLOSED once dead, or an error from `reserve`, which kills the session.
  */
 int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *reserve, void *ctx);
+
+/* The next two kinds of object share nothing with their OPEN session, so another thread may use them.
+ *
+ * session_records_new takes the place of a session_send of `size` > 0 bytes, which are encrypted later. The owner must
+ * send the records in that place of the stream. ERR_NOMEM leaves the session unchanged. */
+struct session_records;
+int session_records_new(struct session *s, size_t size, struct session_records **ret_records);
+size_t session_records_size(const struct session_records *r);                                /* of the output */
+void session_records_encrypt(struct session_records *r, const uint8_t *plain, uint8_t *out); /* at most once */
+void session_records_free(struct session_records *r);
+/* Moves the receiving direction to a new session, which cannot send. `s` cannot receive any more. ERR_NOMEM. */
+int session_detach_receiver(struct session *s, struct session **ret_receiver);
+
 /* Valid once the session has been OPEN: the peer's X25519 static key, its hello, the handshake hash and the cipher. */
 const uint8_t *session_remote_key(const struct session *s);
 const uint8_t *session_remote_hello(const struct session *s, size_t *ret_size);

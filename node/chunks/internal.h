@@ -62,6 +62,9 @@ struct chunks {
 };
 
 /* write.c: makes the chunks of this node's clients durable */
+/* Sends an OP_CHUNK_PUT with these bytes, or with NULL, a claim. Returns the id of the request. */
+uint64_t chunk_put_send(struct chunks *c, uint32_t node, struct chunk_put_request request, struct blob *bytes,
+                        peers_reply_cb *cb, void *ctx);
 void chunk_write_release(struct chunks *c);
 
 /* store.c: writes chunks to the local disk, ordered so that no earlier removal can delete them */

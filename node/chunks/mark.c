@@ -72,14 +72,9 @@ static void send_claim(struct marking *m, const struct raft_replica *voter) {
                                       .form = CHUNK_SHARD,
                                       .k = m->command.u.mark.k,
                                       .slot = raft_slot(voter->id)};
-    struct buf body;
     memcpy(claim.version, m->version.bytes, sizeof(claim.version));
-    buf_init(&body, PEER_BODY_MAX);
-    chunk_put_encode(&claim, &body);
     m->claims++;
-    peers_request(m->chunks->params.peers, voter->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
-                  claim_responded, m);
-    buf_release(&body);
+    (void)chunk_put_send(m->chunks, voter->node, claim, NULL, claim_responded, m);
 }
 
 static void references_read(void *ctx, int status, const struct raft_config *none, const uint8_t *result, size_t size) {

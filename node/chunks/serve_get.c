@@ -60,12 +60,21 @@ static void compare_shard(struct chunks *c, const struct digest *digest) {
     }
 }
 
-static void reply(const struct chunk_reply *o, int status) {
+static void reply(struct chunk_reply *o, int status) {
+    if (status == 0 && o->size > 0) {
+        /* The buffer is trimmed, because the link counts only the bytes that it will send. */
+        uint8_t *trimmed = realloc(o->bytes, o->size);
+        struct blob *body = blob_take(trimmed ? trimmed : o->bytes, o->size);
+        o->bytes = NULL;
+        peers_reply_blob(o->call, body);
+        blob_unref(body);
+        return;
+    }
     if ((status == ERR_NOT_FOUND || status == ERR_CORRUPT) && chunks_is_lost(o->chunks, &o->req.digest) &&
         groups_has_feature(o->chunks->params.groups, FEATURE_LOST_CHUNKS)) {
         status = CHUNK_GET_LOST;
     }
-    peers_reply(o->call, status, o->bytes, status ? 0 : o->size);
+    peers_reply(o->call, status, NULL, 0);
 }
 
 static void outgoing_done(struct disk_op *op, int status) {

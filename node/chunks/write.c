@@ -317,38 +317,40 @@ static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     return true;
 }
 
-static void encode_request(const struct chunk_write *c, bool with_bytes, struct buf *out) {
-    struct chunk_put_request req = {.group = c->group,
-                                    .digest = c->digest,
-                                    .form = copy_form(c),
-                                    .bytes = copy_bytes(c)->bytes,
-                                    .size = with_bytes ? copy_bytes(c)->size : 0};
-    memcpy(req.version, c->version.bytes, sizeof(req.version));
-    chunk_put_encode(&req, out);
+uint64_t chunk_put_send(struct chunks *c, uint32_t node, struct chunk_put_request request, struct blob *bytes,
+                        peers_reply_cb *cb, void *ctx) {
+    struct buf body;
+    uint64_t id;
+    buf_init(&body, PEER_BODY_MAX);
+    if (bytes) {
+        request.size = bytes->size;
+        const size_t at = chunk_put_encode_apart(&request, &body);
+        id = peers_request_blob(c->params.peers, node, OP_CHUNK_PUT, &body, bytes, at, CHUNKS_ATTEMPT_MS, cb, ctx);
+    } else {
+        chunk_put_encode(&request, &body);
+        id = peers_request(c->params.peers, node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS, cb, ctx);
+    }
+    buf_release(&body);
+    return id;
 }
 
-/* `request` is empty, or was already encoded for another copy. */
-static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *request) {
+static void send_copy(struct chunk_write *c, struct copy *copy) {
     if (keep_copy(c, copy)) {
         return;
     }
-    if (request->size == 0) {
-        encode_request(c, copy->given, request);
-    }
+    struct chunk_put_request request = {.group = c->group, .digest = c->digest, .form = copy_form(c)};
+    struct blob *bytes = copy->given ? copy_bytes(c) : NULL;
+    memcpy(request.version, c->version.bytes, sizeof(request.version));
     copy->state = COPY_REQUESTED;
     c->refs++;
-    copy->request = peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, request,
-                                  CHUNKS_ATTEMPT_MS, copy_sent, copy);
+    copy->request = chunk_put_send(c->chunks, copy->node, request, bytes, copy_sent, copy);
 }
 
 static void send_all(struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
-    struct buf claim, bytes;
     if (c->holds_back) {
         return;
     }
-    buf_init(&claim, PEER_BODY_MAX);
-    buf_init(&bytes, PEER_BODY_MAX);
     copies_plan(&c->copies, groups_route(p->groups, c->group));
     for (uint32_t i = 0; i < c->copies.count; i++) {
         struct copy *copy = &c->copies.all[i];
@@ -357,12 +359,10 @@ static void send_all(struct chunk_write *c) {
                 copy->given = true;
             }
             if (!source_of(c, copy)) {
-                send_copy(c, copy, copy->given ? &bytes : &claim);
+                send_copy(c, copy);
             }
         }
     }
-    buf_release(&claim);
-    buf_release(&bytes);
     forward_all(c);
 }
 

@@ -134,24 +134,17 @@ static void shard_sent(void *ctx, int status, const uint8_t *body, size_t size) 
     shard_responded(ctx, status, decoded && stored.before);
 }
 
-static void send_request(struct shard_target *target, const struct blob *shard) {
+static void send_request(struct shard_target *target, struct blob *shard) {
     const struct shard_write_params *p = &target->write->params;
     struct chunk_put_request request = {.group = p->group, .digest = p->digest, .form = CHUNK_SHARD};
-    struct buf body;
     memcpy(request.version, p->version.bytes, sizeof(request.version));
-    if (target->given) {
-        request.bytes = shard->bytes;
-        request.size = shard->size;
-    } else {
+    if (!target->given) {
         request.k = p->k;
         request.slot = target->slot;
         request.checksum = shard_checksum(shard->bytes);
     }
-    buf_init(&body, PEER_BODY_MAX);
-    chunk_put_encode(&request, &body);
-    peers_request(target->write->chunks->params.peers, target->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
-                  shard_sent, target);
-    buf_release(&body);
+    (void)chunk_put_send(target->write->chunks, target->node, request, target->given ? shard : NULL, shard_sent,
+                         target);
 }
 
 static void send_shard(struct shard_target *target) {

@@ -93,11 +93,12 @@ struct link {
     size_t first_size;
     struct session *session; /* NULL on an accepted link until a valid knock */
     struct frame_reader frames;
-    uint64_t frame_began_ms; /* of an incomplete bulk frame; 0: none */
-    uint64_t flows_until_ms; /* bulk bytes have arrived recently */
-    uint64_t slow_until_ms;  /* its bulk frames take long to arrive */
-    uint64_t queued_bytes;   /* passed to the connection so far */
-    struct buf out;          /* whole frames queued in this loop iteration */
+    struct link_decoder *decoder; /* replaces `frames` on an open, accepted bulk link */
+    uint64_t frame_began_ms;      /* of an incomplete bulk frame; 0: none */
+    uint64_t flows_until_ms;      /* bulk bytes have arrived recently */
+    uint64_t slow_until_ms;       /* its bulk frames take long to arrive */
+    uint64_t queued_bytes;        /* passed to the connection so far */
+    struct buf out;               /* whole frames queued in this loop iteration */
     bool out_queued;
     struct timer timer; /* handshake deadline; for a joiner, the deadline of the whole exchange */
     TAILQ_ENTRY(link) link;
@@ -275,8 +276,8 @@ struct incoming_request {
     uint64_t id;       /* the sender's request id */
     uint64_t serial;   /* for a joiner: the serial of its link */
     size_t relayed;    /* bytes charged for a forwarded request */
-    /* the reader that delivered it, valid during the `request` event; NULL for a local request */
-    struct frame_reader *frames;
+    /* the link that delivered it, valid during the `request` event; NULL for a local request */
+    struct link *delivering;
     TAILQ_ENTRY(incoming_request) link;
 };
 
@@ -306,7 +307,7 @@ struct peers {
     struct incarnation_claim claim;
     uint64_t record;                              /* counter of this node's newest durable journal record */
     struct known_incarnation *incarnations_known; /* by node */
-    struct frame_reader *responding;              /* during the callback of a response: the reader that delivered it */
+    struct link *responding;                      /* during the callback of a response: the link that delivered it */
     struct located *located;
     bool located_dirty;
     bool located_news; /* some announcement may be waiting to be forwarded */
@@ -442,7 +443,13 @@ void link_queue(struct link *l);                  /* sends l->out at the end of 
  * offset `mark` with an empty body, and link_send_body sends both at once.
  */
 bool link_seals_apart(const struct link *l, size_t body_size);
-void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size);
+struct link_body {
+    const uint8_t *bytes;
+    size_t size;
+    struct blob *blob; /* unless NULL, it is inserted at `blob_at` of the bytes */
+    size_t blob_at;
+};
+void link_send_body(struct link *l, size_t mark, const struct link_body *body);
 /* Sends a removed member its row, and ignores its frames from now on. The member closes the link, or a timer does. */
 void link_notify_removed(struct link *l, const struct member *row);
 /* Call from `opened` instead of link_open_as: the ends swap roles and run a new handshake on the same connection. */
@@ -456,6 +463,17 @@ void link_go_raw(struct link *l, const struct link_events *events);
 int link_dial_again(struct link *l, const struct link_events *events);
 void link_flush_fire(struct timer *timer);
 void link_free(struct link *l);
+
+/* link_bulk.c */
+int link_seal_blob(struct link *l, struct blob *blob); /* after an error, the link must be closed */
+int link_decoder_new(struct link *l);                  /* takes over the receiving of `l->session` and `l->frames` */
+bool link_decode(void *link, const uint8_t *bytes, size_t size); /* the `decode` of struct net_handler */
+/* Passes the decoded frames to `sink`. Returns its first error, or that of the decoding. */
+int link_decoder_deliver(struct link *l, frame_sink *sink);
+void link_decoder_clear(struct link_decoder *d); /* discards them instead */
+void link_decoder_free(struct link_decoder *d);
+/* As frame_reader_keep, for the frame that `l` is delivering. `l` may be NULL. */
+struct blob *link_keep(struct link *l, const uint8_t *bytes, size_t size);
 
 /* incarnations.c */
 /*

@@ -12,7 +12,7 @@
 #define SLOW_FRAME_MS 1000
 #define FLOWS_FOR_MS 4000 /* after the last bytes; a sender may hang in the middle of a frame */
 
-static const struct net_handler link_handler;
+static const struct net_handler link_handler, decoding_handler;
 
 static void link_fire(struct timer *timer) {
     struct link *l = CONTAINER(timer, struct link, timer);
@@ -83,6 +83,7 @@ void link_free(struct link *l) {
         --*counter;
     }
     TAILQ_REMOVE(&p->links, l, link);
+    link_decoder_free(l->decoder);
     session_free(l->session);
     frame_reader_release(&l->frames);
     buf_release(&l->out);
@@ -197,15 +198,26 @@ bool link_seals_apart(const struct link *l, size_t body_size) {
     return l->state == LINK_OPEN && l->lane == LANE_BULK && body_size >= SESSION_PLAIN_MAX;
 }
 
-static int seal_with_body(struct link *l, const uint8_t *body, size_t size) {
+static int seal_with_body(struct link *l, size_t mark, const struct link_body *body) {
+    if (!body->blob) {
+        peer_frame_announce(&l->out, mark, body->size);
+        TRY(seal_out(l));
+        return session_send(l->session, body->bytes, body->size, link_reserve, l);
+    }
+
+    peer_frame_announce(&l->out, mark, body->size + body->blob->size);
+    buf_append(&l->out, body->bytes, body->blob_at);
     TRY(seal_out(l));
-    return session_send(l->session, body, size, link_reserve, l);
+    TRY(link_seal_blob(l, body->blob));
+    if (body->blob_at == body->size) {
+        return 0;
+    }
+    return session_send(l->session, body->bytes + body->blob_at, body->size - body->blob_at, link_reserve, l);
 }
 
-void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size) {
-    CHECK(link_seals_apart(l, size));
-    peer_frame_announce(&l->out, mark, size);
-    if (seal_with_body(l, body, size) != 0) {
+void link_send_body(struct link *l, size_t mark, const struct link_body *body) {
+    CHECK(l->state == LINK_OPEN && body->blob_at <= body->size);
+    if (seal_with_body(l, mark, body) != 0) {
         link_close(l, NULL);
     }
     clear_out(l);
@@ -435,10 +447,6 @@ static int link_plain(void *ctx, const uint8_t *bytes, size_t size) {
     return frame_read(&l->frames, bytes, size, link_frame, l);
 }
 
-static uint8_t *link_place(void *ctx, size_t size) {
-    return frame_reader_place(&((struct link *)ctx)->frames, size);
-}
-
 static bool evict_knocked(struct peers *p);
 
 /* A node that knows no current member's key knocks with the zero key (proofs.c). It must still know the swarm's id. */
@@ -567,6 +575,32 @@ static int complete_switch(struct link *l) {
     return 0;
 }
 
+/* A member sends its chunks on the bulk link that it has dialled. */
+static int begin_decoding_if_bulk(struct link *l) {
+    if (l->state != LINK_OPEN || l->dialled || !l->frames.reserves) {
+        return 0;
+    }
+    TRY(link_decoder_new(l));
+    net_set_owner(l->conn, &decoding_handler, l);
+    return 0;
+}
+
+static void link_decoded(void *owner, struct net_conn *conn, size_t size) {
+    struct link *l = owner;
+    (void)conn;
+    CHECK(l->magic == LINK_MAGIC);
+    if (l->peers->stopped) {
+        link_decoder_clear(l->decoder);
+        return;
+    }
+    l->peers->params.metrics->peer_received_bytes[l->lane] += size;
+    note_bulk_received(l, size);
+    const int rc = link_decoder_deliver(l, link_frame);
+    if (rc) {
+        link_close(l, err_text(rc));
+    }
+}
+
 static void link_received(void *owner, struct net_conn *conn, const uint8_t *bytes, size_t size) {
     struct link *l = owner;
     CHECK(l->magic == LINK_MAGIC);
@@ -585,8 +619,7 @@ static void link_received(void *owner, struct net_conn *conn, const uint8_t *byt
 
     l->peers->params.metrics->peer_received_bytes[l->lane] += size;
     note_bulk_received(l, size);
-    struct session_callbacks cb = {
-        .reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
+    struct session_callbacks cb = {.reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l};
     size_t taken = 0;
     int rc = 0;
     if (!l->session) {
@@ -608,6 +641,9 @@ static void link_received(void *owner, struct net_conn *conn, const uint8_t *byt
     const int switch_rc = complete_switch(l);
     if (rc == 0) {
         rc = switch_rc;
+    }
+    if (rc == 0) {
+        rc = begin_decoding_if_bulk(l);
     }
     if (rc) {
         link_close(l, reason_to_log(l, rc));
@@ -694,3 +730,5 @@ static void link_closed(void *owner, struct net_conn *conn, int status) {
 
 static const struct net_handler link_handler = {
     .connected = link_connected, .received = link_received, .drained = link_drained, .closed = link_closed};
+static const struct net_handler decoding_handler = {
+    .decode = link_decode, .decoded = link_decoded, .closed = link_closed};

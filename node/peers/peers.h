@@ -275,6 +275,10 @@ typedef void peers_reply_cb(void *ctx, int status, const uint8_t *body, size_t s
  */
 uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer_op op, const struct buf *body,
                        uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
+/* The same on the bulk lane, with `blob` inserted at `blob_at` of `body`. A large blob is not copied, and is encrypted
+ * off the loop. The caller keeps its reference. */
+uint64_t peers_request_blob(struct peers *p, uint32_t node, enum peer_op op, const struct buf *body, struct blob *blob,
+                            size_t blob_at, uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
 /* Cancels a pending request; its callback is not called. The peer may or may not have executed it. */
 void peers_cancel(struct peers *p, uint64_t id);
 /* Whether a bulk request is pending beyond its timeout, because its link is slow. */
@@ -282,6 +286,7 @@ bool peers_is_delayed(const struct peers *p, uint64_t id);
 /* Whether a bulk frame is arriving, or a slow link is between two of them. */
 bool peers_receives_bulk(const struct peers *p);
 void peers_reply(struct peers_call *call, int status, const void *body, size_t size);
+void peers_reply_blob(struct peers_call *call, struct blob *body); /* with status 0; the blob is sent as above */
 /* From within the `request` event, at most once: keeps `size` > 0 bytes of the body, without a copy where that is
  * possible. The body is not valid after the blob is released. NULL if there is no memory. */
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size);

@@ -40,8 +40,8 @@ static size_t unsent_bytes(const struct link *link) {
     return net_unsent(link->conn) + link->out.size;
 }
 
-static int send_on(struct link *link, struct request *r, const struct buf *body) {
-    bool apart = link_seals_apart(link, body->size);
+static int send_on(struct link *link, struct request *r, const struct link_body *body) {
+    bool apart = body->blob || link_seals_apart(link, body->size);
     size_t mark = link->out.size;
     struct peer_request req = {.id = r->id, .op = r->op, .body = body->bytes, .body_size = apart ? 0 : body->size};
     CHECK(link->dialled && link->node == r->node && link->lane == r->lane);
@@ -54,7 +54,7 @@ static int send_on(struct link *link, struct request *r, const struct buf *body)
 
     peer_request_frame(&req, &link->out);
     if (apart) {
-        link_send_body(link, mark, body->bytes, body->size);
+        link_send_body(link, mark, body);
     } else {
         link_queue(link);
     }
@@ -170,7 +170,17 @@ static void note_request(struct peer *peer, enum peer_op op) {
     }
 }
 
-static void request_route(struct request *r, struct peer *peer, const struct buf *body) {
+static void copy_body(const struct link_body *body, struct buf *out) {
+    if (!body->blob) {
+        buf_append(out, body->bytes, body->size);
+        return;
+    }
+    buf_append(out, body->bytes, body->blob_at);
+    buf_append(out, body->blob->bytes, body->blob->size);
+    buf_append(out, body->bytes + body->blob_at, body->size - body->blob_at);
+}
+
+static void request_route(struct request *r, struct peer *peer, const struct link_body *body) {
     pruning_reconnect(peer);
     note_request(peer, r->op);
     struct link *link = peer->out[r->lane];
@@ -184,7 +194,7 @@ static void request_route(struct request *r, struct peer *peer, const struct buf
         return;
     }
 
-    buf_append(&r->body, body->bytes, body->size);
+    copy_body(body, &r->body);
     if (r->body.error) {
         request_finish_later(r, r->body.error);
         return;
@@ -193,12 +203,13 @@ static void request_route(struct request *r, struct peer *peer, const struct buf
     dial(peer, r->lane);
 }
 
+/* A request to this node itself has no blob. */
 static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, enum peer_op op, const struct buf *body,
-                              uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
+                              struct blob *blob, size_t blob_at, uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
     struct request *r = calloc(1, sizeof(*r));
     struct peer *peer = peer_find(p, node);
     uint64_t now = clock_now_ms(p->params.clock);
-    CHECK(r && p->known);
+    CHECK(r && p->known && (!blob || node != p->self));
     const uint64_t id = p->next_request++;
     *r = (struct request){.id = id, .peers = p, .node = node, .lane = lane, .op = op, .cb = cb, .ctx = ctx};
     r->timeout_ms = timeout_ms;
@@ -225,7 +236,7 @@ static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, en
         request_finish_later(r, ERR_UNREACHABLE);
     } else {
         timer_start(p->params.timers, &r->timer, r->began_ms + r->timeout_ms);
-        request_route(r, peer, body);
+        request_route(r, peer, &(const struct link_body){body->bytes, body->size, blob, blob_at});
     }
     return r->id;
 }
@@ -237,7 +248,7 @@ uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer
         through = reach_through(p, node);
     }
     if (through == 0 || body->error) {
-        return request_begin(p, node, lane, op, body, timeout_ms, cb, ctx);
+        return request_begin(p, node, lane, op, body, NULL, 0, timeout_ms, cb, ctx);
     }
 
     const struct relay_request relay = {.to = node,
@@ -248,8 +259,27 @@ uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer
     struct buf wrapped;
     buf_init(&wrapped, PEER_BODY_MAX);
     relay_encode(&relay, &wrapped);
-    uint64_t id = request_begin(p, through, lane, OP_RELAY, &wrapped, timeout_ms, cb, ctx);
+    uint64_t id = request_begin(p, through, lane, OP_RELAY, &wrapped, NULL, 0, timeout_ms, cb, ctx);
     buf_release(&wrapped);
+    return id;
+}
+
+uint64_t peers_request_blob(struct peers *p, uint32_t node, enum peer_op op, const struct buf *body, struct blob *blob,
+                            size_t blob_at, uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
+    if (body->error) {
+        return peers_request(p, node, LANE_BULK, op, body, timeout_ms, cb, ctx);
+    }
+    CHECK(blob_at <= body->size);
+    const struct link *link = peer_open_link(peer_find(p, node), LANE_BULK);
+    if (link && link_seals_apart(link, blob->size) && peers_alive(p, node)) {
+        return request_begin(p, node, LANE_BULK, op, body, blob, blob_at, timeout_ms, cb, ctx);
+    }
+
+    struct buf whole;
+    buf_init(&whole, PEER_BODY_MAX);
+    copy_body(&(const struct link_body){body->bytes, body->size, blob, blob_at}, &whole);
+    const uint64_t id = peers_request(p, node, LANE_BULK, op, &whole, timeout_ms, cb, ctx);
+    buf_release(&whole);
     return id;
 }
 
@@ -267,7 +297,8 @@ void requests_opened(struct peer *peer, enum lane lane) {
     for (r = TAILQ_FIRST(&peer->requests); r; r = next) {
         next = TAILQ_NEXT(r, link);
         if (r->state == REQUEST_QUEUED && r->lane == lane) {
-            int rc = send_on(peer->out[lane], r, &r->body);
+            int rc =
+                send_on(peer->out[lane], r, &(const struct link_body){.bytes = r->body.bytes, .size = r->body.size});
             buf_release(&r->body);
             if (rc) {
                 request_finish_later(r, rc);
@@ -322,14 +353,14 @@ int reply_frame(struct link *link, const uint8_t *frame, size_t size) {
     if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
         restart_later_timeouts(r);
     }
-    p->responding = &link->frames;
+    p->responding = link;
     request_finish(r, reply.status, reply.body, reply.body_size);
     p->responding = NULL;
     return 0;
 }
 
 struct blob *peers_keep_response(struct peers *p, const uint8_t *bytes, size_t size) {
-    return frame_reader_keep(p->responding, bytes, size);
+    return link_keep(p->responding, bytes, size);
 }
 
 /* ---- incoming requests ------------------------------------------------------------------------------------------- */
@@ -372,7 +403,7 @@ static struct link *reply_link(struct peers *p, const struct incoming_request *i
 }
 
 /* If too much is unsent, sends ERR_BUSY instead of the response. Beyond a further FRAME_MAX, sends nothing. */
-static void send_reply(struct link *link, uint64_t id, int status, const void *body, size_t size) {
+static void send_reply(struct link *link, uint64_t id, int status, const void *body, size_t size, struct blob *blob) {
     bool has_space = unsent_bytes(link) <= PEERS_BULK_UNSENT_MAX;
     struct peer_reply reply = {.id = id, .status = status, .body = body, .body_size = size};
     if (!has_space) {
@@ -381,7 +412,7 @@ static void send_reply(struct link *link, uint64_t id, int status, const void *b
     if (reply.status == 0 && link_seals_apart(link, size)) {
         size_t mark = link->out.size;
         peer_reply_frame(&(const struct peer_reply){.id = id}, &link->out);
-        link_send_body(link, mark, body, size);
+        link_send_body(link, mark, &(const struct link_body){.bytes = body, .size = blob ? 0 : size, .blob = blob});
     } else if (unsent_bytes(link) <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
         peer_reply_frame(&reply, &link->out);
         link_queue(link);
@@ -401,7 +432,8 @@ static void reply_loop(struct peers *p, const struct incoming_request *incoming,
     }
 }
 
-void peers_reply(struct peers_call *call, int status, const void *body, size_t size) {
+/* `blob` is NULL, or holds the body. */
+static void finish_call(struct peers_call *call, int status, const void *body, size_t size, struct blob *blob) {
     struct incoming_request *incoming = (struct incoming_request *)call;
     struct peers *p = call->peers;
     bool to_self = call->from && call->from == p->self;
@@ -411,7 +443,7 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
     } else {
         struct link *link = reply_link(p, incoming, size);
         if (link) {
-            send_reply(link, incoming->id, status, body, size);
+            send_reply(link, incoming->id, status, body, size, blob);
         }
     }
 
@@ -424,8 +456,16 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
     free(incoming);
 }
 
+void peers_reply(struct peers_call *call, int status, const void *body, size_t size) {
+    finish_call(call, status, body, size, NULL);
+}
+
+void peers_reply_blob(struct peers_call *call, struct blob *body) {
+    finish_call(call, 0, body->bytes, body->size, body);
+}
+
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size) {
-    return frame_reader_keep(((struct incoming_request *)call)->frames, bytes, size);
+    return link_keep(((struct incoming_request *)call)->delivering, bytes, size);
 }
 
 static void forward_response(void *ctx, int status, const uint8_t *body, size_t size) {
@@ -462,7 +502,7 @@ static void forward_request(struct peers *p, struct incoming_request *incoming, 
     buf_init(&copy, PEER_BODY_MAX);
     buf_append(&copy, relay.body, relay.body_size);
     uint64_t timeout_ms = MIN(relay.timeout_ms, RELAY_MS_MAX);
-    (void)request_begin(p, relay.to, call->lane, relay.op, &copy, timeout_ms, forward_response, call);
+    (void)request_begin(p, relay.to, call->lane, relay.op, &copy, NULL, 0, timeout_ms, forward_response, call);
     buf_release(&copy);
 }
 
@@ -490,7 +530,7 @@ int request_frame(struct link *link, const uint8_t *frame, size_t size) {
         struct incoming_request refused = {.pub = {.from = link->node, .lane = link->lane}, .serial = link->serial};
         struct link *back = reply_link(p, &refused, 0);
         if (back) {
-            send_reply(back, req.id, ERR_BUSY, NULL, 0);
+            send_reply(back, req.id, ERR_BUSY, NULL, 0, NULL);
         }
         return 0;
     }
@@ -503,7 +543,7 @@ int request_frame(struct link *link, const uint8_t *frame, size_t size) {
         note_request(incoming->peer, req.op);
     }
 
-    incoming->frames = &link->frames;
+    incoming->delivering = link;
     if (req.op == OP_RELAY) {
         forward_request(p, incoming, req.body, req.body_size);
     } else {

@@ -1,7 +1,7 @@
 /*
  * The network port: byte-stream connections. A PEER listener uses TCP. A LOCAL listener is a Unix socket in the data
- * directory, protected by file permissions. All calls and callbacks run on the loop thread, and a callback is never
- * made from inside the call that causes it.
+ * directory, protected by file permissions. All calls and callbacks but `decode` and `fill` run on the loop thread, and
+ * a callback is never made from inside the call that causes it.
  *
  *   net_connect ─▶ connected(0) ─▶ received* ─▶ closed       (only closed if connecting fails)
  *   accepted    ─▶                 received* ─▶ closed
@@ -36,6 +36,12 @@ struct net_handler {
     void (*received)(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size); /* at most 256 KiB a call */
     void (*drained)(void *owner, struct net_conn *c);            /* the send queue has become empty; may be NULL */
     void (*closed)(void *owner, struct net_conn *c, int status); /* ERR_CLOSED, ERR_UNREACHABLE, ERR_IO; 0: net_close */
+    /* If set, these two replace `received`. `decode` may run on another thread, until `closed`. It may share data only
+     * with `decoded`, which never runs at the same time. That follows on the loop with the number of bytes, at the
+     * latest when `decode` returns true or no more bytes have arrived. The connection cannot be paused, limited or
+     * handed on. */
+    bool (*decode)(void *owner, const uint8_t *bytes, size_t size);
+    void (*decoded)(void *owner, struct net_conn *c, size_t size);
 };
 /* The handler must outlive the connection. An owner may hand the connection to another, even from within `received`. */
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner);
@@ -86,6 +92,14 @@ int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, si
  * them before its next call on this connection, and before it returns to the loop. Errors as for net_send().
  */
 int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer);
+/* Queues `size` > 0 bytes on a PEER connection. `fill` writes them when they are due, perhaps on another thread, or
+ * never if the connection fails. `release` is always called, and must only free memory. Both may run inside this call.
+ * Errors as for net_send(). */
+struct net_filler {
+    void (*fill)(struct net_filler *f, uint8_t *out);
+    void (*release)(struct net_filler *f);
+};
+int net_send_later(struct net_conn *c, struct net_filler *f, size_t size);
 size_t net_unsent(const struct net_conn *c);
 /* The same, with the bytes that are in the kernel or on the way. It costs a system call. */
 size_t net_undelivered(const struct net_conn *c);

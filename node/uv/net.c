@@ -8,8 +8,6 @@
 #include "node/uv/net_internal.h"
 #include "node/uv/uv_ports_internal.h"
 
-#define READ_ALIGNMENT 64
-
 /* --- deadlines -------------------------------------------------------------------------------------------------- */
 
 /* Whether any queued bytes were sent since the last call. */
@@ -96,7 +94,7 @@ static void net_on_prepare(uv_prepare_t *prepare) {
 
 /* --- the port --------------------------------------------------------------------------------------------------- */
 
-int net_new(uv_loop_t *loop, struct net **ret_net) {
+int net_new(uv_loop_t *loop, unsigned cores, struct net **ret_net) {
     CHECK(loop);
     struct net *n = calloc(1, sizeof(*n));
     if (!n) {
@@ -104,7 +102,7 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     }
     /* The kernel copies from the start of pages. On AMD Zen 3, that is nine times slower if the destination lies 1 to
      * 31 bytes into a page, as a large block of malloc does. */
-    n->read_buffer = aligned_alloc(READ_ALIGNMENT, NET_READ_MAX);
+    n->read_buffer = aligned_alloc(NET_READ_ALIGNMENT, NET_READ_MAX);
     if (!n->read_buffer) {
         free(n);
         return ERR_NOMEM;
@@ -120,6 +118,7 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     TAILQ_INIT(&n->throttled);
     SLIST_INIT(&n->listeners);
 
+    workers_init(&n->workers, loop, cores);
     CHECK(uv_prepare_init(loop, &n->prepare) == 0);
     CHECK(uv_idle_init(loop, &n->idle) == 0);
     CHECK(uv_timer_init(loop, &n->timer) == 0);
@@ -171,6 +170,7 @@ void net_shut(struct net *n) {
     }
     net_discovery_shut(n);
     net_find_shut(n);
+    workers_shut(&n->workers);
     uv_close((uv_handle_t *)&n->prepare, NULL);
     uv_close((uv_handle_t *)&n->idle, NULL);
     uv_close((uv_handle_t *)&n->timer, NULL);
@@ -187,6 +187,7 @@ void net_free(struct net *n) {
     while (n->spare_count > 0) {
         free(n->spare[--n->spare_count]);
     }
+    workers_release(&n->workers);
     free(n->read_buffer);
     n->magic = 0;
     free(n);

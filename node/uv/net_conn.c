@@ -129,6 +129,15 @@ static void segment_free(struct net *n, struct net_segment *segment) {
     free(segment);
 }
 
+void conn_release_filler(struct net_conn *c, struct net_segment *segment) {
+    if (segment->filler) {
+        CHECK(c->unfilled > 0);
+        c->unfilled--;
+        segment->filler->release(segment->filler);
+        segment->filler = NULL;
+    }
+}
+
 void conn_free(struct net_conn *c) {
     CHECK(c->state == CONN_CLOSED);
     CHECK(!c->resolving && !c->in_turn && !c->deadline_queue);
@@ -140,6 +149,7 @@ void conn_free(struct net_conn *c) {
     while (!STAILQ_EMPTY(&c->out)) {
         struct net_segment *s = STAILQ_FIRST(&c->out);
         STAILQ_REMOVE_HEAD(&c->out, link);
+        conn_release_filler(c, s);
         segment_free(c->net, s);
     }
     uv_freeaddrinfo(c->addrs);
@@ -167,6 +177,8 @@ void conn_destroy(struct net_conn *c, int status) {
     bool reopening = c->state == CONN_REOPENING; /* its handle is already closing */
     conn_set_state(c, CONN_CLOSING);
     c->status = status;
+    workers_cancel(&c->net->workers, &c->send_job.work);
+    workers_cancel(&c->net->workers, &c->receive_job.work);
     conn_clear_deadline(c);
     if (c->in_turn) {
         TAILQ_REMOVE(&c->net->turn, c, turn_link);
@@ -182,7 +194,7 @@ void conn_destroy(struct net_conn *c, int status) {
 }
 
 /* After net_close(), errors are not reported and the status is 0. */
-static void conn_fail(struct net_conn *c, int uv_error) {
+void conn_fail(struct net_conn *c, int uv_error) {
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING || c->state == CONN_LINGERING);
     if (c->state == CONN_OPEN) {
         conn_destroy(c, net_error(uv_error));
@@ -244,7 +256,8 @@ static void conn_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) 
     (void)suggested;
     const struct net_conn *c = conn_of(handle->data);
     CHECK(c->net->read_buffer);
-    *buf = uv_buf_init(c->net->read_buffer, (unsigned)c->read_most);
+    const bool decodes = c->state == CONN_OPEN && c->handler->decode;
+    *buf = uv_buf_init(c->net->read_buffer, decodes ? NET_LOOP_DECODES_MAX : (unsigned)c->read_most);
 }
 
 static void conn_on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *buf) {
@@ -254,7 +267,12 @@ static void conn_on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *buf) 
         return;
     }
     CHECK((size_t)got <= NET_READ_MAX);
-    if (got > 0 && c->state == CONN_OPEN) {
+    if (got == 0 || c->state != CONN_OPEN) {
+        return;
+    }
+    if (c->handler->decode) {
+        conn_decode(c, (const uint8_t *)buf->base, (size_t)got);
+    } else {
         c->handler->received(c->owner, c, (const uint8_t *)buf->base, (size_t)got);
     }
 }
@@ -263,8 +281,11 @@ static void conn_on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *buf) 
  * A closing connection reads even if it was paused, because a peer that is blocked in sending might never read the rest
  * of our bytes.
  */
-static void conn_update_reading(struct net_conn *c) {
+void conn_update_reading(struct net_conn *c) {
     bool want = (c->state == CONN_OPEN && !c->paused) || c->state == CONN_FLUSHING || c->state == CONN_LINGERING;
+    if (c->receive_job.work.pending) {
+        want = false;
+    }
     if (want == c->reading) {
         return;
     }
@@ -303,7 +324,7 @@ void net_set_read_limit(struct net_conn *c, size_t most) {
 
 /* --- sending ---------------------------------------------------------------------------------------------------- */
 
-static void conn_out_drop(struct net_conn *c, size_t size) {
+void conn_out_drop(struct net_conn *c, size_t size) {
     CHECK(size <= c->unsent);
     c->unsent -= size;
     while (size > 0) {
@@ -378,7 +399,7 @@ static void conn_on_written(uv_write_t *request, int uv_error) {
     conn_flush(c);
 }
 
-static void conn_write(struct net_conn *c, size_t most) {
+void conn_write(struct net_conn *c, size_t most) {
     uv_buf_t bufs[SEND_IOVS];
     size_t size;
     unsigned count = conn_out_gather(c, most, bufs, &size);
@@ -394,7 +415,8 @@ static void conn_write(struct net_conn *c, size_t most) {
 /* Returns the bytes that the connection may send now, and charges them. After 0 it waits for its deadline. */
 static size_t conn_take_allowance(struct net_conn *c) {
     struct throttle *t = &c->net->throttle;
-    size_t size = MIN(c->unsent, SEND_MAX);
+    const size_t most = c->bulk ? NET_JOB_BYTES : SEND_MAX;
+    size_t size = MIN(c->unsent, most);
     if (t->rate == 0 || c->kind != NET_PEER || c->state != CONN_OPEN) {
         return size;
     }
@@ -423,11 +445,15 @@ void net_set_bulk(struct net_conn *c) {
 
 void conn_flush(struct net_conn *c) {
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING);
-    CHECK(c->in_flight == 0);
+    CHECK(c->in_flight == 0 && !c->send_job.work.pending);
     while (c->unsent > 0) {
         uv_buf_t bufs[SEND_IOVS];
         size_t size, most = conn_take_allowance(c);
         if (most == 0) {
+            return;
+        }
+        if (c->unfilled > 0 || (c->bulk && most > NET_LOOP_SENDS_MAX)) {
+            conn_offload_send(c, most);
             return;
         }
         unsigned count = conn_out_gather(c, most, bufs, &size);
@@ -447,8 +473,12 @@ void conn_flush(struct net_conn *c) {
     conn_sent_all(c);
 }
 
+static bool conn_will_flush(const struct net_conn *c) {
+    return c->in_turn || c->in_flight > 0 || c->send_job.work.pending || c->deadline_queue == &c->net->throttled;
+}
+
 static void conn_enter_turn(struct net_conn *c) {
-    if (c->in_turn || c->in_flight > 0 || c->deadline_queue == &c->net->throttled) {
+    if (conn_will_flush(c)) {
         return;
     }
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING);
@@ -471,10 +501,7 @@ static struct net_segment *segment_new(struct net *n, size_t size) {
     if (!s) {
         return NULL;
     }
-    s->bytes = s->own;
-    s->start = 0;
-    s->end = 0;
-    s->capacity = capacity;
+    *s = (struct net_segment){.bytes = s->own, .capacity = capacity};
     return s;
 }
 
@@ -531,10 +558,27 @@ int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, si
         free(buffer);
         return ERR_NOMEM;
     }
-    s->bytes = buffer;
-    s->start = (size_t)(bytes - buffer);
+    *s = (struct net_segment){.bytes = buffer, .start = (size_t)(bytes - buffer)};
     s->end = s->capacity = s->start + size;
     STAILQ_INSERT_TAIL(&c->out, s, link);
+    conn_appended(c, size);
+    return 0;
+}
+
+int net_send_later(struct net_conn *c, struct net_filler *f, size_t size) {
+    CHECK(c->magic == CONN_MAGIC && c->kind == NET_PEER && size > 0);
+    if (c->state >= CONN_FLUSHING) {
+        f->release(f);
+        return ERR_CLOSED;
+    }
+    struct net_segment *s = malloc(sizeof(*s) + 1); /* as above */
+    if (!s) {
+        f->release(f);
+        return ERR_NOMEM;
+    }
+    *s = (struct net_segment){.filler = f, .end = size, .capacity = size};
+    STAILQ_INSERT_TAIL(&c->out, s, link);
+    c->unfilled++;
     conn_appended(c, size);
     return 0;
 }
@@ -631,7 +675,7 @@ void net_close(struct net_conn *c) {
         conn_destroy(c, 0);
         return;
     }
-    CHECK(c->in_turn || c->in_flight > 0 || c->deadline_queue == &c->net->throttled);
+    CHECK(conn_will_flush(c));
     conn_set_state(c, CONN_FLUSHING);
     c->left = c->unsent;
     conn_set_deadline(c, &c->net->closings, NET_CLOSE_MS);
@@ -646,7 +690,7 @@ const char *net_peer_name(const struct net_conn *c) {
 
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner) {
     CHECK(c->magic == CONN_MAGIC);
-    CHECK(handler->received && handler->closed);
+    CHECK(handler->closed && (handler->received || (handler->decode && handler->decoded)));
     c->handler = handler;
     c->owner = owner;
 }

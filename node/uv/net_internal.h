@@ -29,12 +29,18 @@
 #include "node/base/throttle.h"
 #include "node/port/net.h"
 #include "node/uv/net_addr.h"
+#include "node/uv/workers_internal.h"
 
 #define NET_MAGIC 0x6e657430u
 #define CONN_MAGIC 0x636f6e6eu
 #define LISTENER_MAGIC 0x6c697374u
 
 #define NET_READ_MAX (256 * 1024)
+#define NET_READ_ALIGNMENT 64            /* see net_new */
+#define NET_LOOP_DECODES_MAX (16 * 1024) /* if more has arrived, a worker reads it */
+#define NET_LOOP_SENDS_MAX (128 * 1024)  /* if a bulk connection has more to send, a worker sends it */
+#define NET_JOB_BYTES (2 * 1024 * 1024)
+#define NET_JOB_PIECES 12
 #define NET_CLOSE_MS 1000
 #define NET_CLOSE_PERIODS 10
 #define NET_ATTEMPT_MS 5000 /* for resolving, and for each address */
@@ -62,7 +68,8 @@ struct net_segment {
     size_t start;
     size_t end;
     size_t capacity;
-    uint8_t *bytes; /* `own`, or a buffer from net_send_owned */
+    struct net_filler *filler; /* until it has written the bytes */
+    uint8_t *bytes;            /* `own`, or a separate buffer, which a filler gets only when it is due */
     uint8_t own[];
 };
 
@@ -73,6 +80,29 @@ union stream_handle {
     uv_stream_t stream;
     uv_tcp_t tcp;
     uv_pipe_t pipe;
+};
+
+struct send_job {
+    struct worker_job work;
+    uv_os_fd_t fd;
+    struct send_piece {
+        struct net_filler *filler;
+        uint8_t *bytes;
+        size_t size;
+    } pieces[NET_JOB_PIECES]; /* the first segments */
+    unsigned count;
+    size_t size, sent;
+    int uv_error;
+};
+
+struct receive_job {
+    struct worker_job work;
+    uv_os_fd_t fd;
+    bool (*decode)(void *owner, const uint8_t *bytes, size_t size);
+    void *owner;
+    size_t size;
+    bool has_more; /* the socket is probably not empty */
+    int uv_error;
 };
 
 struct net_conn {
@@ -103,6 +133,9 @@ struct net_conn {
     size_t unsent;
     size_t in_flight; /* the first bytes of out, given to uv_write */
     size_t left;      /* FLUSHING: unsent bytes at the last check */
+    size_t unfilled;  /* segments with a filler */
+    struct send_job send_job;
+    struct receive_job receive_job;
     int close_periods;
     struct conn_queue *deadline_queue;
     uint64_t deadline_ms;
@@ -151,6 +184,7 @@ struct net {
     struct conn_queue closings;
     struct conn_queue throttled; /* open connections that wait for the send rate; also sorted */
     struct throttle throttle;
+    struct workers workers;
     SLIST_HEAD(, net_listener) listeners;
     LIST_HEAD(, net_lookup) lookups;
     uint32_t conns_max, locals_max;
@@ -197,6 +231,15 @@ void conn_set_deadline(struct net_conn *c, struct conn_queue *queue, uint64_t af
 void conn_clear_deadline(struct net_conn *c);
 /* Writes as much as the socket accepts at once, and passes the rest to uv_write(). */
 void conn_flush(struct net_conn *c);
+void conn_write(struct net_conn *c, size_t most);    /* passes filled bytes to uv_write() */
+void conn_out_drop(struct net_conn *c, size_t size); /* they have been sent */
+void conn_release_filler(struct net_conn *c, struct net_segment *segment);
+void conn_update_reading(struct net_conn *c);
+void conn_fail(struct net_conn *c, int uv_error);
+
+/* net_offload.c */
+void conn_offload_send(struct net_conn *c, size_t most);
+void conn_decode(struct net_conn *c, const uint8_t *bytes, size_t size); /* bytes that the loop has read */
 
 /* net_connect.c */
 void conn_attempt_failed(struct net_conn *c, int uv_error);

@@ -15,7 +15,7 @@ int clock_new(uv_loop_t *loop, struct clock **ret_clock); /* ERR_NOMEM */
 void clock_shut(struct clock *c);
 void clock_free(struct clock *c);
 
-int net_new(uv_loop_t *loop, struct net **ret_net); /* ERR_NOMEM */
+int net_new(uv_loop_t *loop, unsigned cores, struct net **ret_net); /* ERR_NOMEM */
 /*
  * Limits the number of connections, in total and from local programs. Call it before listening. Excess peer connections
  * are closed at once, and excess local ones wait in the listen backlog. One local connection beyond the limit is

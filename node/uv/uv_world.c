@@ -9,6 +9,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/resources.h"
 #include "node/uv/fault_internal.h"
 #include "node/uv/memory_internal.h"
 #include "node/uv/uv_ports_internal.h"
@@ -66,7 +67,7 @@ int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void (*hangu
 
 static int world_open_ports(struct uv_world *w) {
     TRY(clock_new(w->loop, &w->clock));
-    TRY(net_new(w->loop, &w->net));
+    TRY(net_new(w->loop, sys_resources().cores, &w->net));
     TRY(random_new(&w->random));
     return memory_watch(w->loop, &w->memory);
 }

@@ -426,6 +426,8 @@ int peer_kind_of(const uint8_t *frame, size_t size, enum peer_kind *ret_kind);
  * body of this size. The caller sends the body next, without copying it into the frame.
  */
 void peer_frame_announce(struct buf *out, size_t mark, size_t body_size);
+/* As chunk_put_encode, but leaves out the `size` bytes of the chunk. Returns the offset at which they belong. */
+size_t chunk_put_encode_apart(const struct chunk_put_request *request, struct buf *out);
 
 /*
  * Writes a batch of Raft messages: begin, add each, end. A batch holds at most PEER_RAFT_MAX messages and about

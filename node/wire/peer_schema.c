@@ -168,6 +168,21 @@ static const struct field chunk_put_fields[] = {
     F_UINT(struct chunk_put_request, source),  F_BOOL(struct chunk_put_request, announces)};
 const struct schema chunk_put_schema = {SCHEMA(struct chunk_put_request, chunk_put_fields), .later = 6};
 
+size_t chunk_put_encode_apart(const struct chunk_put_request *request, struct buf *out) {
+    const unsigned count = chunk_put_schema.count - schema_omitted(&chunk_put_schema, request);
+    size_t bytes_at = 0;
+    cbor_put_array(out, count);
+    for (const struct field *field = chunk_put_fields; field < chunk_put_fields + count; field++) {
+        if (field->type == FIELD_BYTES) {
+            field_put_bytes_head(out, request->size);
+            bytes_at = out->size;
+        } else {
+            schema_put(&(const struct schema){.fields = field, .count = 1}, request, out);
+        }
+    }
+    return bytes_at;
+}
+
 static const struct field chunk_stored_fields[] = {F_BOOL(struct chunk_stored, before)};
 const struct schema chunk_stored_schema = {SCHEMA(struct chunk_stored, chunk_stored_fields)};
 

@@ -306,7 +306,12 @@ static void deliver(struct net_conn *from, struct net_conn *to) {
     schedule_arrival(from);
     if (to->state == END_OPEN) {
         sim_record_event(s, SIM_RECEIVED, to->host, from->host, bytes, size);
-        to->handler->received(to->owner, to, bytes, size);
+        if (to->handler->decode) {
+            (void)to->handler->decode(to->owner, bytes, size);
+            to->handler->decoded(to->owner, to, size);
+        } else {
+            to->handler->received(to->owner, to, bytes, size);
+        }
     }
     if (finished) {
         segment_free(g);

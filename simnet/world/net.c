@@ -434,6 +434,14 @@ int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, si
     return rc;
 }
 
+int net_send_later(struct net_conn *c, struct net_filler *f, size_t size) {
+    uint8_t *bytes = malloc(size);
+    CHECK(bytes);
+    f->fill(f, bytes);
+    f->release(f);
+    return net_send_owned(c, bytes, bytes, size);
+}
+
 int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) {
     CHECK(size > 0 && size <= NET_EXTEND_MAX);
     if (c->state != END_OPEN && c->state != END_CONNECTING) {
@@ -504,7 +512,7 @@ const char *net_peer_name(const struct net_conn *c) {
 }
 
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner) {
-    CHECK(handler->received && handler->closed);
+    CHECK(handler->closed && (handler->received || (handler->decode && handler->decoded)));
     c->handler = handler;
     c->owner = owner;
 }

@@ -51,7 +51,7 @@ BEGIN {
     allow("node/fs", "node/files node/spaces")
     allow("node/service", "node/fs node/swarm")
     allow("node/runtime", "node/service")
-    allow("node/uv", "node/runtime node/store node/port")
+    allow("node/uv", "node/runtime node/store node/port node/system")
     allow("node/system", "crypto")
     allow("node/daemon/import", "node/store node/system dht")
     allow("node/text", "node/system")

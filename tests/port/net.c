@@ -6,6 +6,7 @@ struct fixture {
     struct world *w;
     struct ends *all;
     char addr[64];
+    size_t fillers; /* not released yet */
 };
 
 static int set_up(void **state) {
@@ -20,6 +21,7 @@ static int set_up(void **state) {
 static int tear_down(void **state) {
     struct fixture *f = *state;
     world_free(f->w);
+    assert_int_equal(f->fillers, 0);
     free(f->all);
     free(f);
     return 0;
@@ -172,7 +174,8 @@ static void refused(void *owner, struct net_conn *c, int status) {
 }
 
 static void there_are_no_more_connections_than_may_be(void **state) {
-    static const struct net_handler handler = {end_on_connected, end_on_received, NULL, refused};
+    static const struct net_handler handler = {
+        .connected = end_on_connected, .received = end_on_received, .closed = refused};
     struct fixture *f = *state;
     struct net_conn *c = NULL;
     uint32_t count = 0;
@@ -281,6 +284,138 @@ static void closing_before_connected_is_just_closed(void **state) {
     assert_int_equal(near->status, 0);
 }
 
+/* ---- off the loop ------------------------------------------------------------------------------------------------ */
+
+struct pattern_filler {
+    struct net_filler filler;
+    struct fixture *fixture;
+    size_t at, size;
+};
+
+static void filler_fill(struct net_filler *filler, uint8_t *out) {
+    const struct pattern_filler *p = (const struct pattern_filler *)filler;
+    pattern_copy(p->fixture->all, p->at, out, p->size);
+}
+
+static void filler_release(struct net_filler *filler) {
+    ((struct pattern_filler *)filler)->fixture->fillers--;
+    free(filler);
+}
+
+static int send_later(struct fixture *f, struct end *e, size_t size) {
+    struct pattern_filler *p = malloc(sizeof(*p));
+    assert_non_null(p);
+    *p = (struct pattern_filler){{filler_fill, filler_release}, f, e->sent, size};
+    f->fillers++;
+    const int rc = net_send_later(e->conn, &p->filler, size);
+    if (rc == 0) {
+        e->sent += size;
+    }
+    return rc;
+}
+
+static void send_mixed(struct fixture *f, struct end *e, size_t least) {
+    const size_t until = e->sent + least;
+    for (size_t size = 1; e->sent < until; size = size * 7 % 1000003) {
+        end_extend(e, size % 100 + 1);
+        assert_int_equal(send_later(f, e, size), 0);
+        end_send(e, size / 3 + 1);
+    }
+}
+
+static bool end_decode(void *owner, const uint8_t *bytes, size_t size) {
+    struct end *e = owner;
+    e->wrong += pattern_differs(e->all, e->decoded, bytes, size);
+    e->decoded += size;
+    return e->decoded - e->received > MIB / 2;
+}
+
+static void end_decoded(void *owner, struct net_conn *c, size_t size) {
+    struct end *e = end_reported(owner, c, ON_RECEIVED);
+    assert_in_range(size, 1, MIB / 2 + RECEIVED_MAX);
+    e->received += size;
+    assert_int_equal(e->received, e->decoded);
+    assert_int_equal(e->wrong, 0);
+}
+
+static struct end *join_decoding(struct fixture *f, struct end **ret_far) {
+    static const struct net_handler handler = {.decode = end_decode, .decoded = end_decoded, .closed = end_on_closed};
+    struct end *near = join(f, ret_far);
+    net_set_bulk(near->conn);
+    net_set_owner((*ret_far)->conn, &handler, *ret_far);
+    return near;
+}
+
+static void bytes_keep_their_order_off_the_loop(void **state) {
+    struct fixture *f = *state;
+    struct end *far;
+    listen_peer(f, STAY_QUIET);
+    struct end *near = join_decoding(f, &far);
+    for (int i = 0; i < 8; i++) {
+        send_mixed(f, near, MIB);
+        end_send(far, 100);
+        world_turn(f->w); /* The next bytes are appended while these are being sent. */
+    }
+    WORLD_WAIT(f->w, far->received == near->sent && near->received == far->sent && f->fillers == 0);
+}
+
+static void a_full_socket_and_a_send_rate_only_delay_fillers(void **state) {
+    struct fixture *f = *state;
+    struct end *far;
+    listen_peer(f, STAY_PAUSED);
+    struct end *near = join(f, &far);
+    net_set_bulk(near->conn);
+    send_mixed(f, near, 16 * MIB);
+    world_run_for(f->w, 100);
+    assert_true(net_unsent(near->conn) > MIB);
+    net_set_send_rate(f->w->net, 50 * MIB);
+    net_resume(far->conn);
+    WORLD_WAIT(f->w, far->received == near->sent && near->drains > 0);
+}
+
+static void closing_sends_the_bytes_of_fillers(void **state) {
+    struct fixture *f = *state;
+    struct end *far;
+    listen_peer(f, STAY_QUIET);
+    struct end *near = join_decoding(f, &far);
+    send_mixed(f, near, 3 * MIB);
+    world_turn(f->w);
+    end_close(near);
+    assert_int_equal(send_later(f, near, 1), ERR_CLOSED);
+    WORLD_WAIT(f->w, near->closes == 1 && far->closes == 1);
+    assert_int_equal(far->received, near->sent);
+}
+
+static void a_reader_may_close_during_a_transfer(void **state) {
+    struct fixture *f = *state;
+    listen_peer(f, STAY_QUIET);
+    for (size_t i = 0; i < 6; i++) {
+        struct end *far, *near = join_decoding(f, &far);
+        send_mixed(f, near, 4 * MIB);
+        WORLD_WAIT(f->w, far->received > i * 100000);
+        end_send(near, 1);
+        if (i % 3 == 0) {
+            far->close_on = ON_RECEIVED;
+        } else if (i % 3 == 1) {
+            end_close(far);
+        } else {
+            end_send(far, 1); /* It lingers. */
+            end_close(far);
+        }
+        WORLD_WAIT(f->w, near->closes == 1 && far->closes == 1);
+        assert_int_equal(f->fillers, 0);
+    }
+}
+
+/* tear_down checks that the fillers are released. */
+static void the_world_may_end_during_a_transfer(void **state) {
+    struct fixture *f = *state;
+    struct end *far;
+    listen_peer(f, STAY_QUIET);
+    send_mixed(f, join_decoding(f, &far), 8 * MIB);
+    WORLD_WAIT(f->w, far->received > 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 static const struct CMUnitTest tests[] = {
@@ -289,6 +424,11 @@ static const struct CMUnitTest tests[] = {
     TEST(a_reader_that_pauses_holds_the_writer_back),
     TEST(a_reader_may_take_little_at_a_time),
     TEST(local_programs_connect_and_get_responses),
+    TEST(bytes_keep_their_order_off_the_loop),
+    TEST(a_full_socket_and_a_send_rate_only_delay_fillers),
+    TEST(closing_sends_the_bytes_of_fillers),
+    TEST(a_reader_may_close_during_a_transfer),
+    TEST(the_world_may_end_during_a_transfer),
     TEST(text_that_is_no_address_is_refused),
     TEST(a_listener_is_reachable_at_its_reported_address),
     TEST(a_port_in_use_is_refused),

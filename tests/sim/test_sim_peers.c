@@ -239,6 +239,20 @@ static void a_large_response_waits_for_its_session(void **state) {
     assert_int_equal(f->response_size, LARGE);
 }
 
+static void a_corrupt_record_closes_an_open_bulk_link(void **state) {
+    struct fixture *f = two_members(state);
+    send_request(f, 2, LANE_BULK, 10000);
+    run_ms(f, 1100);
+    assert_responded(f, 0);
+
+    f->responses = 0;
+    sim_link_set(f->sim, 1, 2, &(struct sim_link){.delay_us = 100, .garble_millionths = PRNG_MILLION});
+    send_request(f, 2, LANE_BULK, 10000);
+    run_ms(f, 20);
+    assert_responded(f, ERR_CLOSED);
+    assert_int_equal(f->hosts[2].requests, 1);
+}
+
 static void a_request_without_a_response_times_out(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
@@ -535,6 +549,7 @@ int main(void) {
         TEST(members_respond_to_each_other),
         TEST(a_node_responds_to_itself),
         TEST(a_large_response_waits_for_its_session),
+        TEST(a_corrupt_record_closes_an_open_bulk_link),
         TEST(a_request_without_a_response_times_out),
         TEST(a_request_ends_with_its_session),
         TEST(a_request_to_an_absent_node_fails),

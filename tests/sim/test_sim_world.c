@@ -174,7 +174,7 @@ static void on_closed(void *ctx, struct net_conn *conn, int status) {
     }
 }
 
-static const struct net_handler handler = {on_connected, on_received, NULL, on_closed};
+static const struct net_handler handler = {.connected = on_connected, .received = on_received, .closed = on_closed};
 
 static void boot(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
     struct world *w = ctx;

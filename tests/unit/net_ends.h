@@ -35,6 +35,7 @@ struct end {
     int status;
     enum end_event close_on;
     size_t sent, received;
+    size_t decoded; /* by a handler with `decode` */
     size_t largest; /* the most bytes received in one callback */
     bool may_be_wrong;
     size_t wrong; /* received bytes that differ from the pattern */

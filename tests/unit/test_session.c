@@ -642,6 +642,47 @@ static void data_crosses_the_rekeying(void **state) {
     link_release(&l);
 }
 
+static void records_that_are_encrypted_later_keep_their_place_across_a_rekeying(void **state) {
+    static const uint8_t plain[2 * SESSION_PLAIN_MAX + 1] = {1, [SESSION_PLAIN_MAX] = 2, [2 * SESSION_PLAIN_MAX] = 3};
+    struct link l;
+    link_open(&l, *state, WIRE_MAX);
+    burn_records(&l, SESSION_REKEY_RECORDS - 1);
+    for (size_t size = sizeof(plain) - 2; size <= sizeof(plain); size++) {
+        struct session_records *records;
+        uint8_t *place = NULL;
+        assert_int_equal(session_records_new(l.initiator.session, size, &records), 0);
+        assert_int_equal(on_network(&l.initiator, session_records_size(records), &place), 0);
+        send_text(&l.initiator, "!");
+        session_records_encrypt(records, plain, place);
+        session_records_free(records);
+
+        l.responder.plain.size = 0;
+        assert_int_equal(carry(&l.initiator, &l.responder, WIRE_MAX), 0);
+        assert_int_equal(l.responder.plain.size, size + 1);
+        assert_memory_equal(l.responder.plain.data, plain, size);
+    }
+    link_release(&l);
+}
+
+static void a_receiver_is_detached_in_the_middle_of_a_record(void **state) {
+    const size_t first = 5;
+    struct link l;
+    struct session *receiver;
+    link_open(&l, *state, WIRE_MAX);
+    send_text(&l.initiator, "in two parts");
+    assert_int_equal(receive(&l.responder, l.initiator.wire.data, first), 0);
+    assert_int_equal(session_detach_receiver(l.responder.session, &receiver), 0);
+    send_text(&l.responder, "it still sends");
+    assert_int_equal(carry(&l.responder, &l.initiator, WIRE_MAX), 0);
+    expect_plain(&l.initiator, "it still sends");
+
+    session_free(l.responder.session);
+    l.responder.session = receiver;
+    assert_int_equal(receive(&l.responder, l.initiator.wire.data + first, l.initiator.wire.size - first), 0);
+    expect_plain(&l.responder, "in two parts");
+    link_release(&l);
+}
+
 /* Checks with a raw Noise peer that the key changes between records N - 1 and N. */
 static void the_key_changes_after_exactly_so_many_records(void **state) {
     struct end e;
@@ -790,6 +831,8 @@ int main(void) {
         cmocka_unit_test(a_forged_offer_is_noticed_with_any_cipher),
         cmocka_unit_test(aesgcm_needs_its_instructions),
         cmocka_unit_test(data_crosses_the_rekeying),
+        cmocka_unit_test(records_that_are_encrypted_later_keep_their_place_across_a_rekeying),
+        cmocka_unit_test(a_receiver_is_detached_in_the_middle_of_a_record),
         cmocka_unit_test(the_key_changes_after_exactly_so_many_records),
         cmocka_unit_test(a_failing_network_kills_the_session),
         cmocka_unit_test(a_failing_callback_kills_the_session),

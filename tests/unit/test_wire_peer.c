@@ -222,6 +222,25 @@ static void test_an_announced_body_completes_the_frame(void **state) {
     free(bytes);
 }
 
+static void test_a_chunk_put_is_the_same_with_its_bytes_apart(void **state) {
+    static const uint8_t bytes[70000] = {1};
+    (void)state;
+    for (uint8_t form = 0; form < 2; form++) {
+        const struct chunk_put_request put = {.group = 300, .bytes = bytes, .size = sizeof(bytes), .form = form};
+        struct buf whole, apart;
+        buf_init(&whole, PEER_BODY_MAX);
+        buf_init(&apart, PEER_BODY_MAX);
+        chunk_put_encode(&put, &whole);
+        const size_t at = chunk_put_encode_apart(&put, &apart);
+        assert_int_equal(apart.size + put.size, whole.size);
+        assert_memory_equal(whole.bytes, apart.bytes, at);
+        assert_memory_equal(whole.bytes + at, bytes, put.size);
+        assert_memory_equal(whole.bytes + at + put.size, apart.bytes + at, apart.size - at);
+        buf_release(&whole);
+        buf_release(&apart);
+    }
+}
+
 static void test_chunk_put_and_get(void **state) {
     (void)state;
     struct buf b = scratch();
@@ -705,6 +724,7 @@ int main(void) {
         cmocka_unit_test(test_body_limit_is_exact),
         cmocka_unit_test(test_an_announced_body_completes_the_frame),
         cmocka_unit_test(test_chunk_put_and_get),
+        cmocka_unit_test(test_a_chunk_put_is_the_same_with_its_bytes_apart),
         cmocka_unit_test(test_group_request),
         cmocka_unit_test(test_propose_reply),
         cmocka_unit_test(test_a_configuration_without_replicas_is_refused),
