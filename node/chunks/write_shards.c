@@ -20,6 +20,11 @@ struct shard_target {
     uint8_t slot;
     enum copy_state state;
     bool given; /* gets the bytes, and not a claim */
+
+    /* While its shard is being cut on the pool, which is the first part of COPY_REQUESTED: */
+    struct disk_op cut;
+    struct blob *chunk;
+    uint8_t *shard;
 };
 
 struct shard_write {
@@ -40,6 +45,10 @@ static void write_free(struct shard_write *w) {
     TAILQ_REMOVE(&w->chunks->shard_writes, w, link);
     timer_stop(w->chunks->params.timers, &w->timer);
     blob_unref(w->params.chunk);
+    for (uint32_t i = 0; i < w->count; i++) {
+        blob_unref(w->targets[i].chunk);
+        free(w->targets[i].shard);
+    }
     w->magic = 0;
     free(w);
 }
@@ -147,19 +156,10 @@ static void send_request(struct shard_target *target, struct blob *shard) {
                          target);
 }
 
-static void send_shard(struct shard_target *target) {
+/* Takes over the reference. */
+static void deliver_shard(struct shard_target *target, struct blob *shard) {
     struct chunks *c = target->write->chunks;
     const struct shard_write_params *p = &target->write->params;
-    uint8_t *bytes = malloc(shard_size(p->k, p->chunk->size));
-    CHECK(target->state == COPY_IDLE);
-    if (!bytes) {
-        target->write->late_ms = 0; /* write_fire reports the failure */
-        return;
-    }
-    struct blob *shard =
-        blob_take(bytes, shard_cut(&p->digest, p->chunk->bytes, p->chunk->size, p->k, target->slot, bytes));
-    target->state = COPY_REQUESTED;
-    target->write->pending++;
     if (target->given && target->node == groups_self(c->params.groups) &&
         serve_shard_refusal(c, &p->digest, shard->size) == 0) {
         const struct store_request request = {.group = p->group,
@@ -173,6 +173,48 @@ static void send_shard(struct shard_target *target) {
         send_request(target, shard);
         blob_unref(shard);
     }
+}
+
+static int cut_run(struct txn *t, struct disk_op *op) {
+    struct shard_target *target = CONTAINER(op, struct shard_target, cut);
+    const struct shard_write_params *p = &target->write->params;
+    (void)t;
+    target->shard = malloc(shard_size(p->k, target->chunk->size));
+    if (!target->shard) {
+        return ERR_NOMEM;
+    }
+    (void)shard_cut(&p->digest, target->chunk->bytes, target->chunk->size, p->k, target->slot, target->shard);
+    return 0;
+}
+
+static void shard_ready(struct disk_op *op, int status) {
+    struct shard_target *target = CONTAINER(op, struct shard_target, cut);
+    struct shard_write *w = target->write;
+    CHECK(w->magic == SHARD_WRITE_MAGIC && target->state == COPY_REQUESTED);
+    const size_t size = shard_size(w->params.k, target->chunk->size);
+    uint8_t *shard = target->shard;
+    blob_unref(target->chunk);
+    target->chunk = NULL;
+    target->shard = NULL;
+
+    const bool is_wanted = w->params.report && !w->chunks->stopped;
+    if (status == 0 && is_wanted) {
+        deliver_shard(target, blob_take(shard, size));
+    } else {
+        free(shard);
+        shard_responded(target, ERR_ABORTED, false);
+    }
+}
+
+/* A retry cuts the shard again, which is rare, and saves keeping all shards beside their chunk. */
+static void send_shard(struct shard_target *target) {
+    struct shard_write *w = target->write;
+    CHECK(target->state == COPY_IDLE && !target->chunk);
+    target->state = COPY_REQUESTED;
+    target->chunk = blob_ref(w->params.chunk);
+    target->cut = (struct disk_op){.run = cut_run, .done = shard_ready};
+    w->pending++;
+    disk_work(w->chunks->params.disk, &target->cut);
 }
 
 static void send_idle(struct shard_write *w) {
