@@ -98,11 +98,31 @@ static int begin_data(struct client_reader *r, const struct delivery *delivery) 
     return rc;
 }
 
+/* Returns how many of the bytes the frame reader gets next. Of a frame that it would have to copy, that is at first
+ * only as much as begin_data needs. */
+static size_t next_step(const struct client_reader *r, const uint8_t *bytes, size_t size) {
+    const size_t buffered = r->frames.partial.size;
+    if (buffered >= PREFIX_SIZE + DATA_HEAD_MAX) {
+        return size;
+    }
+    if (buffered == 0 && size >= PREFIX_SIZE && get_u32(bytes) <= size - PREFIX_SIZE) {
+        return PREFIX_SIZE + get_u32(bytes);
+    }
+    return MIN(size, PREFIX_SIZE + DATA_HEAD_MAX - buffered);
+}
+
 int client_reader_add(struct client_reader *r, const uint8_t *bytes, size_t size, client_sink *sink, void *ctx) {
     struct delivery delivery = {sink, ctx};
-    size_t streamed = MIN(size, r->left);
-    r->left -= streamed;
-    TRY(deliver_data(&delivery, bytes, streamed));
-    TRY(frame_read(&r->frames, bytes + streamed, size - streamed, deliver_frame, &delivery));
-    return begin_data(r, &delivery);
+    for (size_t step; size > 0; bytes += step, size -= step) {
+        if (r->left > 0) {
+            step = MIN(size, r->left);
+            r->left -= step;
+            TRY(deliver_data(&delivery, bytes, step));
+        } else {
+            step = next_step(r, bytes, size);
+            TRY(frame_read(&r->frames, bytes, step, deliver_frame, &delivery));
+            TRY(begin_data(r, &delivery));
+        }
+    }
+    return 0;
 }
