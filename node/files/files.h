@@ -19,7 +19,7 @@
 #include "node/txns/txns.h"
 #include "node/wire/client.h"
 
-#define FILES_GET_WINDOW 8     /* chunks of one get that are being fetched or await delivery */
+#define FILES_GET_WINDOW 10    /* chunks of one get that are being fetched or await delivery */
 #define FILES_TIMEOUT_MS 20000 /* an operation fails after this time without progress */
 #define FILES_MESSAGE_MAX 512
 

@@ -1,6 +1,6 @@
 /*
- * Reads a file: one linearizable read of the name, then the chunks in order, with read-ahead. A get of more than one
- * chunk pins its version before it delivers anything.
+ * Reads a file: one linearizable read of the name, then the chunks in order, with read-ahead. Before it delivers
+ * anything, a get of several chunks either holds them all, or pins its version (README.md).
  *
  *   NAMING ──row──▶ READING ──last byte or failure──▶ OVER
  *
@@ -26,6 +26,8 @@
 #define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */
 #define GET_PIN_TRIES 3                      /* a name may change faster than it can be pinned */
 #define GET_STALL_MS 50
+#define GET_UNPINNED_MS 100
+#define UNPINNED_SLOTS_OF(slots) ((slots)*2 / 3)
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
 enum get_place { PLACE_NONE, PLACE_QUEUED, PLACE_TURN }; /* its place in the queue for chunk slots */
@@ -66,6 +68,8 @@ struct files_get {
     struct files_head head;
     struct pin_holder pin;
     uint32_t pins_missed;
+    uint32_t unpinned_slots; /* not 0: instead of a pin, it holds its whole range in at most so many slots */
+    struct timer pin_timer;
     struct kept_attributes attributes;
     bool is_inline;
     uint64_t at, end;                    /* next offset to deliver, and the end of the range */
@@ -81,6 +85,7 @@ static void get_free(struct files_get *g) {
     TAILQ_REMOVE(&g->files->gets, g, link);
     timer_stop(g->files->params.timers, &g->timer);
     timer_stop(g->files->params.timers, &g->stall_timer);
+    timer_stop(g->files->params.timers, &g->pin_timer);
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
         free(g->slots[i].bytes);
     }
@@ -101,9 +106,31 @@ static void get_soon(struct files_get *g) {
     timer_start(g->files->params.timers, &g->timer, clock_now_ms(g->files->params.clock));
 }
 
+static uint32_t count_slots(const struct files_get *g, enum slot_state state) {
+    uint32_t count = 0;
+    for (int i = 0; i < FILES_GET_WINDOW; i++) {
+        if (g->slots[i].state == state) {
+            count++;
+        }
+    }
+    return count;
+}
+
+/* ---- protection against a removal -------------------------------------------------------------------------------- */
+
+static void end_unpinned(struct files_get *g) {
+    CHECK(g->files->unpinned_slots >= g->unpinned_slots);
+    g->files->unpinned_slots -= g->unpinned_slots;
+    g->unpinned_slots = 0;
+    timer_stop(g->files->params.timers, &g->pin_timer);
+}
+
+/* After its head a get cannot change to another version, so it keeps its chunks until a pin holds. */
 static void pin_changed(struct pin_holder *h) {
     struct files_get *g = CONTAINER(h, struct files_get, pin);
-    if (!g->has_sent_head) {
+    const bool may_drop_chunks = g->unpinned_slots > 0 && pin_state(h) == PIN_HELD;
+    if (!g->has_sent_head || may_drop_chunks) {
+        end_unpinned(g);
         get_soon(g);
     }
 }
@@ -112,6 +139,49 @@ static void pin_version(struct files_get *g) {
     if (!g->pin.pin && !name_is_upload(&g->name)) {
         pin_acquire(g->files, &g->name, &g->head.version, &g->pin);
     }
+}
+
+static void pin_after_all(struct files_get *g) {
+    pin_version(g);
+    pin_changed(&g->pin); /* another get may have committed the pin already */
+}
+
+static void pin_due(struct timer *t) {
+    pin_after_all(CONTAINER(t, struct files_get, pin_timer));
+}
+
+/* A get whose pin comes too late cannot yield its slots, so some slots always remain for gets that can. */
+static void protect_version(struct files_get *g) {
+    struct files *f = g->files;
+    if (name_is_upload(&g->name) || !groups_has_feature(f->params.groups, FEATURE_PINS)) {
+        return;
+    }
+    uint64_t chunks = (g->end - 1) / CHUNK_PLAIN_MAX - g->at / CHUNK_PLAIN_MAX + 1;
+    if (g->head.composed) {
+        chunks++; /* an estimate, because its chunks may begin anywhere */
+    }
+    if (chunks == 1) {
+        return;
+    }
+
+    const uint32_t slots_left = UNPINNED_SLOTS_OF(f->params.tuning.gets_chunks) - f->unpinned_slots;
+    if (chunks > FILES_GET_WINDOW || chunks > slots_left) {
+        pin_version(g);
+        return;
+    }
+    g->unpinned_slots = (uint32_t)chunks;
+    f->unpinned_slots += g->unpinned_slots;
+    timer_start(f->params.timers, &g->pin_timer, clock_now_ms(f->params.clock) + GET_UNPINNED_MS);
+}
+
+static bool holds_range(const struct files_get *g) {
+    return g->fetch_cursor.at >= g->end && count_slots(g, SLOT_FETCHING) == 0 && count_slots(g, SLOT_FAILED) == 0;
+}
+
+/* Whether a get without a pin has found too few slots for its range. */
+static bool lacks_slots(const struct files_get *g) {
+    const bool is_waiting = g->place == PLACE_QUEUED || g->fetch_cursor.fetch;
+    return g->unpinned_slots > 0 && g->fetch_cursor.at < g->end && !is_waiting;
 }
 
 /* ---- the node's chunk slots -------------------------------------------------------------------------------------- */
@@ -177,6 +247,9 @@ static void drop_slots(struct files_get *g) {
 
 /* A stalled get releases its slots while others are waiting, and fetches those chunks again later. */
 static void yield_slots(struct files_get *g) {
+    if (g->unpinned_slots > 0) {
+        return; /* its chunks may exist nowhere else */
+    }
     bool waited_for = has_waiting(g->files);
     const bool is_fetching = g->state == GET_READING && !g->is_querying && !g->recheck;
     if (waited_for && g->stalled && is_fetching) {
@@ -221,14 +294,13 @@ static bool is_prompt(const struct files_get *g) {
 static bool may_read_ahead(const struct files_get *g) {
     const struct files *f = g->files;
     const struct files_get *other;
-    uint32_t used = 0, readers = 0;
+    const uint32_t used = FILES_GET_WINDOW - count_slots(g, SLOT_EMPTY);
+    uint32_t readers = 0;
     if (!has_free_slots(f) || has_waiting(f)) {
         return false;
     }
-    for (int i = 0; i < FILES_GET_WINDOW; i++) {
-        if (g->slots[i].state != SLOT_EMPTY) {
-            used++;
-        }
+    if (g->unpinned_slots > 0) {
+        return used < g->unpinned_slots;
     }
     TAILQ_FOREACH(other, &f->gets, link) {
         if (other->state == GET_READING && (is_prompt(other) || !is_prompt(g))) {
@@ -254,6 +326,7 @@ static void get_over(struct files_get *g) {
     CHECK(g->state != GET_OVER && !g->reported);
     g->state = GET_OVER;
     pin_release(&g->pin);
+    end_unpinned(g);
     place_leave(g);
     wake_waiting(g->files);
     drop_slots(g);
@@ -439,6 +512,9 @@ static void query_name(struct files_get *g);
 
 /* A version that was removed before it could be pinned has a successor, or the name is gone. */
 static bool may_deliver(struct files_get *g) {
+    if (g->unpinned_slots > 0) {
+        return holds_range(g);
+    }
     if (!g->has_sent_head && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed < GET_PIN_TRIES) {
         g->pins_missed++;
         g->recheck = true;
@@ -519,6 +595,9 @@ static void continue_reading(struct files_get *g) {
     if (!g->recheck) {
         rc = fetch_ahead(g);
     }
+    if (lacks_slots(g)) {
+        pin_after_all(g);
+    }
     if (rc && !next_slot(g)) {
         part_failed(g, rc, false);
     }
@@ -550,11 +629,6 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     return 0;
 }
 
-static bool spans_chunks(const struct files_get *g) {
-    return !g->is_inline && g->end > g->at &&
-           (g->head.composed || g->at / CHUNK_PLAIN_MAX != (g->end - 1) / CHUNK_PLAIN_MAX);
-}
-
 static void begin_reading(struct files_get *g, const struct name_row *row) {
     g->state = GET_READING;
     if (g->params.layout) {
@@ -562,8 +636,8 @@ static void begin_reading(struct files_get *g, const struct name_row *row) {
         return;
     }
 
-    if (spans_chunks(g)) {
-        pin_version(g);
+    if (!g->is_inline && g->end > g->at) {
+        protect_version(g);
     }
     if (g->is_inline) {
         send_head(g);
@@ -634,6 +708,7 @@ static void continue_in_tree(struct files_get *g) {
 static void begin_with_row(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
     drop_slots(g);
     pin_release(&g->pin);
+    end_unpinned(g);
     if (rc == ERR_LAYOUT) {
         continue_in_tree(g);
         return;
@@ -729,6 +804,7 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     g->timer.fire = get_fire;
     g->stall_timer.fire = stall_fire;
     g->pin.changed = pin_changed;
+    g->pin_timer.fire = pin_due;
     g->fetch_cursor = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     g->progress_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->gets, g, link);

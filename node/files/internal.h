@@ -57,6 +57,7 @@ struct files {
     TAILQ_HEAD(, files_get) gets;
     uint32_t get_chunks;           /* chunks in the windows of all gets */
     uint32_t get_turns;            /* slots reserved for gets that have left the queue */
+    uint32_t unpinned_slots;       /* that the gets without a pin may use */
     struct get_queue new_gets;     /* gets waiting for a slot for their first chunk */
     struct get_queue waiting_gets; /* for a later one */
     bool served_new_get;           /* the last turn went to one of `new_gets` */
