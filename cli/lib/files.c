@@ -340,6 +340,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
                                              .resumes = given.resume,
                                              .raw = given.raw,
                                              .hashes_once = given.hash_once,
+                                             .trusts_checksums = given.trust_checksums,
                                              .window = given.window,
                                              .hasher = s->no_thread ? NULL : &lib_threaded_hasher,
                                              .worker = s->no_thread ? NULL : &lib_threaded_worker};

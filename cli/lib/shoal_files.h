@@ -170,6 +170,10 @@ struct shoal_get_options {
     /* With a `window` below 4 MiB, the node verifies each chunk. This skips the file's digest then, as for a range. */
     bool hash_once;
     uint8_t padding[6];
+    /* On a local connection, the node checks its own whole copies only by their checksums, and other chunks by digest.
+     * The file's digest is skipped. This is faster, but misses bytes that changed in the node's memory. */
+    bool trust_checksums;
+    uint8_t padding_2[7];
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
  * Each chunk is verified before it is returned. A whole file is also compared with its digest at the end, so treat it

@@ -33,6 +33,12 @@
 
 enum attempt_kind { ATTEMPT_LOCAL, ATTEMPT_WHOLE, ATTEMPT_SHARDS };
 
+/* The part of a whole local copy that its checksums may verify. */
+struct trusted_part {
+    struct chunk_range range;
+    size_t stored_size; /* of the chunk; 0: only the digest counts */
+};
+
 /* One attempt at the chunk, on the pool. It reads the local disk, takes a peer's copy or joins shards, and hashes the
  * result in a batch with other chunks. If joined shards do not match, it searches the other subsets. */
 struct fetch_attempt {
@@ -44,10 +50,12 @@ struct fetch_attempt {
     struct digest digest;
     enum attempt_kind kind;
     enum fetch_purpose purpose;
-    uint32_t from;    /* ATTEMPT_WHOLE */
-    bool only_shard;  /* ATTEMPT_LOCAL ignores a full copy */
-    bool found_shard; /* ATTEMPT_LOCAL: `bytes` are a shard */
-    bool compares;    /* compare each shard with the verified chunk */
+    uint32_t from;               /* ATTEMPT_WHOLE */
+    bool only_shard;             /* ATTEMPT_LOCAL ignores a full copy */
+    bool found_shard;            /* ATTEMPT_LOCAL: `bytes` are a shard */
+    struct trusted_part trusted; /* ATTEMPT_LOCAL */
+    bool found_part;             /* `bytes` hold only that part */
+    bool compares;               /* compare each shard with the verified chunk */
     struct shard_set shards;
     uint32_t wrong; /* a mask of `shards` */
     uint8_t *bytes;
@@ -210,6 +218,22 @@ static int read_local(struct txn *t, struct fetch_attempt *attempt) {
     return 0;
 }
 
+static bool may_read_part(struct txn *t, const struct fetch_attempt *attempt) {
+    enum chunk_form form;
+    if (attempt->trusted.stored_size == 0) {
+        return false;
+    }
+    const int rc = chunk_form_of(t, &attempt->digest, &form);
+    return rc == 0 && form == CHUNK_WHOLE;
+}
+
+static int read_part(struct txn *t, struct fetch_attempt *attempt) {
+    TRY(allocate_bytes(attempt));
+    attempt->found_part = true;
+    attempt->size = attempt->trusted.stored_size;
+    return chunk_read_range(t, &attempt->digest, attempt->trusted.range, attempt->bytes, attempt->size);
+}
+
 static int join(struct fetch_attempt *attempt) {
     TRY(allocate_bytes(attempt));
     int rc = shard_set_join(&attempt->shards, attempt->bytes, &attempt->size);
@@ -227,6 +251,9 @@ static int decompress(struct fetch_attempt *attempt) {
 
 static int attempt_run(struct txn *t, struct disk_op *op) {
     struct fetch_attempt *attempt = (struct fetch_attempt *)op;
+    if (may_read_part(t, attempt)) {
+        return read_part(t, attempt);
+    }
     if (attempt->kind == ATTEMPT_LOCAL) {
         TRY(read_local(t, attempt));
     } else if (attempt->kind == ATTEMPT_SHARDS) {
@@ -361,7 +388,7 @@ static bool others_are_fetching(const struct fetch_attempt *attempt) {
 
 static void attempt_assembled(struct disk_op *op, int status) {
     struct fetch_attempt *attempt = (struct fetch_attempt *)op;
-    if (attempt->chunks->stopped || attempt->found_shard) {
+    if (attempt->chunks->stopped || attempt->found_shard || attempt->found_part) {
         attempt_done(op, status);
     } else if (status || attempt->purpose == FETCH_UNVERIFIED) {
         attempt_verified(attempt, status);
@@ -393,9 +420,10 @@ static struct fetch_attempt *attempt_new(struct fetch *x, enum attempt_kind kind
     return attempt;
 }
 
-static void read_locally(struct fetch *x) {
+static void read_locally(struct fetch *x, struct trusted_part trusted) {
     struct chunks *c = x->chunks;
     struct fetch_attempt *attempt = attempt_new(x, ATTEMPT_LOCAL);
+    attempt->trusted = trusted;
     attempt->only_shard = x->purpose == FETCH_REPAIR && x->candidate_count > 0;
     timer_start(c->params.timers, &x->timeout, clock_now_ms(c->params.clock) + CHUNKS_ATTEMPT_MS);
     disk_read(c->params.disk, DISK_CHUNKS, &attempt->op);
@@ -697,8 +725,8 @@ static void timeout_fire(struct timer *t) {
     }
 }
 
-struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
-                          void *ctx) {
+static struct fetch *fetch_start(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose,
+                                 struct trusted_part trusted, fetch_cb *cb, void *ctx) {
     struct fetch *x = calloc(1, sizeof(*x));
     struct groups_info info;
     CHECK(x);
@@ -716,7 +744,7 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
     bool hangs = disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
     /* Without candidates, the local read makes sure that the callback comes in a later turn. */
     if ((info.here && !hangs) || x->candidate_count == 0) {
-        read_locally(x);
+        read_locally(x, trusted);
     } else {
         if (info.here) {
             x->unreachable = true;
@@ -724,6 +752,20 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
         advance(x);
     }
     return x;
+}
+
+struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
+                          void *ctx) {
+    return fetch_start(c, digest, purpose, (struct trusted_part){0}, cb, ctx);
+}
+
+struct fetch *fetch_range(struct chunks *c, const struct chunk_ref *chunk, struct chunk_range range, fetch_cb *cb,
+                          void *ctx) {
+    if (repair_is_corrupt(c, &chunk->digest)) {
+        return fetch_begin(c, &chunk->digest, FETCH_READ, cb, ctx); /* its checksums may be valid all the same */
+    }
+    const struct trusted_part trusted = {range, CHUNK_HEADER_SIZE + (size_t)chunk->size};
+    return fetch_start(c, &chunk->digest, FETCH_READ, trusted, cb, ctx);
 }
 
 struct blob *fetch_frame(const struct fetch *x) {

@@ -181,6 +181,8 @@ struct files_head {
     bool composed;        /* its digest cannot be verified from the bytes alone */
     struct attributes attributes;
 };
+/* The content for which the checksums of a whole local copy suffice. All other content is verified by digest. */
+enum files_trust { FILES_TRUST_NOTHING, FILES_TRUST_PARTIAL_CHUNKS, FILES_TRUST_ALL_CHUNKS };
 struct files_get_params {
     const char *name;
     size_t name_size;
@@ -190,6 +192,7 @@ struct files_get_params {
     bool as_object;           /* a marker, or an offset past the end, gives a head and no data */
     bool verifies_inline;     /* the reader verifies a whole inline file with the digest in its head (I8) */
     bool plain_only;
+    enum files_trust trust;
     bool refuses_sse; /* its client would take the ciphertext for the content */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);

@@ -38,7 +38,7 @@ struct chunk_slot {
     enum slot_state state;
     struct sequence_place at;
     struct fetch *fetch;
-    uint8_t *bytes; /* stored bytes */
+    uint8_t *bytes; /* stored bytes; those outside the get's range may be undefined */
     bool unverified;
     bool lost; /* SLOT_FAILED: a retry is futile */
     int status;
@@ -383,6 +383,14 @@ static struct chunk_slot *next_slot(struct files_get *g) {
     return NULL;
 }
 
+/* The requested range decides, so a chunk that is fetched again after a stall gets the same check as before. */
+static bool trusts_checksums(const struct files_get *g, const struct sequence_place *at) {
+    if (g->params.trust == FILES_TRUST_PARTIAL_CHUNKS) {
+        return at->start < g->params.offset || at->chunk.size > g->end - at->start;
+    }
+    return g->params.trust == FILES_TRUST_ALL_CHUNKS;
+}
+
 static void slot_fetch(struct files_get *g, struct chunk_slot *slot, const struct sequence_place *at) {
     struct chunks *chunks = g->files->params.chunks;
     CHECK(g->state == GET_READING && slot->state == SLOT_EMPTY);
@@ -392,10 +400,20 @@ static void slot_fetch(struct files_get *g, struct chunk_slot *slot, const struc
     g->files->get_chunks++;
     g->refs++;
 
-    slot->unverified =
-        g->params.unverified && !g->verifies_all && at->start >= g->at && at->chunk.size <= g->end - at->start;
-    slot->fetch = fetch_begin(chunks, &slot->at.chunk.digest, slot->unverified ? FETCH_UNVERIFIED : FETCH_READ,
-                              slot_filled, slot);
+    const uint64_t start = MAX(g->at, at->start) - at->start;
+    const uint64_t end = MIN(g->end - at->start, at->chunk.size);
+    const bool is_whole = end - start == at->chunk.size;
+
+    slot->unverified = false;
+    if (trusts_checksums(g, at)) {
+        const struct chunk_range range = {CHUNK_HEADER_SIZE + (size_t)start, CHUNK_HEADER_SIZE + (size_t)end};
+        slot->fetch = fetch_range(chunks, &at->chunk, range, slot_filled, slot);
+    } else if (is_whole && g->params.unverified && !g->verifies_all) {
+        slot->unverified = true;
+        slot->fetch = fetch_begin(chunks, &at->chunk.digest, FETCH_UNVERIFIED, slot_filled, slot);
+    } else {
+        slot->fetch = fetch_begin(chunks, &at->chunk.digest, FETCH_READ, slot_filled, slot);
+    }
     sequence_seek(&g->fetch_cursor, at->start + at->chunk.size);
 }
 

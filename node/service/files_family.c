@@ -225,6 +225,8 @@ static void get_begin(struct service_request *r, const struct client_message *me
                                  .as_object = message->u.get.as_object,
                                  .plain_only = r->channel->plain_only,
                                  .refuses_sse = client_misreads_sse(&r->channel->client, message),
+                                 .trust =
+                                     r->channel->trusts_checksums ? FILES_TRUST_ALL_CHUNKS : FILES_TRUST_PARTIAL_CHUNKS,
                                  .head = get_head,
                                  .data = get_data,
                                  .take = get_take,

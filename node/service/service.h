@@ -79,6 +79,7 @@ struct channel { /* embedded in its carrier */
     bool crowded;                    /* it has one of the operator's connection slots */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
+    bool trusts_checksums;           /* its client needs no digests for this node's whole copies */
     bool has_no_key;                 /* its client has stated that it has none for the request's files */
     bool plain_only;                 /* the request must fail in an encrypted bucket */
     bool as_stored;                  /* its client passes sealed files on unchanged */

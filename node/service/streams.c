@@ -292,6 +292,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     s->channel.crowded = c->params.crowded;
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
+    s->channel.trusts_checksums = open.trusts_checksums;
     client_profile_learn(&c->client, &open, message);
     s->channel.client = c->client;
     s->channel.has_no_key = open.plain_only;

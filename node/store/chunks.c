@@ -114,20 +114,21 @@ static int find_copy(struct txn *txn, const struct digest *digest, enum chunk_fo
     return ERR_NOT_FOUND;
 }
 
-static void prefetch_rest(const struct held_copy *c) {
+/* Announces the reading of the pieces from `first` on, up to the offset `end`. */
+static void prefetch(const struct held_copy *c, size_t first, size_t end) {
     uint8_t key[CHUNK_KEY_SIZE];
-    if (c->size <= piece_offset(c, 2)) {
+    if (end <= piece_offset(c, first + 1)) {
         return;
     }
-    const size_t rest = c->size - piece_offset(c, 1);
-    txn_prefetch(c->txn, TABLE_CHUNKS, piece_key(c, 1, key), (rest + CHUNK_PIECE - 1) / CHUNK_PIECE);
+    const size_t rest = end - piece_offset(c, first);
+    txn_prefetch(c->txn, TABLE_CHUNKS, piece_key(c, first, key), (rest + CHUNK_PIECE - 1) / CHUNK_PIECE);
 }
 
 /* Reads every piece; `value` is the first. Copies the bytes to `out` and compares them with `expected`, unless these
  * are NULL. ERR_EXISTS: the copy is intact, but differs. */
 static int read_pieces(const struct held_copy *c, struct slice value, uint8_t *out, const uint8_t *expected) {
     bool differs = false;
-    prefetch_rest(c);
+    prefetch(c, 1, c->size);
     for (size_t piece = 0; piece_offset(c, piece) < c->size; piece++) {
         size_t at = piece_offset(c, piece);
         size_t size = piece_size(c, piece);
@@ -193,6 +194,39 @@ int chunk_get(struct txn *txn, const struct digest *digest, uint8_t *out, size_t
         return decompress_out(&c, first, out, capacity, ret_size);
     }
     return copy_out(&c, first, out, capacity, ret_size);
+}
+
+static int copy_piece(const struct held_copy *c, size_t piece, uint8_t *out) {
+    const size_t at = piece_offset(c, piece);
+    const size_t prefix = piece == 0 ? CHUNK_LENGTH_SIZE : 0;
+    struct slice value;
+    const int rc = piece_get(c, piece, (struct txn_destination){out + at, c->size - at}, &value);
+    if (rc == ERR_NOT_FOUND) {
+        return ERR_CORRUPT;
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    if (value.size != prefix + piece_size(c, piece)) {
+        return ERR_CORRUPT;
+    }
+    if (value.bytes + prefix != out + at) {
+        memmove(out + at, value.bytes + prefix, value.size - prefix);
+    }
+    txn_forget(c->txn);
+    return 0;
+}
+
+int chunk_read_range(struct txn *txn, const struct digest *digest, struct chunk_range range, uint8_t *out,
+                     size_t size) {
+    const struct held_copy c = {txn, digest, CHUNK_WHOLE, size};
+    CHECK(range.start < range.end && range.end <= size && size <= CHUNK_STORED_MAX);
+    size_t piece = (CHUNK_LENGTH_SIZE + range.start) / CHUNK_PIECE;
+    prefetch(&c, piece, range.end);
+    for (; piece_offset(&c, piece) < range.end; piece++) {
+        TRY(copy_piece(&c, piece, out));
+    }
+    return 0;
 }
 
 int chunk_held_size(struct txn *txn, const struct digest *digest, enum chunk_form *ret_form, size_t *ret_size) {

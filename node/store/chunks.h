@@ -37,6 +37,13 @@ int chunk_has(struct txn *txn, const struct digest *digest); /* 0 even if the co
  * is too small, which CHUNK_STORED_MAX never is. */
 int chunk_get(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, size_t *ret_size);
 
+struct chunk_range {
+    size_t start, end; /* offsets in the stored bytes */
+};
+/* Reads only the pieces of a CHUNK_WHOLE copy that overlap the range, each to its place among the `size` stored bytes
+ * at `out`. The other bytes are undefined. ERR_CORRUPT, also if there is no such copy. */
+int chunk_read_range(struct txn *txn, const struct digest *digest, struct chunk_range range, uint8_t *out, size_t size);
+
 /* ---- any form ---- */
 
 /* Reads only keys, so the copy may be corrupt. ERR_NOT_FOUND. */

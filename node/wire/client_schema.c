@@ -437,9 +437,10 @@ static const struct field lost_reply_fields[] = {F_BOOL(message, u.list.more), F
 static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session),
                                                 F_FIXED(message, u.multiplex.acts_for)};
 static const struct field open_fields[] = {
-    F_NONZERO(message, u.open.id),      F_UINT(message, u.open.window),   F_UINT(message, u.open.key),
-    F_UINT(message, u.open.floor),      F_BOOL(message, u.open.retry),    F_BOOL(message, u.open.accepts_chunks),
-    F_BOOL(message, u.open.plain_only), F_UINT(message, u.open.protocol), F_BOOL(message, u.open.as_stored)};
+    F_NONZERO(message, u.open.id),           F_UINT(message, u.open.window),   F_UINT(message, u.open.key),
+    F_UINT(message, u.open.floor),           F_BOOL(message, u.open.retry),    F_BOOL(message, u.open.accepts_chunks),
+    F_BOOL(message, u.open.plain_only),      F_UINT(message, u.open.protocol), F_BOOL(message, u.open.as_stored),
+    F_BOOL(message, u.open.trusts_checksums)};
 static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
 static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
 

@@ -33,7 +33,8 @@
  *
  * From socket protocol 6 on, a client states its own newest `protocol`, so that the node can refuse a bucket that the
  * client would misread. It sets `as_stored` if it passes sealed files on unchanged, as a restore does. Any other sealed
- * file is stored only in a bucket with the key of its seal. */
+ * file is stored only in a bucket with the key of its seal. With `trusts_checksums`, a GET has no CHUNK responses: the
+ * node verifies its own whole copies by their checksums, and all other chunks by digest. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
@@ -55,6 +56,7 @@ struct multiplex_open {
     bool plain_only;
     uint32_t protocol;
     bool as_stored;
+    bool trusts_checksums;
 };
 
 #endif

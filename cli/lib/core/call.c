@@ -38,10 +38,11 @@ struct client_call {
     struct client_channel channel;
     struct client_frame *taken; /* the response that the caller is reading */
     struct client_frame *refusal;
-    bool opened;       /* the current attempt has sent its request */
-    bool sent;         /* an attempt has sent the whole request, so the change may have been applied */
-    bool earlier_sent; /* that was an attempt before the current one */
-    bool deduplicated; /* each such attempt carried the key */
+    bool opened;           /* the current attempt has sent its request */
+    bool sent;             /* an attempt has sent the whole request, so the change may have been applied */
+    bool earlier_sent;     /* that was an attempt before the current one */
+    bool trusts_checksums; /* the current attempt does */
+    bool deduplicated;     /* each such attempt carried the key */
     uint64_t key;
     TAILQ_ENTRY(client_call) keyed_link;
     uint32_t failures; /* since the last progress */
@@ -346,11 +347,13 @@ static void send_request(struct client_call *call) {
     if (channel->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
         open.protocol = SOCKET_PROTOCOL_NEWEST;
         open.as_stored = !call->op.client->keyring;
+        open.trusts_checksums = call->params.trusts_checksums && !call->op.client->remote;
     }
     if (!has_stream) {
         request_sent(call, call->key != 0 && !channel->conn->plain);
     }
     call->opened = true;
+    call->trusts_checksums = open.trusts_checksums;
     call->opened_ms = call->op.client->now_ms;
     client_channel_open(channel, open, call->kind, has_stream, &call->request);
 }
@@ -564,6 +567,10 @@ struct client_frame *client_call_detach_response(struct client_op *op) {
 
 bool client_call_accepts_chunks(const struct client_op *op) {
     return ((const struct client_call *)op)->params.accepts_chunks;
+}
+
+bool client_call_trusts_checksums(const struct client_op *op) {
+    return ((const struct client_call *)op)->trusts_checksums;
 }
 
 const struct client_message *client_call_refusal(const struct client_op *op) {

@@ -29,6 +29,7 @@ struct client_call_params {
     bool resumes;                         /* the caller handles CLIENT_RESTART; implied by `streams` */
     bool reports_unsure;                  /* fails with ERR_UNSURE if the change was sent and its outcome is unknown */
     bool accepts_chunks;                  /* a GET whose caller verifies chunks; see multiplex_open */
+    bool trusts_checksums;                /* a GET; see multiplex_open */
     bool optional;            /* the caller can do without it, so the failure with an older node is not retried */
     uint64_t window;          /* bytes of responses that may wait for the caller; 0: 64 KiB */
     uint64_t idle_timeout_ms; /* an attempt times out after this long without progress; 0: CLIENT_IDLE_TIMEOUT_MS */
@@ -54,6 +55,8 @@ bool client_call_is_plain(const struct client_op *op);
 
 /* Whether the call may get CHUNK responses. It does not once it has used a node that sends none. */
 bool client_call_accepts_chunks(const struct client_op *op);
+/* Whether the current attempt has set that option, which only a recent local node gets. */
+bool client_call_trusts_checksums(const struct client_op *op);
 
 /* Whether the call waits for client_call_restart. */
 bool client_call_needs_restart(const struct client_op *op);

@@ -51,6 +51,7 @@ struct client_get_params {
     const struct client_message *request; /* a GET */
     bool resumes;                         /* client_get_have supplies the bytes before its offset */
     bool raw;                             /* return the ciphertext of server-side encryption */
+    bool trusts_checksums;                /* see shoal_get_options */
     bool hashes_once;                     /* with a small window, rely on the node to verify each chunk */
     const struct client_hasher *hasher;   /* for content that arrives without chunk digests; may be NULL */
     const struct client_worker *worker;   /* for content that arrives with them; may be NULL */

@@ -26,7 +26,7 @@ struct client_get {
     char name[CLIENT_NAME_MAX];
     uint64_t window;
     uint64_t reads_at_ms; /* by the bandwidth limit */
-    bool resumes, raw, hashes_once;
+    bool resumes, raw, hashes_once, trusts_checksums;
     uint64_t resumed_size; /* the bytes that client_get_have must supply */
     bool has_head;
     bool is_inline; /* the whole file comes in one DATA, which the node has not verified */
@@ -101,11 +101,18 @@ static void take_layout(struct client_get *g) {
     }
 }
 
+static bool relies_on_node(const struct client_get *g) {
+    if (client_call_trusts_checksums(g->call)) {
+        return true;
+    }
+    return g->hashes_once && !may_hold_batches(g->window);
+}
+
 static int begin_digest(struct client_get *g) {
     uint64_t size = g->head.u.head.size;
     bool is_whole =
         (g->request.u.get.offset == 0 || g->resumes) && g->request.u.get.offset + g->request.u.get.length == size;
-    const bool node_verifies = g->hashes_once && !may_hold_batches(g->window) && size > INLINE_MAX;
+    const bool node_verifies = size > INLINE_MAX && relies_on_node(g);
     if (!is_whole || node_verifies) {
         return 0;
     }
@@ -197,10 +204,13 @@ static void verify(struct client_get *g) {
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
 static struct client_op *begin_call(struct client_get *g, const struct client_message *request, bool accepts_chunks) {
-    return client_call(
-        g->op.client, &g->op,
-        &(const struct client_call_params){
-            .request = request, .verb = "get", .resumes = true, .accepts_chunks = accepts_chunks, .window = g->window});
+    return client_call(g->op.client, &g->op,
+                       &(const struct client_call_params){.request = request,
+                                                          .verb = "get",
+                                                          .resumes = true,
+                                                          .accepts_chunks = accepts_chunks,
+                                                          .trusts_checksums = g->trusts_checksums,
+                                                          .window = g->window});
 }
 
 static int keep_head(struct client_get *g, const struct client_message *head) {
@@ -412,6 +422,7 @@ static void let_node_verify(struct client_get *g) {
     chunk_queue_free(g->chunks);
     g->chunks = NULL;
     g->next = NULL;
+    g->trusts_checksums = false;
     g->request.u.get.offset = g->hashed;
     g->request.u.get.length = g->head.u.head.size - g->hashed;
     struct client_op *call = begin_call(g, &g->request, false);
@@ -542,6 +553,7 @@ struct client_op *stored_get(struct client *client, struct client_op *parent, co
     g->resumes = params->resumes;
     g->raw = params->raw;
     g->hashes_once = params->hashes_once && !params->resumes;
+    g->trusts_checksums = params->trusts_checksums && !params->resumes;
     g->hasher = params->hasher;
     g->worker = params->worker;
     g->window = limit_window(client, params->window ? params->window : GET_WINDOW);

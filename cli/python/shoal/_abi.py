@@ -320,6 +320,8 @@ class GetOptions(Structure):
         ("raw", c_bool),
         ("hash_once", c_bool),
         ("padding", c_uint8 * 6),
+        ("trust_checksums", c_bool),
+        ("padding_2", c_uint8 * 7),
     ]
 
 

@@ -299,7 +299,7 @@ void s3_get_object(struct s3_request *r) {
     }
     const struct shoal_get_options *options = SHOAL_OPTIONS(
         shoal_get_options, .window = s3_read_window(r), .version = g->address.version, .offset = range.offset,
-        .length = range.length, .as_object = true, .raw = true, .hash_once = true);
+        .length = range.length, .as_object = true, .raw = true, .hash_once = true, .trust_checksums = true);
     s3_follow(r, shoal_get(r->shoal, r->name, options), description_arrived);
 }
 

@@ -18,10 +18,10 @@ void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char 
     if (range.length == 0) {
         range = (struct http_range){0, 1}; /* the library takes a length of 0 for the whole file */
     }
-    reader->op =
-        shoal_get(r->shoal, name,
-                  SHOAL_OPTIONS(shoal_get_options, .version = object->version, .offset = range.offset,
-                                .length = range.length, .window = s3_read_window(r), .raw = true, .hash_once = true));
+    reader->op = shoal_get(r->shoal, name,
+                           SHOAL_OPTIONS(shoal_get_options, .version = object->version, .offset = range.offset,
+                                         .length = range.length, .window = s3_read_window(r), .raw = true,
+                                         .hash_once = true, .trust_checksums = true));
 }
 
 void s3_reader_adopt(struct s3_reader *reader, struct shoal_op *op, uint64_t length) {
