@@ -1,5 +1,6 @@
 /* The sockets of a handle: carries out the core's outputs, and turns epoll's events into the core's. */
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -7,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -228,6 +231,44 @@ static void connect_ended(struct shoal *s, struct lib_socket *sock) {
 
 /* ---- sending and receiving -------------------------------------------------------------------------------------- */
 
+static void unmap_shared(void *bytes) {
+    (void)munmap(bytes, MULTIPLEX_SHARED_SIZE);
+}
+
+/* A file that is too short, or may become so, would end the program with SIGBUS. */
+static void map_shared(struct shoal *s, struct lib_socket *sock, int fd) {
+    const int seals = fcntl(fd, F_GET_SEALS);
+    if (seals < 0 || !(seals & F_SEAL_SHRINK)) {
+        return;
+    }
+    struct stat file;
+    if (fstat(fd, &file) != 0 || file.st_size != (off_t)MULTIPLEX_SHARED_SIZE) {
+        return;
+    }
+    void *bytes = mmap(NULL, MULTIPLEX_SHARED_SIZE, PROT_READ, MAP_SHARED, fd, 0);
+    if (bytes != MAP_FAILED) {
+        report(s, sock->conn,
+               (struct client_event){.kind = CLIENT_EVENT_MAPPED, .mapping = {bytes, unmap_shared, bytes}});
+    }
+}
+
+/* As recv. Sets *ret_fd to a descriptor that came with the bytes, or to -1. The kernel closes any further ones. */
+static ssize_t receive_with_descriptor(const struct lib_socket *sock, struct iovec buffer, int *ret_fd) {
+    _Alignas(struct cmsghdr) uint8_t control[CMSG_LEN(sizeof(*ret_fd))];
+    struct msghdr message = {
+        .msg_iov = &buffer, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof(control)};
+    *ret_fd = -1;
+    const ssize_t got = recvmsg(sock->fd, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    if (got <= 0 || message.msg_controllen != sizeof(control)) {
+        return got;
+    }
+    const struct cmsghdr *header = CMSG_FIRSTHDR(&message);
+    if (header->cmsg_level == SOL_SOCKET && header->cmsg_type == SCM_RIGHTS) {
+        memcpy(ret_fd, CMSG_DATA(header), sizeof(*ret_fd));
+    }
+    return got;
+}
+
 /* Returns whether more input may be waiting. */
 static bool receive(struct shoal *s, struct lib_socket *sock) {
     size_t size = LIB_RECEIVE_SIZE;
@@ -235,12 +276,17 @@ static bool receive(struct shoal *s, struct lib_socket *sock) {
     if (!buffer) {
         buffer = s->received;
     }
-    ssize_t got = recv(sock->fd, buffer, size, MSG_DONTWAIT);
+    int shared_fd;
+    ssize_t got = receive_with_descriptor(sock, (struct iovec){buffer, size}, &shared_fd);
     if (got > 0) {
         report(s, sock->conn,
                (struct client_event){.kind = CLIENT_EVENT_RECEIVED, .bytes = buffer, .size = (size_t)got});
     } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
         report_failure(s, sock->conn, ERR_CLOSED, NULL);
+    }
+    if (shared_fd >= 0) {
+        map_shared(s, sock, shared_fd);
+        close(shared_fd);
     }
     return got > 0 && (size_t)got == size;
 }

@@ -27,6 +27,7 @@
     X(GAUGE, clients_bytes, NONE, NONE, "Bytes received from clients and not stored yet.")                           \
     X(COUNTER, client_received_bytes, NONE, NONE, "Bytes of uploads and transactions received from clients.")        \
     X(COUNTER, client_sent_bytes, NONE, NONE, "Bytes of file content sent to clients.")                              \
+    X(COUNTER, client_shared_bytes, NONE, NONE, "Bytes of file content sent to local clients in shared memory.")     \
     X(COUNTER, clients_given_up, NONE, NONE, "Uploads aborted because the client stopped sending data.")             \
     X(COUNTER, peer_sent_bytes, LANE, NONE, "Bytes sent to other nodes.")                                            \
     X(COUNTER, peer_received_bytes, LANE, NONE, "Bytes received from other nodes.")                                  \
@@ -92,7 +93,7 @@
     X(COUNTER, disk_commit_bytes, STORE, NONE, "Bytes written to disk by storage transactions.")                     \
     X(GAUGE, disk_operations_waiting, STORE, NONE, "Disk operations queued or in progress.")
 
-#define METRIC_OPERATIONS 112 /* indexed by the request numbers of node/wire/client.h */
+#define METRIC_OPERATIONS 120 /* indexed by the request numbers of node/wire/client.h */
 #define METRIC_LANES 2        /* enum lane */
 #define METRIC_STORES 3       /* enum disk_env */
 #define METRIC_ONE_MORE(code, name, sentence) +1

@@ -109,5 +109,12 @@ void net_close(struct net_conn *c);
 const char *net_peer_name(const struct net_conn *c);
 /* The user id of the process at the other end of a LOCAL connection; UINT32_MAX if it is unknown. */
 uint32_t net_peer_uid(const struct net_conn *c);
+/* Offers the client of a LOCAL connection `size` bytes of zeroed memory, at most once. The offer travels with bytes
+ * that are sent later, and may fail silently. The client can change the memory, but not its size. */
+void net_share(struct net_conn *c, size_t size);
+/* Returns that memory once the offer is sent, or else NULL. It is valid as long as the connection. */
+uint8_t *net_shared(const struct net_conn *c);
+/* Returns whole pages of it to the system, for both sides. They stay usable, but lose their content. */
+void net_discard_shared(struct net_conn *c, size_t offset, size_t size);
 
 #endif

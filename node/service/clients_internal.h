@@ -7,9 +7,10 @@
 struct clients {
     const struct service_params *node;
     struct intake intake;
-    struct timer timer;   /* calls intake_tick() while any body is being received */
-    struct usage usage;   /* of all connections */
-    size_t unused_credit; /* granted to multiplexed requests beyond their initial credit */
+    struct timer timer;    /* calls intake_tick() while any body is being received */
+    struct usage usage;    /* of all connections */
+    size_t unused_credit;  /* granted to multiplexed requests beyond their initial credit */
+    uint32_t shared_slots; /* that have pages */
 };
 
 /* service.c: ends the request of a channel whose body has stalled for too long. */

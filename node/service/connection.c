@@ -221,6 +221,7 @@ int connection_new(const struct connection_params *params, struct connection **r
 static void connection_end(struct connection *c, bool discard) {
     c->closing = true;
     streams_release(c, discard);
+    shared_slots_release(c, discard);
     if (!discard) {
         channel_close(&c->plain.channel);
     }

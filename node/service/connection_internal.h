@@ -5,6 +5,7 @@
 #ifndef SHOAL_SERVICE_CONNECTION_INTERNAL_H
 #define SHOAL_SERVICE_CONNECTION_INTERNAL_H
 
+#include "node/port/net.h"
 #include "node/service/service.h"
 
 struct connection;
@@ -30,8 +31,9 @@ struct connection_params {
     const char *caller;          /* likewise; its name in audit events */
     const struct connection_transport *transport;
     void *ctx;
-    bool crowded;          /* it has one of the operator's slots, and any other request closes it */
-    uint32_t watching_max; /* of the principal's connections, at most this many may have watches; 0: all */
+    struct net_conn *local; /* its Unix socket, which can share memory, or NULL */
+    bool crowded;           /* it has one of the operator's slots, and any other request closes it */
+    uint32_t watching_max;  /* of the principal's connections, at most this many may have watches; 0: all */
 };
 
 /* Calls transport->read before it returns. ERR_NOMEM. */

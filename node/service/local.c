@@ -176,6 +176,7 @@ static void conn_admit(struct local_conn *c, uint64_t now_ms) {
                                              .caller = c->caller,
                                              .transport = &transport,
                                              .ctx = c,
+                                             .local = c->net,
                                              .crowded = s->open >= ordinary_slots(s),
                                              .watching_max = WATCHING_OF(ordinary_slots(s))};
     s->open++;

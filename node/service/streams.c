@@ -160,10 +160,15 @@ static bool stream_take_data(struct channel *channel, uint8_t *buffer, const uin
     if (!s->has_large_window || s->cancelled || s->responded + size / 2 > s->window) {
         return false;
     }
-    if (account_check(&c->account, RESOURCE_UNSENT_BYTES, size) != ACCOUNT_FITS) {
+    size_t credit = shared_slots_send(c, s->id, bytes, size);
+    if (credit > 0) {
+        free(buffer);
+    } else if (account_check(&c->account, RESOURCE_UNSENT_BYTES, size) == ACCOUNT_FITS) {
+        credit = output_send_data(c, s->id, buffer, bytes, size);
+    } else {
         return false;
     }
-    s->responded += output_send_data(c, s->id, buffer, bytes, size);
+    s->responded += credit;
     pause_all_if_full(c);
     return true;
 }
@@ -398,6 +403,8 @@ int streams_receive(struct connection *c, const struct client_message *message) 
     case CLIENT_DATA:
     case CLIENT_END:
         return receive_body(c, message);
+    case CLIENT_FREE_SLOTS:
+        return shared_slots_freed(c, message->u.shared.slots);
     case CLIENT_PING:
         (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG}, NULL, 0);
         return 0;

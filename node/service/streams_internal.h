@@ -45,6 +45,15 @@ struct request_stream {
 };
 TAILQ_HEAD(request_streams, request_stream);
 
+struct shared_slots {
+    uint64_t sent_bytes; /* before the offer */
+    bool is_offered;
+    uint32_t free;      /* a mask of the slots that the node may write to */
+    uint32_t resident;  /* of those that have pages */
+    uint32_t recent;    /* of those that were used since the timer started */
+    struct timer timer; /* runs while a free slot has pages */
+};
+
 struct connection {
     struct connection_params params;
     LIST_ENTRY(connection) link; /* in its principal */
@@ -58,6 +67,7 @@ struct connection {
     bool multiplexed;
     struct client_profile client;
     struct request_stream plain;
+    struct shared_slots shared;
 
     struct authorization acts_for; /* `decided` is NULL unless the connection acts for another client */
     char acting_caller[ACCESS_CALLER_SIZE];
@@ -114,6 +124,12 @@ void credit_grant(struct request_stream *s);
 /* The body is complete. */
 void credit_end(struct request_stream *s);
 void credit_release(struct request_stream *s);
+
+/* shared_slots.c */
+/* Sends DATA of request `id` through a slot. Returns the credit that this uses, or 0 if there is no free slot. */
+size_t shared_slots_send(struct connection *c, uint64_t id, const uint8_t *bytes, size_t size);
+int shared_slots_freed(struct connection *c, uint32_t slots);  /* ERR_PROTOCOL */
+void shared_slots_release(struct connection *c, bool discard); /* discard: as for connection_discard */
 
 /* admission.c */
 /* The `admit` event of a stream's channel: charges the request to the connection. */

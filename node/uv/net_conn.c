@@ -142,6 +142,7 @@ void conn_free(struct net_conn *c) {
         STAILQ_REMOVE_HEAD(&c->out, link);
         segment_free(c->net, s);
     }
+    conn_unmap_shared(c);
     uv_freeaddrinfo(c->addrs);
     c->magic = 0;
     free(c);
@@ -424,6 +425,8 @@ void net_set_bulk(struct net_conn *c) {
 void conn_flush(struct net_conn *c) {
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING);
     CHECK(c->in_flight == 0);
+    const size_t offer_size = conn_offer_shared(c);
+    conn_out_drop(c, offer_size);
     while (c->unsent > 0) {
         uv_buf_t bufs[SEND_IOVS];
         size_t size, most = conn_take_allowance(c);

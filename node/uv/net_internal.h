@@ -104,6 +104,8 @@ struct net_conn {
     size_t in_flight; /* the first bytes of out, given to uv_write */
     size_t left;      /* FLUSHING: unsent bytes at the last check */
     int close_periods;
+    size_t shared_size; /* of net_share(); 0 if that has failed */
+    uint8_t *shared;    /* NULL until the offer is sent */
     struct conn_queue *deadline_queue;
     uint64_t deadline_ms;
     TAILQ_ENTRY(net_conn) turn_link;
@@ -203,5 +205,9 @@ void conn_attempt_failed(struct net_conn *c, int uv_error);
 
 /* net_listen.c */
 void listener_accept(struct net_listener *l);
+
+/* net_shared.c */
+size_t conn_offer_shared(struct net_conn *c); /* returns the number of queued bytes that it has sent */
+void conn_unmap_shared(struct net_conn *c);
 
 #endif

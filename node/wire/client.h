@@ -185,7 +185,9 @@
     X(BANDWIDTH, BANDWIDTH_REPLY, "the node's limits in bytes per second; 0 is none, 2^64-1 is unchanged",             \
       FIELDS(bandwidth))                                                                                               \
     X(BANDWIDTH_REPLY, NOTHING, "", FIELDS(bandwidth))                                                                 \
-    X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))
+    X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))                                \
+    X(SHARED_DATA, NOTHING, "as DATA, with the content in a slot of shared memory (multiplex.h)", FIELDS(shared_data)) \
+    X(FREE_SLOTS, NOTHING, "the node may write to the slots in this mask", FIELDS(free_slots))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -317,6 +319,10 @@ struct client_message {
             uint8_t digest[32]; /* of the chunk's header and content */
             uint32_t size;      /* of the content */
         } chunk;
+        struct {
+            uint32_t slot, size; /* SHARED_DATA */
+            uint32_t slots;      /* FREE_SLOTS */
+        } shared;
         struct {
             struct client_text name;
             uint64_t offset, length;  /* length CLIENT_SIZE_UNKNOWN: to the end */

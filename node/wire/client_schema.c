@@ -441,6 +441,9 @@ static const struct field open_fields[] = {
     F_UINT(message, u.open.floor),           F_BOOL(message, u.open.retry),    F_BOOL(message, u.open.accepts_chunks),
     F_BOOL(message, u.open.plain_only),      F_UINT(message, u.open.protocol), F_BOOL(message, u.open.as_stored),
     F_BOOL(message, u.open.trusts_checksums)};
+static const struct field shared_data_fields[] = {F_RANGE(message, u.shared.slot, 0, MULTIPLEX_SLOTS - 1),
+                                                  F_RANGE(message, u.shared.size, 1, MULTIPLEX_SLOT_SIZE)};
+static const struct field free_slots_fields[] = {F_UINT(message, u.shared.slots)};
 static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
 static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
 

@@ -34,17 +34,27 @@
  * From socket protocol 6 on, a client states its own newest `protocol`, so that the node can refuse a bucket that the
  * client would misread. It sets `as_stored` if it passes sealed files on unchanged, as a restore does. Any other sealed
  * file is stored only in a bucket with the key of its seal. With `trusts_checksums`, a GET has no CHUNK responses: the
- * node verifies its own whole copies by their checksums, and all other chunks by digest. */
+ * node verifies its own whole copies by their checksums, and all other chunks by digest.
+ *
+ * A node may pass such a client on its Unix socket the descriptor of a sealed memfd, with any byte. That memory has
+ * MULTIPLEX_SLOTS slots, which at first belong to the client, so a client may ignore it. FREE_SLOTS hands slots to the
+ * node. The node may then write the content of a DATA to one, and send SHARED_DATA instead, which hands the slot back.
+ * The content counts against the credit. The client must also free the slots of the frames that it discards. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define MULTIPLEX_SESSION_SIZE 16
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
 #define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20)    /* a client with a smaller one has no memory for whole chunks */
 #define MULTIPLEX_KEY_MAX (UINT64_MAX >> 4)
+#define MULTIPLEX_SLOTS 32
+#define MULTIPLEX_ALL_SLOTS UINT32_MAX
+#define MULTIPLEX_SLOT_SIZE ((size_t)1024 * 1024)
+#define MULTIPLEX_SHARED_SIZE (MULTIPLEX_SLOTS * MULTIPLEX_SLOT_SIZE)
 
 struct multiplex_open {
     uint64_t id;

@@ -65,6 +65,7 @@ static void draw_own(struct node_tuning *t, struct prng *p) {
     t->unused_ms = odd32(p, t->unused_ms, 200, 10000);
     t->chunks.hash_lanes = odd32(p, t->chunks.hash_lanes, 1, DIGEST_BATCH);
     t->files.convert_every_ms = odd64(p, t->files.convert_every_ms, 1000, 10000);
+    t->service.shared_slots = odd32(p, t->service.shared_slots, 1, 3);
 }
 
 void tuning_usual(struct node_tuning *out) {
@@ -75,6 +76,7 @@ void tuning_usual(struct node_tuning *out) {
     out->chunks.sweep_every_ms = SWEEP_EVERY_MS;
     out->groups.compare_ms = COMPARE_MS;
     out->chunks.scrub_period_ms = SCRUB_PERIOD_MS;
+    out->service.share_after_bytes = 0;
 }
 
 void tuning_draw(struct node_tuning *out, uint64_t seed, uint32_t host) {

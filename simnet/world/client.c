@@ -4,7 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "simnet/world/internal.h"
+#include "simnet/world/stream.h"
 
 struct sim_client {
     LIST_ENTRY(sim_client) next;
@@ -82,6 +82,10 @@ int sim_client_send(struct sim_client *c, const uint8_t *bytes, size_t size) {
 
 size_t sim_client_unsent(const struct sim_client *c) {
     return !c->conn ? 0 : net_unsent(c->conn);
+}
+
+struct blob *sim_client_shared(const struct sim_client *c) {
+    return c->conn ? c->conn->stream->shared : NULL;
 }
 
 void sim_client_pause(struct sim_client *c) {

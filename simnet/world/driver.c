@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/blob.h"
 #include "node/base/container.h"
 #include "simnet/world/internal.h"
 
@@ -20,7 +21,7 @@ struct driver_socket {
     struct sim_client *client; /* NULL once the world has closed the socket. */
     struct buf input;          /* Received, but not yet passed to the core. */
     bool connected, writable;
-    bool refuses_multiplex, has_received;
+    bool refuses_multiplex, has_received, has_mapped;
     int status; /* A failure not yet passed to the core, or 0. */
     LIST_ENTRY(driver_socket) link;
 };
@@ -187,6 +188,23 @@ static void lower_protocol(struct driver_socket *k, uint8_t protocol) {
     client_encode(&m, &k->input);
 }
 
+static void unmap_shared(void *memory) {
+    blob_unref(memory);
+}
+
+static void map_shared(struct sim_driver *d, struct driver_socket *k) {
+    if (!k->client || k->has_mapped) {
+        return;
+    }
+    struct blob *memory = sim_client_shared(k->client);
+    if (memory) {
+        k->has_mapped = true;
+        blob_ref(memory);
+        step(d, (struct client_event){
+                    .kind = CLIENT_EVENT_MAPPED, .conn = k->conn, .mapping = {memory->bytes, unmap_shared, memory}});
+    }
+}
+
 static void socket_report(struct sim_driver *d, struct driver_socket *k) {
     if (d->params.socket_protocol != 0 && !k->has_received) {
         lower_protocol(k, d->params.socket_protocol);
@@ -200,6 +218,7 @@ static void socket_report(struct sim_driver *d, struct driver_socket *k) {
     if (k->input.size > 0) {
         step(d, (struct client_event){
                     .kind = CLIENT_EVENT_RECEIVED, .conn = k->conn, .bytes = k->input.bytes, .size = k->input.size});
+        map_shared(d, k);
     }
     if (k->writable) {
         step(d, (struct client_event){.kind = CLIENT_EVENT_WRITABLE, .conn = k->conn});

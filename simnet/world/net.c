@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/blob.h"
 #include "node/base/container.h"
 #include "simnet/world/stream.h"
 
@@ -28,6 +29,7 @@ static void stream_free_if_unowned(struct stream *st) {
         flow_drop(&st->ends[i]);
         CHECK(st->ends[i].ending.slot == 0);
     }
+    blob_unref(st->shared);
     free(st);
 }
 
@@ -497,6 +499,21 @@ void net_close(struct net_conn *c) {
 uint32_t net_peer_uid(const struct net_conn *c) {
     (void)c;
     return 0;
+}
+
+void net_share(struct net_conn *c, size_t size) {
+    uint8_t *bytes = calloc(1, size);
+    CHECK(bytes && c->stream->kind == NET_LOCAL && !c->stream->shared);
+    c->stream->shared = blob_take(bytes, size);
+}
+
+uint8_t *net_shared(const struct net_conn *c) {
+    return c->stream->shared ? c->stream->shared->bytes : NULL;
+}
+
+void net_discard_shared(struct net_conn *c, size_t offset, size_t size) {
+    CHECK(c->stream->shared && offset + size <= c->stream->shared->size);
+    memset(c->stream->shared->bytes + offset, 0, size);
 }
 
 const char *net_peer_name(const struct net_conn *c) {

@@ -314,7 +314,8 @@ struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_e
 struct sim_client *sim_client_dial(struct sim_host *h, uint16_t port, const struct sim_client_events *events);
 int sim_client_send(struct sim_client *c, const uint8_t *bytes, size_t size); /* May return ERR_CLOSED. */
 size_t sim_client_unsent(const struct sim_client *c);
-void sim_client_pause(struct sim_client *c); /* Stops reading. */
+struct blob *sim_client_shared(const struct sim_client *c); /* The memory that the node has offered, or NULL. */
+void sim_client_pause(struct sim_client *c);                /* Stops reading. */
 void sim_client_resume(struct sim_client *c);
 void sim_client_close(struct sim_client *c);
 

@@ -70,8 +70,9 @@ struct stream {
     struct event handshake;
     bool accepting; /* The SYN has arrived, and the SYN-ACK is in flight. */
     uint16_t port;
-    uint32_t places[2]; /* The hosts' addresses when the connection was made. */
-    bool forgotten;     /* A router has dropped its state for this connection. */
+    uint32_t places[2];  /* The hosts' addresses when the connection was made. */
+    bool forgotten;      /* A router has dropped its state for this connection. */
+    struct blob *shared; /* The memory of net_share, or NULL. */
     uint32_t tries;
     uint64_t deadline_us;
     uint64_t timeout_us; /* The connection breaks after this long without progress. */

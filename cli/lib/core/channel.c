@@ -149,8 +149,8 @@ struct client_frame *client_channel_take(struct client_channel *channel) {
     }
 
     STAILQ_REMOVE_HEAD(&channel->responses, link);
-    channel->queued -= FRAME_PREFIX_SIZE + frame->size;
-    channel->consumed += FRAME_PREFIX_SIZE + frame->size;
+    channel->queued -= client_frame_credit(frame);
+    channel->consumed += client_frame_credit(frame);
     channel->active_ms = channel->op->client->now_ms;
     if (channel->state == CHANNEL_OPEN && channel->conn->plain) {
         client_conn_set_reading(channel->conn, channel->queued <= channel->window);

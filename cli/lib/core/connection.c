@@ -233,7 +233,7 @@ static int queue_response(struct client_conn *conn, struct client_frame *frame) 
     }
 
     STAILQ_INSERT_TAIL(&channel->responses, frame, link);
-    channel->queued += FRAME_PREFIX_SIZE + frame->size;
+    channel->queued += client_frame_credit(frame);
     channel->has_response = true;
     channel->active_ms = conn->client->now_ms;
     client_op_schedule(channel->op);
@@ -332,6 +332,14 @@ static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
         }
         client_frame_free(conn->client, frame);
         return rc;
+    }
+
+    if (kind == CLIENT_SHARED_DATA) {
+        const int rc = client_memory_resolve(conn->memory, frame);
+        if (rc != 0) {
+            client_frame_free(conn->client, frame);
+            return rc;
+        }
     }
 
     bool is_control = !conn->plain && (kind == CLIENT_SELECT || kind == CLIENT_CREDIT || kind == CLIENT_PONG);
@@ -495,6 +503,9 @@ static bool output_of(struct client_conn *conn, struct client_output *out) {
 
 bool client_conns_next_output(struct client *client, struct client_output *out) {
     for (struct client_conn *conn = TAILQ_FIRST(&client->outputs), *next; conn; conn = next) {
+        if (conn->state == CLIENT_CONN_READY) {
+            client_memory_report(conn->memory);
+        }
         next = TAILQ_NEXT(conn, output_link);
         if (conn->state == CLIENT_CONN_CLOSING) {
             *out = (struct client_output){.kind = CLIENT_OUTPUT_CLOSE, .socket = conn->socket};
@@ -578,6 +589,7 @@ void client_conn_free(struct client_conn *conn) {
     timer_stop(&client->timers, &conn->race_timer);
     client->timers_reserved -= CONN_TIMERS;
     client_frame_free(client, conn->in.frame);
+    client_memory_detach(conn->memory);
     client_session_free(conn->session);
     buf_release(&conn->out);
     free(conn->open);

@@ -67,6 +67,7 @@ struct client_conn {
     bool socket_full;
     bool has_blocked; /* a channel waits for space in `out` */
     struct frame_assembler in;
+    struct client_memory *memory; /* shared with its node, or NULL */
     bool reads, driver_reads;
 
     TAILQ_HEAD(, client_channel) waiting;
@@ -107,6 +108,16 @@ void client_conn_send_encoded(struct client_conn *conn, const uint8_t *frames, s
 void client_conn_set_reading(struct client_conn *conn, bool reads);
 /* Gives a waiting channel its id. ERR_NOMEM. */
 int client_conn_open_channel(struct client_conn *conn, struct client_channel *channel);
+
+/* ---- shared_memory.c; `m` may be NULL unless it is that of a frame ---- */
+
+void client_memory_attach(struct client_conn *conn, const struct client_mapping *mapping);
+void client_memory_detach(struct client_memory *m); /* its connection is being freed */
+/* Turns SHARED_DATA into DATA that points into its slot. ERR_PROTOCOL. */
+int client_memory_resolve(struct client_memory *m, struct client_frame *frame);
+void client_memory_free_slot(struct client_memory *m, uint32_t slot);
+/* Queues FREE_SLOTS if slots were freed since the last one. */
+void client_memory_report(struct client_memory *m);
 
 /* ---- channel.c ---- */
 

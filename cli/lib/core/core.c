@@ -88,6 +88,8 @@ void client_step(struct client *client, const struct client_event *event) {
     client->now_ms = event->now_ms;
     if (event->kind == CLIENT_EVENT_TICK) {
         timers_run(&client->timers, client->now_ms);
+    } else if (event->kind == CLIENT_EVENT_MAPPED) {
+        client_memory_attach(event->conn, &event->mapping);
     } else if (event->kind != CLIENT_EVENT_WORK) {
         client_conn_handle(event->conn, event);
     }

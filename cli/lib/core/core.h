@@ -48,11 +48,19 @@ struct client_params {
     struct client_spool spool; /* all zeros: uploads use only memory */
 };
 
+/* MULTIPLEX_SHARED_SIZE bytes that a local node has offered. The core calls `unmap` exactly once. */
+struct client_mapping {
+    const uint8_t *bytes;
+    void (*unmap)(void *ctx);
+    void *ctx;
+};
+
 enum client_event_kind {
     CLIENT_EVENT_WORK,      /* the caller has started an operation, or has used one */
     CLIENT_EVENT_TICK,      /* timers may fire; report the input that has already arrived first */
     CLIENT_EVENT_CONNECTED, /* `conn` */
     CLIENT_EVENT_RECEIVED,  /* `conn`, `bytes`, `size` */
+    CLIENT_EVENT_MAPPED,    /* `conn`, `mapping` */
     CLIENT_EVENT_SENT,      /* `conn`, `size`: the socket has taken the first bytes of the last SEND */
     CLIENT_EVENT_WRITABLE,  /* `conn`: the socket can take the rest */
     CLIENT_EVENT_FAILED     /* `conn`, `status`, and `message` or NULL; the output CLOSE follows */
@@ -66,6 +74,7 @@ struct client_event {
     size_t size;
     int status;
     const char *message;
+    struct client_mapping mapping;
 };
 
 enum client_output_kind {

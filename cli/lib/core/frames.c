@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/core/connection_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -32,16 +33,28 @@ struct client_frame *client_frame_new(struct client *client, size_t size) {
     }
 
     frame->size = size;
+    frame->memory = NULL;
     frame->rows = (struct rows_reader){0};
     return frame;
 }
 
 void client_frame_free(struct client *client, struct client_frame *frame) {
-    if (frame && holds_chunk(frame->size) && client->spare_count < CLIENT_SPARE_FRAMES) {
+    if (!frame) {
+        return;
+    }
+    if (frame->memory) {
+        client_memory_free_slot(frame->memory, frame->slot);
+    }
+    if (holds_chunk(frame->size) && client->spare_count < CLIENT_SPARE_FRAMES) {
         client->spare[client->spare_count++] = frame;
     } else {
         free(frame);
     }
+}
+
+size_t client_frame_credit(const struct client_frame *frame) {
+    const size_t shared_size = frame->memory ? frame->message.u.data.size : 0;
+    return FRAME_PREFIX_SIZE + frame->size + shared_size;
 }
 
 void client_frames_trim(struct client *client) {

@@ -8,6 +8,8 @@ struct client_frame {
     STAILQ_ENTRY(client_frame) link;
     struct client_message message; /* these two point into `bytes` */
     struct rows_reader rows;
+    struct client_memory *memory; /* not NULL: the content of its DATA is in this `slot` instead */
+    uint32_t slot;
     size_t size;
     uint8_t bytes[];
 };
@@ -28,6 +30,8 @@ uint8_t *frame_assembler_buffer(struct frame_assembler *a, size_t *ret_size);
 /* A frame with space for `size` bytes, or NULL if memory runs out. */
 struct client_frame *client_frame_new(struct client *client, size_t size);
 void client_frame_free(struct client *client, struct client_frame *frame); /* NULL is fine */
+/* The credit that the node has used for the frame. */
+size_t client_frame_credit(const struct client_frame *frame);
 /* Frees most of the frames that are kept for reuse, after a download. */
 void client_frames_trim(struct client *client);
 
