@@ -452,3 +452,108 @@ void scenario_get_pinned(struct script *script) {
     }
     fixture_end(d);
 }
+
+#define SHORT_SIZE ((size_t)4 * CHUNK_PLAIN_MAX)
+#define SHORT_GETS 7 /* Together they have more chunks than the node has slots. */
+#define SMALL_WINDOW 65536
+#define QUIET_MS 5000
+
+struct paused_get {
+    struct client_op *op;
+    struct content_reader reader;
+    uint64_t content, size;
+};
+
+/* Reads the first bytes of a file that has this content. */
+static void begin_get(struct fixture_client *s, uint64_t content, uint64_t size, uint64_t window,
+                      struct paused_get *out) {
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = client_text_of(PINNED), .length = CLIENT_SIZE_UNKNOWN}};
+    const struct client_get_params params = {.request = &get, .window = window, .trusts_checksums = true};
+    *out = (struct paused_get){.content = content, .size = size};
+    out->op = client_get(sim_driver_client(s->driver), NULL, &params);
+    content_reader_init(&out->reader, size);
+    expect_status(s, read_until(s, out->op, &out->reader, 1), CLIENT_PENDING, "the start of a get");
+}
+
+static void finish_get(struct script *script, struct fixture_client *s, struct paused_get *get) {
+    expect_status(s, read_until(s, get->op, &get->reader, UINT64_MAX), CLIENT_DONE, "the rest of a get");
+    const uint64_t identity = content_reader_finish(&get->reader);
+    script_expect(script, identity == content_identity(get->content, get->size) && !get->reader.torn,
+                  "a get returns other bytes");
+    client_op_free(get->op);
+}
+
+void scenario_get_unpinned(struct script *script) {
+    struct sim_fixture *d = sim_fixture_new(script, &(const struct fixture_options){.nodes = 1, .replicas = 1});
+    if (!script->failed) {
+        struct fixture_client *s = connect_to(d, 1);
+        struct paused_get gets[SHORT_GETS];
+        expect_status(s, put_content(s, message_of(CLIENT_PUT, PINNED, NULL, 0), 1, SHORT_SIZE), 0, "a put");
+        fixture_run_for(d, QUIET_MS);
+        const size_t rows = fixture_rows(d, 1, DISK_META, TABLE_ABORTED);
+        begin_get(s, 1, SHORT_SIZE, 0, &gets[0]);
+        finish_get(script, s, &gets[0]);
+        fixture_run_for(d, 500);
+        script_expect(script, fixture_rows(d, 1, DISK_META, TABLE_ABORTED) == rows, "a prompt get has committed a pin");
+
+        for (uint64_t i = 0; i < SHORT_GETS; i++) {
+            expect_status(s, put_content(s, message_of(CLIENT_PUT, PINNED, NULL, 0), 2 + i, SHORT_SIZE), 0, "a put");
+            begin_get(s, 2 + i, SHORT_SIZE, SMALL_WINDOW, &gets[i]);
+            purge(s, PINNED);
+            fixture_run_for(d, QUIET_MS);
+        }
+        script_require(script, fixture_rows(d, 1, DISK_META, TABLE_OUTBOX) < SHORT_GETS, "a removal precedes a pin");
+        for (int i = SHORT_GETS - 1; i >= 0; i--) {
+            finish_get(script, s, &gets[i]);
+        }
+        sim_driver_free(s->driver);
+    }
+    fixture_end(d);
+}
+
+/* ---- shared memory ----------------------------------------------------------------------------------------------- */
+
+#define SHARING_GETS 10 /* Together their windows exceed the slots. */
+
+/* Returns the bytes that a whole get receives in shared memory. */
+static uint64_t get_shared_bytes(struct sim_fixture *d, struct fixture_client *s) {
+    struct metrics before = {0}, after = {0};
+    struct paused_get get;
+    swarm_metrics(&d->stage.swarm, &before);
+    begin_get(s, 1, PINNED_SIZE, 0, &get);
+    finish_get(d->script, s, &get);
+    swarm_metrics(&d->stage.swarm, &after);
+    return after.client_shared_bytes - before.client_shared_bytes;
+}
+
+void scenario_get_shared(struct script *script) {
+    struct sim_fixture *d = sim_fixture_new(script, &(const struct fixture_options){.nodes = 1, .replicas = 1});
+    if (!script->failed) {
+        struct fixture_client *s = connect_to(d, 1), *other = connect_to(d, 1);
+        struct paused_get gets[SHARING_GETS];
+        expect_status(s, put_content(s, message_of(CLIENT_PUT, PINNED, NULL, 0), 1, PINNED_SIZE), 0, "a put");
+        for (int i = 0; i < SHARING_GETS; i++) {
+            begin_get(s, 1, PINNED_SIZE, 0, &gets[i]);
+        }
+        fixture_run_for(d, QUIET_MS);
+        script_expect(script, get_shared_bytes(d, other) == 0, "the node exceeds its limit of shared memory");
+
+        client_op_free(gets[0].op);
+        for (int i = 3; i < SHARING_GETS; i++) {
+            client_op_free(gets[i].op);
+        }
+        (void)sim_driver_client(s->driver);
+        fixture_run_for(d, QUIET_MS);
+        script_expect(script, get_shared_bytes(d, other) == PINNED_SIZE, "the slots of cancelled gets stay in use");
+        finish_get(script, s, &gets[1]);
+
+        sim_driver_disconnect(s->driver);
+        fixture_run_for(d, QUIET_MS);
+        finish_get(script, s, &gets[2]);
+        purge(s, PINNED);
+        sim_driver_free(other->driver);
+        sim_driver_free(s->driver);
+    }
+    fixture_end(d);
+}

@@ -34,7 +34,7 @@
 struct compared_get {
     struct script *script;
     struct client_op *op;
-    uint64_t content, size;
+    uint64_t content, offset, size;
 };
 
 /* The task runs when it is waited for, which is the latest that a thread could run it. */
@@ -86,7 +86,7 @@ static void compare_bytes(void *ctx, struct client_op *op) {
     while (client_get_read(op, &bytes, &size) == 0) {
         for (size_t i = 0, part; i < size; i += part) {
             part = size - i < BLOCK_SIZE ? size - i : BLOCK_SIZE;
-            content_fill(x->content, x->size + i, expected, part);
+            content_fill(x->content, x->offset + x->size + i, expected, part);
             script_expect(x->script, memcmp(bytes + i, expected, part) == 0,
                           "a get returns wrong bytes after offset %" PRIu64, x->size + i);
         }
@@ -109,7 +109,10 @@ static void expect_get(struct sim_fixture *d, uint64_t content, struct client_ge
         d->stage.swarm.sim,
         &(const struct sim_driver_params){
             .hosts = hosts, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = compare_bytes, .ctx = &x});
-    params.request = &get;
+    if (!params.request) {
+        params.request = &get;
+    }
+    x.offset = params.request->u.get.offset;
     x.op = client_get(sim_driver_client(driver), NULL, &params);
     CHECK(x.op);
     sim_driver_cut(driver, CUT_CHANCE, params.worker ? CUTS : 0);
@@ -128,6 +131,11 @@ static uint64_t put_file(struct sim_fixture *d, uint64_t size) {
     script_require(d->script, stored, "the file is stored");
     fixture_run_for(d, SETTLE_MS);
     return stored ? put->request.content : 0;
+}
+
+static void remove_file(struct sim_fixture *d) {
+    const struct fixture_call *removal = fixture_send(d, 1, USER_REMOVE, NAME, 0, CLIENT_ANY);
+    script_expect(d->script, fixture_wait_response(d, removal, GET_MS), "the file is not removed");
 }
 
 /* Flips the last bit of the name's row, which is content, on all nodes. A second call undoes that. */
@@ -170,6 +178,35 @@ static void forge_chunk(struct sim_fixture *d, uint32_t node, uint64_t content, 
     free(stored);
 }
 
+static uint64_t hashed_chunks(struct sim_fixture *d) {
+    struct metrics all = {0};
+    swarm_metrics(&d->stage.swarm, &all);
+    return all.digest_chunks;
+}
+
+static void expect_range(struct sim_fixture *d, uint64_t content, uint64_t offset, uint64_t length, int status,
+                         uint64_t size) {
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = client_text_of(NAME), .offset = offset, .length = length}};
+    expect_get(d, content, (struct client_get_params){.request = &get}, status, size);
+}
+
+static void expect_no_hashing(struct sim_fixture *d, uint64_t content) {
+    const uint64_t hashed = hashed_chunks(d);
+    expect_get(d, content, (struct client_get_params){.trusts_checksums = true}, 0, FILE_SIZE);
+    expect_range(d, content, FORGED_AT - INLINE_SIZE, BLOCK_SIZE, 0, BLOCK_SIZE);
+    script_expect(d->script, hashed_chunks(d) == hashed, "the node hashes copies for which checksums suffice");
+}
+
+/* The second chunk is corrupt, so the get never holds its whole range. */
+static void expect_pinned_range(struct sim_fixture *d, uint64_t content) {
+    const size_t rows = fixture_rows(d, 1, DISK_META, TABLE_ABORTED);
+    expect_range(d, content, FORGED_AT - 1, 1 + CHUNK_PLAIN_MAX, ERR_CORRUPT, 1);
+    fixture_run_for(d, 500); /* until the node has applied the pin, which lingers for a second */
+    script_expect(d->script, fixture_rows(d, 1, DISK_META, TABLE_ABORTED) > rows,
+                  "a get sends bytes with neither a pin nor all its chunks");
+}
+
 void scenario_verified_get(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .unique = true});
@@ -186,17 +223,28 @@ void scenario_verified_get(struct script *s) {
     content = put_file(d, FILE_SIZE);
     expect_get(d, content, threaded, 0, FILE_SIZE);
     expect_get(d, content, small, 0, FILE_SIZE);
+    expect_no_hashing(d, content);
     for (int round = 0; round < 3; round++) {
         forge_chunk(d, 1, content, round < 2 ? CHUNK_PLAIN_MAX : SHORT_SIZE);
         expect_get(d, content, round == 0 ? alone : threaded, 0, FILE_SIZE);
         fixture_run_for(d, SETTLE_MS);
     }
 
+    /* The local copy lacks the piece, so the range comes from the other nodes. */
+    for (uint32_t node = 1; node <= NODES; node++) {
+        forge_chunk(d, node, content, node == 1 ? SHORT_SIZE : CHUNK_PLAIN_MAX);
+    }
+    expect_range(d, content, FORGED_AT + CHUNK_PLAIN_MAX / 2, 1, ERR_CORRUPT, 0);
+    remove_file(d);
+
+    content = put_file(d, FILE_SIZE);
     for (uint32_t node = 1; node <= NODES; node++) {
         forge_chunk(d, node, content, CHUNK_PLAIN_MAX);
     }
     expect_get(d, content, threaded, ERR_CORRUPT, FORGED_AT);
-    script_expect(s, fixture_wait_response(d, fixture_send(d, 1, USER_REMOVE, NAME, 0, CLIENT_ANY), GET_MS),
-                  "the file is not removed");
+    expect_get(d, content, (struct client_get_params){.trusts_checksums = true}, ERR_CORRUPT, FORGED_AT);
+    fixture_run_for(d, SETTLE_MS);
+    expect_pinned_range(d, content);
+    remove_file(d);
     fixture_end(d);
 }

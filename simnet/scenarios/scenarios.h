@@ -417,6 +417,8 @@
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")            \
     X(upload_swept, "upload-swept", "I13, the parts of a completed upload, and its repetition")                        \
     X(upload_quota, "upload-quota", "parts that fill a bucket, and their completion")                                  \
+    X(get_unpinned, "get-unpinned", "short gets commit nothing, and survive a removal while others need their slots")  \
+    X(get_shared, "get-shared", "stalled, cancelled and interrupted gets in the slots of shared memory")               \
     X(get_pinned, "get-pinned", "a get that outlives its version and a leader, and one whose node fails")              \
     X(client_jobs, "client-jobs", "batches, services and ticks on agents that crash, pause, leave and fail over")      \
     X(jobs_claims, "jobs-claims", "agents that lose their claims before, and after, they commit a result")             \

@@ -207,7 +207,7 @@ static struct client_op *uploader_start(struct task *t, struct client *c) {
         return compose(u, c);
     case STEP_GET:
     case STEP_GET_ABORTED:
-        return client_get(c, NULL, &(const struct client_get_params){.request = &get});
+        return client_get(c, NULL, &(const struct client_get_params){.request = &get, .trusts_checksums = true});
     case STEP_REMOVE:
         m = change_of(u, CLIENT_RM);
         m.u.put.removal = CLIENT_RM_NOW;

@@ -63,6 +63,18 @@ static void metadata_and_conditions_round_trip(struct shoal *s) {
     shoal_op_free(stat);
 }
 
+static bool has_shared_memory(void) {
+    char line[512];
+    bool found = false;
+    FILE *maps = fopen("/proc/self/maps", "r");
+    CHECK(maps);
+    while (!found && fgets(line, sizeof(line), maps)) {
+        found = strstr(line, "memfd:shoal-downloads") != NULL;
+    }
+    CHECK(fclose(maps) == 0);
+    return found;
+}
+
 static void stalled_transfers_delay_nothing(struct shoal *s) {
     uint8_t *content = malloc(LARGE_SIZE);
     const struct shoal_file *file;
@@ -79,6 +91,9 @@ static void stalled_transfers_delay_nothing(struct shoal *s) {
     CHECK(read_all(shoal_get(s, "large", SHOAL_OPTIONS(shoal_get_options, .offset = 5)), content + 5) ==
           LARGE_SIZE - 5);
     CHECK(read_all(unread, content) == LARGE_SIZE);
+    struct shoal_op *trusting = shoal_get(s, "large", SHOAL_OPTIONS(shoal_get_options, .trust_checksums = true));
+    CHECK(read_all(trusting, content) == LARGE_SIZE);
+    CHECK(has_shared_memory());
     shoal_op_free(unfinished);
     CHECK(shoal_finish(shoal_stat(s, "unfinished", NULL)) == SHOAL_ERR_NOT_FOUND);
     free(content);

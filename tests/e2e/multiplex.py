@@ -2,6 +2,8 @@
 
 import collections
 import concurrent.futures
+import errno
+import io
 import os
 import resource
 import socket
@@ -13,9 +15,27 @@ import cbor2
 PUT, DATA, END, GET, HEAD, LS, LIST, STAT, STAT_REPLY, STATUS, STATUS_REPLY, RESULT = 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 14
 TRANSACT, SPACE_REPLY, KEYS, WATCH, CHANGES = 29, 30, 31, 32, 33
 MULTIPLEX, OPEN, SELECT, CANCEL, CREDIT, PING, PONG = range(46, 53)
+SHARED_DATA, FREE_SLOTS = 111, 112
 NOT_FOUND, BUSY, VERSION = -4, -10, -23
 INITIAL_CREDIT, MIB, UNKNOWN = 40 * 1024, 1024 * 1024, 2**64 - 1
 NO_VERSION = bytes(16)
+
+
+class Receiver(io.RawIOBase):
+    """Reads a socket, and keeps the descriptors that arrive."""
+
+    def __init__(self, source):
+        self.source = source
+        self.descriptors = []
+
+    def readable(self):
+        return True
+
+    def readinto(self, buffer):
+        data, descriptors, _, _ = socket.recv_fds(self.source, len(buffer), 1)
+        self.descriptors += descriptors
+        buffer[: len(data)] = data
+        return len(data)
 
 
 class Connection:
@@ -23,7 +43,7 @@ class Connection:
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.connect(sys.argv[1] + "/shoal.sock")
         self.socket.settimeout(60)
-        self.input = self.socket.makefile("rb")
+        self.input = io.BufferedReader(Receiver(self.socket))
         self.opened = self.selected = self.pongs = 0
         self.responses = collections.defaultdict(collections.deque)
         self.credit = {}
@@ -38,10 +58,10 @@ class Connection:
         frames = [cbor2.dumps(message) for message in messages]
         self.socket.sendall(b"".join(len(frame).to_bytes(4, "big") + frame for frame in frames))
 
-    def open(self, *messages, window=4 * MIB):
+    def open(self, *messages, window=4 * MIB, later=()):
         self.opened += 1
         self.credit[self.opened] = INITIAL_CREDIT
-        self.send([OPEN, self.opened, window, 0, 0, False], *messages)
+        self.send([OPEN, self.opened, window, 0, 0, False, *later], *messages)
         return self.opened
 
     def receive(self):
@@ -155,6 +175,7 @@ def check_violations():
         [[STATUS]],
         [[DATA, b"x"]],
         [[SELECT, 1]],
+        [[FREE_SLOTS, 1]],
         [first, [END]],
         [first, [STATUS], first],
         [first, watch("mux", "a"), [DATA, b"x"]],
@@ -164,6 +185,35 @@ def check_violations():
         c = Connection()
         c.send(*frames)
         assert c.is_closed()
+
+
+def check_shared_memory():
+    body = os.urandom(MIB)
+    old, c = Connection(), Connection()
+    c.store("shared", body)
+    for _ in range(40):
+        assert old.download(old.open(get("shared"))) == body
+        assert c.download(c.open(get("shared"), later=[False, False, 6])) == body
+    assert not old.input.raw.descriptors
+    (memory,) = c.input.raw.descriptors
+    try:
+        os.ftruncate(memory, 0)
+    except OSError as error:
+        assert error.errno == errno.EPERM
+    assert os.fstat(memory).st_size == 32 * MIB
+
+    c.send([FREE_SLOTS, 1 << 31])
+    request = c.open(get("shared"))
+    assert [c.next(request) for _ in range(3)][1:] == [[SHARED_DATA, 31, MIB], [END]]
+    assert os.pread(memory, 32 * MIB, 0) == bytes(31 * MIB) + body
+    os.pwrite(memory, b"changed", 31 * MIB)
+    assert c.download(c.open(get("shared"))) == body
+
+    c.send([FREE_SLOTS, 1 << 31])
+    deadline = time.monotonic() + 60
+    while os.fstat(memory).st_blocks > 0:
+        assert time.monotonic() < deadline, "an idle connection keeps its pages"
+        time.sleep(0.05)
 
 
 def node_memory_mb():

@@ -11,3 +11,4 @@ swarm 1
 check 'requests interleave, wait for credit and can be cancelled' interleaving
 check 'a frame that is out of place closes the connection' violations
 check 'puts without a key keep their order, and outlive their client' plain_only
+check 'shared memory is sealed, is used only where it is free, and is given back' shared_memory

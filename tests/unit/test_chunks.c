@@ -116,6 +116,42 @@ static void test_every_boundary_size_round_trips(void **state) {
     }
 }
 
+static int read_range(struct place *p, const struct digest *digest, size_t start, size_t end) {
+    memset(p->read, 0xee, CHUNK_STORED_MAX);
+    TRY(chunk_read_range(p->txn, digest, (struct chunk_range){start, end}, p->read, CHUNK_STORED_MAX));
+    assert_memory_equal(p->read + start, p->stored + start, end - start);
+    return 0;
+}
+
+static void test_a_range_needs_only_its_pieces(void **state) {
+    static const size_t offsets[] = {0,
+                                     FIRST_PIECE - 1,
+                                     FIRST_PIECE,
+                                     FIRST_PIECE + 1,
+                                     FIRST_PIECE + CHUNK_PIECE,
+                                     CHUNK_STORED_MAX - 1,
+                                     CHUNK_STORED_MAX};
+    struct place *p = *state;
+    const struct digest d = numbered(1);
+    assert_int_equal(chunk_put(p->txn, &d, p->stored, CHUNK_STORED_MAX), 0);
+    assert_int_equal(store_commit(p->txn), 0);
+    p->txn = begin(p->store, true);
+    for (size_t end = 1; end < sizeof(offsets) / sizeof(offsets[0]); end++) {
+        for (size_t start = 0; start < end; start++) {
+            assert_int_equal(read_range(p, &d, offsets[start], offsets[end]), 0);
+        }
+    }
+
+    uint8_t key[DIGEST_SIZE + 1] = {0};
+    memcpy(key, d.bytes, DIGEST_SIZE);
+    assert_int_equal(txn_del(p->txn, TABLE_CHUNKS, (struct slice){key, sizeof(key)}), 0);
+    key[DIGEST_SIZE] = 2;
+    assert_int_equal(txn_put(p->txn, TABLE_CHUNKS, (struct slice){key, sizeof(key)}, (struct slice){p->stored, 1}), 0);
+    assert_int_equal(read_range(p, &d, FIRST_PIECE, FIRST_PIECE + CHUNK_PIECE), 0);
+    assert_int_equal(read_range(p, &d, FIRST_PIECE - 1, FIRST_PIECE + 1), ERR_CORRUPT);
+    assert_int_equal(read_range(p, &d, FIRST_PIECE, FIRST_PIECE + CHUNK_PIECE + 1), ERR_CORRUPT);
+}
+
 static void test_absent_chunks_are_not_found(void **state) {
     struct place *p = *state;
     struct digest d = numbered(1);
@@ -289,6 +325,7 @@ static void test_an_unreadable_piece_is_a_corrupt_copy(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         ON_BOTH(test_every_boundary_size_round_trips),
+        ON_BOTH(test_a_range_needs_only_its_pieces),
         ON_BOTH(test_absent_chunks_are_not_found),
         ON_BOTH(test_storing_again_replaces_a_corrupt_copy),
         ON_BOTH(test_deleting_spares_the_neighbours),

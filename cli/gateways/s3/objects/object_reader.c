@@ -1,6 +1,8 @@
 /* Reads a range of an object's content, and decrypts it if necessary. */
 #include "cli/gateways/s3/objects/object_reader.h"
 
+#include <string.h>
+
 #include "crypto/check.h"
 
 /* The get is not made `as_object`, so it also finds a version that was just replaced and is kept for undo. */
@@ -18,10 +20,11 @@ void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char 
     if (range.length == 0) {
         range = (struct http_range){0, 1}; /* the library takes a length of 0 for the whole file */
     }
+    const bool is_download = strcmp(r->method, "GET") == 0; /* a copy would give wrong bytes a valid digest */
     reader->op = shoal_get(r->shoal, name,
                            SHOAL_OPTIONS(shoal_get_options, .version = object->version, .offset = range.offset,
                                          .length = range.length, .window = s3_read_window(r), .raw = true,
-                                         .hash_once = true, .trust_checksums = true));
+                                         .hash_once = true, .trust_checksums = is_download));
 }
 
 void s3_reader_adopt(struct s3_reader *reader, struct shoal_op *op, uint64_t length) {
