@@ -8,9 +8,11 @@
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
-#define LARGE_WINDOW ((uint32_t)4 << 20)
+#define FULL_WINDOW ((uint32_t)4 << 20)
+#define LARGE_WINDOW ((uint32_t)2 << 20) /* the least with which whole chunks follow each other without a pause */
 #define SMALL_WINDOW ((uint32_t)256 << 10)
-#define LARGE_WINDOWS_MAX 4
+#define FULL_WINDOWS_MAX 2
+#define LARGE_WINDOWS_MAX 8 /* including the full ones */
 #define BUFFERED_BYTES_MAX ((size_t)32 << 20)
 
 struct s3_waiter {
@@ -95,7 +97,10 @@ uint32_t s3_read_window(struct s3_request *r) {
         c->has_large_window = true;
         c->service->large_windows++;
     }
-    return c->has_large_window ? LARGE_WINDOW : SMALL_WINDOW;
+    if (!c->has_large_window) {
+        return SMALL_WINDOW;
+    }
+    return c->service->large_windows <= FULL_WINDOWS_MAX ? FULL_WINDOW : LARGE_WINDOW;
 }
 
 const char *s3_header(const struct s3_request *r, const char *name) {
