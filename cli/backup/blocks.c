@@ -37,10 +37,11 @@ void blocks_close(struct archive *a) {
 
 /* An existing block is compared, because a power cut may have torn it before its backup was complete. In
  * format 1 a small block is a file too. */
-static int store_block(struct archive *a, const struct digest *digest, const uint8_t *bytes, size_t size) {
+int block_store(struct archive *a, const void *bytes, size_t size, struct digest *ret_digest) {
     char path[PATH_SIZE], directory[DIRECTORY_SIZE] = "";
     size_t stored_size = 0;
-    block_path(digest, path);
+    digest_of(bytes, size, ret_digest);
+    block_path(ret_digest, path);
     char *stored = archive_read(a, path, BLOCK_MAX, &stored_size);
     bool same = stored && stored_size == size && memcmp(stored, bytes, size) == 0;
     free(stored);
@@ -49,7 +50,7 @@ static int store_block(struct archive *a, const struct digest *digest, const uin
     }
 
     if (size <= PACKED_MAX) {
-        return packs_add(a, digest, bytes, size);
+        return packs_add(a, ret_digest, bytes, size);
     }
     memcpy(directory, path, sizeof(directory) - 1);
     TRY(archive_make_directory(a, directory));
@@ -58,8 +59,7 @@ static int store_block(struct archive *a, const struct digest *digest, const uin
 
 static void end_block(struct block_writer *w) {
     struct digest digest;
-    digest_of(w->bytes, w->size, &digest);
-    w->status = store_block(w->archive, &digest, w->bytes, w->size);
+    w->status = block_store(w->archive, w->bytes, w->size, &digest);
     record_append(w->blocks, record_hex(&digest, DIGEST_SIZE));
     w->size = 0;
 }

@@ -12,6 +12,9 @@
 int blocks_open(struct archive *a, const char *path, enum archive_use use);
 void blocks_close(struct archive *a);
 
+/* Stores a whole stream of 1 to BLOCK_MIN bytes, as a block_writer would. */
+int block_store(struct archive *a, const void *bytes, size_t size, struct digest *ret_digest);
+
 /* Cuts a stream into blocks and stores those that the backup lacks. A stored block that differs is replaced. */
 struct block_writer {
     struct archive *archive;

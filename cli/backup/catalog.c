@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+#define HASH_BLOOM 20 /* most lookups miss, and a filter of 2^20 bits spares them the cache misses of a chain */
 #include <uthash.h>
 
 #include "crypto/check.h"

@@ -9,9 +9,47 @@
 #include "cli/backup/inodes.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "cli/backup/plain_file.h"
+
+/* The size of the start of `text` that JSON writes as it is (RFC 8259 §7). */
+static size_t unescaped_size(const char *text) {
+    size_t size = 0;
+    while ((uint8_t)text[size] >= ' ' && text[size] != '"' && text[size] != '\\') {
+        size++;
+    }
+    return size;
+}
 
 char *catalog_key(const char *kind, const char *name, const char *part) {
-    return record_text(record_pack("[sss*]", kind, name, part));
+    if (part || name[unescaped_size(name)] != '\0') {
+        return record_text(record_pack("[sss*]", kind, name, part));
+    }
+    char *key = NULL;
+    CHECK(asprintf(&key, "[\"%s\",\"%s\"]", kind, name) > 0);
+    return key;
+}
+
+char *catalog_file_name(const char *key) {
+    static const char start[] = CATALOG_KIND("file") "\"";
+    if (strncmp(key, start, strlen(start)) != 0) {
+        return NULL;
+    }
+    const char *text = key + strlen(start);
+    size_t size = unescaped_size(text);
+    json_t *parsed = NULL;
+    if (strcmp(text + size, "\"]") != 0) {
+        parsed = json_loads(key, 0, NULL);
+        if (!parsed) {
+            return NULL;
+        }
+        text = json_string_value(json_array_get(parsed, 1));
+        size = strlen(text);
+    }
+
+    char *name = strndup(text, size);
+    CHECK(name);
+    json_decref(parsed);
+    return name;
 }
 
 json_t *catalog_get_value(struct catalog *c, const char *key) {
@@ -349,12 +387,40 @@ static void count_item(const struct catalog_item *item, struct catalog_totals *t
     }
 }
 
+/* Returns false unless the entry is a valid plain file. */
+static bool visit_if_plain(const struct catalog_entry *entry, catalog_visitor *visit, void *ctx) {
+    struct saved_version version;
+    json_t *blocks = plain_file_decode(entry->value, &version);
+    if (!blocks) {
+        return false;
+    }
+    char *name = catalog_file_name(entry->key);
+    const bool is_valid = name && shoal_check_name(name, strlen(name), NULL) == 0;
+    if (is_valid) {
+        visit(ctx, name, &version, true);
+    }
+    free(name);
+    json_decref(blocks);
+    return is_valid;
+}
+
+static void count_plain(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
+    struct catalog_totals *totals = ctx;
+    (void)name;
+    (void)is_current;
+    totals->files++;
+    totals->bytes += version->size;
+}
+
 /* Parsing is most of the cost, so the validation counts too. */
 static bool count_all(struct catalog *c, bool validate) {
     struct catalog_cursor *cursor = catalog_scan(c, "");
     c->totals = (struct catalog_totals){0};
     c->is_counted = true;
     for (const struct catalog_entry *entry; c->is_counted && (entry = catalog_next(cursor));) {
+        if (visit_if_plain(entry, count_plain, &c->totals)) {
+            continue;
+        }
         struct catalog_item item;
         catalog_item_init(&item, entry);
         c->is_counted = !validate || item_is_valid(c, entry, &item);
@@ -381,6 +447,9 @@ void catalog_count(struct catalog *c, struct catalog_totals *out) {
 void catalog_each_version(struct catalog *c, catalog_visitor *visit, void *ctx) {
     struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
     for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        if (visit_if_plain(entry, visit, ctx)) {
+            continue;
+        }
         struct catalog_item file;
         struct saved_version version;
         catalog_item_init(&file, entry);

@@ -12,6 +12,8 @@
 
 /* Returns the key [kind, name] or [kind, name, part], for the caller to free. */
 char *catalog_key(const char *kind, const char *name, const char *part /* or NULL */);
+/* Returns the name in the key of a file, for the caller to free, or NULL for any other key. */
+char *catalog_file_name(const char *key);
 /* Returns the parsed value, for the caller to release, or NULL. */
 json_t *catalog_get_value(struct catalog *c, const char *key);
 

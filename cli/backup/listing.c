@@ -34,7 +34,7 @@ static struct listed_name *decode(const char *name, const char *value) {
         listed->count = strlen(value + FLAGS) / 2 / sizeof(*listed->versions);
         listed->versions = calloc(listed->count, sizeof(*listed->versions));
         CHECK(listed->versions);
-        CHECK(hex_decode(value + FLAGS, listed->count * sizeof(*listed->versions), (uint8_t *)listed->versions) == 0);
+        record_unhex(value + FLAGS, listed->count * sizeof(*listed->versions), listed->versions);
     }
     return listed;
 }
@@ -114,9 +114,9 @@ struct listed_name *listing_find(struct catalog *listing, const char *name) {
 }
 
 struct listed_name *listing_decode(const struct catalog_entry *entry) {
-    json_t *key = json_loads(entry->key, 0, NULL);
-    struct listed_name *listed = decode(json_string_value(json_array_get(key, 1)), entry->value);
-    json_decref(key);
+    char *name = catalog_file_name(entry->key);
+    struct listed_name *listed = decode(name, entry->value);
+    free(name);
     drop_later_versions(listed);
     return listed;
 }

@@ -9,7 +9,6 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 
-#define EXACT_MAX ((uint64_t)1 << 53)
 #define SEAL_SIZE HEX_SIZE(DIGEST_SIZE) /* with its space */
 
 json_t *record_pack(const char *format, ...) {
@@ -33,7 +32,7 @@ char *record_text(json_t *value) {
 }
 
 json_t *record_number(uint64_t number) {
-    if (number <= EXACT_MAX) {
+    if (number <= RECORD_EXACT_MAX) {
         return json_integer((json_int_t)number);
     }
     return json_sprintf("%" PRIu64, number);
@@ -59,13 +58,33 @@ bool record_get_number(const json_t *object, const char *member, uint64_t *out) 
     return json_is_integer(value) && json_integer_value(value) >= 0;
 }
 
+/* The low four bits of a letter count from 1 (RFC 20), and only letters have the bit 0x40. */
+#define DIGIT_VALUE(digit) (((digit)&0xf) + 9 * ((digit) >> 6))
+
+void record_unhex(const char *digits, size_t size, void *out) {
+    uint8_t *bytes = out;
+    for (size_t i = 0; i < size; i++) {
+        bytes[i] = (uint8_t)(DIGIT_VALUE(digits[2 * i]) << 4 | DIGIT_VALUE(digits[2 * i + 1]));
+    }
+}
+
 bool record_get_bytes(const json_t *value, void *out, size_t size_max, size_t *ret_size) {
-    *ret_size = json_string_length(value) / 2;
-    return json_is_string(value) && *ret_size <= size_max && hex_decode(json_string_value(value), *ret_size, out) == 0;
+    const char *text = json_string_value(value);
+    const size_t digits = json_string_length(value);
+    *ret_size = digits / 2;
+    if (!text || *ret_size > size_max) {
+        return false;
+    }
+    if (digits % 2 != 0 || strspn(text, "0123456789abcdefABCDEF") != digits) {
+        return false;
+    }
+    record_unhex(text, *ret_size, out);
+    return true;
 }
 
 bool record_get_digest(const json_t *value, struct digest *out) {
-    return json_is_string(value) && hex_decode(json_string_value(value), DIGEST_SIZE, out->bytes) == 0;
+    size_t size = 0;
+    return record_get_bytes(value, out->bytes, DIGEST_SIZE, &size) && size == DIGEST_SIZE;
 }
 
 static void seal_of(const char *text, size_t size, char out[SEAL_SIZE]) {

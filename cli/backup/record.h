@@ -15,8 +15,12 @@ void record_append(json_t *array, json_t *item); /* takes the item */
 char *record_text(json_t *value);
 
 /* A number above 2^53 becomes a decimal string (RFC 7493 §2.2), and bytes become hexadecimal. */
+#define RECORD_EXACT_MAX ((uint64_t)1 << 53)
 json_t *record_number(uint64_t number);
 json_t *record_hex(const void *bytes, size_t size);
+
+/* Decodes `size` bytes from valid digits. hex_decode takes constant time, for keys, and is many times slower. */
+void record_unhex(const char *digits, size_t size, void *out);
 
 /* These return false if the value is NULL or malformed. */
 bool record_get_number(const json_t *object, const char *member, uint64_t *out);

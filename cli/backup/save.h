@@ -18,7 +18,7 @@ struct save_params {
  * that was downloaded. */
 int save_files(const struct save_params *params, struct catalog *out, uint64_t *ret_read_bytes);
 
-struct tree_save {
+struct save_context {
     const struct save_params *save;
     struct catalog *resumed, *out; /* the first has the files of an interrupted run */
     struct progress *progress;
@@ -27,7 +27,7 @@ struct tree_save {
     void *ctx;
 };
 /* save_tree.c, for save_files: adds the files of a bucket with the layout fs. */
-int save_tree(const struct tree_save *params, const char *bucket);
+int save_tree(const struct save_context *params, const char *bucket);
 
 /* Adds the spaces, each at one revision. Counts the keys that it leaves out because they have a lease. */
 int save_spaces(struct shoal *shoal, struct catalog *out, uint64_t *ret_leased_keys);

@@ -21,6 +21,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "cli/backup/save_plain.h"
 
 #define PROTOCOL_OF_LOSSES 10 /* from this version on, a get reports corruption only if no replica has the chunk */
 #define FULL_PASSES 2
@@ -30,6 +31,8 @@
 
 struct file_saver {
     struct save_params params;
+    struct save_context context;
+    struct worker_pool pool;
     struct catalog resumed; /* the files of an interrupted run */
     struct progress progress;
     uint32_t pass; /* from 1 */
@@ -427,17 +430,20 @@ static int save_name(void *ctx, struct pool_worker *worker, void *job) {
     return rc;
 }
 
-/* Returns false if the pool has given up. */
-static bool submit_name(struct file_saver *s, struct worker_pool *pool, const struct catalog_entry *listed) {
+/* The save_fallback. */
+static bool submit_name(void *saver, struct listed_name *listed) {
+    struct file_saver *s = saver;
     struct save_job *j = malloc(sizeof(*j));
     CHECK(j);
-    *j = (struct save_job){listing_decode(listed), strdup(listed->key), catalog_get_value(s->catalog, listed->key)};
-    CHECK(j->key);
+    j->name = listed;
+    j->key = catalog_key("file", listed->name, NULL);
+    j->saved = catalog_get_value(s->catalog, j->key);
     if (is_settled(s, j->name, j->saved)) {
         free_job(j);
-        return true;
+    } else if (!pool_submit(&s->pool, j)) {
+        return false;
     }
-    return pool_submit(pool, j);
+    return !s->failure;
 }
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
@@ -554,18 +560,15 @@ done:
 }
 
 static int save_names(struct file_saver *s, struct catalog *names) {
-    struct worker_pool pool;
-    pool_start(&pool, &(const struct pool_params){
-                          .args = s->params.args, .interrupt_fd = -1, .work = save_name, .drop = free_job, .ctx = s});
-    pool.workers_max = MIN(pool.workers_max, SAVE_WORKERS);
-    struct catalog_cursor *cursor = catalog_scan(names, "");
-    for (const struct catalog_entry *entry; !s->failure && (entry = catalog_next(cursor));) {
-        if (!submit_name(s, &pool, entry)) {
-            break;
-        }
+    pool_start(&s->pool,
+               &(const struct pool_params){
+                   .args = s->params.args, .interrupt_fd = -1, .work = save_name, .drop = free_job, .ctx = s});
+    s->pool.workers_max = MIN(s->pool.workers_max, SAVE_WORKERS);
+    int rc = save_plain_files(&s->context, names, submit_name, s);
+    if (rc != CLI_DONE) {
+        s->failure = rc;
     }
-    catalog_cursor_free(cursor);
-    const int rc = pool_finish(&pool);
+    rc = pool_finish(&s->pool);
     return s->failure ? s->failure : rc;
 }
 
@@ -581,31 +584,31 @@ static int run_pass(struct file_saver *s) {
     return rc;
 }
 
-static int save_all(struct file_saver *s, const struct tree_save *trees) {
+static int save_all(struct file_saver *s) {
     TRY(open_journal(s));
     for (s->pass = 1; s->needs_pass && s->pass <= PASSES_MAX; s->pass++) {
         TRY(run_pass(s));
     }
     for (size_t i = 0; i < json_array_size(s->trees); i++) {
-        TRY(save_tree(trees, json_string_value(json_array_get(s->trees, i))));
+        TRY(save_tree(&s->context, json_string_value(json_array_get(s->trees, i))));
     }
     return CLI_DONE;
 }
 
 int save_files(const struct save_params *params, struct catalog *out, uint64_t *ret_read_bytes) {
     struct file_saver s = {.params = *params, .lock = PTHREAD_MUTEX_INITIALIZER, .catalog = out, .needs_pass = true};
-    const struct tree_save trees = {.save = params,
-                                    .resumed = &s.resumed,
-                                    .out = out,
-                                    .progress = &s.progress,
-                                    .read_bytes = &s.read_bytes,
-                                    .journal = journal_file,
-                                    .ctx = &s};
+    s.context = (struct save_context){.save = params,
+                                      .resumed = &s.resumed,
+                                      .out = out,
+                                      .progress = &s.progress,
+                                      .read_bytes = &s.read_bytes,
+                                      .journal = journal_file,
+                                      .ctx = &s};
     s.trees = record_pack("[]");
     catalog_init(&s.resumed, params->archive);
     progress_init(&s.progress, "backup", PROGRESS_SIZE_UNKNOWN);
 
-    const int rc = save_all(&s, &trees);
+    const int rc = save_all(&s);
     json_decref(s.trees);
     progress_clear(&s.progress);
     if (s.journal) {

@@ -23,7 +23,7 @@
 enum saved_source { SAVED_PREVIOUS, SAVED_RESUMED, SAVED_SOURCES };
 
 struct tree_saver {
-    const struct tree_save *params;
+    const struct save_context *params;
     struct fs_access access;             /* to the snapshot */
     struct catalog saved[SAVED_SOURCES]; /* an inode's key -> the value of a file */
     struct catalog found;                /* an inode's key and a name -> its stat as in memory, in hexadecimal */
@@ -269,7 +269,7 @@ static int save_inodes(struct tree_saver *s) {
     return s->failure ? s->failure : rc;
 }
 
-static int save_snapshot(const struct tree_save *params, const char *bucket, uint64_t snapshot) {
+static int save_snapshot(const struct save_context *params, const char *bucket, uint64_t snapshot) {
     struct tree_saver s = {.params = params};
     struct catalog *const sources[SAVED_SOURCES] = {
         [SAVED_PREVIOUS] = params->save->previous, [SAVED_RESUMED] = params->resumed};
@@ -353,7 +353,7 @@ static int take_snapshot(const struct archive *archive, struct fs_access *presen
     return access_report(reply, present->bucket);
 }
 
-int save_tree(const struct tree_save *params, const char *bucket) {
+int save_tree(const struct save_context *params, const char *bucket) {
     char name[SNAPSHOT_NAME_SIZE] = "";
     struct fs_access present;
     struct fs_reply taken = {0};

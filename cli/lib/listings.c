@@ -5,6 +5,8 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 
+_Static_assert(SHOAL_LISTED_CONTENT_MAX == LISTING_CONTENT_MAX, "the library states the limit of the nodes");
+
 struct lib_list_op {
     struct shoal_op base;
     struct shoal_file file;
@@ -24,6 +26,9 @@ struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct sh
     if (given.uploads && given.old_versions) {
         return lib_refuse(op, ERR_INVALID, "ls: uploads have no old versions");
     }
+    if (given.raw_contents && (given.uploads || given.old_versions)) {
+        return lib_refuse(op, ERR_INVALID, "ls: only current files can be listed with their content");
+    }
 
     const char *delimiter = lib_or_empty(given.delimiter);
     if (delimiter[0] == '\0' && given.folders) {
@@ -37,7 +42,8 @@ struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct sh
                                         .after_ms = given.after_ms,
                                         .page_size = given.page_size,
                                         .old_versions = given.old_versions && !given.as_object,
-                                        .end_times = given.end_times};
+                                        .end_times = given.end_times,
+                                        .contents = given.raw_contents};
     if (given.uploads) {
         params.scope = LISTING_UPLOADS;
     } else if (given.old_versions && given.as_object) {
@@ -73,7 +79,8 @@ static int take_file(struct shoal_op *op, void *ret_file) {
                                 .is_folder = listed.is_folder,
                                 .is_old = listed.is_old,
                                 .ended_ms = listed.entry.ended_ms,
-                                .part = listed.entry.part};
+                                .part = listed.entry.part,
+                                .raw_content = listed.content};
     memcpy(file->version.bytes, listed.entry.version, sizeof(file->version.bytes));
     memcpy(file->digest.bytes, listed.entry.digest, sizeof(file->digest.bytes));
     lib_describe_system(op->core, file, &listed.entry.attributes.system);

@@ -94,10 +94,11 @@ struct shoal_file {
     uint32_t part;     /* from shoal_upload_parts */
     uint64_t sent;     /* from shoal_put: bytes of content that were sent to a node, in all attempts */
     /* From shoal_get, shoal_stat and shoal_list; see shoal_encryption.h: */
-    uint64_t raw_size;     /* of the bytes that the option `raw` returns */
-    bool has_sse;          /* it has server-side encryption, so `digest` is that of the ciphertext */
-    bool has_customer_key; /* that is SSE-C; not from shoal_list */
-    bool is_sealed;        /* the handle has decrypted it with the key of its bucket */
+    uint64_t raw_size;       /* of the bytes that the option `raw` returns */
+    bool has_sse;            /* it has server-side encryption, so `digest` is that of the ciphertext */
+    bool has_customer_key;   /* that is SSE-C; not from shoal_list */
+    bool is_sealed;          /* the handle has decrypted it with the key of its bucket */
+    const void *raw_content; /* from shoal_list with `raw_contents`: the `raw_size` verified bytes, or NULL */
 };
 #define SHOAL_RETURN_STEP 65536
 
@@ -265,7 +266,12 @@ struct shoal_list_options {
     /* These keep the position if `after_version` has been removed. Without them its key is listed from the start. */
     uint64_t after_ms;                 /* its `modified_ms` */
     struct shoal_version next_version; /* optional: the version that followed it, which may have the same time */
+    /* Also return the content and all metadata of small files; use shoal_get for those whose `raw_content` is NULL.
+     * Only for current files, from protocol 11 on. The bandwidth limit does not apply. */
+    bool raw_contents;
+    uint8_t padding2[7];
 };
+#define SHOAL_LISTED_CONTENT_MAX 4096
 /* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot, but the caller
  * may remove the files and versions that it has received. */
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);

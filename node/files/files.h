@@ -323,6 +323,7 @@ struct files_entries_params {
     struct key_bytes after;       /* a key */
     struct version after_version; /* VERSIONS, UPLOADS: with `after`; PARTS: the upload */
     uint32_t after_part;
+    bool contents;   /* FILES: as in the request ENTRIES */
     bool plain_only; /* not for PARTS */
     uint32_t limit;
     files_list_cb *done;

@@ -12,7 +12,7 @@
 #include "node/files/tree_internal.h"
 
 #define SPREAD 8 /* entries beyond one and a half times a stream's share; hardly any stream needs more */
-#define PAGE_TEXT_MAX (512 * 1024) /* bytes of names and summaries that end a page */
+#define PAGE_TEXT_MAX (512 * 1024) /* bytes of names, metadata and content that end a page */
 
 struct list_stream {
     struct list *list;
@@ -34,7 +34,7 @@ struct list {
     bool refuses_tree;
     uint32_t limit, open;
     struct list_stream *streams;  /* NAME_PARTITIONS of them */
-    struct client_entry *entries; /* each owns one block with its name and its summary */
+    struct client_entry *entries; /* each owns one block with all that it points to */
     char **texts;
     uint32_t count;
     size_t text_size;
@@ -78,7 +78,7 @@ static void fail(struct list *l, int status) {
 /* ---- streams ----------------------------------------------------------------------------------------------------- */
 
 static bool has_resume_rows(const struct list *l) {
-    return l->query.kind == QUERY_ENTRIES || l->query.kind == QUERY_PARTS;
+    return l->query.kind == QUERY_ENTRIES || l->query.kind == QUERY_CONTENTS || l->query.kind == QUERY_PARTS;
 }
 
 static int advance(struct list_stream *stream) {
@@ -166,11 +166,24 @@ static struct list_stream *smallest(struct list *l) {
     return found;
 }
 
+/* Copies the bytes to *at, and moves that behind them. */
+static const uint8_t *keep_bytes(char **at, const uint8_t *bytes, size_t size) {
+    if (size == 0) {
+        return NULL;
+    }
+    const uint8_t *copy = memcpy(*at, bytes, size);
+    *at += size;
+    return copy;
+}
+
 static int add_entry(struct list *l, const struct list_entry *from) {
     const struct name *bucket = &l->query.name;
     const struct system_part *system = &from->attributes.system;
     const size_t name_max = bucket->bucket_size + 1 + from->key_size + 1;
-    char *text = malloc(name_max + system->summary_size);
+    const size_t content_size = from->content ? (size_t)from->size : 0;
+    const size_t size =
+        name_max + from->attributes.user_size + system->summary_size + system->details_size + content_size;
+    char *text = malloc(size);
     if (!text) {
         return ERR_NOMEM;
     }
@@ -183,13 +196,18 @@ static int add_entry(struct list *l, const struct list_entry *from) {
                                .attributes = from->attributes,
                                .ended_ms = from->ended_ms,
                                .kind = from->kind,
-                               .part = from->part};
+                               .part = from->part,
+                               .has_content = from->content != NULL,
+                               .content_size = content_size};
     memcpy(e->version, from->version.bytes, sizeof(e->version));
     memcpy(e->digest, from->digest.bytes, sizeof(e->digest));
-    if (system->summary_size > 0) {
-        e->attributes.system.summary = memcpy(text + name_max, system->summary, system->summary_size);
-    }
-    l->text_size += name_max + system->summary_size;
+
+    char *at = text + name_max;
+    e->attributes.user = keep_bytes(&at, from->attributes.user, from->attributes.user_size);
+    e->attributes.system.summary = keep_bytes(&at, system->summary, system->summary_size);
+    e->attributes.system.details = keep_bytes(&at, system->details, system->details_size);
+    e->content = keep_bytes(&at, from->content, content_size);
+    l->text_size += size;
     return 0;
 }
 
@@ -452,7 +470,7 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
     if (params->delimiter.size > 0) {
         memcpy(l->delimiter, params->delimiter.bytes, params->delimiter.size);
     }
-    l->query.kind = QUERY_ENTRIES;
+    l->query.kind = params->contents ? QUERY_CONTENTS : QUERY_ENTRIES;
     l->query.scope = params->scope;
     l->query.plain_only = params->plain_only;
     *filter = (struct key_filter){.prefix = {l->query.name.key, l->query.name.key_size},

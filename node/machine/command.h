@@ -436,6 +436,7 @@ enum query_kind {
     QUERY_FEED,            /* -> page_feed_state, then page_feed_next (FEATURE_FEEDS) */
     QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET (FEATURE_FS) */
     QUERY_FS_DUE,          /* -> page_fs_due_next: the arc's trees. Its fields are those of QUERY_EXPIRED. */
+    QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents (FEATURE_LISTED_CONTENTS). */
     QUERY_KINDS
 };
 
@@ -522,6 +523,7 @@ struct list_entry {
     uint64_t ended_ms;            /* QUERY_VERSION_TIMES: the wall time of its replacement or removal. Otherwise 0. */
     enum entry_kind kind;         /* A folder has only a key; ENTRY_RESUME has a key, a version and a part. */
     uint32_t part;
+    const uint8_t *content; /* QUERY_CONTENTS: `size` bytes, or NULL. With them, the attributes are complete. */
 };
 /* A page is the CBOR array [status, more, count, rows...]. It is written and read row by row, so it never has to be
  * held as an array of structs. */

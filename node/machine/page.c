@@ -12,6 +12,7 @@
 #define PAGE_HEAD_FIELDS 3 /* status, more, count */
 #define PAGE_ROWS_MAX (1 + MEMBERS_MAX)
 #define REF_FIELDS (5 + FIELDS_NAME) /* Plus k, if the reference is coded. */
+#define CONTENT_ENTRY_FIELDS 10
 #define OUTBOX_FIELDS 3
 #define MEMBER_ROW_MAX 512
 #define TICKET_ROW_FIELDS 2
@@ -127,7 +128,7 @@ static uint64_t entry_fields(enum entry_kind kind) {
 }
 
 void page_put_entry(struct page *page, const struct list_entry *entry) {
-    struct buf *out = begin_row(page, entry_fields(entry->kind));
+    struct buf *out = begin_row(page, entry->content ? CONTENT_ENTRY_FIELDS : entry_fields(entry->kind));
     cbor_put_uint(out, entry->kind);
     cbor_put_bytes(out, entry->key, entry->key_size);
     if (entry->kind != ENTRY_FOLDER) {
@@ -140,6 +141,9 @@ void page_put_entry(struct page *page, const struct list_entry *entry) {
         fields_put_digest(out, &entry->digest);
         fields_put_attributes(out, &entry->attributes);
         schema_encode(&system_schema, &entry->attributes.system, out);
+    }
+    if (entry->content) {
+        cbor_put_bytes(out, entry->content, (size_t)entry->size);
     }
 }
 
@@ -315,8 +319,9 @@ int page_entry_next(struct page_reader *page, struct list_entry *out) {
     uint64_t fields = cbor_get_array(&reader, UINT8_MAX);
     entry.kind = (enum entry_kind)cbor_get_uint(&reader, ENTRY_RESUME);
     const char *key = (const char *)cbor_get_bytes(&reader, NAME_KEY_MAX, &entry.key_size);
-    cbor_require(&reader,
-                 fields == entry_fields(entry.kind) && key_bytes_valid((struct key_bytes){key, entry.key_size}));
+    const bool has_content = entry.kind == ENTRY_CURRENT && fields == CONTENT_ENTRY_FIELDS;
+    cbor_require(&reader, has_content || fields == entry_fields(entry.kind));
+    cbor_require(&reader, key_bytes_valid((struct key_bytes){key, entry.key_size}));
     cbor_require(&reader, (entry.kind == ENTRY_RESUME) == (page->more && page->left == 1));
     cbor_require(&reader, entry.kind == ENTRY_RESUME || entry.key_size > 0);
     if (entry.key_size > 0) {
@@ -333,6 +338,11 @@ int page_entry_next(struct page_reader *page, struct list_entry *out) {
         fields_get_digest(&reader, &entry.digest);
         fields_get_attributes(&reader, &entry.attributes);
         schema_get_array(&system_schema, &reader, &entry.attributes.system);
+    }
+    if (has_content) {
+        size_t size = 0;
+        entry.content = cbor_get_bytes(&reader, LISTING_CONTENT_MAX, &size);
+        cbor_require(&reader, size == entry.size);
     }
     TRY(row_end(page, &reader));
     *out = entry;

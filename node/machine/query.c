@@ -691,6 +691,8 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, .response = query_version, .is_flat = true},
     [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
                        .is_flat = true},
+    [QUERY_CONTENTS] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
+                        .is_flat = true},
     [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
     [QUERY_UPLOADS_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_expired_uploads},
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},

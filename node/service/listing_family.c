@@ -57,6 +57,7 @@ static void list_page(struct service_request *r, const struct client_message *me
                                                        .after = {message->u.ls.after.bytes, message->u.ls.after.size},
                                                        .after_version = after_version,
                                                        .after_part = message->u.ls.after_part,
+                                                       .contents = message->u.ls.contents,
                                                        .limit = message->u.ls.limit,
                                                        .plain_only = r->channel->plain_only,
                                                        .done = done,
@@ -87,13 +88,14 @@ static uint32_t select_visible(const struct service_request *r, const struct cli
                                struct client_entry *out) {
     const struct client_message *request = &((const struct partial_listing *)r->work)->request;
     const bool are_current = !request->u.ls.past && request->u.ls.scope == LISTING_FILES;
+    const bool shows_outputs = are_current && !request->u.ls.contents; /* it may only publish them */
     uint32_t visible = 0;
     if (!r->channel) {
         return 0;
     }
     for (uint32_t i = 0; i < count; i++) {
         if (request->u.ls.scope == LISTING_PARTS ||
-            rights_cover_original(&r->channel->principal->rights, entries[i].name, are_current)) {
+            rights_cover_original(&r->channel->principal->rights, entries[i].name, shows_outputs)) {
             out[visible++] = entries[i];
         }
     }
@@ -170,6 +172,13 @@ static bool may_hide_copies(const struct access_rights *rights, struct client_te
 }
 
 static void ls_begin(struct service_request *r, const struct client_message *message) {
+    if (message->u.ls.contents && message->u.ls.scope != LISTING_FILES) {
+        request_refuse(r, ERR_INVALID, "only current files can be listed with their content");
+        return;
+    }
+    if (message->u.ls.contents && !request_needs(r, FEATURE_LISTED_CONTENTS)) {
+        return;
+    }
     const struct access_rights *rights = &r->channel->principal->rights;
     const bool is_covered = access_covers_all(rights, message->u.ls.prefix.bytes, message->u.ls.prefix.size);
     if (is_covered && !may_hide_copies(rights, message->u.ls.prefix)) {

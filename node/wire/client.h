@@ -140,7 +140,7 @@
     X(UPDATE, RESULT, "changes the attributes or the lock of a version in place", FIELDS(update))                      \
     X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 4)  \
     X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part",       \
-      FIELDS(entries), .valid = entries_valid)                                                                         \
+      FIELDS(entries), .later = 1, .valid = entries_valid)                                                             \
     X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder", FIELDS(list), ROWS(listed, LISTING_PAGE_MAX))        \
     X(COMPOSE_PIECES, RESULT, "like COMPOSE, with pieces (pieces.h); upload: stores that part, or completes it",       \
       FIELDS(pieces))                                                                                                  \
@@ -348,6 +348,7 @@ struct client_message {
             enum listing_scope scope;
             struct key_bytes delimiter;
             uint32_t after_part;
+            bool contents; /* with LISTING_FILES: of small files (FEATURE_LISTED_CONTENTS) */
         } ls;
         struct {
             struct client_text bucket; /* BUCKETS: list after this one, or only this one if `one` */
@@ -543,8 +544,11 @@ struct client_entry {
     uint8_t digest[32];
     struct attributes attributes; /* without the user metadata */
     uint64_t ended_ms;            /* TIMES_LIST only: when an old version was replaced or removed, since 1970 */
-    enum entry_kind kind;         /* ENTRIES_REPLY only, as is the next */
+    enum entry_kind kind;         /* ENTRIES_REPLY only, as are the next */
     uint32_t part;
+    bool has_content; /* the attributes are then complete too */
+    const uint8_t *content;
+    size_t content_size;
 };
 
 struct client_bucket {

@@ -131,7 +131,8 @@ static const struct field entries_fields[] = {
     F_BYTES(message, u.ls.after.bytes, u.ls.after.size, NAME_KEY_MAX),
     F_FIXED(message, u.ls.after_version),
     F_RANGE(message, u.ls.after_part, 0, UPLOAD_PARTS_MAX),
-    F_RANGE(message, u.ls.limit, 1, LISTING_PAGE_MAX)};
+    F_RANGE(message, u.ls.limit, 1, LISTING_PAGE_MAX),
+    F_BOOL(message, u.ls.contents)};
 static const struct field listed_fields[] = {F_BYTES(struct client_entry, name.bytes, name.size, CLIENT_NAME_MAX),
                                              F_RANGE(struct client_entry, kind, 0, ENTRY_FOLDER),
                                              F_RANGE(struct client_entry, part, 0, UPLOAD_PARTS_MAX),
@@ -140,8 +141,10 @@ static const struct field listed_fields[] = {F_BYTES(struct client_entry, name.b
                                              F_FIXED(struct client_entry, version),
                                              F_FIXED(struct client_entry, digest),
                                              F_PART(struct client_entry, attributes, attributes_schema),
-                                             F_STRUCT(struct client_entry, attributes.system, system_schema)};
-static const struct schema listed_schema = {SCHEMA(struct client_entry, listed_fields)};
+                                             F_STRUCT(struct client_entry, attributes.system, system_schema),
+                                             F_BOOL(struct client_entry, has_content),
+                                             F_BYTES(struct client_entry, content, content_size, LISTING_CONTENT_MAX)};
+static const struct schema listed_schema = {SCHEMA(struct client_entry, listed_fields), .later = 2};
 
 static const struct field layout_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                              F_FIXED(message, u.get.version), F_UINT(message, u.get.offset)};

@@ -8,6 +8,7 @@
 
 #define LISTING_PAGE_MAX 1001 /* a page of S3, and one entry that shows whether more follow */
 #define LISTING_DELIMITER_MAX NAME_KEY_MAX
+#define LISTING_CONTENT_MAX 4096 /* a listing with contents includes the inline files up to this size */
 
 enum listing_scope {
     LISTING_FILES,

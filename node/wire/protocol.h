@@ -54,6 +54,7 @@
     X(WITHDRAWALS, 11, "withdrawing a write from full disks")              \
     X(DISK_LEVELS, 11, "reporting the free space of followers")            \
     X(CLOCK_JUMPS, 11, "expiry by measured time")                          \
+    X(LISTED_CONTENTS, 11, "listing small files with their content")       \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
     X(FS_HISTORY, 11, "the history of a file system")
 

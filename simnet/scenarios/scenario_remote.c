@@ -220,6 +220,23 @@ static void expect_folders(struct sim_fixture *d, struct sim_driver *c, const ch
     script_expect(d->script, strcmp(names, expected) == 0, "the folders by '%s' are '%s'", delimiter, names);
 }
 
+static void expect_contents(struct sim_fixture *d, struct sim_driver *c, const char *prefix, const char *expected) {
+    const struct client_message request = {.kind = CLIENT_ENTRIES,
+                                           .u.ls = {.prefix = client_text_of(prefix), .limit = 9, .contents = true}};
+    char names[NAMES_SIZE] = "";
+    const struct client_message *m;
+    struct rows_reader rows = {0};
+    struct client_entry entry;
+    const bool listed = client_call_next(run(d, c, &request, NULL), &m, &rows) == 0;
+    while (listed && rows_next(&rows, &entry) == 0) {
+        if (entry.has_content) {
+            append_name(names, entry.name);
+        }
+    }
+    script_expect(d->script, strcmp(names, expected) == 0, "the listing of '%s' has the content of '%s'", prefix,
+                  names);
+}
+
 static void expect_buckets(struct sim_fixture *d, struct sim_driver *c) {
     const struct client_message request = {.kind = CLIENT_BUCKETS, .u.bucket.bucket = {"", 0}}, *m;
     char names[NAMES_SIZE] = "";
@@ -252,6 +269,16 @@ static void remove_files(struct sim_fixture *d, struct sim_driver *c, const char
     }
 }
 
+static void expect_unreadable_output(struct sim_fixture *d, struct sim_driver *owner) {
+    static const char *const files[] = {"jobs/p/j/1/task/1/0123456789abcdef/log",
+                                        "jobs/p/j/1/task/1/0123456789abcdef/out/a"};
+    struct sim_driver *c = remote_client(d, log_in(d, "pool", "jobs/p/\n"), 2);
+    expect_status(d, put_small(d, owner, files[0]), 0, "the put of a log");
+    expect_status(d, put_small(d, owner, files[1]), 0, "the put of an output");
+    expect_contents(d, c, "jobs/p/", "jobs/p/j/1/task/1/0123456789abcdef/log ");
+    remove_files(d, owner, files, 2);
+}
+
 void scenario_remote_rights(struct script *s) {
     static const char *const files[] = {"app/1",      "secret/1",   "shared/a/1", "shared/b/1", "shared/b/2",
                                         "shared/b/3", "shared/c/1", "shared/e/1", "shared/f/1", "top"};
@@ -270,6 +297,8 @@ void scenario_remote_rights(struct script *s) {
     expect_folders(d, c, "/", "shared/b/ shared/e/ ");
     expect_folders(d, c, "b", "shared/b shared/e/1 ");
     expect_buckets(d, c);
+    expect_contents(d, c, "shared/", "shared/b/1 shared/b/2 shared/b/3 ");
+    expect_unreadable_output(d, owner);
     expect_status(d, put_small(d, c, "shared/b/4"), 0, "a put within the prefixes");
     expect_status(d, put_small(d, c, "shared/c/1"), ERR_DENIED, "a put outside the prefixes");
     expect_status(d, send_file(d, c, CLIENT_COMPOSE, "app/2", "app/1\nshared/e/1\n", 17), 0, "a compose of own files");

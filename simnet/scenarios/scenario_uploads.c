@@ -254,6 +254,8 @@ static void compare_listing(struct fixture_client *s, struct listing_model *m, c
         script_expect(s->sim_fixture->script,
                       rc != 0 || (seen < m->count && is_expected(&listed, &m->expected[seen], p->scope)),
                       "entry %zu of a listing of scope %d differs from the model", seen, (int)p->scope);
+        script_expect(s->sim_fixture->script, rc != 0 || (listed.content != NULL) == (p->contents && !listed.is_folder),
+                      "entry %zu of a listing lacks its content, or has one that was not requested", seen);
         seen += rc == 0;
     }
     script_expect(s->sim_fixture->script, rc == CLIENT_DONE && seen == m->count,
@@ -285,6 +287,10 @@ static void check_random_listing(struct fixture_client *s, struct prng *p, struc
         memcpy(params.after_version, &rows[prng_below(p, count)].version, VERSION_SIZE);
     }
     compare_listing(s, m, &params);
+    if (params.scope == LISTING_FILES) {
+        params.contents = true;
+        compare_listing(s, m, &params);
+    }
 }
 
 void scenario_listing_model(struct script *script) {

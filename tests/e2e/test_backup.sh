@@ -139,9 +139,24 @@ expect 0 "a restore with write access, into an empty bucket" "$SHOAL" restore -s
 
 mkdir "$work/small"
 seq -f %0100g 1000 | split -l 1 -d -a 3 - "$work/small/"
+: >"$work/small/500 empty" # before 500 in the catalogue, and after it in a listing
+echo quoted >"$work/small/600\"ü"
+seq 2000 >"$work/small/700 large"
 must shoal 1 put -r "$work/small" unused/small/
+must put_text 1 unused/small/800-meta text --meta colour=red
 held=$(du -sk "$b" | cut -f 1)
+gets() {
+    shoal 1 metrics | awk '/^shoal_operations_total.*operation="get"/ { sum += $2 } END { print sum + 0 }'
+}
+before=$(gets)
 must shoal 1 backup "$b"
+[ "$(gets)" -gt "$before" ] || fail "the large file needs a get"
+[ "$(gets)" -lt $((before + 50)) ] || fail "$(($(gets) - before)) gets for 1,000 small files"
+must shoal 1 backup "$work/by-page"
+must shoal 1 backup --bwlimit 1GB "$work/by-file"
+[ "$(cut -d ' ' -f 2- "$work"/by-*/snapshots/* | jq -c .catalog | uniq -c | awk '{ print $1 }')" = 2 ] ||
+    fail "pages and single gets give different catalogues"
+expect 0 "small files are read by the page" "$SHOAL" backup --verify "$work/by-page"
 [ "$(du -sk "$b" | cut -f 1)" -lt $((held + 350)) ] || fail "small files take more than 1.5 times their size and 200 bytes"
 pack=$(place_of "$b" "$(digest_of "$work/small/000")" | cut -d ' ' -f 1)
 must put 1 "$work/small/000" unused/survivor

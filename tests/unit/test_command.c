@@ -721,7 +721,7 @@ static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_OBJECT) {
         return (struct query){.kind = kind, .name = named("photos/2024"), .version = VERSION_NULL};
     }
-    if (kind == QUERY_ENTRIES) {
+    if (kind == QUERY_ENTRIES || kind == QUERY_CONTENTS) {
         return (struct query){.kind = kind,
                               .name = {.bucket = "photos", .bucket_size = 6},
                               .partition = 3,

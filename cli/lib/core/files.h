@@ -79,12 +79,14 @@ struct client_list_params {
     uint32_t page_size; /* 0: the largest */
     bool old_versions;  /* LISTING_FILES: merges all of them in, after the current version of each name */
     bool end_times;
-    bool any_one; /* the caller needs only one entry, which need not be the first */
+    bool contents; /* LISTING_FILES: as in ENTRIES; ignored where the client decrypts names */
+    bool any_one;  /* the caller needs only one entry, which need not be the first */
 };
 
 struct client_listed {
     struct client_entry entry;
     bool is_folder, is_old;
+    const void *content; /* NULL unless the entry has one that matches its digest */
 };
 
 struct client_op *client_list(struct client *client, struct client_op *parent, const struct client_list_params *params);

@@ -5,6 +5,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/stored_internal.h"
 #include "cli/lib/core/pager_internal.h"
+#include "node/wire/file_digest.h"
 #include "node/wire/name.h"
 #include "crypto/minmax.h"
 
@@ -256,6 +257,20 @@ static void fall_back_if_refused(struct client_list *l) {
     }
 }
 
+/* A get reports content that is corrupt. */
+static const void *verified_content(const struct client_entry *entry) {
+    struct digest digest;
+    if (!entry->has_content || entry->content_size != entry->size) {
+        return NULL;
+    }
+    const uint8_t *content = entry->content_size > 0 ? entry->content : (const uint8_t *)"";
+    file_digest_inline(content, entry->content_size, &digest);
+    if (memcmp(digest.bytes, entry->digest, sizeof(entry->digest)) != 0) {
+        return NULL;
+    }
+    return content;
+}
+
 int stored_list_next(struct client_op *op, struct client_listed *out) {
     struct client_list *l = (struct client_list *)op;
     struct name_stream *current = &l->current;
@@ -284,6 +299,9 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
         *out = (struct client_listed){.entry = stream->entry,
                                       .is_folder = stream->entry.kind == ENTRY_FOLDER,
                                       .is_old = is_old || stream->entry.kind == ENTRY_OLD};
+        if (stream->pager.request.u.ls.contents) {
+            out->content = verified_content(&stream->entry);
+        }
 
         bool is_new;
         if (l->folders) {
@@ -349,6 +367,7 @@ static void begin_entries(struct client_list *l, const struct client_list_params
                                               .delimiter = {l->delimiter, params->delimiter.size},
                                               .after = {params->after.bytes, MIN(params->after.size, NAME_KEY_MAX)},
                                               .after_part = params->after_part,
+                                              .contents = params->contents,
                                               .limit = limit}};
 
     if (params->delimiter.size > sizeof(l->delimiter)) {
@@ -365,7 +384,7 @@ static void begin_entries(struct client_list *l, const struct client_list_params
 
     const bool has_plain_delimiter =
         params->delimiter.size == 0 || (params->delimiter.size == 1 && l->delimiter[0] == '/');
-    l->may_fall_back = params->scope == LISTING_FILES &&
+    l->may_fall_back = params->scope == LISTING_FILES && !params->contents &&
                        cbor_is_text((const uint8_t *)l->prefix, params->prefix.size) && has_plain_delimiter;
     stream_init(&l->current, l, &request);
     l->old.state = CLIENT_DONE;

@@ -280,6 +280,7 @@ class File(Structure):
         ("has_sse", c_bool),
         ("has_customer_key", c_bool),
         ("is_sealed", c_bool),
+        ("raw_content", c_void_p),
     ]
 
 
@@ -350,6 +351,8 @@ class ListOptions(Structure):
         ("padding", c_uint8 * 6),
         ("after_ms", c_uint64),
         ("next_version", Version),
+        ("raw_contents", c_bool),
+        ("padding2", c_uint8 * 7),
     ]
 
 

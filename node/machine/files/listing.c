@@ -37,6 +37,7 @@ void list_entry_set(struct list_entry *entry, const struct name_head *head) {
     entry->ended_ms = 0;
     entry->kind = ENTRY_CURRENT;
     entry->part = 0;
+    entry->content = NULL;
     entry->attributes = (struct attributes){
         .mode = head->attributes.mode, .changed_ns = head->attributes.changed_ns, .system = head->attributes.system};
     entry->attributes.system.details = NULL;
@@ -91,6 +92,28 @@ static int read_current(const struct listing *listing, struct name_head *out) {
     return name_head_get(listing->txn, TABLE_NAMES, row_key_slice(&key), &value, out);
 }
 
+static int list_with_content(struct listing *listing, const struct name_head *head) {
+    struct list_entry entry;
+    struct cbor_reader reader;
+    struct content content;
+    struct chunk_ref unused; /* An inline row has no chunks. */
+    CHECK(head->is_inline);
+    if (!has_space(listing)) {
+        return 0;
+    }
+    cbor_reader_init(&reader, head->content.bytes, head->content.size);
+    fields_get_content(&reader, head->size, &unused, &content);
+    if (cbor_finish(&reader) != 0) {
+        return ERR_CORRUPT;
+    }
+
+    list_entry_set(&entry, head);
+    entry.attributes = head->attributes;
+    entry.content = content.bytes;
+    page_put_entry(listing->page, &entry);
+    return 0;
+}
+
 static int list_file(struct listing *listing) {
     struct name_head head;
     const struct slice value = listing->cursors[0].value;
@@ -104,6 +127,9 @@ static int list_file(struct listing *listing) {
         if (rc != 0) {
             return rc;
         }
+    }
+    if (listing->query->kind == QUERY_CONTENTS && head.is_inline && head.size <= LISTING_CONTENT_MAX) {
+        return list_with_content(listing, &head);
     }
     put_row(listing, ENTRY_CURRENT, &head);
     return 0;
