@@ -705,15 +705,12 @@ static int open_tables(struct heap *h, MDB_txn *txn) {
 }
 
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again) {
-    int rc = open_tables(h, txn);
-    if (rc == 0 && !again) {
-        rc = count_all(h, txn);
-        if (rc == 0) {
-            return 0;
+    TRY(open_tables(h, txn));
+    if (!again) {
+        const int rc = count_all(h, txn);
+        if (rc != MDB_CORRUPTED) {
+            return rc;
         }
-    }
-    if (rc != 0 && rc != MDB_CORRUPTED) {
-        return rc;
     }
     TRY(recount(h, txn, read, tables));
     return count_all(h, txn);
