@@ -99,7 +99,7 @@ bool map_is_modified(const struct map_read *r, const void *at) {
     return r->base && !in_map(r, at);
 }
 
-static bool is_cached(const uint8_t *at) {
+bool map_is_cached(const void *at) {
     const uintptr_t address = (uintptr_t)at;
     unsigned char cached = 0;
     return mincore((void *)(address - address % (uintptr_t)sysconf(_SC_PAGESIZE)), 1, &cached) == 0 && (cached & 1);
@@ -112,7 +112,7 @@ void map_prefetch(const struct map_read *r, const void *at, size_t size) {
     if (size == 0 || !in_map(r, bytes)) {
         return;
     }
-    if (is_cached(bytes + size - 1)) {
+    if (map_is_cached(bytes + size - 1)) {
         return;
     }
     if (mdb_env_get_fd(r->env, &fd) == 0) {

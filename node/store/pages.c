@@ -22,10 +22,6 @@
 #define METAS 2
 #define PAGE_HEAD 16
 #define NODE_HEAD 8
-#define KIND_BRANCH 0x01
-#define KIND_LEAF 0x02
-#define KIND_OVERFLOW 0x04
-#define KIND_META 0x08
 #define NODE_BIG 0x01     /* the value is in an overflow run */
 #define NODE_TREE 0x02    /* the value is a tree header */
 #define TREE_NUMBERS 0x08 /* keys are native integers */
@@ -33,22 +29,12 @@
 #define DEPTH_MAX 32
 #define PAGE_MIN 512
 #define PAGE_MAX 65536
-#define FREE_TREE 0
-#define MAIN_TREE 1
 #define NS_PER_S 1000000000u
 #define READS_PER_CLOCK 64
 #define HEADS_MAX 65536      /* overflow headers to rewrite; with more, the file counts as corrupt */
 #define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
 #define SCAN_VALUE_MAX (2 * TXN_VALUE_MAX)
 #define PAGES_MAX ((uint64_t)1 << 40)
-
-/* MDB_db: the header of a tree. */
-struct tree_head {
-    uint32_t pad; /* in the free list's header: the page size */
-    uint16_t flags, depth;
-    uint64_t branches, leaves, overflows, entries, root;
-};
-_Static_assert(sizeof(struct tree_head) == 48, "as LMDB has it");
 
 /* MDB_meta, which follows the page header. */
 struct meta {
@@ -58,18 +44,6 @@ struct meta {
     uint64_t last_page, txn;
 };
 _Static_assert(sizeof(struct meta) == 136, "as LMDB has it");
-
-struct page_head {
-    uint64_t number;
-    uint16_t pad, kind;
-    union {
-        struct {
-            uint16_t lower, upper;
-        } free_space;
-        uint32_t pages; /* length of an overflow run */
-    } u;
-};
-_Static_assert(sizeof(struct page_head) == PAGE_HEAD, "as LMDB has it");
 
 /* One check or scan of a file. */
 struct page_walk {

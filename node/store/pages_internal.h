@@ -21,6 +21,33 @@
 #include "node/store/pages.h"
 #include "node/store/store.h"
 
+#define KIND_BRANCH 0x01
+#define KIND_LEAF 0x02
+#define KIND_OVERFLOW 0x04
+#define KIND_META 0x08
+#define FREE_TREE 0
+#define MAIN_TREE 1
+
+/* MDB_db: the header of a tree. */
+struct tree_head {
+    uint32_t pad; /* in the free list's header: the page size */
+    uint16_t flags, depth;
+    uint64_t branches, leaves, overflows, entries, root;
+};
+_Static_assert(sizeof(struct tree_head) == 48, "as LMDB has it");
+
+struct page_head {
+    uint64_t number;
+    uint16_t pad, kind;
+    union {
+        struct {
+            uint16_t lower, upper;
+        } free_space;
+        uint32_t pages; /* length of an overflow run */
+    } u;
+};
+_Static_assert(sizeof(struct page_head) == 16, "as LMDB has it");
+
 struct pages_visit {
     void *ctx;
     /* Called for every row of every named table, in order. An error ends the check. */

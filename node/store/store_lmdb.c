@@ -521,8 +521,8 @@ static int open_shared(const struct store_options *options, bool may_span, struc
                                          .exact_runs = options->bulk,
                                          .fill = fill};
     TRY(check_file_limit(options, report));
-    /* Only the tree is read through the map, and in a bulk store its pages lie far apart. */
-    TRY(open_store(&env, options->bulk ? MDB_NORDAHEAD : 0, may_span, report, ret_store));
+    /* Only the tree is read through the map, and its pages lie far apart. Scans use leaf_prefetch(). */
+    TRY(open_store(&env, MDB_NORDAHEAD, may_span, report, ret_store));
     struct lmdb_store *s = (struct lmdb_store *)*ret_store;
     s->bulk = options->bulk;
     s->evicted_bytes = lmdb_file_bytes(s);

@@ -10,6 +10,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/store/file_system.h"
+#include "node/store/leaf_prefetch_internal.h"
 #include "node/store/map_read_internal.h"
 #include "node/store/store_lmdb_internal.h"
 
@@ -17,6 +18,7 @@
 #define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
+#define SEEKS_PER_PREFETCH 32            /* a reader with so many seeks is scanning */
 #define ROW_OVERHEAD 12                  /* LMDB's bytes for a row in a leaf */
 /* LMDB writes pages before the commit only if a transaction has modified 2^17 of them, which is 32 times this size. */
 #define UNSPILLED_MAX ((uint64_t)16 << 20)
@@ -30,6 +32,7 @@ struct lmdb_txn {
     MDB_cursor *cursors[TABLE_COUNT];      /* opened when first needed */
     uintptr_t counted_leaves[TABLE_COUNT]; /* the last leaf of each table that count_write() has counted */
     uint64_t counted_bytes;
+    uint32_t seeks[TABLE_COUNT];
 };
 
 static struct slice to_slice(MDB_val v) {
@@ -253,6 +256,10 @@ static int seek_row(struct lmdb_txn *t, enum txn_table table, MDB_val key, struc
     TRY(cursor_of(t, table, &cursor));
     TRY(mdb_cursor_get(cursor, &key, &row, key.mv_size > 0 ? MDB_SET_RANGE : MDB_FIRST));
     *ret_key = to_slice(key);
+    t->seeks[table]++;
+    if (!t->base.write && t->seeks[table] % SEEKS_PER_PREFETCH == 0) {
+        leaf_prefetch(&t->read, t->txn, table, *ret_key);
+    }
     if (!ret_stored) {
         return 0;
     }

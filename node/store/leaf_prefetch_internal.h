@@ -1,0 +1,14 @@
+/*
+ * Read-ahead for scans. Copy on write scatters the leaves of a table over the file, so the kernel's read-ahead would
+ * fetch mostly other pages, and is switched off. The parent of a leaf names the leaves that follow it.
+ */
+#ifndef SHOAL_LEAF_PREFETCH_INTERNAL_H
+#define SHOAL_LEAF_PREFETCH_INTERNAL_H
+
+#include "node/store/map_read_internal.h"
+#include "node/store/txn.h"
+
+/* Starts to read some leaves after the one that holds `key`. It does not wait, and ignores malformed pages. */
+void leaf_prefetch(const struct map_read *read, MDB_txn *txn, enum txn_table table, struct slice key);
+
+#endif
