@@ -346,6 +346,20 @@ bool cbor_next_is_array(const struct cbor_reader *r) {
     return !r->error && r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == MAJOR_ARRAY;
 }
 
+void cbor_skip(struct cbor_reader *r, uint64_t count) {
+    for (uint64_t left = count; left > 0 && !r->error; left--) {
+        struct cbor_head item = {.kind = ITEM_REFUSED};
+        if (cbor_next_is_array(r)) {
+            left += cbor_get_array(r, r->size);
+            continue;
+        }
+        if (r->offset < r->size) {
+            r->offset += cbor_stream_decode(r->bytes + r->offset, r->size - r->offset, &item_callbacks, &item).read;
+        }
+        cbor_require(r, item.kind != ITEM_REFUSED);
+    }
+}
+
 void cbor_expect_array(struct cbor_reader *r, uint64_t count) {
     cbor_require(r, cbor_get_array(r, count) == count);
 }

@@ -43,6 +43,7 @@ const char *cbor_get_text(struct cbor_reader *r, size_t max, size_t *ret_size);
 bool cbor_is_text(const uint8_t *bytes, size_t size); /* valid UTF-8 without NUL */
 bool cbor_get_bool(struct cbor_reader *r);
 uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max); /* number of items that follow */
+void cbor_skip(struct cbor_reader *r, uint64_t count);        /* of items of any kind, each with all that it contains */
 bool cbor_next_is_array(const struct cbor_reader *r);
 void cbor_expect_array(struct cbor_reader *r, uint64_t count);
 /* Sets the reader's error unless `holds` is true. */

@@ -51,6 +51,8 @@ static bool join_path(const char *dir, const char *name, char out[PATH_MAX]) {
 }
 
 static void find_formats(const char *dir, struct format_findings *out) {
+    static const unsigned newest[DISK_ENVS] = {
+        [DISK_LOG] = STORE_FORMAT, [DISK_META] = STORE_FORMAT_HEADS, [DISK_CHUNKS] = STORE_FORMAT_FORMS};
     char path[PATH_MAX];
     *out = (struct format_findings){0};
     for (int env = 0; env < DISK_ENVS; env++) {
@@ -59,10 +61,10 @@ static void find_formats(const char *dir, struct format_findings *out) {
         if (join_path(dir, name, path)) {
             store_formats_read(path, &formats);
         }
-        unsigned newest = env == DISK_CHUNKS ? STORE_FORMAT_FORMS : STORE_FORMAT;
+
         unsigned current = STORE_FORMAT;
         if (formats.store >= STORE_FORMAT) {
-            current = MIN(formats.store, newest);
+            current = MIN(formats.store, newest[env]);
         }
         add_finding(out, (struct format_finding){name, "store", formats.store, current, IMPORT_STORE_FORMAT});
         add_finding(out,

@@ -30,7 +30,8 @@ struct query_row {
     bool (*valid)(const struct query *query); /* Further conditions for the decoder only; may be NULL. */
     bool (*belongs)(const struct machine_arc *arc, const struct query *query); /* NULL for a query of the root group. */
     int (*response)(const struct query_context *context);
-    bool is_flat; /* It reads the names of one bucket, and fails with ERR_LAYOUT if that has a tree instead. */
+    bool is_flat;     /* It reads the names of one bucket, and fails with ERR_LAYOUT if that has a tree instead. */
+    bool reads_heads; /* It needs no content of files; see txn_prefer_heads. */
 };
 
 /* ---- one row ---- */
@@ -679,7 +680,7 @@ static bool parts_valid(const struct query *query) {
 static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, .response = query_name, .is_flat = true},
     [QUERY_LIST] = {FIELDS(list_fields), partition_valid, partition_belongs, .response = page_of_names,
-                    .is_flat = true},
+                    .reads_heads = true, .is_flat = true},
     [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, .response = page_of_refs},
     [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, .response = page_of_refs},
     [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, .response = query_ref},
@@ -690,14 +691,14 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_TICKETS] = {FIELDS(tickets_fields), NULL, NULL, .response = page_of_tickets},
     [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, .response = query_version, .is_flat = true},
     [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
-                       .is_flat = true},
+                       .reads_heads = true, .is_flat = true},
     [QUERY_CONTENTS] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
-                        .is_flat = true},
+                        .reads_heads = true, .is_flat = true},
     [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
     [QUERY_UPLOADS_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_expired_uploads},
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},
     [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
-                            .response = page_of_old_versions, .is_flat = true},
+                            .response = page_of_old_versions, .reads_heads = true, .is_flat = true},
     [QUERY_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_expired},
     [QUERY_BUCKET] = {FIELDS(bucket_fields), partition_valid, partition_belongs, .response = page_of_buckets},
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, .response = page_of_buckets},
@@ -717,7 +718,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
     [QUERY_FS_DUE] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_fs_due},
     [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
-                             .response = page_of_old_versions, .is_flat = true},
+                             .response = page_of_old_versions, .reads_heads = true, .is_flat = true},
 };
 
 /* ---- public functions ---- */
@@ -802,7 +803,9 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
     txn_bound_scans(txn, arc->root ? UINT64_MAX : arc->last);
     int rc = check_flat(&context, row);
     if (rc == 0) {
+        txn_prefer_heads(txn, row->reads_heads);
         rc = row->response(&context);
+        txn_prefer_heads(txn, false);
     }
     txn_bound_scans(txn, UINT64_MAX);
     CHECK(rc != ERR_NOT_FOUND);

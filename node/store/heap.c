@@ -13,8 +13,11 @@
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/store_impl.h"
+#include "node/store/heads_internal.h"
 
 #define POINTER_SIZE 17
+#define POINTER_ROW_MIN (POINTER_SIZE + TXN_SUM_SIZE)
+#define POINTER_ROW_MAX (POINTER_ROW_MIN + HEAD_SIZE_MAX + TXN_SUM_SIZE)
 #define RECORD_HEAD 7
 #define USAGE_SIZE 8
 /*
@@ -40,6 +43,7 @@ struct heap_change {
 struct pointer {
     uint64_t segment;
     uint32_t offset, size;
+    struct slice head; /* with its checksum; may be empty */
 };
 
 bool heap_serves(enum txn_table table) {
@@ -79,7 +83,7 @@ static int usage_read(const MDB_val *key, const MDB_val *value, int64_t *ret_liv
     if (value->mv_size != USAGE_SIZE + TXN_SUM_SIZE) {
         return MDB_CORRUPTED;
     }
-    if (get_u64(p + USAGE_SIZE) != store_row_sum(USAGE_TABLE, slice_of(key), (struct slice){p, USAGE_SIZE})) {
+    if (!store_row_is_intact(USAGE_TABLE, slice_of(key), slice_of(value))) {
         return MDB_CORRUPTED;
     }
     *ret_live = get_u32(p);
@@ -262,15 +266,32 @@ static int append(struct heap_txn *t, const struct record *record, struct pointe
     return note_change(t, out->segment, size, 0);
 }
 
+/* The head may point into the row that this replaces. */
 static int put_pointer(MDB_cursor *cursor, enum txn_table table, MDB_val *key, const struct pointer *pointer) {
-    uint8_t stored[POINTER_SIZE + TXN_SUM_SIZE];
-    MDB_val v = {.mv_size = sizeof(stored), .mv_data = stored};
+    uint8_t stored[POINTER_ROW_MAX];
+    const size_t size = POINTER_SIZE + pointer->head.size;
+    MDB_val v = {.mv_size = size + TXN_SUM_SIZE, .mv_data = stored};
+    CHECK(v.mv_size <= sizeof(stored));
     stored[0] = HEAP_POINTER;
     put_u64(stored + 1, pointer->segment);
     put_u32(stored + 9, pointer->offset);
     put_u32(stored + 13, pointer->size);
-    put_u64(stored + POINTER_SIZE, store_row_sum(table, slice_of(key), (struct slice){stored, POINTER_SIZE}));
+    store_join(stored + POINTER_SIZE, pointer->head, (struct slice){0});
+    put_u64(stored + size, store_row_sum(table, slice_of(key), (struct slice){stored, size}));
     return mdb_cursor_put(cursor, key, &v, 0);
+}
+
+/* The head gets a checksum of its own, so `value` must be known to be intact. */
+static int put_with_head(MDB_cursor *cursor, enum txn_table table, MDB_val *key, struct pointer pointer,
+                         struct slice value) {
+    uint8_t stored[HEAD_SIZE_MAX + TXN_SUM_SIZE];
+    const struct slice head = head_of_value(value);
+    if (head.size > 0) {
+        memcpy(stored, head.bytes, head.size);
+        put_u64(stored + head.size, store_row_sum(table, slice_of(key), head));
+        pointer.head = (struct slice){stored, head.size + TXN_SUM_SIZE};
+    }
+    return put_pointer(cursor, table, key, &pointer);
 }
 
 static int put_plain(MDB_cursor *cursor, MDB_val *key, struct slice value, struct slice sum) {
@@ -294,13 +315,16 @@ static int read_pointer(enum txn_table table, const MDB_val *key, const MDB_val 
     if (!*ret_is) {
         return 0;
     }
-    if (stored->mv_size != POINTER_SIZE + TXN_SUM_SIZE) {
+    if (stored->mv_size < POINTER_ROW_MIN || stored->mv_size > POINTER_ROW_MAX) {
         return HEAP_ROW_CORRUPT;
     }
-    if (get_u64(bytes + POINTER_SIZE) != store_row_sum(table, slice_of(key), (struct slice){bytes, POINTER_SIZE})) {
+    if (!store_row_is_intact(table, slice_of(key), slice_of(stored))) {
         return HEAP_ROW_CORRUPT;
     }
-    *out = (struct pointer){.segment = get_u64(bytes + 1), .offset = get_u32(bytes + 9), .size = get_u32(bytes + 13)};
+    *out = (struct pointer){.segment = get_u64(bytes + 1),
+                            .offset = get_u32(bytes + 9),
+                            .size = get_u32(bytes + 13),
+                            .head = {bytes + POINTER_SIZE, stored->mv_size - POINTER_ROW_MIN}};
     return 0;
 }
 
@@ -323,7 +347,7 @@ static bool is_record_of(const uint8_t *record, enum txn_table table, const MDB_
            memcmp(record + RECORD_HEAD, key->mv_data, key->mv_size) == 0;
 }
 
-int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored,
+int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored, bool prefers_head,
                 struct slice *ret_value) {
     struct pointer p;
     MDB_val segment;
@@ -331,6 +355,10 @@ int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
     TRY(read_pointer(table, key, stored, &is_pointer, &p));
     if (!is_pointer) {
         *ret_value = (struct slice){(const uint8_t *)stored->mv_data + 1, stored->mv_size - 1};
+        return 0;
+    }
+    if (prefers_head && p.head.size > 0) {
+        *ret_value = p.head;
         return 0;
     }
 
@@ -385,14 +413,39 @@ int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_v
     }
     t->appended += value.size;
     TRY(append(t, &(const struct record){table, slice_of(key), value, sum}, &p));
+    const bool is_verified = sum.size > 0; /* otherwise these are stored bytes, as they were read */
+    if (t->writes_heads && is_verified) {
+        return put_with_head(cursor, table, key, p, value);
+    }
     return put_pointer(cursor, table, key, &p);
+}
+
+bool heap_lacks_head(const MDB_val *stored) {
+    return stored->mv_size == POINTER_ROW_MIN && *(const uint8_t *)stored->mv_data == HEAP_POINTER;
+}
+
+int heap_add_head(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, const MDB_val *stored) {
+    struct pointer p;
+    struct slice value;
+    bool is_pointer;
+    CHECK(t->writes_heads);
+    if (read_pointer(table, key, stored, &is_pointer, &p) != 0 || !is_pointer) {
+        return 0;
+    }
+    int rc = heap_follow(t, table, key, stored, false, &value);
+    if (rc == 0 && store_row_is_intact(table, slice_of(key), value)) {
+        value.size -= TXN_SUM_SIZE;
+        rc = put_with_head(cursor, table, key, p, value);
+    }
+    map_read_end(t->read);
+    return rc == HEAP_ROW_CORRUPT ? 0 : rc;
 }
 
 /* ---- compaction -------------------------------------------------------------------------------------------------- */
 
-/* Whether the row still points to this record. */
+/* Whether the row still points to this record. If so, *ret_head points into the row. */
 static int points_here(MDB_cursor *cursor, enum txn_table table, MDB_val *key, uint64_t segment, uint32_t offset,
-                       bool *ret_yes) {
+                       bool *ret_yes, struct slice *ret_head) {
     struct pointer p;
     MDB_val stored;
     bool is_pointer = false;
@@ -408,6 +461,9 @@ static int points_here(MDB_cursor *cursor, enum txn_table table, MDB_val *key, u
         return 0;
     }
     *ret_yes = is_pointer && p.segment == segment && p.offset == offset;
+    if (*ret_yes) {
+        *ret_head = p.head;
+    }
     return 0;
 }
 
@@ -445,11 +501,13 @@ static int move_live_records(struct heap_txn *t, MDB_cursor *const *cursors, uin
         MDB_val key = {.mv_size = record.key.size, .mv_data = (uint8_t *)bytes.mv_data + at + RECORD_HEAD};
         uint32_t size = record_size(record.key.size, value_size(&record));
         struct pointer p;
+        struct slice head = {0};
         bool live;
-        TRY(points_here(cursors[record.table], record.table, &key, segment, (uint32_t)at, &live));
+        TRY(points_here(cursors[record.table], record.table, &key, segment, (uint32_t)at, &live, &head));
         if (live) {
             *ret_moved += size;
             TRY(append(t, &record, &p));
+            p.head = head;
             TRY(put_pointer(cursors[record.table], record.table, &key, &p));
             TRY(note_change(t, segment, -(int64_t)size, 0));
         }

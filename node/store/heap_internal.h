@@ -7,9 +7,9 @@
  * the row keeps a pointer. The stored value of a row begins with a tag:
  *
  *   HEAP_PLAIN     the value itself
- *   HEAP_POINTER   segment (8), record offset (4), value size (4), checksum of this row (8)
+ *   HEAP_POINTER   segment (8), record offset (4), value size (4), [head, its checksum (8)], checksum of this row (8)
  *
- * The heap has two tables of its own:
+ * heads_internal.h explains the head. The heap has two tables of its own:
  *
  *   segments   number (8) -> records: table (1), key size (2), value size (4), key, value
  *   usage      number (8) -> live bytes (4), total bytes (4), checksum (8)
@@ -61,6 +61,7 @@ struct heap_txn {
     uint64_t appended; /* value bytes written, not counting compaction */
     uint64_t dropped;  /* value bytes replaced or deleted */
     struct heap_change *changes;
+    bool writes_heads; /* its owner sets this, and then records STORE_FORMAT_HEADS */
 };
 
 /* Whether the table may keep values in the heap. All rows of such a table are tagged. */
@@ -73,12 +74,15 @@ bool heap_serves(enum txn_table table);
  */
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again);
 void heap_begin(struct heap_txn *t, struct heap *h, MDB_txn *txn, struct map_read *read, bool write);
-/* Resolves a row's stored bytes to its value. Returns HEAP_ROW_CORRUPT or LMDB's codes. */
-int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored,
+/* Resolves a row's stored bytes to its value or its head. Returns HEAP_ROW_CORRUPT or LMDB's codes. */
+int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored, bool prefers_head,
                 struct slice *ret_value);
 /* Stores `value` followed by `sum`. `cursor` is any cursor of the table, and is left at the row. */
 int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, struct slice value,
              struct slice sum);
+/* Whether the row is a pointer without a head. heap_add_head() leaves a corrupt one as it is. */
+bool heap_lacks_head(const MDB_val *stored);
+int heap_add_head(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, const MDB_val *stored);
 /*
  * Call this before deleting a row, to release its record. The row may be corrupt; its record then stays counted as
  * live.

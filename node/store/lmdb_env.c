@@ -326,11 +326,7 @@ static bool row_is_intact(enum txn_table table, const struct pages_row *row) {
             stored = (struct slice){stored.bytes + 1, stored.size - 1};
         }
     }
-    if (stored.size < TXN_SUM_SIZE) {
-        return false;
-    }
-    const struct slice value = {stored.bytes, stored.size - TXN_SUM_SIZE};
-    return get_u64(value.bytes + value.size) == store_row_sum(table, row->key, value);
+    return store_row_is_intact(table, row->key, stored);
 }
 
 static int survey_row(void *ctx, const struct pages_row *row) {

@@ -84,6 +84,12 @@ int store_check_slice(struct store *s) {
     return s->ops->check_slice(s);
 }
 
+void store_allow_heads(struct store *s) {
+    if (s->ops->allow_heads) {
+        s->ops->allow_heads(s);
+    }
+}
+
 void store_suspect(struct store *s) {
     if (s->ops->suspect) {
         s->ops->suspect(s);

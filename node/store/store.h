@@ -127,6 +127,11 @@ bool store_checking(const struct store *s);
  * ERR_CORRUPT: stop using the store; the next opening repairs it. After any other error, call it again later.
  */
 int store_check_slice(struct store *s);
+/*
+ * Lets the store keep the heads for txn_prefer_heads(), in STORE_FORMAT_HEADS. Given enough free space, store_reclaim()
+ * then also adds them to older rows. Any thread may call it.
+ */
+void store_allow_heads(struct store *s);
 /* Makes the next opening check the whole structure, however long that takes. */
 void store_suspect(struct store *s);
 /* Returns false if the open files of the store were deleted or replaced. */

@@ -30,6 +30,7 @@ struct txn_ops {
 struct txn {
     const struct txn_ops *ops;
     bool write;
+    bool prefers_heads;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
     uint64_t page_bytes;        /* estimate of the pages that the commit writes; 0 if the implementation has none */
@@ -54,6 +55,7 @@ struct store_ops {
     bool (*in_place)(const struct store *s); /* NULL: always true */
     bool (*checking)(const struct store *s); /* NULL: always false */
     int (*check_slice)(struct store *s);
+    void (*allow_heads)(struct store *s); /* may be NULL */
 };
 
 struct store {
@@ -91,6 +93,8 @@ int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct
  * rows.
  */
 uint64_t store_row_sum(unsigned table, struct slice key, struct slice value);
+/* Whether `stored` ends with the checksum of the bytes before it. */
+bool store_row_is_intact(unsigned table, struct slice key, struct slice stored);
 /* Writes `a` followed by `b` to `out`. */
 void store_join(uint8_t *out, struct slice a, struct slice b);
 

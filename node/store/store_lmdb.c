@@ -18,6 +18,7 @@
 #include "node/store/disk_budget.h"
 #include "node/store/format.h"
 #include "node/store/headroom_internal.h"
+#include "node/store/heads_internal.h"
 #include "node/store/heap_internal.h"
 #include "node/store/holes_internal.h"
 #include "node/store/in_place_internal.h"
@@ -26,8 +27,9 @@
 #include "node/store/open_retry_internal.h"
 #include "node/store/store_lmdb_internal.h"
 
-#define RESTED_SLICES 4                 /* of the background check after a clean close */
-#define UNPIN_MIN ((uint64_t)256 << 10) /* less spare space is not worth a commit */
+#define RESTED_SLICES 4                     /* of the background check after a clean close */
+#define UNPIN_MIN ((uint64_t)256 << 10)     /* less spare space is not worth a commit */
+#define HEADS_SPACE_MIN ((uint64_t)4 << 20) /* of allowed waste; heads take space, so a full disk adds none (I21) */
 #define LOCK_NAME "exclusive.lock"
 
 /* ---- sizes ---- */
@@ -130,7 +132,12 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
     struct txn *txn = NULL;
     const bool compacts = heap_has_garbage(&s->heap, allowed_bytes);
     const bool unpins = !s->unpinned && lmdb_store_spare_bytes(base) > allowed_bytes + UNPIN_MIN;
-    if ((!compacts && !unpins) || atomic_load(&s->checking) || holes_are_pinned(s->env)) {
+    const bool adds_heads = atomic_load(&s->allows_heads) && !s->has_all_heads && allowed_bytes >= HEADS_SPACE_MIN;
+    bool has_all_heads = s->has_all_heads;
+    if (!compacts && !unpins && !adds_heads) {
+        return 0;
+    }
+    if (atomic_load(&s->checking) || holes_are_pinned(s->env)) {
         return 0;
     }
 
@@ -138,6 +145,8 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
     int rc;
     if (compacts) {
         rc = lmdb_txn_compact(txn, step_bytes);
+    } else if (adds_heads) {
+        rc = lmdb_txn_add_heads(txn, &has_all_heads);
     } else {
         rc = lmdb_txn_unpin(txn);
     }
@@ -146,7 +155,8 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
         return lmdb_env_error(rc);
     }
     TRY(store_commit(txn));
-    s->unpinned = !compacts;
+    s->unpinned = !compacts && !adds_heads;
+    s->has_all_heads = has_all_heads;
     return 1;
 }
 
@@ -169,6 +179,10 @@ static void lmdb_store_close(struct store *base) {
 
 static void lmdb_store_settle(struct store *base) {
     lmdb_env_settle(((struct lmdb_store *)base)->path);
+}
+
+static void lmdb_store_allow_heads(struct store *base) {
+    atomic_store(&((struct lmdb_store *)base)->allows_heads, true);
 }
 
 static void lmdb_store_suspect(struct store *base) {
@@ -214,6 +228,7 @@ static const struct store_ops lmdb_store_ops = {
     .give_back = lmdb_store_give_back,
     .reclaim = lmdb_store_reclaim,
     .settle = lmdb_store_settle,
+    .allow_heads = lmdb_store_allow_heads,
     .suspect = lmdb_store_suspect,
     .in_place = lmdb_store_in_place,
     .checking = lmdb_store_checking,
@@ -293,6 +308,11 @@ static int check_format(struct lmdb_store *s, MDB_txn *txn) {
     }
     if (rc != 0) {
         return lmdb_env_error(rc);
+    }
+    if (lmdb_is_text(found, FORMAT_VALUE_HEADS)) {
+        atomic_store(&s->allows_heads, true);
+        s->has_all_heads = heads_are_complete(txn, dbi);
+        return 0;
     }
     if (lmdb_is_text(found, FORMAT_VALUE)) {
         return 0;

@@ -14,6 +14,7 @@
 
 #define PATH_SIZE 4096
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
+#define FORMAT_VALUE_HEADS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_HEADS)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
 #define FORMAT_VALUE_FORMS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_FORMS)
 
@@ -36,6 +37,8 @@ struct lmdb_store {
     MDB_dbi tables[TABLE_COUNT];
     MDB_dbi format_table;
     struct heap heap;
+    atomic_bool allows_heads;
+    bool has_all_heads;
     struct holes holes;
     bool unpinned; /* the last commit was that of lmdb_txn_unpin() */
     struct headroom headroom;
@@ -58,6 +61,8 @@ int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn);
 int lmdb_raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format);
 /* Moves about `step_bytes` of live values out of sparse segments. The heap must have garbage. */
 int lmdb_txn_compact(struct txn *base, uint64_t step_bytes);
+/* Takes a step of heads_add_some(). */
+int lmdb_txn_add_heads(struct txn *base, bool *ret_complete);
 /* Makes the transaction's commit release the pages that the previous commit has freed. */
 int lmdb_txn_unpin(struct txn *base);
 

@@ -10,6 +10,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/store/file_system.h"
+#include "node/store/heads_internal.h"
 #include "node/store/leaf_prefetch_internal.h"
 #include "node/store/map_read_internal.h"
 #include "node/store/store_lmdb_internal.h"
@@ -59,7 +60,7 @@ bool lmdb_is_text(MDB_val value, const char *text) {
 int lmdb_raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format) {
     MDB_val key = lmdb_text(STORE_FORMAT_KEY), value = lmdb_text(format), found;
     TRY(mdb_get(txn, s->format_table, &key, &found));
-    if (lmdb_is_text(found, FORMAT_VALUE_FORMS)) {
+    if (lmdb_is_text(found, format) || lmdb_is_text(found, FORMAT_VALUE_FORMS)) {
         return 0;
     }
     return mdb_put(txn, s->format_table, &key, &value, 0);
@@ -100,7 +101,7 @@ static int cursor_of(struct lmdb_txn *t, enum txn_table table, MDB_cursor **ret_
 static int follow(struct lmdb_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *row,
                   struct slice *ret_stored) {
     if (heap_serves(table)) {
-        return heap_follow(&t->heap, table, key, row, ret_stored);
+        return heap_follow(&t->heap, table, key, row, t->base.prefers_heads, ret_stored);
     }
     *ret_stored = to_slice(*row);
     if (row->mv_size >= LARGE_MIN && row->mv_size <= t->base.destination.capacity) {
@@ -257,7 +258,8 @@ static int seek_row(struct lmdb_txn *t, enum txn_table table, MDB_val key, struc
     TRY(mdb_cursor_get(cursor, &key, &row, key.mv_size > 0 ? MDB_SET_RANGE : MDB_FIRST));
     *ret_key = to_slice(key);
     t->seeks[table]++;
-    if (!t->base.write && t->seeks[table] % SEEKS_PER_PREFETCH == 0) {
+    const bool may_scan = !t->base.write || t->base.prefers_heads; /* a listing may run on the writer */
+    if (may_scan && t->seeks[table] % SEEKS_PER_PREFETCH == 0) {
         leaf_prefetch(&t->read, t->txn, table, *ret_key);
     }
     if (!ret_stored) {
@@ -295,6 +297,9 @@ static int open_heap_cursors(struct lmdb_txn *t) {
 
 static int prepare(struct lmdb_txn *t) {
     t->store->unpinned = false;
+    if (t->heap.writes_heads) {
+        TRY(lmdb_raise_format(t->store, t->txn, FORMAT_VALUE_HEADS));
+    }
     TRY(open_heap_cursors(t));
     return heap_prepare(&t->heap, t->cursors, txn_space_left(&t->base));
 }
@@ -426,6 +431,7 @@ int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn) {
     }
     t->read = (struct map_read){.env = s->env, .base = s->map};
     heap_begin(&t->heap, &s->heap, t->txn, &t->read, write);
+    t->heap.writes_heads = atomic_load(&s->allows_heads);
     *ret_txn = &t->base;
     return 0;
 }
@@ -436,6 +442,14 @@ int lmdb_txn_compact(struct txn *base, uint64_t step_bytes) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     TRY(open_heap_cursors(t));
     return heap_reclaim(&t->heap, t->cursors, step_bytes);
+}
+
+int lmdb_txn_add_heads(struct txn *base, bool *ret_complete) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    TRY(open_heap_cursors(t));
+    TRY(heads_add_some(&t->heap, t->cursors, t->store->format_table));
+    *ret_complete = heads_are_complete(t->txn, t->store->format_table);
+    return 0;
 }
 
 /* The pages that a commit has freed stay in use until the next one. LMDB skips an empty commit, so rewrite a row. */

@@ -62,6 +62,14 @@ uint64_t store_row_sum(unsigned table, struct slice key, struct slice value) {
     return sum;
 }
 
+bool store_row_is_intact(unsigned table, struct slice key, struct slice stored) {
+    if (stored.size < TXN_SUM_SIZE) {
+        return false;
+    }
+    const struct slice value = {stored.bytes, stored.size - TXN_SUM_SIZE};
+    return get_u64(value.bytes + value.size) == store_row_sum(table, key, value);
+}
+
 void store_join(uint8_t *out, struct slice a, struct slice b) {
     if (a.size > 0) {
         memcpy(out, a.bytes, a.size);
@@ -73,14 +81,10 @@ void store_join(uint8_t *out, struct slice a, struct slice b) {
 
 /* Every value that txn_get() and the seek functions return passes through this check. */
 static int verify(enum txn_table table, struct slice key, struct slice stored, struct slice *ret_value) {
-    if (!key_valid(key) || stored.size < TXN_SUM_SIZE) {
+    if (!key_valid(key) || !store_row_is_intact(table, key, stored)) {
         return ERR_DAMAGED;
     }
-    struct slice value = {stored.bytes, stored.size - TXN_SUM_SIZE};
-    if (get_u64(stored.bytes + value.size) != store_row_sum(table, key, value)) {
-        return ERR_DAMAGED;
-    }
-    *ret_value = value;
+    *ret_value = (struct slice){stored.bytes, stored.size - TXN_SUM_SIZE};
     return 0;
 }
 
@@ -187,6 +191,10 @@ int txn_require_forms(struct txn *t) {
     }
     txn_end_loans(t);
     return txn_result(t, t->ops->require_forms(t));
+}
+
+void txn_prefer_heads(struct txn *t, bool prefers) {
+    t->prefers_heads = prefers;
 }
 
 void txn_bound_scans(struct txn *t, uint64_t last) {

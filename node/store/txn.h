@@ -23,6 +23,7 @@
 #ifndef SHOAL_TXN_H
 #define SHOAL_TXN_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -96,6 +97,11 @@ int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice
  * returns ERR_NOT_FOUND. A scan reads one row beyond its range, and must not fail for that row. UINT64_MAX: no bound.
  */
 void txn_bound_scans(struct txn *t, uint64_t last);
+/*
+ * While this is set, a read of NAMES or OLD_VERSIONS may return only the head of a value that is a CBOR array: it ends
+ * with the first byte of the last item. The head is verified, and the rest is not read.
+ */
+void txn_prefer_heads(struct txn *t, bool prefers);
 /*
  * Deletes at most `max` rows, corrupt or not, with keys from `first` to `last` inclusive or starting with `last`. If
  * *ret_deleted < max, none are left.

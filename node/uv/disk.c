@@ -108,6 +108,10 @@ uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     return d->capacity;
 }
 
+void disk_allow_heads(struct disk *d) {
+    store_allow_heads(d->stores[DISK_META]);
+}
+
 void disk_allow_chunk_files(struct disk *d) {
     store_span_allow_files(d->stores[DISK_CHUNKS]);
 }

@@ -55,6 +55,7 @@
     X(DISK_LEVELS, 11, "reporting the free space of followers")            \
     X(CLOCK_JUMPS, 11, "expiry by measured time")                          \
     X(LISTED_CONTENTS, 11, "listing small files with their content")       \
+    X(HEADS, 11, "storing names apart from their content")                 \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
     X(FS_HISTORY, 11, "the history of a file system")
 

@@ -1,4 +1,6 @@
 /* The journal and the heap without a node, so that a second holds more crashes and turnover than many seeds do. */
+#include <string.h>
+
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
@@ -124,6 +126,12 @@ static void expect_stable_reader(struct script *s, struct store *store) {
     store_abort(reader);
 }
 
+static struct lmdb_file *reopen(struct lmdb_file *file) {
+    struct lmdb_file *reopened = lmdb_file_open(file, false);
+    lmdb_file_close(file);
+    return reopened;
+}
+
 void scenario_heap_turnover(struct script *s) {
     struct lmdb_file *file = lmdb_file_open(NULL, false);
     struct store *model;
@@ -133,9 +141,7 @@ void scenario_heap_turnover(struct script *s) {
         write_names(model, s->seed, step);
         if (step % 100 == 0) {
             (void)store_return_space(file->store, true);
-            struct lmdb_file *reopened = lmdb_file_open(file, false);
-            lmdb_file_close(file);
-            file = reopened;
+            file = reopen(file);
         }
         script_expect(s, step % 10 != 0 || stores_equal(file->store, model), "the rows differ from those written");
         uint64_t used = store_used_bytes(file->store);
@@ -147,4 +153,113 @@ void scenario_heap_turnover(struct script *s) {
     script_expect(s, store_used_bytes(file->store) == 0, "a store without rows still uses pages");
     lmdb_file_close(file);
     store_close(model);
+}
+
+/* ---- heads ------------------------------------------------------------------------------------------------------ */
+
+#define HEADED_ROWS 300
+#define LABEL_SIZE 23
+#define LABEL_AT 3
+#define HEAD_SIZE (LABEL_AT + LABEL_SIZE + 1)
+#define CONTENT_SIZE 4000
+#define AMPLE_BYTES (1u << 30)
+
+/* Its value is [[label], content]. */
+struct headed_row {
+    enum txn_table table;
+    uint8_t key[sizeof(uint64_t)];
+    uint8_t value[HEAD_SIZE + sizeof(uint16_t) + CONTENT_SIZE];
+};
+
+static struct headed_row headed_row(uint64_t seed, uint32_t number) {
+    struct headed_row row = {.table = number % 3 ? TABLE_NAMES : TABLE_OLD_VERSIONS,
+                             .value = {0x82, 0x81, 0x40 + LABEL_SIZE}};
+    struct prng p;
+    prng_init(&p, seed, PRNG_SCENARIO, number);
+    prng_fill(&p, row.value + LABEL_AT, sizeof(row.value) - LABEL_AT);
+    row.value[HEAD_SIZE - 1] = 0x59;
+    put_u16(row.value + HEAD_SIZE, CONTENT_SIZE);
+    put_u64(row.key, number);
+    return row;
+}
+
+static void put_headed_rows(struct store *store, uint64_t seed, uint32_t first, uint32_t step) {
+    struct txn *t;
+    CHECK(store_begin(store, true, &t) == 0);
+    for (uint32_t number = first; number < HEADED_ROWS; number += step) {
+        const struct headed_row row = headed_row(seed, number);
+        CHECK(txn_put(t, row.table, (struct slice){row.key, sizeof(row.key)},
+                      (struct slice){row.value, sizeof(row.value)}) == 0);
+    }
+    CHECK(store_commit(t) == 0);
+}
+
+/* Returns the number of rows that yield only their head. No read may return other bytes than those written. */
+static uint32_t count_heads(struct script *s, struct store *store, bool prefers_heads, uint32_t corrupt_rows) {
+    uint32_t heads = 0, corrupt = 0;
+    struct txn *t;
+    CHECK(store_begin(store, false, &t) == 0);
+    txn_prefer_heads(t, prefers_heads);
+    for (uint32_t number = 0; number < HEADED_ROWS; number++) {
+        const struct headed_row row = headed_row(s->seed, number);
+        struct slice value;
+        const int rc = txn_get(t, row.table, (struct slice){row.key, sizeof(row.key)}, &value);
+        if (rc == ERR_DAMAGED) {
+            corrupt++;
+            continue;
+        }
+        CHECK(rc == 0 && (value.size == HEAD_SIZE || value.size == sizeof(row.value)));
+        script_expect(s, memcmp(value.bytes, row.value, value.size) == 0, "row %u has wrong bytes", number);
+        if (value.size == HEAD_SIZE) {
+            heads++;
+        }
+    }
+    store_abort(t);
+    script_expect(s, corrupt == corrupt_rows, "%u rows are corrupt instead of %u", corrupt, corrupt_rows);
+    s->hash = sim_fold(s->hash, &heads, sizeof(heads));
+    return heads;
+}
+
+static void corrupt_row(struct lmdb_file *file, uint64_t seed, uint32_t number, size_t offset) {
+    static const uint8_t zeros[LABEL_SIZE];
+    const struct headed_row row = headed_row(seed, number);
+    lmdb_file_replace(file, (struct slice){row.value + offset, sizeof(zeros)}, zeros);
+}
+
+static void reclaim_all(struct store *store, uint64_t allowed_bytes) {
+    int steps;
+    do {
+        steps = store_reclaim(store, allowed_bytes, AMPLE_BYTES);
+    } while (steps > 0);
+    CHECK(steps == 0);
+}
+
+void scenario_heap_heads(struct script *s) {
+    struct lmdb_file *file = lmdb_file_open(NULL, false);
+    put_headed_rows(file->store, s->seed, 0, 1);
+    corrupt_row(file, s->seed, 0, LABEL_AT);
+    reclaim_all(file->store, AMPLE_BYTES);
+    script_expect(s, count_heads(s, file->store, true, 1) == 0, "the store has heads before they are allowed");
+    store_allow_heads(file->store);
+    reclaim_all(file->store, 0);
+    script_expect(s, count_heads(s, file->store, true, 1) == 0, "a full disk adds heads");
+
+    uint32_t crashes = 0;
+    for (; store_reclaim(file->store, AMPLE_BYTES, AMPLE_BYTES) > 0; crashes++) {
+        file = reopen(file);
+    }
+    script_expect(s, count_heads(s, file->store, true, 1) == HEADED_ROWS - 1, "older rows lack their heads");
+    script_require(s, crashes > 1, "a crash interrupts the migration");
+
+    put_headed_rows(file->store, s->seed, 0, 2);
+    const uint64_t used = store_used_bytes(file->store);
+    reclaim_all(file->store, 0);
+    script_require(s, store_used_bytes(file->store) < used, "the heap is compacted");
+    script_expect(s, count_heads(s, file->store, true, 0) == HEADED_ROWS, "new or moved rows lack their heads");
+
+    corrupt_row(file, s->seed, 1, LABEL_AT);
+    corrupt_row(file, s->seed, 2, CONTENT_SIZE);
+    script_expect(s, count_heads(s, file->store, true, 1) == HEADED_ROWS - 1, "corrupt content hides a head");
+    script_expect(s, count_heads(s, file->store, false, 2) == 0, "an ordinary read returns a head");
+    lmdb_file_close(file);
 }

@@ -356,6 +356,7 @@
     X(terms_lost, "terms-lost", "I8, I11, rows of terms and votes that are missing on the only node")                  \
     X(journal_sectors, "journal-sectors", "I2, I8, a journal alone, on torn, lost, reordered and corrupt sectors")     \
     X(heap_turnover, "heap-turnover", "the heap alone on real LMDB, with compaction, holes and restarts")              \
+    X(heap_heads, "heap-heads", "I8, I21, the heads of values through a migration, crashes and corruption")            \
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \

@@ -700,6 +700,10 @@ uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     return capacity_of(d);
 }
 
+void disk_allow_heads(struct disk *d) {
+    store_allow_heads(d->host->stores[DISK_META]);
+}
+
 void disk_allow_chunk_files(struct disk *d) {
     (void)d; /* Simulated files have no size limit. */
 }

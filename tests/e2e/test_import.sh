@@ -113,14 +113,14 @@ refused 1 "not a data directory" "the parent of the directories" shoal 1 import 
 
 # A directory of a newer release is refused by name, whichever format number shows it.
 stop_node 1
-for change in "identity s/shoal-identity-2/shoal-identity-3/" "meta/data.mdb s/shoal.store.3/shoal\x20store\x204/g" \
+for change in "identity s/shoal-identity-2/shoal-identity-3/" "meta/data.mdb s/shoal.store.[37]/shoal\x20store\x208/g" \
     "log/wal-0 s/shoal.wal.3/shoal\x20wal\x204/g"; do
     rm -rf newer
     cp -a 1 newer
     sed -i "${change#* }" "newer/${change%% *}"
     before=$(fingerprint newer)
     for command in node rescue; do
-        refused 1 "newer release.*format [34]" "$command with a newer ${change%% *}" "$SHOAL" $command -d newer
+        refused 1 "newer release.*format [348]" "$command with a newer ${change%% *}" "$SHOAL" $command -d newer
     done
     [ "$(fingerprint newer)" = "$before" ] || fail "a newer directory was changed"
 done

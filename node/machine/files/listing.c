@@ -92,15 +92,27 @@ static int read_current(const struct listing *listing, struct name_head *out) {
     return name_head_get(listing->txn, TABLE_NAMES, row_key_slice(&key), &value, out);
 }
 
-static int list_with_content(struct listing *listing, const struct name_head *head) {
+static int list_with_content(struct listing *listing, struct name_head *head) {
     struct list_entry entry;
     struct cbor_reader reader;
     struct content content;
     struct chunk_ref unused; /* An inline row has no chunks. */
-    CHECK(head->is_inline);
     if (!has_space(listing)) {
         return 0;
     }
+    const bool is_only_head = head->content.size < head->size;
+    if (is_only_head) {
+        txn_prefer_heads(listing->txn, false);
+        const int rc = read_current(listing, head);
+        txn_prefer_heads(listing->txn, true);
+        if (rc != 0) {
+            return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
+        }
+    }
+    if (!head->is_inline) {
+        return ERR_CORRUPT;
+    }
+
     cbor_reader_init(&reader, head->content.bytes, head->content.size);
     fields_get_content(&reader, head->size, &unused, &content);
     if (cbor_finish(&reader) != 0) {
