@@ -94,10 +94,11 @@ struct shoal_file {
     uint32_t part;     /* from shoal_upload_parts */
     uint64_t sent;     /* from shoal_put: bytes of content that were sent to a node, in all attempts */
     /* From shoal_get, shoal_stat and shoal_list; see shoal_encryption.h: */
-    uint64_t raw_size;     /* of the bytes that the option `raw` returns */
-    bool has_sse;          /* it has server-side encryption, so `digest` is that of the ciphertext */
-    bool has_customer_key; /* that is SSE-C; not from shoal_list */
-    bool is_sealed;        /* the handle has decrypted it with the key of its bucket */
+    uint64_t raw_size;       /* of the bytes that the option `raw` returns */
+    bool has_sse;            /* it has server-side encryption, so `digest` is that of the ciphertext */
+    bool has_customer_key;   /* that is SSE-C; not from shoal_list */
+    bool is_sealed;          /* the handle has decrypted it with the key of its bucket */
+    const void *raw_content; /* from shoal_list with `raw_contents`: the `raw_size` verified bytes, or NULL */
 };
 #define SHOAL_RETURN_STEP 65536
 
@@ -170,6 +171,10 @@ struct shoal_get_options {
     /* With a `window` below 4 MiB, the node verifies each chunk. This skips the file's digest then, as for a range. */
     bool hash_once;
     uint8_t padding[6];
+    /* On a local connection, the node checks its own whole copies only by their checksums, and other chunks by digest.
+     * The file's digest is skipped. This is faster, but misses bytes that changed in the node's memory. */
+    bool trust_checksums;
+    uint8_t padding_2[7];
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
  * Each chunk is verified before it is returned. A whole file is also compared with its digest at the end, so treat it
@@ -261,7 +266,12 @@ struct shoal_list_options {
     /* These keep the position if `after_version` has been removed. Without them its key is listed from the start. */
     uint64_t after_ms;                 /* its `modified_ms` */
     struct shoal_version next_version; /* optional: the version that followed it, which may have the same time */
+    /* Also return the content and all metadata of small files; use shoal_get for those whose `raw_content` is NULL.
+     * Only for current files, from protocol 11 on. The bandwidth limit does not apply. */
+    bool raw_contents;
+    uint8_t padding2[7];
 };
+#define SHOAL_LISTED_CONTENT_MAX 4096
 /* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot, but the caller
  * may remove the files and versions that it has received. */
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);

@@ -10,6 +10,8 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/store/file_system.h"
+#include "node/store/heads_internal.h"
+#include "node/store/leaf_prefetch_internal.h"
 #include "node/store/map_read_internal.h"
 #include "node/store/store_lmdb_internal.h"
 
@@ -17,6 +19,7 @@
 #define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
+#define SEEKS_PER_PREFETCH 32            /* a reader with so many seeks is scanning */
 #define ROW_OVERHEAD 12                  /* LMDB's bytes for a row in a leaf */
 /* LMDB writes pages before the commit only if a transaction has modified 2^17 of them, which is 32 times this size. */
 #define UNSPILLED_MAX ((uint64_t)16 << 20)
@@ -30,6 +33,7 @@ struct lmdb_txn {
     MDB_cursor *cursors[TABLE_COUNT];      /* opened when first needed */
     uintptr_t counted_leaves[TABLE_COUNT]; /* the last leaf of each table that count_write() has counted */
     uint64_t counted_bytes;
+    uint32_t seeks[TABLE_COUNT];
 };
 
 static struct slice to_slice(MDB_val v) {
@@ -56,7 +60,7 @@ bool lmdb_is_text(MDB_val value, const char *text) {
 int lmdb_raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format) {
     MDB_val key = lmdb_text(STORE_FORMAT_KEY), value = lmdb_text(format), found;
     TRY(mdb_get(txn, s->format_table, &key, &found));
-    if (lmdb_is_text(found, FORMAT_VALUE_FORMS)) {
+    if (lmdb_is_text(found, format) || lmdb_is_text(found, FORMAT_VALUE_FORMS)) {
         return 0;
     }
     return mdb_put(txn, s->format_table, &key, &value, 0);
@@ -97,7 +101,7 @@ static int cursor_of(struct lmdb_txn *t, enum txn_table table, MDB_cursor **ret_
 static int follow(struct lmdb_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *row,
                   struct slice *ret_stored) {
     if (heap_serves(table)) {
-        return heap_follow(&t->heap, table, key, row, ret_stored);
+        return heap_follow(&t->heap, table, key, row, t->base.prefers_heads, ret_stored);
     }
     *ret_stored = to_slice(*row);
     if (row->mv_size >= LARGE_MIN && row->mv_size <= t->base.destination.capacity) {
@@ -253,6 +257,11 @@ static int seek_row(struct lmdb_txn *t, enum txn_table table, MDB_val key, struc
     TRY(cursor_of(t, table, &cursor));
     TRY(mdb_cursor_get(cursor, &key, &row, key.mv_size > 0 ? MDB_SET_RANGE : MDB_FIRST));
     *ret_key = to_slice(key);
+    t->seeks[table]++;
+    const bool may_scan = !t->base.write || t->base.prefers_heads; /* a listing may run on the writer */
+    if (may_scan && t->seeks[table] % SEEKS_PER_PREFETCH == 0) {
+        leaf_prefetch(&t->read, t->txn, table, *ret_key);
+    }
     if (!ret_stored) {
         return 0;
     }
@@ -288,6 +297,9 @@ static int open_heap_cursors(struct lmdb_txn *t) {
 
 static int prepare(struct lmdb_txn *t) {
     t->store->unpinned = false;
+    if (t->heap.writes_heads) {
+        TRY(lmdb_raise_format(t->store, t->txn, FORMAT_VALUE_HEADS));
+    }
     TRY(open_heap_cursors(t));
     return heap_prepare(&t->heap, t->cursors, txn_space_left(&t->base));
 }
@@ -419,6 +431,7 @@ int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn) {
     }
     t->read = (struct map_read){.env = s->env, .base = s->map};
     heap_begin(&t->heap, &s->heap, t->txn, &t->read, write);
+    t->heap.writes_heads = atomic_load(&s->allows_heads);
     *ret_txn = &t->base;
     return 0;
 }
@@ -429,6 +442,14 @@ int lmdb_txn_compact(struct txn *base, uint64_t step_bytes) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     TRY(open_heap_cursors(t));
     return heap_reclaim(&t->heap, t->cursors, step_bytes);
+}
+
+int lmdb_txn_add_heads(struct txn *base, bool *ret_complete) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    TRY(open_heap_cursors(t));
+    TRY(heads_add_some(&t->heap, t->cursors, t->store->format_table));
+    *ret_complete = heads_are_complete(t->txn, t->store->format_table);
+    return 0;
 }
 
 /* The pages that a commit has freed stay in use until the next one. LMDB skips an empty commit, so rewrite a row. */

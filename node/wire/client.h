@@ -105,7 +105,7 @@
       ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
     X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)", FIELDS(multiplex),        \
       .later = 1)                                                                                                      \
-    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 4)                                      \
+    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 5)                                      \
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
@@ -140,7 +140,7 @@
     X(UPDATE, RESULT, "changes the attributes or the lock of a version in place", FIELDS(update))                      \
     X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 4)  \
     X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part",       \
-      FIELDS(entries), .valid = entries_valid)                                                                         \
+      FIELDS(entries), .later = 1, .valid = entries_valid)                                                             \
     X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder", FIELDS(list), ROWS(listed, LISTING_PAGE_MAX))        \
     X(COMPOSE_PIECES, RESULT, "like COMPOSE, with pieces (pieces.h); upload: stores that part, or completes it",       \
       FIELDS(pieces))                                                                                                  \
@@ -185,7 +185,9 @@
     X(BANDWIDTH, BANDWIDTH_REPLY, "the node's limits in bytes per second; 0 is none, 2^64-1 is unchanged",             \
       FIELDS(bandwidth))                                                                                               \
     X(BANDWIDTH_REPLY, NOTHING, "", FIELDS(bandwidth))                                                                 \
-    X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))
+    X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))                                \
+    X(SHARED_DATA, NOTHING, "as DATA, with the content in a slot of shared memory (multiplex.h)", FIELDS(shared_data)) \
+    X(FREE_SLOTS, NOTHING, "the node may write to the slots in this mask", FIELDS(free_slots))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -318,6 +320,10 @@ struct client_message {
             uint32_t size;      /* of the content */
         } chunk;
         struct {
+            uint32_t slot, size; /* SHARED_DATA */
+            uint32_t slots;      /* FREE_SLOTS */
+        } shared;
+        struct {
             struct client_text name;
             uint64_t offset, length;  /* length CLIENT_SIZE_UNKNOWN: to the end */
             uint8_t version[16];      /* zeros: the current version */
@@ -342,6 +348,7 @@ struct client_message {
             enum listing_scope scope;
             struct key_bytes delimiter;
             uint32_t after_part;
+            bool contents; /* with LISTING_FILES: of small files (FEATURE_LISTED_CONTENTS) */
         } ls;
         struct {
             struct client_text bucket; /* BUCKETS: list after this one, or only this one if `one` */
@@ -537,8 +544,11 @@ struct client_entry {
     uint8_t digest[32];
     struct attributes attributes; /* without the user metadata */
     uint64_t ended_ms;            /* TIMES_LIST only: when an old version was replaced or removed, since 1970 */
-    enum entry_kind kind;         /* ENTRIES_REPLY only, as is the next */
+    enum entry_kind kind;         /* ENTRIES_REPLY only, as are the next */
     uint32_t part;
+    bool has_content; /* the attributes are then complete too */
+    const uint8_t *content;
+    size_t content_size;
 };
 
 struct client_bucket {
