@@ -51,8 +51,10 @@ void node_tuning_default(struct node_tuning *out) {
         .unused_ms = PEERS_UNUSED_MS};
 }
 
-/* All of them may use one link, which refuses requests beyond its limit. */
 void node_tuning_buffer(struct node_tuning *tuning, uint32_t chunks) {
+    tuning->service.shared_slots = MAX(tuning->service.shared_slots, 2 * chunks);
+
+    /* The other buffers may all wait for one link, which refuses requests beyond its limit. */
     chunks = MIN(chunks, PEERS_BULK_UNSENT_MAX / CHUNK_PLAIN_MAX);
     tuning->files.put_window = MAX(tuning->files.put_window, chunks);
     tuning->files.gets_chunks = MAX(tuning->files.gets_chunks, chunks);
