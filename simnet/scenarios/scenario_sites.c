@@ -163,6 +163,7 @@ void scenario_sites_uplink(struct script *s) {
     limit_upload(d, 1, THIN_RATE);
     if (!s->failed) {
         expect_sent_once(d, FILE_SIZE / 3);
+        expect_sent_once(d, FILE_SIZE / 3); /* Chunks take another way into a link that is already open. */
     }
     fixture_end(d);
 }
