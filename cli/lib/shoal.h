@@ -24,7 +24,7 @@
  * change twice. Downloads, listings and watches continue where they stopped.
  *
  * THREADS. Threads may share a handle, but only one thread at a time may use an operation. A child of fork() must open
- * its own handle, and must not use or close one of its parent.
+ * its own handle, and must not use or close one of its parent. That includes the bytes from shoal_read.
  *
  * The library never prints, exits, forks or installs a signal handler. Its descriptors are close-on-exec. */
 #ifndef SHOAL_H

@@ -246,10 +246,15 @@ static void map_shared(struct shoal *s, struct lib_socket *sock, int fd) {
         return;
     }
     void *bytes = mmap(NULL, MULTIPLEX_SHARED_SIZE, PROT_READ, MAP_SHARED, fd, 0);
-    if (bytes != MAP_FAILED) {
-        report(s, sock->conn,
-               (struct client_event){.kind = CLIENT_EVENT_MAPPED, .mapping = {bytes, unmap_shared, bytes}});
+    if (bytes == MAP_FAILED) {
+        return;
     }
+    /* A forked child would see all later downloads, even after it has closed its descriptors and changed its user. */
+    if (madvise(bytes, MULTIPLEX_SHARED_SIZE, MADV_DONTFORK) != 0) {
+        unmap_shared(bytes);
+        return;
+    }
+    report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_MAPPED, .mapping = {bytes, unmap_shared, bytes}});
 }
 
 /* As recv. Sets *ret_fd to a descriptor that came with the bytes, or to -1. The kernel closes any further ones. */

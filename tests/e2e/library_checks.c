@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -75,6 +76,16 @@ static bool has_shared_memory(void) {
     return found;
 }
 
+static void a_child_has_no_shared_memory(void) {
+    const pid_t child = fork();
+    CHECK(child >= 0);
+    if (child == 0) {
+        _exit(has_shared_memory());
+    }
+    int status;
+    CHECK(waitpid(child, &status, 0) == child && status == 0);
+}
+
 static void stalled_transfers_delay_nothing(struct shoal *s) {
     uint8_t *content = malloc(LARGE_SIZE);
     const struct shoal_file *file;
@@ -94,6 +105,7 @@ static void stalled_transfers_delay_nothing(struct shoal *s) {
     struct shoal_op *trusting = shoal_get(s, "large", SHOAL_OPTIONS(shoal_get_options, .trust_checksums = true));
     CHECK(read_all(trusting, content) == LARGE_SIZE);
     CHECK(has_shared_memory());
+    a_child_has_no_shared_memory();
     shoal_op_free(unfinished);
     CHECK(shoal_finish(shoal_stat(s, "unfinished", NULL)) == SHOAL_ERR_NOT_FOUND);
     free(content);
