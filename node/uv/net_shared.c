@@ -2,6 +2,7 @@
  * stream. The node keeps only the mapping, so the memory costs it no descriptor. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -11,6 +12,20 @@
 #include "crypto/check.h"
 #include "node/uv/net_internal.h"
 
+#define OVERCOMMIT_MODE "/proc/sys/vm/overcommit_memory"
+#define OVERCOMMIT_NEVER '2'
+
+/* The kernel charges each page of a memfd at its first use. In this mode it may refuse the page, and raises SIGBUS. */
+static bool has_commit_limit(void) {
+    FILE *file = fopen(OVERCOMMIT_MODE, "re");
+    if (!file) {
+        return false;
+    }
+    const int mode = fgetc(file);
+    (void)fclose(file);
+    return mode == OVERCOMMIT_NEVER;
+}
+
 static bool is_unlimited(int resource) {
     struct rlimit limit;
     return getrlimit(resource, &limit) == 0 && limit.rlim_cur == RLIM_INFINITY;
@@ -19,7 +34,7 @@ static bool is_unlimited(int resource) {
 /* A limited address space belongs to the stores, and a limit on files also applies to a memfd. */
 void net_share(struct net_conn *c, size_t size) {
     CHECK(c->magic == CONN_MAGIC && c->kind == NET_LOCAL && c->shared_size == 0);
-    if (is_unlimited(RLIMIT_AS) && is_unlimited(RLIMIT_FSIZE)) {
+    if (is_unlimited(RLIMIT_AS) && is_unlimited(RLIMIT_FSIZE) && !has_commit_limit()) {
         c->shared_size = size;
     }
 }

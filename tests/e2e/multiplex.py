@@ -216,6 +216,15 @@ def check_shared_memory():
         time.sleep(0.05)
 
 
+def check_no_shared_memory():
+    body = os.urandom(MIB)
+    c = Connection()
+    c.store("unshared", body)
+    for _ in range(40):
+        assert c.download(c.open(get("unshared"), later=[False, False, 6])) == body
+    assert not c.input.raw.descriptors
+
+
 def node_memory_mb():
     with open(sys.argv[1] + ".pid") as pid, open(f"/proc/{pid.read().strip()}/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) * 1024 / 1e6

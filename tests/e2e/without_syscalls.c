@@ -1,5 +1,5 @@
-/* without_syscalls COMMAND...: runs the command as an old kernel or a sandbox would, where pidfd_open, clone3 and
- * close_range fail with ENOSYS. */
+/* without_syscalls COMMAND...: runs the command as an old kernel or a sandbox would, where pidfd_open, clone3,
+ * close_range and memfd_create fail with ENOSYS. */
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -11,6 +11,7 @@
 
 int main(int argc, char **argv) {
     struct sock_filter filter[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+                                   BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_memfd_create, 4, 0),
                                    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_pidfd_open, 3, 0),
                                    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_clone3, 2, 0),
                                    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_close_range, 1, 0),
