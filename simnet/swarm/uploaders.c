@@ -17,7 +17,9 @@
 #define PARTS 4
 #define PART_SIZE_MAX (2 * CHUNK_PLAIN_MAX + 50000)
 #define BUCKET "uploaders/"
-#define TRIES_MAX 4 /* Per step. */
+#define TRIES_MAX 4          /* Per step. */
+#define LARGE_FILE_REREADS 8 /* Only a connection that has already read a large chunk has shared memory. */
+#define SMALL_WINDOW 65536
 
 enum upload_step {
     STEP_BEGIN,
@@ -30,6 +32,7 @@ enum upload_step {
     STEP_LATE_PART,
     STEP_COMPOSE,
     STEP_GET,
+    STEP_REREAD, /* The whole file and a range of it, in turns. */
     STEP_LIST_FILES,
     STEP_ABORT,
     STEP_GET_ABORTED,
@@ -50,7 +53,8 @@ struct uploader {
     size_t folder_size; /* Length of the name's folder prefix. */
     uint8_t upload[UPLOAD_ID_SIZE], version[VERSION_SIZE];
     struct model_part parts[PARTS + 1], sent;
-    uint32_t sent_number, parts_left;
+    uint32_t sent_number, parts_left, rereads_left;
+    struct piece range; /* Of the current get. */
     struct buf pieces, file;
     bool completion_sent, is_composed;
     uint64_t seen; /* Entries or bytes of the current operation; for a listing of parts, the last number. */
@@ -188,10 +192,26 @@ static struct client_op *list(struct uploader *u, struct client *c) {
     return client_list(c, NULL, &p);
 }
 
+static struct client_op *get(struct uploader *u, struct client *c) {
+    struct prng *p = &u->task.prng;
+    struct client_message m = {.kind = CLIENT_GET,
+                               .u.get = {.name = client_text_of(u->name), .length = CLIENT_SIZE_UNKNOWN}};
+    u->range = (struct piece){.length = u->file.size};
+    if (u->step == STEP_REREAD && u->rereads_left % 2 == 1) {
+        draw_range(p, u->file.size, &u->range);
+        m.u.get.offset = u->range.offset;
+        m.u.get.length = u->range.length;
+    }
+
+    struct client_get_params params = {.request = &m, .trusts_checksums = prng_chance(p, PRNG_MILLION / 2)};
+    if (prng_chance(p, PRNG_MILLION / 4)) {
+        params.window = prng_range(p, SMALL_WINDOW, 2 * CHUNK_PLAIN_MAX);
+    }
+    return client_get(c, NULL, &params);
+}
+
 static struct client_op *uploader_start(struct task *t, struct client *c) {
     struct uploader *u = (struct uploader *)t;
-    const struct client_message get = {.kind = CLIENT_GET,
-                                       .u.get = {.name = client_text_of(u->name), .length = CLIENT_SIZE_UNKNOWN}};
     struct client_message m = upload_change_of(u, CLIENT_UPLOAD_ABORT, 0);
     u->seen = 0;
     switch (u->step) {
@@ -206,8 +226,9 @@ static struct client_op *uploader_start(struct task *t, struct client *c) {
     case STEP_COMPOSE:
         return compose(u, c);
     case STEP_GET:
+    case STEP_REREAD:
     case STEP_GET_ABORTED:
-        return client_get(c, NULL, &(const struct client_get_params){.request = &get, .trusts_checksums = true});
+        return get(u, c);
     case STEP_REMOVE:
         m = change_of(u, CLIENT_RM);
         m.u.put.removal = CLIENT_RM_NOW;
@@ -246,9 +267,10 @@ static void uploader_progress(struct task *t) {
     struct client_listed listed;
     const uint8_t *bytes;
     size_t size;
-    if (u->step == STEP_GET || u->step == STEP_GET_ABORTED) {
+    if (u->step == STEP_GET || u->step == STEP_REREAD || u->step == STEP_GET_ABORTED) {
         while (client_get_read(t->op, &bytes, &size) == 0) {
-            expect(u, size <= u->file.size - u->seen && memcmp(bytes, u->file.bytes + u->seen, size) == 0,
+            const uint64_t at = u->range.offset + u->seen;
+            expect(u, u->seen + size <= u->range.length && memcmp(bytes, u->file.bytes + at, size) == 0,
                    "the file differs from its pieces");
             u->seen += size;
         }
@@ -295,6 +317,13 @@ static enum upload_step after_success(struct uploader *u) {
     case STEP_GET:
         expect(u, u->seen == u->file.size, "the file is shorter than its pieces");
         u->task.group->completed++;
+        u->rereads_left = u->file.size >= CHUNK_PLAIN_MAX / 2 ? LARGE_FILE_REREADS : 1;
+        return STEP_REREAD;
+    case STEP_REREAD:
+        expect(u, u->seen == u->range.length, "a get returns fewer bytes than requested");
+        if (--u->rereads_left > 0) {
+            return STEP_REREAD;
+        }
         return u->is_composed ? STEP_LIST_FILES : STEP_COMPOSE;
     case STEP_LIST_FILES:
         expect(u, u->seen == 1, "the folder of a file is not listed once");
