@@ -52,7 +52,7 @@ static bool join_path(const char *dir, const char *name, char out[PATH_MAX]) {
 
 static void find_formats(const char *dir, struct format_findings *out) {
     static const unsigned newest[DISK_ENVS] = {
-        [DISK_LOG] = STORE_FORMAT, [DISK_META] = STORE_FORMAT_HEADS, [DISK_CHUNKS] = STORE_FORMAT_FORMS};
+        [DISK_LOG] = STORE_FORMAT, [DISK_META] = STORE_FORMAT_HEADS, [DISK_CHUNKS] = STORE_FORMAT_INDEXED};
     char path[PATH_MAX];
     *out = (struct format_findings){0};
     for (int env = 0; env < DISK_ENVS; env++) {

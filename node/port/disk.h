@@ -127,6 +127,8 @@ unsigned disk_level(const struct disk *d, uint64_t size);
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes);
 /* Lets DISK_CHUNKS grow beyond the file size limit, in a layout that needs FEATURE_CHUNK_FILES. */
 void disk_allow_chunk_files(struct disk *d);
+/* Lets it use many bounded files and an index, which needs FEATURE_CHUNK_INDEX. */
+void disk_allow_chunk_index(struct disk *d);
 /* Lets DISK_META keep names apart from their content, in a layout that needs FEATURE_HEADS. */
 void disk_allow_heads(struct disk *d);
 struct disk_space {

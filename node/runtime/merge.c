@@ -361,8 +361,12 @@ void merge_build(struct merge *m, struct disk *target, bool is_preview) {
     m->target = target;
     m->is_preview = is_preview;
     disk_on_failed(target, finish_step, m);
-    if (protocol_from_field(m->swarm.settings.protocol) >= feature_version(FEATURE_CHUNK_FILES)) {
+    const uint32_t protocol = protocol_from_field(m->swarm.settings.protocol);
+    if (protocol >= feature_version(FEATURE_CHUNK_FILES)) {
         disk_allow_chunk_files(target);
+    }
+    if (protocol >= feature_version(FEATURE_CHUNK_INDEX)) {
+        disk_allow_chunk_index(target);
     }
     begin_group(m);
 }

@@ -64,7 +64,7 @@ static int piece_get(const struct held_copy *c, size_t piece, struct txn_destina
     return rc;
 }
 
-/* A crash can leave two forms in a store with several files (store_span.c). The lower one counts. */
+/* A crash can leave two forms in a store with several files (span_txn.c). The lower one counts. */
 int chunk_form_of(struct txn *txn, const struct digest *digest, enum chunk_form *ret_form) {
     uint8_t key[CHUNK_KEY_SIZE];
     for (struct held_copy c = {.digest = digest}; c.form < CHUNK_FORMS; c.form++) {

@@ -5,11 +5,12 @@
 
 #include <stdbool.h>
 
-#define STORE_FORMAT 3       /* the tables and row layouts of an LMDB environment */
-#define STORE_FORMAT_SPAN 4  /* the same, in the first file of a chunk store that spans several */
-#define STORE_FORMAT_FORMS 5 /* a chunk store, of one file or several, that may hold compressed chunks and shards */
-#define STORE_FORMAT_HEADS 7 /* a state whose rows may hold the heads of their values */
-#define JOURNAL_FORMAT 3     /* the write-ahead log files */
+#define STORE_FORMAT 3         /* the tables and row layouts of an LMDB environment */
+#define STORE_FORMAT_SPAN 4    /* the same, in the first file of a chunk store that spans several */
+#define STORE_FORMAT_FORMS 5   /* a chunk store, of one file or several, that may hold compressed chunks and shards */
+#define STORE_FORMAT_INDEXED 6 /* the same in any number of files, with an index */
+#define STORE_FORMAT_HEADS 7   /* a state whose rows may hold the heads of their values */
+#define JOURNAL_FORMAT 3       /* the write-ahead log files */
 
 #define STORE_FORMAT_QUOTE(number) #number
 #define STORE_FORMAT_TEXT(number) STORE_FORMAT_QUOTE(number)
@@ -17,7 +18,7 @@
 /* Every release records its formats in the same two places: in this row, and at the start of each journal file. */
 #define STORE_FORMAT_TABLE "format"
 #define STORE_FORMAT_KEY "format"
-#define STORE_FILES_KEY "files" /* in the same table, from STORE_FORMAT_SPAN on: their number, in one byte */
+#define STORE_FILES_KEY "files" /* in the same table, in formats 4 and 5: their number, in one byte */
 #define STORE_HEADS_KEY "heads" /* in the same table, with STORE_FORMAT_HEADS; see heads.c */
 #define STORE_FORMAT_PREFIX "shoal store "
 #define JOURNAL_FORMAT_PREFIX "shoal wal "

@@ -221,13 +221,12 @@ void lmdb_env_count_opening(const char *path) {
 }
 
 /*
- * Returns the factor for the limits of the page check, or 0 for no limits. A corrupt page that the check did not reach
- * may crash or hang LMDB, which leaves no marker. One unclean exit may be a kill, but each further one raises the
- * limits.
+ * A corrupt page that the check did not reach may crash or hang LMDB, which leaves no marker. One unclean exit may be a
+ * kill, but each further one raises the limits.
  */
-static uint64_t limit_factor(const char *path) {
+uint64_t lmdb_env_crash_factor(const char *path) {
     off_t unclosed = unclosed_openings(path);
-    if (has_marker(path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
+    if (unclosed >= OPENINGS_MAX) {
         return 0;
     }
     uint64_t factor = 1;
@@ -379,7 +378,10 @@ static int check_pages(const struct lmdb_env_options *options, const char *data,
                        bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    uint64_t factor = limit_factor(options->path);
+    uint64_t factor = 0;
+    if (!lmdb_env_is_suspect(options->path)) {
+        factor = lmdb_env_crash_factor(options->path);
+    }
     const struct pages_options check = {.visit = &visit,
                                         .timeout_ns = options->timeout_ns * factor,
                                         .reads_max = options->reads_max * factor,
@@ -499,6 +501,10 @@ void lmdb_env_settle(const char *path) {
 
 void lmdb_env_suspect(const char *path) {
     (void)create_marker(path, STORE_SUSPECT_NAME);
+}
+
+bool lmdb_env_is_suspect(const char *path) {
+    return has_marker(path, STORE_SUSPECT_NAME);
 }
 
 void lmdb_env_trust(const char *path) {
@@ -634,9 +640,21 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report) {
     char data[PATH_SIZE];
     bool readable = false;
-    CHECK(options->timeout_ns == 0 && options->reads_max == 0);
     TRY(join(data, options->path, STORE_DATA_NAME));
     TRY(check_pages(options, data, report, &readable));
     report_noted(options->path, report);
+    return 0;
+}
+
+/* In this order, an interruption leaves neither the signs of a lost data file nor a corrupt one without its marker. */
+int lmdb_env_remove(const char *path) {
+    static const char *const names[] = {"lock.mdb",      LMDB_ENV_LOCK_NAME, RESTED_NAME,       OPENINGS_NAME,
+                                        STORE_LOST_NAME, STORE_DATA_NAME,    STORE_SUSPECT_NAME};
+    char file[PATH_SIZE];
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        TRY(join(file, path, names[i]));
+        TRY(remove_file(file));
+    }
+    (void)rmdir(path);
     return 0;
 }

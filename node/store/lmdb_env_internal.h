@@ -23,6 +23,7 @@
 #include "node/store/store.h"
 
 #define LMDB_ENV_TABLES (TABLE_COUNT + 8)
+#define LMDB_ENV_LOCK_NAME "exclusive.lock"
 
 struct lmdb_env_options {
     const char *path; /* the directory */
@@ -44,6 +45,7 @@ int lmdb_env_open(const char *path, uint64_t map_size, unsigned flags, MDB_env *
 void lmdb_env_settle(const char *path);
 /* Creates the "suspect" marker, so that the next opening checks the whole structure without a time limit. */
 void lmdb_env_suspect(const char *path);
+bool lmdb_env_is_suspect(const char *path);
 /* Removes the "suspect" marker. Call it once the heap's counts agree with the rows again. */
 void lmdb_env_trust(const char *path);
 /* Call this before opening. It removes the "rested" marker, and reports whether there was one. */
@@ -52,13 +54,17 @@ int lmdb_env_mark_in_use(const char *path, bool *ret_rested);
 void lmdb_env_mark_clean(const char *path, bool rests);
 /* Counts an opening whose check had a time limit, in the file "openings". */
 void lmdb_env_count_opening(const char *path);
+/* The factor by which recent crashes raise the limits of the page check, or 0 for no limits. */
+uint64_t lmdb_env_crash_factor(const char *path);
+/* Deletes a closed environment, without a sync. Files that were set aside stay, and with them the directory. */
+int lmdb_env_remove(const char *path);
 int lmdb_env_sync_directory(const char *path);
 /*
  * Creates, checks or repairs the environment, so that it can be opened. *ret_suspect is set if corruption was found now
  * or during an earlier use; the tables may then be inconsistent with each other. Returns 0 or an ERR_* code.
  */
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect);
-/* Checks the whole structure and changes nothing. ERR_NOT_FOUND: there is no environment; ERR_CORRUPT. */
+/* Checks the structure and changes nothing. ERR_NOT_FOUND: there is no environment; ERR_CORRUPT. */
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report);
 /* Runs pages_check_slice() on the last commit of an open environment. Any thread may call it. */
 int lmdb_env_check_slice(MDB_env *env, struct pages_position *at);

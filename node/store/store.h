@@ -15,7 +15,7 @@
 #define STORE_DATA_NAME "data.mdb"
 #define STORE_LOST_NAME "lost"       /* marker: rows are missing; store_settle() removes it */
 #define STORE_SUSPECT_NAME "suspect" /* marker created by store_suspect() */
-#define STORE_FILES_MAX 16           /* LMDB files of one store; see store_open_span() */
+#define STORE_FILES_MAX 16           /* LMDB files of a chunk store without an index */
 
 struct store;
 
@@ -33,6 +33,10 @@ struct store_options {
     /* Not for a bulk store: so much disk space is held in advance, and a commit that may not fit waits for more. */
     uint64_t headroom_bytes;
     struct space_wait space_wait;
+    /* Only for store_open_span(): */
+    uint64_t file_bytes;     /* a file takes no more chunks from this size on */
+    uint64_t reserve_bytes;  /* free space that indexing and compaction leave alone */
+    unsigned idle_files_max; /* files that stay open while nobody reads them */
 };
 
 /*
@@ -44,14 +48,30 @@ struct store_options {
  * the directory open).
  */
 int store_open_lmdb(const struct store_options *options, struct store_report *report, struct store **ret_store);
-/* The same for a bulk store whose CHUNKS table may span several files of at most options->file_limit bytes each. A
- * store with one file has the layout of store_open_lmdb(), which refuses a store with more (ERR_VERSION). Only each
- * chunk is atomic, and not a transaction or a reader's snapshot as a whole; store_span.c has the rules. */
+/*
+ * The same for a bulk store whose CHUNKS table may span many files (CHUNK_FILES.md). A store with one file has the
+ * layout of store_open_lmdb(), which refuses a store with more (ERR_VERSION).
+ *
+ * Only each chunk is atomic, and not a transaction or a reader's snapshot as a whole. The results of a read are valid
+ * until the transaction turns to another chunk. Writing or deleting a row may delete the rows that earlier transactions
+ * wrote for its chunk. The writer may wait for a reader, so one thread must not be both.
+ */
 int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store);
-/* Lets the store add files, which older releases cannot read. Any thread may call this and the next function. */
-void store_span_allow_files(struct store *base);
-/* The bytes that the file size limit lets the store hold now; 0 if that limit is above its map size. */
+enum span_layout {
+    SPAN_ONE_FILE,
+    SPAN_FEW_FILES, /* another file at each file size limit: STORE_FORMAT_SPAN */
+    SPAN_INDEXED    /* STORE_FORMAT_INDEXED */
+};
+/* Allows a layout that older releases cannot read. One thread besides the writer may call this and the next function.
+ */
+void store_span_allow(struct store *base, enum span_layout layout);
+/* The bytes that the file size limit lets the store hold now; 0 if it does not limit them. */
 uint64_t store_span_limit_bytes(const struct store *base);
+/*
+ * Takes one step of indexing and compaction, with the rules and results of store_reclaim(). ERR_CORRUPT also if a
+ * reader has found the index corrupt.
+ */
+int store_span_maintain(struct store *base, uint64_t step_bytes);
 /*
  * Like store_open_lmdb(), with a write-ahead log in front, in files of segment_bytes each. A commit then costs one
  * write and one flush, instead of LMDB's two sequential flushes and a write per page.

@@ -69,14 +69,6 @@ struct store {
 int store_open_lmdb_unlocked(const struct store_options *options, struct store_report *report,
                              struct store **ret_store);
 
-/* store_open_lmdb for one file of a store that may span several. */
-int store_open_lmdb_file(const struct store_options *options, struct store_report *report, struct store **ret_store);
-/* The number of files that the first one records: at least 1. Recording it, durably, raises the store's format. No
- * write transaction may be open. */
-unsigned store_lmdb_recorded_files(const struct store *base);
-int store_lmdb_record_files(struct store *base, unsigned count);
-uint64_t store_lmdb_file_bytes(const struct store *base); /* up to its last page, including free pages and holes */
-
 /*
  * Access to the stored bytes of a row, for implementations that are layered on another store. These functions neither
  * validate arguments nor compute or verify checksums.
@@ -95,6 +87,8 @@ int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct
 uint64_t store_row_sum(unsigned table, struct slice key, struct slice value);
 /* Whether `stored` ends with the checksum of the bytes before it. */
 bool store_row_is_intact(unsigned table, struct slice key, struct slice stored);
+/* Compares two keys like memcmp(), in the order of a table. */
+int store_compare_keys(struct slice a, struct slice b);
 /* Writes `a` followed by `b` to `out`. */
 void store_join(uint8_t *out, struct slice a, struct slice b);
 

@@ -16,6 +16,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/store/disk_budget.h"
+#include "node/store/file_system.h"
 #include "node/store/format.h"
 #include "node/store/headroom_internal.h"
 #include "node/store/heads_internal.h"
@@ -30,7 +31,6 @@
 #define RESTED_SLICES 4                     /* of the background check after a clean close */
 #define UNPIN_MIN ((uint64_t)256 << 10)     /* less spare space is not worth a commit */
 #define HEADS_SPACE_MIN ((uint64_t)4 << 20) /* of allowed waste; heads take space, so a full disk adds none (I21) */
-#define LOCK_NAME "exclusive.lock"
 
 /* ---- sizes ---- */
 
@@ -97,7 +97,7 @@ static uint64_t lmdb_store_spare_bytes(const struct store *base) {
  * A reader that was killed, such as mdb_dump, keeps its slot, and with it every page that was freed since. No hole is
  * punched while the free list may still turn out to name pages that are in use.
  */
-static bool lmdb_store_give_back(struct store *base, bool all) {
+bool store_lmdb_return_space(struct store *base, struct holes *holes, bool all) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     uint64_t used, spare = lmdb_store_spare_bytes(base);
     (void)mdb_reader_check(s->env, NULL);
@@ -106,24 +106,44 @@ static bool lmdb_store_give_back(struct store *base, bool all) {
     }
 
     uint64_t bytes = disk_budget_to_return(used, spare, all);
+    holes->kind = s->holes.kind;
     if (all) {
-        s->holes.rests = 0;
-    } else if (s->holes.kind == HOLES_WHOLE_EXTENTS) {
+        holes->rests = 0;
+    } else if (holes->kind == HOLES_WHOLE_EXTENTS) {
         bytes = disk_budget_to_return_cow(used, spare);
     }
 
-    bool corrupt = s->holes.corrupt;
+    bool corrupt = holes->corrupt;
     bool more = false;
     if (bytes > 0) {
-        more = holes_punch(s->env, &s->holes, bytes);
+        more = holes_punch(s->env, holes, bytes);
     }
-    if (s->holes.corrupt && !corrupt) {
+    if (holes->corrupt && !corrupt) {
         lmdb_env_suspect(s->path);
     }
     if (more) {
         return true;
     }
-    return holes_free_extents(s->env, &s->holes);
+    return holes_free_extents(s->env, holes);
+}
+
+static bool lmdb_store_give_back(struct store *base, bool all) {
+    return store_lmdb_return_space(base, &((struct lmdb_store *)base)->holes, all);
+}
+
+/* Commits a transaction, or aborts it if its write has returned the LMDB error `rc`. */
+static int finish_write(struct txn *txn, int rc) {
+    if (rc != 0) {
+        store_abort(txn);
+        return lmdb_env_error(rc);
+    }
+    return store_commit(txn);
+}
+
+int store_lmdb_unpin(struct store *base) {
+    struct txn *txn;
+    TRY(lmdb_store_begin(base, true, &txn));
+    return finish_write(txn, lmdb_txn_unpin(txn));
 }
 
 /* While freed pages cannot be returned, a step would only take more space. */
@@ -150,11 +170,7 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
     } else {
         rc = lmdb_txn_unpin(txn);
     }
-    if (rc != 0) {
-        store_abort(txn);
-        return lmdb_env_error(rc);
-    }
-    TRY(store_commit(txn));
+    TRY(finish_write(txn, rc));
     s->unpinned = !compacts && !adds_heads;
     s->has_all_heads = has_all_heads;
     return 1;
@@ -247,7 +263,7 @@ static const struct store_ops read_only_ops = {
  */
 static int lock_directory(const char *path, int *ret_fd) {
     char name[PATH_SIZE];
-    int length = snprintf(name, sizeof(name), "%s/%s", path, LOCK_NAME);
+    int length = snprintf(name, sizeof(name), "%s/%s", path, LMDB_ENV_LOCK_NAME);
     if (length < 0 || (size_t)length >= sizeof(name)) {
         return ERR_INVALID;
     }
@@ -317,6 +333,9 @@ static int check_format(struct lmdb_store *s, MDB_txn *txn) {
     if (lmdb_is_text(found, FORMAT_VALUE)) {
         return 0;
     }
+    if (s->may_span && lmdb_is_text(found, FORMAT_VALUE_INDEXED)) {
+        return 0;
+    }
     bool known = lmdb_is_text(found, FORMAT_VALUE_FORMS) || (s->may_span && lmdb_is_text(found, FORMAT_VALUE_SPAN));
     if (!known) {
         return ERR_VERSION;
@@ -334,36 +353,26 @@ unsigned store_lmdb_recorded_files(const struct store *base) {
 }
 
 int store_lmdb_record_files(struct store *base, unsigned count) {
-    struct lmdb_store *s = (struct lmdb_store *)base;
-    uint8_t byte = (uint8_t)count;
-    MDB_val files_key = lmdb_text(STORE_FILES_KEY), files = {sizeof(byte), &byte};
-    MDB_txn *txn;
-    CHECK(base->ops == &lmdb_store_ops && s->may_span && count > 1 && count <= STORE_FILES_MAX);
-    int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
-    if (rc != 0) {
-        return lmdb_env_error(rc);
-    }
-    rc = lmdb_raise_format(s, txn, FORMAT_VALUE_SPAN);
-    if (rc == 0) {
-        rc = mdb_put(txn, s->format_table, &files_key, &files, 0);
-    }
-    if (rc != 0) {
-        mdb_txn_abort(txn);
-        return lmdb_env_error(rc);
-    }
-    TRY(lmdb_env_error(mdb_txn_commit(txn)));
-    s->recorded_files = count;
+    struct txn *txn;
+    CHECK(base->ops == &lmdb_store_ops && count > 1 && count <= STORE_FILES_MAX);
+    TRY(lmdb_store_begin(base, true, &txn));
+    TRY(finish_write(txn, lmdb_txn_record_files(txn, (uint8_t)count)));
+    ((struct lmdb_store *)base)->recorded_files = count;
     return 0;
 }
 
-uint64_t store_lmdb_file_bytes(const struct store *base) {
+int store_lmdb_record_indexed(struct store *base) {
+    struct txn *txn;
     CHECK(base->ops == &lmdb_store_ops);
-    return lmdb_file_bytes((const struct lmdb_store *)base);
+    TRY(lmdb_store_begin(base, true, &txn));
+    return finish_write(txn, lmdb_txn_raise_format(txn, FORMAT_VALUE_INDEXED));
 }
 
 static int open_tables_in(struct lmdb_store *s, MDB_txn *txn, bool recount) {
-    TRY(check_format(s, txn));
-    TRY(lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &s->format_table)));
+    if (!s->attached) {
+        TRY(check_format(s, txn));
+    }
+    TRY(lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, MDB_CREATE, &s->format_table)));
     for (size_t i = 0; i < TABLE_COUNT; i++) {
         TRY(lmdb_env_error(mdb_dbi_open(txn, txn_table_name(i), MDB_CREATE, &s->tables[i])));
     }
@@ -525,6 +534,15 @@ static void keep_headroom(struct lmdb_store *s, const struct store_options *opti
     s->space_wait = options->space_wait;
 }
 
+static struct lmdb_env_options env_options(const struct store_options *options) {
+    return (struct lmdb_env_options){.path = options->path,
+                                     .map_size = options->map_size,
+                                     .timeout_ns = options->timeout_ms * UINT64_C(1000000),
+                                     .reads_max = options->reads_max,
+                                     .exact_runs = options->bulk,
+                                     .fill = fill};
+}
+
 static int open_shared(const struct store_options *options, bool may_span, struct store_report *report,
                        struct store **ret_store) {
     struct store_report unseen = {.text = ""};
@@ -534,12 +552,7 @@ static int open_shared(const struct store_options *options, bool may_span, struc
     if (options->read_only) {
         return open_read_only(options, may_span, report, ret_store);
     }
-    const struct lmdb_env_options env = {.path = options->path,
-                                         .map_size = options->map_size,
-                                         .timeout_ns = options->timeout_ms * UINT64_C(1000000),
-                                         .reads_max = options->reads_max,
-                                         .exact_runs = options->bulk,
-                                         .fill = fill};
+    const struct lmdb_env_options env = env_options(options);
     TRY(check_file_limit(options, report));
     /* Only the tree is read through the map, and its pages lie far apart. Scans use leaf_prefetch(). */
     TRY(open_store(&env, MDB_NORDAHEAD, may_span, report, ret_store));
@@ -576,4 +589,61 @@ int store_open_lmdb_unlocked(const struct store_options *options, struct store_r
         *ret_store = NULL;
     }
     return rc;
+}
+
+/* ---- the other files of a span ---- */
+
+int store_lmdb_inspect(const struct store_options *options, struct store_report *report) {
+    const struct lmdb_env_options env = env_options(options);
+    return lmdb_env_inspect(&env, report);
+}
+
+int store_lmdb_prepare(const struct store_options *options, struct store_report *report, bool *ret_suspect) {
+    const struct lmdb_env_options env = env_options(options);
+    TRY(check_file_limit(options, report));
+    TRY(make_directory(options->path));
+    return lmdb_env_prepare(&env, report, ret_suspect);
+}
+
+/* LMDB reports a short write as EIO, and writes its new lock file through a map, where a full disk raises SIGBUS. */
+int store_lmdb_create(const struct store_options *options) {
+    struct store_report report = {.text = ""};
+    bool suspect;
+    TRY(make_directory(options->path));
+    if (!file_system_accepts_writes(options->path)) {
+        return ERR_NO_SPACE;
+    }
+    TRY(store_lmdb_prepare(options, &report, &suspect));
+    return sync_parent(options->path);
+}
+
+static int attach_environment(struct lmdb_store *s, const struct store_options *options) {
+    const unsigned flags = options->read_only ? MDB_RDONLY | MDB_NOLOCK : 0;
+    (void)snprintf(s->path, sizeof(s->path), "%s", options->path);
+    TRY(lmdb_env_open(options->path, options->map_size, MDB_NORDAHEAD | flags, &s->env));
+    if (!options->read_only) {
+        s->holes.kind = holes_kind(s->env);
+    }
+    TRY(lmdb_env_error(mdb_env_set_assert(s->env, on_assertion)));
+    s->map = map_base(s->env);
+    s->evicted_bytes = lmdb_file_bytes(s);
+    return open_tables(s, false);
+}
+
+int store_lmdb_attach(const struct store_options *options, struct store **ret_store) {
+    struct lmdb_store *s = calloc(1, sizeof(*s));
+    if (!s) {
+        return ERR_NOMEM;
+    }
+    s->base.ops = options->read_only ? &read_only_ops : &lmdb_store_ops;
+    s->lock_fd = -1;
+    s->bulk = true;
+    s->attached = true;
+    int rc = attach_environment(s, options);
+    if (rc != 0) {
+        lmdb_store_close(&s->base);
+        return rc == ERR_VERSION ? ERR_CORRUPT : rc; /* the home file has the format of the whole store */
+    }
+    *ret_store = &s->base;
+    return 0;
 }

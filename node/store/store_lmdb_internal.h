@@ -1,4 +1,4 @@
-/* The state that an LMDB store (store_lmdb.c) shares with its transactions (store_lmdb_txn.c). */
+/* The state that an LMDB store (store_lmdb.c) shares with its transactions (store_lmdb_txn.c) and with a span. */
 #ifndef SHOAL_STORE_LMDB_INTERNAL_H
 #define SHOAL_STORE_LMDB_INTERNAL_H
 
@@ -17,6 +17,7 @@
 #define FORMAT_VALUE_HEADS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_HEADS)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
 #define FORMAT_VALUE_FORMS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_FORMS)
+#define FORMAT_VALUE_INDEXED STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_INDEXED)
 
 struct lmdb_store {
     struct store base;
@@ -32,6 +33,7 @@ struct lmdb_store {
     unsigned slices;
     bool bulk;
     bool may_span; /* the caller knows STORE_FORMAT_SPAN */
+    bool attached; /* by store_lmdb_attach(): the home file has its format */
     unsigned recorded_files;
     uint64_t evicted_bytes; /* of a bulk store: up to this offset nothing is left to evict */
     MDB_dbi tables[TABLE_COUNT];
@@ -55,10 +57,35 @@ bool lmdb_is_text(MDB_val value, const char *text);
 /* Implements store_begin(). */
 int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn);
 
+/* ---- the files of a span ---- */
+
+/* store_open_lmdb() for the home file. */
+int store_open_lmdb_file(const struct store_options *options, struct store_report *report, struct store **ret_store);
+/* The number of files that it records: at least 1. */
+unsigned store_lmdb_recorded_files(const struct store *base);
+/* These two raise its format, durably. No write transaction may be open. */
+int store_lmdb_record_files(struct store *base, unsigned count);
+int store_lmdb_record_indexed(struct store *base);
+
+/* The other files are checked at most once and opened often. The lock of the home file covers them. */
+int store_lmdb_create(const struct store_options *options);
+int store_lmdb_prepare(const struct store_options *options, struct store_report *report, bool *ret_suspect);
+int store_lmdb_inspect(const struct store_options *options, struct store_report *report);
+/* Opens an existing file without a check or a sync. With `read_only`, nothing else may write it meanwhile. */
+int store_lmdb_attach(const struct store_options *options, struct store **ret_store);
+
+/* store_return_space(), with a state that outlasts the open file. */
+bool store_lmdb_return_space(struct store *base, struct holes *holes, bool all);
+/* Commits lmdb_txn_unpin(). */
+int store_lmdb_unpin(struct store *base);
+/* The key of the row before the position that a seek finds, after verifying that row. ERR_NOT_FOUND, ERR_DAMAGED. */
+int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key);
+
 /* ---- writes that return LMDB's error codes ---- */
 
-/* Records a FORMAT_VALUE. Never lowers the format: STORE_FORMAT_FORMS includes the others. */
-int lmdb_raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format);
+/* Records a FORMAT_VALUE. Never lowers the format, because each includes those before it. */
+int lmdb_txn_raise_format(struct txn *base, const char *format);
+int lmdb_txn_record_files(struct txn *base, uint8_t count); /* with STORE_FORMAT_SPAN */
 /* Moves about `step_bytes` of live values out of sparse segments. The heap must have garbage. */
 int lmdb_txn_compact(struct txn *base, uint64_t step_bytes);
 /* Takes a step of heads_add_some(). */

@@ -57,15 +57,6 @@ bool lmdb_is_text(MDB_val value, const char *text) {
     return value.mv_size == strlen(text) && memcmp(value.mv_data, text, value.mv_size) == 0;
 }
 
-int lmdb_raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format) {
-    MDB_val key = lmdb_text(STORE_FORMAT_KEY), value = lmdb_text(format), found;
-    TRY(mdb_get(txn, s->format_table, &key, &found));
-    if (lmdb_is_text(found, format) || lmdb_is_text(found, FORMAT_VALUE_FORMS)) {
-        return 0;
-    }
-    return mdb_put(txn, s->format_table, &key, &value, 0);
-}
-
 /* Without this, one large file would push everything else out of the page cache, the names among it. The pages are
  * synced already, and the kernel keeps those of the tree that are mapped. */
 static void evict_appended(struct lmdb_store *s) {
@@ -274,6 +265,26 @@ static int lmdb_txn_seek(struct txn *base, enum txn_table table, struct slice ke
     return read_result(t->store, seek_row(t, table, to_val(key), ret_key, ret_stored));
 }
 
+int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    MDB_val found = to_val(key), row;
+    struct slice stored;
+    MDB_cursor *cursor;
+    TRY(lmdb_env_error(cursor_of(t, table, &cursor)));
+    int rc = mdb_cursor_get(cursor, &found, &row, MDB_SET_RANGE);
+    if (rc != 0 && rc != MDB_NOTFOUND) {
+        return lmdb_env_error(rc);
+    }
+
+    TRY(lmdb_env_error(mdb_cursor_get(cursor, &found, &row, rc == 0 ? MDB_PREV : MDB_LAST)));
+    TRY(lmdb_env_error(follow(t, table, &found, &row, &stored)));
+    *ret_key = to_slice(found);
+    if (ret_key->size > TXN_KEY_MAX || !store_row_is_intact(table, *ret_key, stored)) {
+        return ERR_DAMAGED;
+    }
+    return 0;
+}
+
 /* Cursors of a write transaction must be closed before it ends, those of a read transaction by their owner. */
 static void close_cursors(struct lmdb_txn *t) {
     for (size_t i = 0; i < TABLE_COUNT; i++) {
@@ -298,7 +309,7 @@ static int open_heap_cursors(struct lmdb_txn *t) {
 static int prepare(struct lmdb_txn *t) {
     t->store->unpinned = false;
     if (t->heap.writes_heads) {
-        TRY(lmdb_raise_format(t->store, t->txn, FORMAT_VALUE_HEADS));
+        TRY(lmdb_txn_raise_format(&t->base, FORMAT_VALUE_HEADS));
     }
     TRY(open_heap_cursors(t));
     return heap_prepare(&t->heap, t->cursors, txn_space_left(&t->base));
@@ -395,9 +406,25 @@ static void lmdb_txn_forget(struct txn *base) {
     map_read_end(&lmdb_txn_of(base)->read);
 }
 
-static int lmdb_txn_require_forms(struct txn *base) {
+int lmdb_txn_raise_format(struct txn *base, const char *format) {
     struct lmdb_txn *t = lmdb_txn_of(base);
-    int rc = lmdb_raise_format(t->store, t->txn, FORMAT_VALUE_FORMS);
+    MDB_val key = lmdb_text(STORE_FORMAT_KEY), value = lmdb_text(format), found;
+    TRY(mdb_get(t->txn, t->store->format_table, &key, &found));
+    if (store_compare_keys(to_slice(found), to_slice(value)) >= 0) {
+        return 0;
+    }
+    return mdb_put(t->txn, t->store->format_table, &key, &value, 0);
+}
+
+int lmdb_txn_record_files(struct txn *base, uint8_t count) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    MDB_val key = lmdb_text(STORE_FILES_KEY), value = {sizeof(count), &count};
+    TRY(lmdb_txn_raise_format(base, FORMAT_VALUE_SPAN));
+    return mdb_put(t->txn, t->store->format_table, &key, &value, 0);
+}
+
+static int lmdb_txn_require_forms(struct txn *base) {
+    int rc = lmdb_txn_raise_format(base, FORMAT_VALUE_FORMS);
     if (rc == MDB_NOTFOUND) {
         return ERR_CORRUPT;
     }

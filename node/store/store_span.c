@@ -1,459 +1,83 @@
-/* One store of chunks in several LMDB environments, for a disk that is larger than the largest file.
- *
- * File 0 is the environment in the store's directory, and file N the one in its subdirectory "N". Each is an ordinary
- * store that is checked and repaired by itself. File 0 holds all tables but CHUNKS, and records the number of files.
- * A row of CHUNKS may be in any file, so a read tries them in turn.
- *
- * A transaction puts all its chunks into one file, its target, and deletes rows wherever they are. It commits the
- * target first, so a crash never deletes a copy without its replacement. It can leave both, in different files. Reads
- * then return one of them, and the next deletion or replacement removes both.
- *
- * A reader must not see the target before its commit and another file after its commit: the chunk would be in neither.
- * So it takes its snapshots of all files at once, under a lock that the writer passes after it has committed the
- * target. A reader that comes before that sees no deletion, and one that comes after it sees the new copy. */
-#include <pthread.h>
-#include <stdatomic.h>
-#include <stdio.h>
+/* Opens, checks and closes the store of chunks. span_internal.h has an overview. */
+#include <dirent.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "node/store/bulk_read_internal.h"
-#include "node/store/disk_budget.h"
-#include "node/store/store_impl.h"
+#include "node/store/span_internal.h"
 
-#define PATH_SIZE 4096
-#define MAP_STEP 65536 /* a multiple of every page size */
-#define MAP_LEAST ((uint64_t)1 << 20)
-#define REUSE_SHARE 8 /* a file that refused a write is used again when this share of its rows is deleted */
-
-struct span_file {
-    struct store *store;
-    uint64_t usable_bytes;
-    _Atomic uint64_t refused_at_bytes; /* its used bytes when it refused a write; 0: it has not */
-};
-
-struct span_store {
-    struct store base;
-    char path[PATH_SIZE];
-    struct store_options options;
-    atomic_bool may_grow;
-    atomic_uint count;         /* only the writer raises it, after it has filled in the file */
-    pthread_mutex_t snapshots; /* held while a reader begins */
-    struct span_file files[STORE_FILES_MAX];
-};
-
-struct span_txn {
-    struct txn base;
-    struct span_store *store;
-    unsigned target;
-    unsigned count;                    /* of the files when it began */
-    struct txn *txns[STORE_FILES_MAX]; /* a writer begins each when it is first needed */
-};
-
-/* ---- files ---- */
-
-/* The files share the address space that the caller gave to the store. 0: none is left for this one. */
-static uint64_t map_bytes_of(const struct span_store *s, unsigned index) {
-    uint64_t left = s->options.map_size, limit = s->options.file_limit / MAP_STEP * MAP_STEP;
-    for (unsigned i = 0; i < index; i++) {
-        left -= MIN(left, limit);
-    }
-    return MIN(left, limit);
-}
-
-static int path_of(const struct span_store *s, unsigned index, const char *name, char out[PATH_SIZE]) {
-    int size;
-    if (index == 0) {
-        size = snprintf(out, PATH_SIZE, "%s%s", s->path, name);
-    } else {
-        size = snprintf(out, PATH_SIZE, "%s/%u%s", s->path, index, name);
-    }
-    if (size < 0 || size >= PATH_SIZE) {
-        return ERR_INVALID;
-    }
-    return 0;
-}
-
-static bool file_exists(const struct span_store *s, unsigned index) {
-    char path[PATH_SIZE];
-    return path_of(s, index, "/" STORE_DATA_NAME, path) == 0 && access(path, F_OK) == 0;
-}
-
-/* Opens or creates the file after the last. Its map ends at the limit, so LMDB refuses a write before the kernel does.
- */
-static int open_next(struct span_store *s, struct store_report *report) {
-    unsigned index = atomic_load(&s->count);
-    char path[PATH_SIZE];
-    struct store_options options = s->options;
-    CHECK(index < STORE_FILES_MAX);
-    uint64_t map_bytes = map_bytes_of(s, index);
-    options.path = path;
-    options.map_size = MAX(map_bytes, MAP_LEAST);
-    s->files[index].usable_bytes = disk_budget_file_holds(map_bytes);
-    TRY(path_of(s, index, "", path));
-    return store_open_lmdb_file(&options, report, &s->files[index].store);
-}
-
-/* The new file is durable before file 0 records it, and recorded before it gets a row. */
-static int add_file(struct span_store *s) {
-    unsigned index = atomic_load(&s->count);
-    TRY(open_next(s, NULL));
-    int rc = store_lmdb_record_files(s->files[0].store, index + 1);
-    if (rc != 0) {
-        store_close(s->files[index].store);
-        return rc;
-    }
-    atomic_store(&s->count, index + 1);
-    return 0;
-}
-
-static unsigned files_allowed(const struct span_store *s) {
-    unsigned count = atomic_load(&s->count);
-    while (atomic_load(&s->may_grow) && count < STORE_FILES_MAX && map_bytes_of(s, count) >= MAP_LEAST) {
-        count++;
-    }
-    return count;
-}
-
-/* A file can be full below its usable size, when its free pages are too scattered for large values. */
-static bool has_space(struct span_file *f) {
-    uint64_t used = store_used_bytes(f->store), refused_at = atomic_load(&f->refused_at_bytes);
-    if (used <= refused_at - refused_at / REUSE_SHARE) {
-        refused_at = 0;
-        atomic_store(&f->refused_at_bytes, 0);
-    }
-    return refused_at == 0 && used < f->usable_bytes;
-}
-
-/* If no file has space and none can be added, the last one may still take the write, or refuses it. */
-static unsigned choose_target(struct span_store *s) {
-    unsigned count = atomic_load(&s->count), allowed = files_allowed(s);
-    for (unsigned i = 0; i < count && allowed > 1; i++) {
-        if (has_space(&s->files[i])) {
-            return i;
-        }
-    }
-    if (count >= allowed) {
-        return count - 1;
-    }
-    if (add_file(s) != 0) {
-        return count - 1;
-    }
-    return count;
-}
-
-/* ---- transactions ---- */
-
-static struct span_txn *span_txn_of(struct txn *t) {
-    return (struct span_txn *)t;
-}
-
-static unsigned files_of(const struct span_txn *t, enum txn_table table) {
-    return table == TABLE_CHUNKS ? t->count : 1;
-}
-
-static int begin_in(struct span_txn *t, unsigned index) {
-    if (t->txns[index]) {
-        return 0;
-    }
-    return store_begin(t->store->files[index].store, t->base.write, &t->txns[index]);
-}
-
-/* A full disk must not make the store add files, so only a file that is near its limit counts as full. */
-static int note_result(const struct span_txn *t, unsigned index, int rc) {
-    struct span_file *f = &t->store->files[index];
-    if (rc == ERR_NO_SPACE && store_lmdb_file_bytes(f->store) >= f->usable_bytes) {
-        atomic_store(&f->refused_at_bytes, store_used_bytes(f->store));
-    }
-    return rc;
-}
-
-static int get_in(struct span_txn *t, unsigned index, enum txn_table table, struct slice key,
-                  struct slice *ret_stored) {
-    TRY(begin_in(t, index));
-    return txn_get_stored_into(t->txns[index], table, key, t->base.destination, ret_stored);
-}
-
-static int delete_in(struct span_txn *t, unsigned index, enum txn_table table, struct slice key) {
-    TRY(begin_in(t, index));
-    return txn_del(t->txns[index], table, key);
-}
-
-static int seek_in(struct span_txn *t, unsigned index, enum txn_table table, struct slice key, struct slice *ret_key) {
-    TRY(begin_in(t, index));
-    return txn_seek_stored(t->txns[index], table, key, ret_key, NULL);
-}
-
-static int span_txn_get(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_stored) {
-    struct span_txn *t = span_txn_of(base);
-    for (unsigned i = 0; i < files_of(t, table); i++) {
-        int rc = get_in(t, i, table, key, ret_stored);
-        if (rc != ERR_NOT_FOUND) {
-            return rc;
-        }
-    }
-    return ERR_NOT_FOUND;
-}
-
-/* Deletes the row in all files but `kept`. */
-static int delete_except(struct span_txn *t, enum txn_table table, struct slice key, unsigned kept) {
-    uint8_t copy[TXN_KEY_MAX]; /* the key may point into a page that the first deletion changes */
-    int result = ERR_NOT_FOUND;
-    memcpy(copy, key.bytes, key.size);
-    for (unsigned i = 0; i < files_of(t, table); i++) {
-        if (i == kept) {
-            continue;
-        }
-        int rc = delete_in(t, i, table, (struct slice){copy, key.size});
-        if (rc == 0) {
-            result = 0;
-        } else if (rc != ERR_NOT_FOUND) {
-            return rc;
-        }
-    }
-    return result;
-}
-
-static int span_txn_del(struct txn *base, enum txn_table table, struct slice key) {
-    return delete_except(span_txn_of(base), table, key, STORE_FILES_MAX);
-}
-
-static int span_txn_put(struct txn *base, enum txn_table table, struct slice key, struct slice value,
-                        struct slice sum) {
-    struct span_txn *t = span_txn_of(base);
-    unsigned index = table == TABLE_CHUNKS ? t->target : 0;
-    int rc = delete_except(t, table, key, index);
-    if (rc != 0 && rc != ERR_NOT_FOUND) {
-        return rc;
-    }
-    TRY(begin_in(t, index));
-    return note_result(t, index, txn_put_stored(t->txns[index], table, key, value, sum));
-}
-
-static bool sorts_before(struct slice a, struct slice b) {
-    int order = memcmp(a.bytes, b.bytes, MIN(a.size, b.size));
-    return order != 0 ? order < 0 : a.size < b.size;
-}
-
-static int span_txn_seek(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key,
-                         struct slice *ret_stored) {
-    struct span_txn *t = span_txn_of(base);
-    struct txn *first = NULL;
-    struct slice lowest = {0}, found;
-    for (unsigned i = 0; i < files_of(t, table); i++) {
-        int rc = seek_in(t, i, table, key, &found);
-        if (rc != 0 && rc != ERR_NOT_FOUND) {
-            return rc;
-        }
-        if (rc == 0 && (!first || sorts_before(found, lowest))) {
-            first = t->txns[i];
-            lowest = found;
-        }
-    }
-    *ret_key = lowest;
-    if (!first) {
-        return ERR_NOT_FOUND;
-    }
-    if (!ret_stored) {
-        return 0;
-    }
-    return txn_seek_stored(first, table, key, ret_key, ret_stored);
-}
-
-static void span_txn_abort(struct txn *base) {
-    struct span_txn *t = span_txn_of(base);
-    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
-        if (t->txns[i]) {
-            store_abort(t->txns[i]);
-        }
-    }
-    free(t);
-}
-
-static int commit_in(struct span_txn *t, unsigned index) {
-    struct txn *txn = t->txns[index];
-    t->txns[index] = NULL;
-    if (!txn) {
-        return 0;
-    }
-    return store_commit(txn);
-}
-
-static int commit_target_first(struct span_txn *t) {
-    int rc = note_result(t, t->target, commit_in(t, t->target));
-    CHECK(pthread_mutex_lock(&t->store->snapshots) == 0);
-    CHECK(pthread_mutex_unlock(&t->store->snapshots) == 0);
-    if (rc != 0) {
-        return rc;
-    }
-    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
-        TRY(commit_in(t, i));
-    }
-    return 0;
-}
-
-/* LMDB writes and syncs nothing for a file that was only read. */
-static int span_txn_commit(struct txn *base) {
-    int rc = commit_target_first(span_txn_of(base));
-    span_txn_abort(base);
-    return rc;
-}
-
-static void span_txn_prefetch(struct txn *base, enum txn_table table, struct slice key, size_t count) {
-    struct span_txn *t = span_txn_of(base);
-    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
-        if (t->txns[i]) {
-            txn_prefetch(t->txns[i], table, key, count);
-        }
-    }
-}
-
-static void span_txn_forget(struct txn *base) {
-    struct span_txn *t = span_txn_of(base);
-    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
-        if (t->txns[i]) {
-            txn_forget(t->txns[i]);
-        }
-    }
-}
-
-/* The target's record commits together with the row. That of file 0 is the one that is read before a store is opened.
- */
-static int span_txn_require_forms(struct txn *base) {
-    struct span_txn *t = span_txn_of(base);
-    TRY(begin_in(t, t->target));
-    TRY(note_result(t, t->target, txn_require_forms(t->txns[t->target])));
-    return txn_require_forms(t->txns[0]);
-}
-
-static const struct txn_ops span_txn_ops = {
-    .get = span_txn_get,
-    .put = span_txn_put,
-    .del = span_txn_del,
-    .seek = span_txn_seek,
-    .commit = span_txn_commit,
-    .abort = span_txn_abort,
-    .forget = span_txn_forget,
-    .prefetch = span_txn_prefetch,
-    .require_forms = span_txn_require_forms,
-};
+#define PATH_SUFFIX_MAX 64 /* such as "/4294967294/new/data.mdb" */
+#define MS_PER_S 1000
+#define NS_PER_MS 1000000
 
 /* ---- the store ---- */
 
-static int begin_reading(struct span_txn *t) {
-    int rc = 0;
-    CHECK(pthread_mutex_lock(&t->store->snapshots) == 0);
-    t->count = atomic_load(&t->store->count);
-    for (unsigned i = 0; i < t->count; i++) {
-        rc = begin_in(t, i);
-        if (rc != 0) {
-            break;
-        }
-    }
-    CHECK(pthread_mutex_unlock(&t->store->snapshots) == 0);
-    return rc;
-}
-
-static int begin_writing(struct span_txn *t) {
-    t->target = choose_target(t->store);
-    t->count = atomic_load(&t->store->count);
-    return begin_in(t, 0);
-}
-
-static int span_begin(struct store *base, bool write, struct txn **ret_txn) {
-    struct span_store *s = (struct span_store *)base;
-    struct span_txn *t = calloc(1, sizeof(*t));
-    if (!t) {
-        return ERR_NOMEM;
-    }
-    t->base = (struct txn){.ops = &span_txn_ops, .write = write};
-    t->store = s;
-    int rc;
-    if (write) {
-        rc = begin_writing(t);
-    } else {
-        rc = begin_reading(t);
-    }
-    if (rc != 0) {
-        span_txn_abort(&t->base);
-        return rc;
-    }
-    *ret_txn = &t->base;
-    return 0;
-}
-
-static uint64_t sum_of(const struct store *base, uint64_t (*bytes)(const struct store *s)) {
-    const struct span_store *s = (const struct span_store *)base;
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        sum += bytes(s->files[i].store);
-    }
-    return sum;
-}
-
-static void for_each(struct store *base, void (*act)(struct store *s)) {
-    struct span_store *s = (struct span_store *)base;
-    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        act(s->files[i].store);
-    }
-}
-
 static uint64_t span_used_bytes(const struct store *base) {
-    return sum_of(base, store_used_bytes);
+    const struct span_store *s = (const struct span_store *)base;
+    const struct store *index = atomic_load(&s->index);
+    uint64_t bytes = atomic_load(&s->used_bytes);
+    if (index) {
+        bytes += store_used_bytes(index);
+    }
+    return bytes;
 }
 
 static uint64_t span_spare_bytes(const struct store *base) {
-    return sum_of(base, store_spare_bytes);
-}
-
-static bool span_give_back(struct store *base, bool all) {
-    struct span_store *s = (struct span_store *)base;
-    bool more = false;
-    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        if (store_return_space(s->files[i].store, all)) {
-            more = true;
-        }
-    }
-    return more;
-}
-
-static int span_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
-    struct span_store *s = (struct span_store *)base;
-    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        int rc = store_reclaim(s->files[i].store, allowed_bytes, step_bytes);
-        if (rc != 0) {
-            return rc; /* an error, or one step was taken */
-        }
-    }
-    return 0;
+    return atomic_load(&((const struct span_store *)base)->spare_bytes);
 }
 
 static void span_settle(struct store *base) {
-    for_each(base, store_settle);
+    store_settle(((struct span_store *)base)->home->store);
 }
 
+static void suspect_file(const struct span_store *s, uint32_t number) {
+    char path[PATH_SIZE];
+    span_path(s, number, "", path);
+    lmdb_env_suspect(path);
+}
+
+/* Checking every file could take hours. */
 static void span_suspect(struct store *base) {
-    for_each(base, store_suspect);
+    const struct span_store *s = (const struct span_store *)base;
+    const uint32_t blamed = atomic_load(&s->blamed);
+    if (atomic_load(&s->index_failed)) {
+        suspect_file(s, SPAN_INDEX);
+    }
+    if (blamed != SPAN_INDEX) {
+        suspect_file(s, blamed);
+    }
+    if (s->target) {
+        suspect_file(s, s->target->number);
+    }
 }
 
 static bool span_in_place(const struct store *base) {
     const struct span_store *s = (const struct span_store *)base;
-    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        if (!store_in_place(s->files[i].store)) {
-            return false;
-        }
-    }
-    return true;
+    return !atomic_load(&s->file_lost) && store_in_place(s->home->store) && store_in_place(s->target->store);
 }
 
+/* The home file holds the lock of the directory, so it is closed after the other writable ones. */
 static void span_close(struct store *base) {
-    for_each(base, store_close);
-    CHECK(pthread_mutex_destroy(&((struct span_store *)base)->snapshots) == 0);
-    free(base);
+    struct span_store *s = (struct span_store *)base;
+    struct span_file *f, *next;
+    store_close(atomic_load(&s->index));
+    if (s->target) {
+        span_file_release(s, s->target);
+    }
+    if (s->home) {
+        span_file_release(s, s->home);
+    }
+    HASH_ITER(hh, s->files, f, next) {
+        span_file_forget(s, f);
+    }
+    CHECK(pthread_cond_destroy(&s->changed) == 0);
+    CHECK(pthread_mutex_destroy(&s->mutex) == 0);
+    free(s);
 }
 
 static const struct store_ops span_ops = {
@@ -461,87 +85,263 @@ static const struct store_ops span_ops = {
     .close = span_close,
     .used_bytes = span_used_bytes,
     .spare_bytes = span_spare_bytes,
-    .give_back = span_give_back,
+    .give_back = span_return_space,
     .reclaim = span_reclaim,
     .settle = span_settle,
     .suspect = span_suspect,
     .in_place = span_in_place,
 };
 
-void store_span_allow_files(struct store *base) {
-    CHECK(base->ops == &span_ops);
-    atomic_store(&((struct span_store *)base)->may_grow, true);
-}
+static const struct store_ops read_only_ops = {
+    .begin = span_begin,
+    .close = span_close,
+    .used_bytes = span_used_bytes,
+};
 
-uint64_t store_span_limit_bytes(const struct store *base) {
-    const struct span_store *s = (const struct span_store *)base;
-    uint64_t sum = 0;
-    CHECK(base->ops == &span_ops);
-    for (unsigned i = 0, allowed = files_allowed(s); i < allowed; i++) {
-        uint64_t refused_at = atomic_load(&s->files[i].refused_at_bytes);
-        if (refused_at > 0) {
-            sum += refused_at - refused_at / REUSE_SHARE;
-        } else {
-            sum += disk_budget_file_holds(map_bytes_of(s, i));
-        }
+void store_span_allow(struct store *base, enum span_layout layout) {
+    struct span_store *s = (struct span_store *)base;
+    CHECK(base->ops == &span_ops || base->ops == &read_only_ops);
+    if (layout > atomic_load(&s->allowed)) {
+        atomic_store(&s->allowed, layout);
     }
-    return s->options.file_limit < s->options.map_size ? sum : 0;
 }
 
-/* ---- opening ---- */
+/* ---- finding the files ---- */
 
-static void report_missing(const struct span_store *s, unsigned index, struct store_report *report) {
-    const struct slice none = {0};
+/* A file that cannot be examined counts as present, so that nothing replaces it. */
+static bool file_exists(const struct span_store *s, uint32_t number) {
     char path[PATH_SIZE];
-    if (path_of(s, index, "/" STORE_DATA_NAME, path) == 0) {
-        store_report_set(report, path, 0, "the file is missing, and was replaced by an empty one");
-    }
-    store_report_lost(report, TABLE_CHUNKS, none, none);
+    span_path(s, number, "/" STORE_DATA_NAME, path);
+    return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
-/* The record may be too low: file 0 was emptied, or a crash interrupted add_file(). */
-static int open_others(struct span_store *s, struct store_report *report) {
-    const unsigned recorded = store_lmdb_recorded_files(s->files[0].store);
-    unsigned wanted = recorded;
-    for (unsigned i = recorded; i < STORE_FILES_MAX; i++) {
-        if (file_exists(s, i)) {
-            wanted = i + 1;
-        }
+static int add_if_file(struct span_store *s, const char *name) {
+    struct span_file *f;
+    char *end;
+    const unsigned long long number = strtoull(name, &end, 10);
+    const bool is_number = name[0] >= '1' && name[0] <= '9' && *end == '\0' && number <= SPAN_NUMBER_MAX;
+    if (!is_number || !file_exists(s, (uint32_t)number)) {
+        return 0;
     }
-    for (unsigned i = 1; i < wanted; i++) {
-        if (!file_exists(s, i)) {
-            report_missing(s, i, report);
-        }
-        TRY(open_next(s, report));
-        atomic_store(&s->count, i + 1);
+    if (number >= STORE_FILES_MAX) {
+        s->is_indexed = true;
     }
-    if (wanted > recorded && !s->options.read_only) {
-        return store_lmdb_record_files(s->files[0].store, wanted);
+    return span_file_add(s, (uint32_t)number, &f);
+}
+
+static int add_present_files(struct span_store *s) {
+    int rc = 0;
+    DIR *directory = opendir(s->path);
+    if (!directory) {
+        return lmdb_env_error(errno);
+    }
+    while (rc == 0) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (!entry) {
+            rc = lmdb_env_error(errno);
+            break;
+        }
+        rc = add_if_file(s, entry->d_name);
+    }
+    (void)closedir(directory);
+    return rc;
+}
+
+/* Without an index the numbers have no gaps. The record is too low if the home file was emptied. */
+static int add_counted_files(struct span_store *s) {
+    unsigned count = store_lmdb_recorded_files(s->home->store);
+    struct span_file *f;
+    for (f = s->files; f; f = f->hh.next) {
+        count = MAX(count, f->number + 1);
+    }
+    for (uint32_t number = 1; number < count; number++) {
+        TRY(span_file_add(s, number, &f));
+    }
+    if (count > store_lmdb_recorded_files(s->home->store) && !s->options.read_only) {
+        return store_lmdb_record_files(s->home->store, count);
     }
     return 0;
 }
 
-static int open_files(struct span_store *s, const char *path, struct store_report *report) {
-    if ((size_t)snprintf(s->path, sizeof(s->path), "%s", path) >= sizeof(s->path)) {
-        return ERR_INVALID;
+static int by_number(const struct span_file *a, const struct span_file *b) {
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+static int find_files(struct span_store *s, struct store_report *report) {
+    TRY(add_present_files(s));
+    if (s->is_indexed) {
+        store_span_allow(&s->base, SPAN_INDEXED);
+        TRY(span_index_open(s, report));
+    } else {
+        TRY(add_counted_files(s));
     }
-    TRY(open_next(s, report));
-    atomic_store(&s->count, 1);
-    return open_others(s, report);
+    HASH_SORT(s->files, by_number);
+    return 0;
+}
+
+/* ---- checking them ---- */
+
+static uint64_t now_ms(void) {
+    struct timespec now;
+    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
+    return (uint64_t)now.tv_sec * MS_PER_S + (uint64_t)now.tv_nsec / NS_PER_MS;
+}
+
+static void report_missing(const struct span_store *s, uint32_t number, struct store_report *report) {
+    const struct slice none = {0};
+    char path[PATH_SIZE];
+    span_path(s, number, "/" STORE_DATA_NAME, path);
+    store_report_set(report, path, 0, "the file is missing, and was replaced by an empty one");
+    store_report_lost(report, TABLE_CHUNKS, none, none);
+}
+
+/* A repaired or restored file may have other chunks than the index lists. It stays suspect until that is recorded. */
+static int check_and_repair(struct span_store *s, struct span_file *f, const struct store_options *options,
+                            struct store_report *report) {
+    bool suspect;
+    TRY(store_lmdb_prepare(options, report, &suspect));
+    lmdb_env_settle(options->path); /* missing chunks are detected and fetched without the marker */
+    if (!suspect) {
+        return 0;
+    }
+
+    /* Only a writer can recreate a table whose name was corrupt. */
+    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &f));
+    span_file_release(s, f);
+
+    if (f->indexed) {
+        span_file_set_indexed(s, f, false);
+        int rc = span_index_begin_epoch(s);
+        if (rc != 0) {
+            return span_may_skip(rc) ? 0 : rc;
+        }
+    }
+    lmdb_env_trust(options->path);
+    return 0;
+}
+
+/* After the deadline (0: none), it checks only a file that is missing or suspect. */
+static int check_file(struct span_store *s, struct span_file *f, uint64_t deadline_ms, struct store_report *report) {
+    char path[PATH_SIZE];
+    struct store_options options = span_options(s, f->number, path);
+    const uint64_t began_ms = now_ms();
+    options.timeout_ms = 0;
+
+    if (!file_exists(s, f->number)) {
+        report_missing(s, f->number, report);
+        if (options.read_only) {
+            return 0;
+        }
+        span_file_set_used(s, f, 0);
+    } else if (options.read_only) {
+        return store_lmdb_inspect(&options, report);
+    } else if (deadline_ms > 0 && !lmdb_env_is_suspect(path)) {
+        if (began_ms >= deadline_ms) {
+            return 0;
+        }
+        options.timeout_ms = deadline_ms - began_ms;
+    }
+    return check_and_repair(s, f, &options, report);
+}
+
+/* The files share one time limit, and the newest go first. */
+static int check_files(struct span_store *s, struct store_report *report) {
+    uint64_t deadline_ms = 0;
+    if (s->options.timeout_ms > 0) {
+        deadline_ms = now_ms() + s->options.timeout_ms;
+    }
+    for (struct span_file *f = span_last_file(s); f != s->home; f = f->hh.prev) {
+        TRY(check_file(s, f, deadline_ms, report));
+        if (f->indexed) {
+            continue;
+        }
+        int rc = span_file_remeasure(s, f);
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+    }
+    return 0;
+}
+
+/* ---- opening ---- */
+
+static int open_home(struct span_store *s, struct store_report *report) {
+    char path[PATH_SIZE];
+    struct store_formats formats;
+    struct span_file *f;
+    store_formats_read(s->path, &formats);
+    s->is_indexed = formats.store == STORE_FORMAT_INDEXED || file_exists(s, SPAN_INDEX);
+
+    const struct store_options options = span_options(s, SPAN_HOME, path);
+    s->options.timeout_ms *= lmdb_env_crash_factor(path); /* any file may have caused the crashes */
+    TRY(span_file_add(s, SPAN_HOME, &f));
+    TRY(store_open_lmdb_file(&options, report, &f->store));
+    f->access = SPAN_WRITABLE;
+    f->users = 1;
+    s->home = f;
+    span_file_measure(s, f);
+    return 0;
+}
+
+/* The last target is still recorded as unindexed. The first write replaces it if it is not suitable. */
+static int resume_writing(struct span_store *s) {
+    const struct span_file *f = span_last_file(s);
+    while (f->indexed) {
+        f = f->hh.prev;
+    }
+    if (f != s->home) {
+        char path[PATH_SIZE];
+        span_path(s, f->number, "", path);
+        TRY(lmdb_env_sync_directory(path)); /* its creation may have been interrupted */
+        TRY(lmdb_env_sync_directory(s->path));
+    }
+    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &s->target));
+    if (!s->is_indexed) {
+        return 0;
+    }
+
+    int rc = span_upgrade(s);
+    if (rc == 0) {
+        rc = span_catch_up(s);
+    }
+    return span_may_skip(rc) ? 0 : rc;
+}
+
+static int open_files(struct span_store *s, struct store_report *report) {
+    TRY(open_home(s, report));
+    TRY(find_files(s, report));
+    TRY(check_files(s, report));
+    if (s->options.read_only) {
+        return 0;
+    }
+    return resume_writing(s);
 }
 
 int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store) {
-    CHECK(options->bulk && options->file_limit > 0 && report);
+    const size_t path_size = strlen(options->path) + 1;
+    CHECK(options->bulk && options->file_limit > 0 && options->file_bytes > 0 && report);
+    if (path_size > PATH_SIZE - PATH_SUFFIX_MAX) {
+        return ERR_INVALID;
+    }
     struct span_store *s = calloc(1, sizeof(*s));
     if (!s) {
         return ERR_NOMEM;
     }
-    s->base.ops = &span_ops;
-    CHECK(pthread_mutex_init(&s->snapshots, NULL) == 0);
+
+    s->base.ops = options->read_only ? &read_only_ops : &span_ops;
+    memcpy(s->path, options->path, path_size);
     s->options = *options;
     s->options.path = s->path;
-    int rc = open_files(s, options->path, report);
+    atomic_init(&s->blamed, SPAN_INDEX);
+    CHECK(pthread_mutex_init(&s->mutex, NULL) == 0);
+    CHECK(pthread_cond_init(&s->changed, NULL) == 0);
+    TAILQ_INIT(&s->idle);
+    TAILQ_INIT(&s->unindexed);
+
+    int rc = open_files(s, report);
     if (rc != 0) {
+        store_suspect(&s->base);
         span_close(&s->base);
         return rc;
     }

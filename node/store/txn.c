@@ -70,6 +70,14 @@ bool store_row_is_intact(unsigned table, struct slice key, struct slice stored) 
     return get_u64(value.bytes + value.size) == store_row_sum(table, key, value);
 }
 
+int store_compare_keys(struct slice a, struct slice b) {
+    const int order = memcmp(a.bytes, b.bytes, MIN(a.size, b.size));
+    if (order != 0) {
+        return order;
+    }
+    return (a.size > b.size) - (a.size < b.size);
+}
+
 void store_join(uint8_t *out, struct slice a, struct slice b) {
     if (a.size > 0) {
         memcpy(out, a.bytes, a.size);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "crypto/minmax.h"
 #include "node/uv/address_space_internal.h"
@@ -18,6 +19,10 @@
 #define CHECK_STATE_MS 1000
 #define CHECK_STATE_READS 2048
 #define CHECK_RETRY_MS 20
+#define CHUNK_FILE_BYTES ((uint64_t)4 << 30)
+#define CUT_FILE_SHARE 16            /* of a limited address space, for one chunk file */
+#define IDLE_FILES_MAX 128           /* chunk files that stay open */
+#define IDLE_FILES_SHARE 64          /* of the descriptors; node/daemon/descriptors.c reserves them */
 #define GROWTH_MAX 16                /* the factor by which a file system can grow while its stores are open */
 #define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
 
@@ -113,7 +118,14 @@ void disk_allow_heads(struct disk *d) {
 }
 
 void disk_allow_chunk_files(struct disk *d) {
-    store_span_allow_files(d->stores[DISK_CHUNKS]);
+    store_span_allow(d->stores[DISK_CHUNKS], SPAN_FEW_FILES);
+}
+
+/* If address space is short, the map of the first file has taken all of it. */
+void disk_allow_chunk_index(struct disk *d) {
+    if (!d->maps.cut) {
+        store_span_allow(d->stores[DISK_CHUNKS], SPAN_INDEXED);
+    }
 }
 
 /* On a shared file system the chunks stop first. On a separate one, a store that is full stops their references. */
@@ -375,6 +387,19 @@ struct opening {
     int status;
 };
 
+static void set_chunk_options(const struct disk *d, struct store_options *options) {
+    const long descriptors = sysconf(_SC_OPEN_MAX);
+    options->bulk = true;
+    options->timeout_ms = CHECK_CHUNKS_MS;
+    options->reserve_bytes = disk_budget_reserve(d->capacity);
+    options->file_bytes = CHUNK_FILE_BYTES;
+    options->idle_files_max = (unsigned)MIN(descriptors / IDLE_FILES_SHARE, IDLE_FILES_MAX);
+    if (d->maps.cut) {
+        options->file_bytes = MIN(options->map_size / CUT_FILE_SHARE, CHUNK_FILE_BYTES);
+        options->idle_files_max = 0;
+    }
+}
+
 static void open_store(void *arg) {
     static int (*const openers[DISK_ENVS])(const struct store_options *, struct store_report *, struct store **) = {
         [DISK_LOG] = store_open_log, [DISK_META] = store_open_lmdb, [DISK_CHUNKS] = store_open_span};
@@ -391,8 +416,7 @@ static void open_store(void *arg) {
         options.headroom_bytes = disk_budget_headroom(d->capacity, use_of(o->env));
     }
     if (o->env == DISK_CHUNKS) {
-        options.bulk = true;
-        options.timeout_ms = CHECK_CHUNKS_MS;
+        set_chunk_options(d, &options);
     }
     if (o->env == DISK_META && d->checks_in_background) {
         options.timeout_ms = CHECK_STATE_MS;

@@ -68,7 +68,9 @@ struct writer {
     bool wake_due;               /* loop */
     /* Used only by the writer thread: */
     uint64_t refreshed_ns, gave_back_ns, probed_ns;
-    bool gives_more; /* more spare space is to be returned soon */
+    bool gives_more;      /* more spare space is to be returned soon */
+    bool maintains_more;  /* the last step on the chunk files found work */
+    uint64_t maintain_ns; /* when the next one is due */
     uint64_t committed_ns;
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* the open transaction, or NULL */

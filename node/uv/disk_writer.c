@@ -13,6 +13,7 @@
 #define PAUSE_NS 200000000u      /* between tests of a file system that has no space for a commit */
 #define GIVE_BACK_NS 1000000000u /* between steps that return spare space to the file system */
 #define GIVE_MORE_NS 50000000u   /* the same while more is left to return */
+#define MAINTAIN_REST_FACTOR 3   /* indexing and compaction take at most a quarter of the writer's time */
 /* A writer reports its results to the loop after this many operations, even if more are queued. */
 #define REPORT_OPS 64
 /*
@@ -88,7 +89,7 @@ bool writer_pause(void *writer) {
 static uint64_t writer_timeout_ns(const struct writer *w) {
     uint64_t now_ns = uv_hrtime();
     if (!w->txn) {
-        return w->gives_more ? GIVE_MORE_NS : REFRESH_IDLE_NS;
+        return w->gives_more || w->maintains_more ? GIVE_MORE_NS : REFRESH_IDLE_NS;
     }
     CHECK(w->waiting_count > 0);
     if (w->urgent || now_ns >= w->due_ns) {
@@ -183,6 +184,30 @@ static int writer_give_back(struct writer *w) {
     const bool has_more = store_return_space(store, disk_budget_returns_all(&usage, use));
     w->gives_more = has_more || steps > 0;
     w->gave_back_ns = uv_hrtime();
+    writer_refresh(w);
+    return 0;
+}
+
+/* Takes one step of indexing and compacting the chunk files, if one is due. */
+static int writer_maintain(struct writer *w) {
+    const uint64_t began_ns = uv_hrtime();
+    if (w->txn || w->was_urgent || began_ns < w->maintain_ns) {
+        return 0;
+    }
+    const uint64_t step_bytes = disk_budget_reclaim_step(w->capacity, writer_free_bytes(w));
+    w->maintains_more = false;
+    w->maintain_ns = began_ns + GIVE_BACK_NS;
+    if (step_bytes == 0) {
+        return 0;
+    }
+
+    int rc = store_span_maintain(w->disk->stores[DISK_CHUNKS], step_bytes);
+    if (rc <= 0) {
+        return rc;
+    }
+    const uint64_t ended_ns = uv_hrtime();
+    w->maintains_more = true;
+    w->maintain_ns = ended_ns + MAINTAIN_REST_FACTOR * (ended_ns - began_ns);
     writer_refresh(w);
     return 0;
 }
@@ -329,10 +354,13 @@ static int writer_retry(struct writer *w, struct op_queue *ops, bool refuse) {
     return rc;
 }
 
-/* Returns whether it has paused. */
+/* Returns whether it has paused. Other chunk files may have spare space, which only this thread can return (I21). */
 static bool writer_await_space(struct writer *w) {
     bool paused = false;
     while (!file_system_accepts_writes(w->dir)) {
+        if (!w->txn) {
+            (void)store_return_space(w->disk->stores[w->env], true);
+        }
         if (!writer_pause(w)) {
             break;
         }
@@ -382,6 +410,9 @@ static int writer_loop(struct writer *w) {
         }
         if (uv_hrtime() - w->refreshed_ns >= REFRESH_BUSY_NS) {
             writer_refresh(w);
+        }
+        if (w->env == DISK_CHUNKS) {
+            TRY(writer_maintain(w));
         }
         const uint64_t interval_ns = w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS;
         if (!w->txn && uv_hrtime() - w->gave_back_ns >= interval_ns) {

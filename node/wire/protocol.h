@@ -50,6 +50,7 @@
     X(OFFERS, 10, "skipping chunks that the swarm has")                    \
     X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights") \
     X(FORWARDING, 10, "replicas that forward chunks")                      \
+    X(CHUNK_INDEX, 11, "compacting the files of chunks")                   \
     X(STAGED_GAPS, 11, "staging the differences of a snapshot")            \
     X(WITHDRAWALS, 11, "withdrawing a write from full disks")              \
     X(DISK_LEVELS, 11, "reporting the free space of followers")            \

@@ -357,6 +357,7 @@
     X(journal_sectors, "journal-sectors", "I2, I8, a journal alone, on torn, lost, reordered and corrupt sectors")     \
     X(heap_turnover, "heap-turnover", "the heap alone on real LMDB, with compaction, holes and restarts")              \
     X(heap_heads, "heap-heads", "I8, I21, the heads of values through a migration, crashes and corruption")            \
+    X(chunk_files, "chunk-files", "I2, the chunk files alone, with compaction, failed commits and a lost index")       \
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \

@@ -708,6 +708,10 @@ void disk_allow_chunk_files(struct disk *d) {
     (void)d; /* Simulated files have no size limit. */
 }
 
+void disk_allow_chunk_index(struct disk *d) {
+    (void)d; /* The scenario chunk-files runs that layout. */
+}
+
 static struct disk_usage usage_now(const struct disk *d) {
     const struct sim_host *h = d->host;
     struct disk_usage usage = {

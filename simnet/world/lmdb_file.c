@@ -66,6 +66,11 @@ static const char *scratch_directory(void) {
     return configured ? configured : P_tmpdir;
 }
 
+void lmdb_directory_make(char out[PATH_MAX]) {
+    (void)snprintf(out, PATH_MAX, "%s/shoal-simnet-XXXXXX", scratch_directory());
+    CHECK(mkdtemp(out));
+}
+
 static void unlink_all(DIR *directory) {
     rewinddir(directory);
     for (const struct dirent *entry = readdir(directory); entry; entry = readdir(directory)) {
@@ -76,8 +81,8 @@ static void unlink_all(DIR *directory) {
 struct lmdb_file *lmdb_file_open(const struct lmdb_file *original, bool bulk) {
     char path[PATH_MAX];
     struct lmdb_file *f = calloc(1, sizeof(*f));
-    (void)snprintf(path, sizeof(path), "%s/shoal-simnet-XXXXXX", scratch_directory());
-    CHECK(f && mkdtemp(path));
+    CHECK(f);
+    lmdb_directory_make(path);
     DIR *directory = opendir(path);
     CHECK(directory);
     if (original) {

@@ -2,6 +2,8 @@
 #ifndef SHOAL_SIM_LMDB_FILE_H
 #define SHOAL_SIM_LMDB_FILE_H
 
+#include <limits.h>
+
 #include "node/store/store.h"
 
 struct lmdb_file {
@@ -10,6 +12,8 @@ struct lmdb_file {
     uint64_t used_bytes; /* As of the last sim_space_measure, because LMDB is slow to count them. */
 };
 
+/* Creates an empty temporary directory, which the caller must remove. */
+void lmdb_directory_make(char out[PATH_MAX]);
 /* Opens a copy of `original` as a node would after a crash, or an empty store if that is NULL. */
 struct lmdb_file *lmdb_file_open(const struct lmdb_file *original, bool bulk);
 void lmdb_file_close(struct lmdb_file *f);

@@ -205,7 +205,7 @@ cut_growth() { # ROUND
     draw 2
     [ "$drawn" -eq 0 ] || store=chunks size=200KiB
     draw 12
-    cut_at "$1" "+$store/data.mdb:$((drawn + 1))" $size
+    cut_at "$1" "+/$store/:$((drawn + 1))" $size
     come_back "$1"
 }
 
@@ -239,13 +239,17 @@ cut_snapshot() { # ROUND
 # others write.
 cut_holes() { # ROUND
     pick_victim
+    if [ -e "$work/$victim/chunks/index" ]; then # a nearly empty file would be deleted instead
+        random_file "$work/file" $((32 * 1048576))
+        put "$other" "$work/file" "default/kept.$1" || fail "a file cannot be stored"
+    fi
     random_file "$work/file" $((160 * 1048576))
     put "$other" "$work/file" default/file || fail "a large file cannot be stored"
     await_healthy 1 3
     kill_nodes "$victim"
     "$SHOAL" rm --now -d "$work/$third" default/file || fail "a file cannot be removed"
     begin_writers "$1" "$other" "$third"
-    launch_recorded "$victim" "-chunks/data.mdb:1"
+    launch_recorded "$victim" "-/chunks/:1"
     wait_for 120 "node $victim dies as it gives room back" gone "$(pid_of "$victim")"
     wait "$(pid_of "$victim")" 2>/dev/null
     come_back "$1"
@@ -272,7 +276,7 @@ cut_class_change() { # CLASS
     export CUT_ARMED="$work/armed"
     for node in 1 2 3; do
         draw 60
-        launch_recorded "$node" "chunks/data.mdb:$((drawn + 20))"
+        launch_recorded "$node" "/chunks/:$((drawn + 20))"
     done
     unset CUT_ARMED
     await 1 2 3

@@ -39,21 +39,46 @@ check() { # N I...
 }
 
 files_of() { # N
-    find "$work/$1/chunks" -name data.mdb | wc -l
+    find "$work/$1/chunks" -name data.mdb ! -path '*/index/*' | wc -l
 }
 
-# --- the fixture of store format 4 ----------------------------------------------------------------------------------
+last_file() { # N
+    { echo 0 && find "$work/$1/chunks" -name data.mdb -printf '%P\n' | grep -o '^[0-9]*'; } | sort -n | tail -n 1
+}
 
-mkdir "$work/3"
-tar -xJf "$e2e/../compat/store4/chunk_files.tar.xz" -C "$work/3"
-SHOAL=$program start 3
-for i in 1 2 3 4 5 6 7; do
-    yes "file $i" | head -c 3000000 >"$work/file"
-    must_be_same 3 "f/$i" "$work/file"
+# --- the fixtures ---------------------------------------------------------------------------------------------------
+
+check_fixture() { # N
+    for i in 1 2 3 4 5 6 7; do
+        yes "file $i" | head -c 3000000 >"$work/file"
+        must_be_same "$1" "f/$i" "$work/file"
+    done
+}
+
+for format in 4 6; do
+    mkdir "$work/$format"
+    tar -xJf "$e2e/../compat/store$format/chunk_files.tar.xz" -C "$work/$format"
+    SHOAL=$program start $format
+    check_fixture $format
+    [ "$(files_of $format)" -eq 3 ] || fail "the fixture has $(files_of $format) files"
+    wait_for 60 "the store has an index" test -e "$work/$format/chunks/index/data.mdb"
+    ! grep 'is corrupt' "$work/$format.log" || fail "the fixture is taken for corrupt"
+    stop_node $format
+    ok "a stored directory of format $format opens whole, also without a limit"
 done
-[ "$(files_of 3)" -eq 3 ] || fail "the fixture has $(files_of 3) files"
-stop_node 3
-ok "a stored directory with three chunk files opens whole, also without a limit"
+
+shoal 5 rescue --from "$work/6" --yes >"$work/stdout" 2>&1 || fail "the rescue fails: $(cat "$work/stdout")"
+SHOAL=$program start 5
+check_fixture 5
+stop_node 5
+ok "a rescue reads through the index"
+
+rm -r "$work/6/chunks/index"
+start 6
+check_fixture 6
+grep -q 'the index is missing' "$work/6.log" || fail "a missing index is not reported"
+stop_node 6
+ok "a missing index loses nothing"
 
 # --- a swarm at protocol 7 ------------------------------------------------------------------------------------------
 
@@ -67,7 +92,7 @@ while store 1 "$count"; do
     [ "$count" -lt 20 ] || fail "the limit never applies"
 done
 grep -q 'disk full' "$work/stderr" && [ "$count" -gt 0 ] || fail "after $count files: $(cat "$work/stderr")"
-[ "$(files_of 1)" -eq 1 ] && ! grep -q 'shoal store 4' "$work/1/chunks/data.mdb" || fail "the layout changed too early"
+[ "$(files_of 1)" -eq 1 ] && ! grep -q 'shoal store [46]' "$work/1/chunks/data.mdb" || fail "the layout changed too early"
 kill_nodes 1
 start 1
 check 1 0
@@ -78,7 +103,7 @@ for i in $(seq "$count" 11); do
     wait_for 60 "file $i is stored" store 1 "$i"
 done
 [ "$(files_of 1)" -ge 3 ] || fail "36 MB are in $(files_of 1) files"
-grep -q 'shoal store 4' "$work/1/chunks/data.mdb" || fail "the format is not raised"
+grep -q 'shoal store 6' "$work/1/chunks/data.mdb" || fail "the format is not raised"
 kill_nodes 1
 start 1
 # shellcheck disable=SC2046 # a list
@@ -105,17 +130,27 @@ launch_recorded() { # WHERE
     unset LD_PRELOAD CUT_ROOT CUT_LOG CUT_KILL
 }
 
-# The node dies at a change of a file that is being added, or of an older one in which it deletes. It is the only
+cut_and_restart() {
+    wait "$(pid_of 2)" 2>/dev/null
+    "$TOOLS/cut_crash" "$work/2.cut" "$work/2" "$seed" >"$work/cut.out" || fail "seed $seed: the cut failed"
+    start 2
+    # shellcheck disable=SC2086 # a list
+    check 2 $acknowledged
+    ! grep 'is corrupt' "$work/2.log" || fail "seed $seed: a cut at $where left corruption"
+}
+
+# The node dies at a change of a new file, of an older one in which it deletes, or of the index. It is the only
 # replica, so nothing can repair a loss.
 "$SHOAL" init -d "$work/2" --arcs 4 --replicas 1 >/dev/null || fail "init fails"
 next=0 acknowledged='' cuts=0
 while [ "$cuts" -lt "${POWER_CUTS:-6}" ]; do
     seed=$((seed + 1))
-    files=$(files_of 2)
-    case $((cuts % 3)) in
+    files=$(($(last_file 2) + 1))
+    case $((cuts % 4)) in
     0) where="chunks/$files/:$((seed * 7 % 12 + 1))" ;;
     1) where="chunks/$files/data.mdb:$((seed * 7 % 15 + 1))" ;; # five puts fill a file, with one commit or more each
     2) where="chunks/data.mdb:$((seed * 7 % 10 + 5))" ;;
+    3) where="chunks/index/data.mdb:$((seed * 7 % 10 + 1))" ;;
     esac
     launch_recorded "$where"
     until_true 60 ready_or_gone 2
@@ -123,7 +158,7 @@ while [ "$cuts" -lt "${POWER_CUTS:-6}" ]; do
         [ "$next" -lt 60 ] || fail "the node does not die at $where"
         ! store 2 "$next" || acknowledged="$acknowledged $next"
         next=$((next + 1))
-        if [ $((cuts % 3)) -eq 2 ]; then
+        if [ $((cuts % 4)) -eq 2 ]; then
             # shellcheck disable=SC2086 # a list
             set -- $acknowledged
             shoal 2 rm --now "f/$1" >/dev/null 2>&1
@@ -131,13 +166,54 @@ while [ "$cuts" -lt "${POWER_CUTS:-6}" ]; do
             acknowledged=$*
         fi
     done
-    wait "$(pid_of 2)" 2>/dev/null
-    "$TOOLS/cut_crash" "$work/2.cut" "$work/2" "$seed" >"$work/cut.out" || fail "seed $seed: the cut failed"
-    start 2
-    # shellcheck disable=SC2086 # a list
-    check 2 $acknowledged
-    ! grep 'is corrupt' "$work/2.log" || fail "seed $seed: a cut at $where left corruption"
+    cut_and_restart
     stop_node 2
     cuts=$((cuts + 1))
     ok "cut at $where: $(files_of 2) files hold all $(echo "$acknowledged" | wc -w) acknowledged puts"
+done
+
+# Stores objects of one chunk until a new file has begun. The last one, $kept, is in that file.
+fill_file() {
+    source=$(last_file 2) fillers=
+    while [ "$(last_file 2)" -eq "$source" ]; do
+        fillers="$fillers $kept"
+        next=$((next + 1))
+        kept=small/$next
+        head -c 400000 /dev/urandom >"$work/$kept"
+        put 2 "$work/$kept" "$kept" || fail "$kept cannot be stored"
+    done
+}
+
+remove_each() { # NAME...
+    local name
+    for name; do
+        shoal 2 rm --now "$name" >/dev/null 2>&1
+    done
+}
+
+# No put runs during these cuts, so only the compaction writes to the newest file.
+mkdir "$work/small"
+kept='' moved=''
+start 2
+fill_file
+for moment in copy deletion; do
+    seed=$((seed + 1))
+    fill_file
+    # shellcheck disable=SC2086 # a list
+    set -- $fillers $moved
+    moved=$1
+    shift
+    stop_node 2
+    where="chunks/$(last_file 2)/data.mdb:$((seed % 3 + 1))"
+    [ $moment = copy ] || where="chunks/$source/lock.mdb:1"
+    launch_recorded "$where"
+    until_true 60 ready_or_gone 2
+    remove_each "$@"
+    wait_for 120 "the node dies at $where" gone "$(pid_of 2)"
+    cut_and_restart
+    remove_each "$@"
+    wait_for 120 "the sparse file is deleted" test ! -e "$work/2/chunks/$source"
+    must_be_same 2 "$moved" "$work/$moved"
+    must_be_same 2 "$kept" "$work/$kept"
+    ok "cut at the $moment of a sparse file: its compaction continues, and loses nothing"
 done

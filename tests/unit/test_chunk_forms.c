@@ -37,8 +37,11 @@ static const struct digest chunk = {{7}};
 
 static void open_store(struct forms *f) {
     f->report = (struct store_report){0};
-    const struct store_options options = {
-        .path = f->directory, .map_size = 8 * FILE_LIMIT, .bulk = true, .file_limit = FILE_LIMIT};
+    const struct store_options options = {.path = f->directory,
+                                          .map_size = 8 * FILE_LIMIT,
+                                          .bulk = true,
+                                          .file_limit = FILE_LIMIT,
+                                          .file_bytes = FILE_LIMIT};
     assert_int_equal(store_open_span(&options, &f->report, &f->store), 0);
     f->txn = begin(f->store, true);
 }
@@ -196,7 +199,7 @@ static void test_the_format_rises_with_the_first_new_form(void **state) {
 }
 
 static void fill_first_file(struct forms *f) {
-    store_span_allow_files(f->store);
+    store_span_allow(f->store, SPAN_FEW_FILES);
     for (struct digest d = {{100}}; d.bytes[0] < 105; d.bytes[0]++) {
         assert_int_equal(chunk_put(f->txn, &d, f->noise, sizeof(f->noise)), 0);
         commit(f);
@@ -248,9 +251,6 @@ static void test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file(void **sta
     replace(f, CHUNK_SHARD);
     assert_int_equal(store_commit(f->txn), 0);
     f->txn = reader;
-    expect_held(f, CHUNK_WHOLE);
-    store_abort(reader);
-    f->txn = begin(f->store, false);
     expect_held(f, CHUNK_SHARD);
 }
 
@@ -271,7 +271,7 @@ static void test_a_crash_between_two_files_leaves_a_copy(void **state) {
     fill_first_file(f);
     for (int syncs = 0; syncs < 2; syncs++) {
         store_abort(f->txn);
-        store_span_allow_files(f->store);
+        store_span_allow(f->store, SPAN_FEW_FILES);
         f->txn = begin(f->store, true);
         replace(f, CHUNK_SHARD);
         syncs_left = syncs;

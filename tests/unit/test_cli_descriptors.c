@@ -58,7 +58,7 @@ static void plenty_is_what_a_node_wants(void **state) {
     assert_int_equal(descriptors_share(1024, 3, &d), 0);
     assert_true(descriptors_scarce(&d));
     descriptors_text(&d, text);
-    assert_non_null(strstr(text, "1024 open files allows 976 connections, at most 482 from local clients"));
+    assert_non_null(strstr(text, "1024 open files allows 858 connections, at most 423 from local clients"));
     assert_int_equal(descriptors_share(UINT64_MAX, 3, &d), 0); /* RLIM_INFINITY */
     assert_int_equal(d.conns, NET_CONNS_MAX);
 }

@@ -1,0 +1,195 @@
+/* Chooses the file that takes new chunks. */
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/store/disk_budget.h"
+#include "node/store/span_internal.h"
+
+/* LMDB may merge, search and rewrite the whole free list in each commit. For this many bytes it has 32 KiB. */
+#define FREE_BYTES_MAX ((uint64_t)16 << 20)
+#define REUSE_SHARE 8     /* a file that refused a write is used again when this share of its rows is deleted */
+#define OVERHEAD_SHARE 64 /* the free list, which counts as spare, takes less of a file than this */
+
+uint64_t span_free_bytes(const struct span_store *s) {
+    const uint64_t free_bytes = file_system_space(s->path).free_bytes;
+    return free_bytes - MIN(s->options.reserve_bytes, free_bytes);
+}
+
+bool span_may_skip(int rc) {
+    return rc == ERR_NO_SPACE || rc == ERR_NOMEM || rc == ERR_NO_FILES || rc == ERR_NOT_FOUND;
+}
+
+int span_upgrade(struct span_store *s) {
+    CHECK(atomic_load(&s->allowed) == SPAN_INDEXED);
+    TRY(span_blame(s, SPAN_HOME, store_lmdb_record_indexed(s->home->store)));
+    s->is_indexed = true;
+    if (atomic_load(&s->index)) {
+        return 0;
+    }
+    return span_index_begin_epoch(s);
+}
+
+/* ---- the file size limit ---- */
+
+static uint64_t usable_bytes(const struct span_store *s) {
+    return disk_budget_file_holds(s->options.file_limit);
+}
+
+/* The bytes below which a file takes new chunks. It refuses early if its free pages are too scattered. */
+static uint64_t capacity_of(const struct span_store *s, const struct span_file *f) {
+    if (f->refused_at_bytes == 0) {
+        return usable_bytes(s);
+    }
+    return MIN(f->refused_at_bytes - f->refused_at_bytes / REUSE_SHARE, usable_bytes(s));
+}
+
+static void set_refused_at(struct span_store *s, struct span_file *f, uint64_t used_bytes) {
+    const uint64_t before = capacity_of(s, f);
+    f->refused_at_bytes = used_bytes;
+    atomic_fetch_add(&s->unusable_bytes, before - capacity_of(s, f));
+}
+
+static bool has_space(const struct span_store *s, const struct span_file *f) {
+    return f->used_bytes < capacity_of(s, f);
+}
+
+/* The size from which a file should not grow. */
+static uint64_t full_bytes(const struct span_store *s) {
+    if (atomic_load(&s->allowed) == SPAN_INDEXED) {
+        return MIN(s->options.file_bytes, usable_bytes(s));
+    }
+    return usable_bytes(s);
+}
+
+/* A full disk must not make the store add files, so only a file that is near its limit counts as full. */
+int span_target_result(struct span_store *s, int rc) {
+    if (rc == ERR_NO_SPACE && s->target->file_bytes >= full_bytes(s)) {
+        set_refused_at(s, s->target, s->target->used_bytes);
+    }
+    return rc;
+}
+
+static unsigned files_allowed(const struct span_store *s) {
+    if (atomic_load(&s->allowed) == SPAN_ONE_FILE) {
+        return atomic_load(&s->count);
+    }
+    return STORE_FILES_MAX;
+}
+
+uint64_t store_span_limit_bytes(const struct store *base) {
+    const struct span_store *s = (const struct span_store *)base;
+    if (atomic_load(&s->allowed) == SPAN_INDEXED || s->options.file_limit >= s->options.map_size) {
+        return 0;
+    }
+    return files_allowed(s) * usable_bytes(s) - atomic_load(&s->unusable_bytes);
+}
+
+/* ---- changing the target ---- */
+
+/* Before a file gets a chunk, it is recorded durably as one that every lookup must try. */
+static int record_target(struct span_store *s, struct span_file *f) {
+    span_file_set_indexed(s, f, false);
+    if (s->is_indexed) {
+        return span_index_begin_epoch(s);
+    }
+    if (f->number < store_lmdb_recorded_files(s->home->store)) {
+        return 0;
+    }
+    return span_blame(s, SPAN_HOME, store_lmdb_record_files(s->home->store, f->number + 1));
+}
+
+static int set_target(struct span_store *s, struct span_file *f) {
+    set_refused_at(s, f, 0);
+    if (f == s->target) {
+        return 0;
+    }
+    TRY(record_target(s, f));
+    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &f));
+    span_file_release(s, s->target);
+    span_file_measure(s, f);
+    f->drain = SPAN_DRAIN_NONE;
+    s->target = f;
+    return 0;
+}
+
+static int add_target(struct span_store *s) {
+    const uint32_t number = span_last_file(s)->number + 1;
+    char path[PATH_SIZE];
+    struct span_file *f;
+    if (number > SPAN_NUMBER_MAX) {
+        return ERR_NO_SPACE;
+    }
+    const struct store_options options = span_options(s, number, path);
+    TRY(store_lmdb_create(&options));
+    TRY(span_file_add(s, number, &f));
+    return set_target(s, f);
+}
+
+/* Without an index, only the file size limit justifies another file. */
+static int choose_first_with_space(struct span_store *s) {
+    for (struct span_file *f = s->files; f; f = f->hh.next) {
+        if (has_space(s, f)) {
+            return set_target(s, f);
+        }
+    }
+    if (atomic_load(&s->count) >= files_allowed(s)) {
+        return 0;
+    }
+    return add_target(s);
+}
+
+static bool is_fresh(const struct span_store *s, const struct span_file *f) {
+    return f->file_bytes < full_bytes(s) && f->file_bytes <= f->used_bytes + FREE_BYTES_MAX;
+}
+
+static int choose_fresh(struct span_store *s) {
+    if (is_fresh(s, s->target)) {
+        return 0;
+    }
+    TRY(span_upgrade(s));
+    struct span_file *last = span_last_file(s);
+    if (is_fresh(s, last)) {
+        return set_target(s, last); /* an earlier attempt has created it */
+    }
+    return add_target(s);
+}
+
+/*
+ * On a full disk, space counts for more than speed (I21). The target keeps reusing its free pages, and gives way to a
+ * file with far more of them, if the file system did not take those back.
+ */
+static int choose_for_reuse(struct span_store *s) {
+    struct span_file *best = NULL;
+    uint64_t best_bytes = 0;
+    if (has_space(s, s->target)) {
+        best = s->target;
+        best_bytes = 2 * best->spare_bytes;
+    }
+    for (struct span_file *f = s->files; f; f = f->hh.next) {
+        const bool is_reusable = f->kept_bytes > SPAN_SPARE_MIN + f->file_bytes / OVERHEAD_SHARE && has_space(s, f);
+        if (is_reusable && f->kept_bytes > best_bytes) {
+            best = f;
+            best_bytes = f->kept_bytes;
+        }
+    }
+    if (!best) {
+        return choose_fresh(s);
+    }
+    return set_target(s, best);
+}
+
+/* If no better file can be had, the present target may still take the write, or refuses it. */
+int span_choose_target(struct span_store *s) {
+    int rc;
+    if (atomic_load(&s->allowed) != SPAN_INDEXED) {
+        rc = choose_first_with_space(s);
+    } else if (span_free_bytes(s) == 0) {
+        rc = choose_for_reuse(s);
+    } else {
+        rc = choose_fresh(s);
+    }
+    if (span_may_skip(rc)) {
+        return 0;
+    }
+    return rc;
+}
