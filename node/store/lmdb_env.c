@@ -413,6 +413,7 @@ struct copy {
     MDB_dbi dbi;
     int fd; /* the source file, for reading large values */
     uint64_t bytes;
+    int status; /* of the last row */
 };
 
 static int copy_commit(struct copy *c) {
@@ -432,17 +433,17 @@ static int copy_commit(struct copy *c) {
 }
 
 static int copy_table(struct copy *c, struct slice name) {
-    if (name.size >= sizeof(c->table)) {
-        return ERR_CORRUPT;
-    }
+    CHECK(name.size < sizeof(c->table));
     memcpy(c->table, name.bytes, name.size);
     c->table[name.size] = '\0';
     return lmdb_env_error(mdb_dbi_open(c->txn, c->table, MDB_CREATE, &c->dbi));
 }
 
 /* Copies one row. An unreadable large value is replaced by zeros, so that the row reads as corrupt. */
-static int copy_row(void *ctx, const struct pages_row *row) {
-    struct copy *c = ctx;
+static int copy_row(struct copy *c, const struct pages_row *row) {
+    if (row->table.size >= sizeof(c->table)) {
+        return 0; /* no table of a store has such a name */
+    }
     if (!c->txn) {
         TRY(lmdb_env_error(mdb_txn_begin(c->to, NULL, 0, &c->txn)));
     }
@@ -467,15 +468,22 @@ static int copy_row(void *ctx, const struct pages_row *row) {
     return 0;
 }
 
+static int copy_visited_row(void *ctx, const struct pages_row *row) {
+    struct copy *c = ctx;
+    c->status = copy_row(c, row);
+    return c->status;
+}
+
 static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
     struct copy c = {.to = to, .fd = open(file, O_RDONLY | O_CLOEXEC)};
-    const struct pages_visit visit = {.ctx = &c, .row = copy_row};
+    const struct pages_visit visit = {.ctx = &c, .row = copy_visited_row};
     const struct pages_options options = {.visit = &visit, .exact_runs = exact_runs};
     if (c.fd < 0) {
         return lmdb_env_error(errno);
     }
     int rc = pages_check(file, &options, NULL);
-    if (rc == 0 || rc == ERR_CORRUPT) { /* corruption is expected: that is why the file is being copied */
+    /* The source is expected to be corrupt. The same error from the copy means that it lacks all later rows. */
+    if (c.status == 0 && (rc == 0 || rc == ERR_CORRUPT)) {
         rc = copy_commit(&c);
     } else if (c.txn) {
         mdb_txn_abort(c.txn);

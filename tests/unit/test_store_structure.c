@@ -22,7 +22,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/store.h"
-#include "node/store/pages_internal.h"
+#include "node/store/lmdb_env_internal.h"
 #include "tests/unit/child_process.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
@@ -733,8 +733,32 @@ static void a_deleted_file_is_missed(void **state) {
     assert_false(store_in_place(w->store));
 }
 
+static void a_corrupt_table_name_does_not_end_the_copy(void **state) {
+    struct world *w = *state;
+    MDB_val row = {1, w->value};
+    MDB_env *env;
+    MDB_txn *txn;
+    MDB_dbi table;
+    assert_int_equal(lmdb_env_open(w->directory, MAP_SIZE, 0, &env), 0);
+    for (int commits = 0; commits < 2; commits++) {
+        assert_int_equal(mdb_txn_begin(env, NULL, 0, &txn), 0);
+        assert_int_equal(mdb_dbi_open(txn, "a name that is longer than that of any table", MDB_CREATE, &table), 0);
+        assert_int_equal(mdb_put(txn, table, &row, &row, 0), 0);
+        assert_int_equal(mdb_txn_commit(txn), 0);
+    }
+    mdb_env_close(env);
+    read_file(w);
+    w->whole[KIND_AT] ^= 1;
+    write_file(w, w->whole, w->size);
+
+    assert_int_equal(open_store(w), 0);
+    assert_true(w->report.copied);
+    assert_int_equal(check_rows(w), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_corrupt_table_name_does_not_end_the_copy, setup, teardown),
         cmocka_unit_test_setup_teardown(an_intact_one_is_called_so, setup, teardown),
         cmocka_unit_test_setup_teardown(any_operation_sequence_leaves_it_intact, setup, teardown),
         cmocka_unit_test_setup_teardown(a_file_may_be_far_shorter_than_its_pages, setup, teardown),
