@@ -13,43 +13,52 @@
 #include "node/store/disk_budget.h"
 
 void node_tuning_default(struct node_tuning *out) {
-    *out = (struct node_tuning){.groups = {.timing = {.heartbeat_ms = 150,
-                                                      .election_min_ms = 500,
-                                                      .election_max_ms = 1000,
-                                                      .vote_embargo_ms = 150},
-                                           .compact_entries = 256,
-                                           .compact_bytes = 64 * 1024,
-                                           .log_bytes_max = 4 * 1024 * 1024,
-                                           .logs_bytes_max = 64 * 1024 * 1024,
-                                           .moves_max = 256,
-                                           .snapshots_max = 6,
-                                           .piece_bytes = MACHINE_PIECE_MAX,
-                                           .apply_max = 512,
-                                           .compare_ms = 24 * 3600 * 1000},
-                                .chunks = {.sweep_every_ms = 600 * 1000,
-                                           .grace_ms = 2000,
-                                           .repair_items = 16384,
-                                           .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
-                                           .page_rows = CHUNKS_PAGE_MAX,
-                                           .hash_lanes = 4,
-                                           .code_min_bytes = 128 * 1024},
-                                .files = {.settle_ms = 3600 * 1000,
-                                          .settle_every_ms = 60 * 1000,
-                                          .old_versions_every_ms = 60 * 1000,
-                                          .convert_every_ms = 60 * 1000,
-                                          .put_window = 16,
-                                          .list_chunks = COMMAND_CHUNKS_MAX,
-                                          .gets_chunks = 24,
-                                          .ref_dels = 64},
-                                .spaces = {.page_rows = 500},
-                                .members = {.out_after_ms = 10 * 60 * 1000,
-                                            .join_after_ms = 3600 * 1000,
-                                            .look_every_ms = 1000,
-                                            .protocol_newest = PROTOCOL_NEWEST,
-                                            .finalize_after_ms = 10 * 1000},
-                                .service = {.intake_bytes = 16 * 1024 * 1024},
-                                .detour_ms = PEERS_DETOUR_MS,
-                                .unused_ms = PEERS_UNUSED_MS};
+    *out = (struct node_tuning){
+        .groups =
+            {.timing = {.heartbeat_ms = 150, .election_min_ms = 500, .election_max_ms = 1000, .vote_embargo_ms = 150},
+             .compact_entries = 256,
+             .compact_bytes = 64 * 1024,
+             .log_bytes_max = 4 * 1024 * 1024,
+             .logs_bytes_max = 64 * 1024 * 1024,
+             .moves_max = 256,
+             .snapshots_max = 6,
+             .piece_bytes = MACHINE_PIECE_MAX,
+             .apply_max = 512,
+             .compare_ms = 24 * 3600 * 1000},
+        .chunks = {.sweep_every_ms = 600 * 1000,
+                   .grace_ms = 2000,
+                   .repair_items = 16384,
+                   .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
+                   .page_rows = CHUNKS_PAGE_MAX,
+                   .hash_lanes = 4,
+                   .code_min_bytes = 128 * 1024},
+        .files = {.settle_ms = 3600 * 1000,
+                  .settle_every_ms = 60 * 1000,
+                  .old_versions_every_ms = 60 * 1000,
+                  .convert_every_ms = 60 * 1000,
+                  .put_window = 16,
+                  .list_chunks = COMMAND_CHUNKS_MAX,
+                  .gets_chunks = 24,
+                  .ref_dels = 64},
+        .spaces = {.page_rows = 500},
+        .members = {.out_after_ms = 10 * 60 * 1000,
+                    .join_after_ms = 3600 * 1000,
+                    .look_every_ms = 1000,
+                    .protocol_newest = PROTOCOL_NEWEST,
+                    .finalize_after_ms = 10 * 1000},
+        .service = {.intake_bytes = 16 * 1024 * 1024, .share_after_bytes = 32 * 1024 * 1024, .shared_slots = 32},
+        .detour_ms = PEERS_DETOUR_MS,
+        .unused_ms = PEERS_UNUSED_MS};
+}
+
+void node_tuning_buffer(struct node_tuning *tuning, uint32_t chunks) {
+    tuning->service.shared_slots = MAX(tuning->service.shared_slots, 2 * chunks);
+
+    /* The other buffers may all wait for one link, which refuses requests beyond its limit. */
+    chunks = MIN(chunks, PEERS_BULK_UNSENT_MAX / CHUNK_PLAIN_MAX);
+    tuning->files.put_window = MAX(tuning->files.put_window, chunks);
+    tuning->files.gets_chunks = MAX(tuning->files.gets_chunks, chunks);
+    tuning->service.intake_bytes = MAX(tuning->service.intake_bytes, chunks * CHUNK_PLAIN_MAX);
 }
 
 #define LEASE_PERCENT 80 /* of vote_embargo_ms, the time for which a follower refuses to vote */

@@ -79,6 +79,7 @@ struct channel { /* embedded in its carrier */
     bool crowded;                    /* it has one of the operator's connection slots */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
+    bool trusts_checksums;           /* its client needs no digests for this node's whole copies */
     bool has_no_key;                 /* its client has stated that it has none for the request's files */
     bool plain_only;                 /* the request must fail in an encrypted bucket */
     bool as_stored;                  /* its client passes sealed files on unchanged */
@@ -101,7 +102,9 @@ void channel_drained(struct channel *channel);
 void channel_close(struct channel *channel);
 
 struct service_tuning {
-    uint32_t intake_bytes; /* received from all clients and not yet stored; beyond this, clients take turns */
+    uint32_t intake_bytes;      /* received from all clients and not yet stored; beyond this, clients take turns */
+    uint32_t share_after_bytes; /* of whole chunks on a local connection, until it is offered shared memory */
+    uint32_t shared_slots;      /* that have pages, on all connections; beyond this, chunks go through the socket */
 };
 
 /* The modules of the node that operations use. */

@@ -221,13 +221,12 @@ void lmdb_env_count_opening(const char *path) {
 }
 
 /*
- * Returns the factor for the limits of the page check, or 0 for no limits. A corrupt page that the check did not reach
- * may crash or hang LMDB, which leaves no marker. One unclean exit may be a kill, but each further one raises the
- * limits.
+ * A corrupt page that the check did not reach may crash or hang LMDB, which leaves no marker. One unclean exit may be a
+ * kill, but each further one raises the limits.
  */
-static uint64_t limit_factor(const char *path) {
+uint64_t lmdb_env_crash_factor(const char *path) {
     off_t unclosed = unclosed_openings(path);
-    if (has_marker(path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
+    if (unclosed >= OPENINGS_MAX) {
         return 0;
     }
     uint64_t factor = 1;
@@ -326,11 +325,7 @@ static bool row_is_intact(enum txn_table table, const struct pages_row *row) {
             stored = (struct slice){stored.bytes + 1, stored.size - 1};
         }
     }
-    if (stored.size < TXN_SUM_SIZE) {
-        return false;
-    }
-    const struct slice value = {stored.bytes, stored.size - TXN_SUM_SIZE};
-    return get_u64(value.bytes + value.size) == store_row_sum(table, row->key, value);
+    return store_row_is_intact(table, row->key, stored);
 }
 
 static int survey_row(void *ctx, const struct pages_row *row) {
@@ -383,7 +378,10 @@ static int check_pages(const struct lmdb_env_options *options, const char *data,
                        bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    uint64_t factor = limit_factor(options->path);
+    uint64_t factor = 0;
+    if (!lmdb_env_is_suspect(options->path)) {
+        factor = lmdb_env_crash_factor(options->path);
+    }
     const struct pages_options check = {.visit = &visit,
                                         .timeout_ns = options->timeout_ns * factor,
                                         .reads_max = options->reads_max * factor,
@@ -415,6 +413,7 @@ struct copy {
     MDB_dbi dbi;
     int fd; /* the source file, for reading large values */
     uint64_t bytes;
+    int status; /* of the last row */
 };
 
 static int copy_commit(struct copy *c) {
@@ -434,17 +433,17 @@ static int copy_commit(struct copy *c) {
 }
 
 static int copy_table(struct copy *c, struct slice name) {
-    if (name.size >= sizeof(c->table)) {
-        return ERR_CORRUPT;
-    }
+    CHECK(name.size < sizeof(c->table));
     memcpy(c->table, name.bytes, name.size);
     c->table[name.size] = '\0';
     return lmdb_env_error(mdb_dbi_open(c->txn, c->table, MDB_CREATE, &c->dbi));
 }
 
 /* Copies one row. An unreadable large value is replaced by zeros, so that the row reads as corrupt. */
-static int copy_row(void *ctx, const struct pages_row *row) {
-    struct copy *c = ctx;
+static int copy_row(struct copy *c, const struct pages_row *row) {
+    if (row->table.size >= sizeof(c->table)) {
+        return 0; /* no table of a store has such a name */
+    }
     if (!c->txn) {
         TRY(lmdb_env_error(mdb_txn_begin(c->to, NULL, 0, &c->txn)));
     }
@@ -469,15 +468,22 @@ static int copy_row(void *ctx, const struct pages_row *row) {
     return 0;
 }
 
+static int copy_visited_row(void *ctx, const struct pages_row *row) {
+    struct copy *c = ctx;
+    c->status = copy_row(c, row);
+    return c->status;
+}
+
 static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
     struct copy c = {.to = to, .fd = open(file, O_RDONLY | O_CLOEXEC)};
-    const struct pages_visit visit = {.ctx = &c, .row = copy_row};
+    const struct pages_visit visit = {.ctx = &c, .row = copy_visited_row};
     const struct pages_options options = {.visit = &visit, .exact_runs = exact_runs};
     if (c.fd < 0) {
         return lmdb_env_error(errno);
     }
     int rc = pages_check(file, &options, NULL);
-    if (rc == 0 || rc == ERR_CORRUPT) { /* corruption is expected: that is why the file is being copied */
+    /* The source is expected to be corrupt. The same error from the copy means that it lacks all later rows. */
+    if (c.status == 0 && (rc == 0 || rc == ERR_CORRUPT)) {
         rc = copy_commit(&c);
     } else if (c.txn) {
         mdb_txn_abort(c.txn);
@@ -503,6 +509,10 @@ void lmdb_env_settle(const char *path) {
 
 void lmdb_env_suspect(const char *path) {
     (void)create_marker(path, STORE_SUSPECT_NAME);
+}
+
+bool lmdb_env_is_suspect(const char *path) {
+    return has_marker(path, STORE_SUSPECT_NAME);
 }
 
 void lmdb_env_trust(const char *path) {
@@ -638,9 +648,21 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report) {
     char data[PATH_SIZE];
     bool readable = false;
-    CHECK(options->timeout_ns == 0 && options->reads_max == 0);
     TRY(join(data, options->path, STORE_DATA_NAME));
     TRY(check_pages(options, data, report, &readable));
     report_noted(options->path, report);
+    return 0;
+}
+
+/* In this order, an interruption leaves neither the signs of a lost data file nor a corrupt one without its marker. */
+int lmdb_env_remove(const char *path) {
+    static const char *const names[] = {"lock.mdb",      LMDB_ENV_LOCK_NAME, RESTED_NAME,       OPENINGS_NAME,
+                                        STORE_LOST_NAME, STORE_DATA_NAME,    STORE_SUSPECT_NAME};
+    char file[PATH_SIZE];
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        TRY(join(file, path, names[i]));
+        TRY(remove_file(file));
+    }
+    (void)rmdir(path);
     return 0;
 }

@@ -30,6 +30,7 @@ struct txn_ops {
 struct txn {
     const struct txn_ops *ops;
     bool write;
+    bool prefers_heads;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
     uint64_t page_bytes;        /* estimate of the pages that the commit writes; 0 if the implementation has none */
@@ -54,6 +55,7 @@ struct store_ops {
     bool (*in_place)(const struct store *s); /* NULL: always true */
     bool (*checking)(const struct store *s); /* NULL: always false */
     int (*check_slice)(struct store *s);
+    void (*allow_heads)(struct store *s); /* may be NULL */
 };
 
 struct store {
@@ -66,14 +68,6 @@ struct store {
  */
 int store_open_lmdb_unlocked(const struct store_options *options, struct store_report *report,
                              struct store **ret_store);
-
-/* store_open_lmdb for one file of a store that may span several. */
-int store_open_lmdb_file(const struct store_options *options, struct store_report *report, struct store **ret_store);
-/* The number of files that the first one records: at least 1. Recording it, durably, raises the store's format. No
- * write transaction may be open. */
-unsigned store_lmdb_recorded_files(const struct store *base);
-int store_lmdb_record_files(struct store *base, unsigned count);
-uint64_t store_lmdb_file_bytes(const struct store *base); /* up to its last page, including free pages and holes */
 
 /*
  * Access to the stored bytes of a row, for implementations that are layered on another store. These functions neither
@@ -91,6 +85,10 @@ int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct
  * rows.
  */
 uint64_t store_row_sum(unsigned table, struct slice key, struct slice value);
+/* Whether `stored` ends with the checksum of the bytes before it. */
+bool store_row_is_intact(unsigned table, struct slice key, struct slice stored);
+/* Compares two keys like memcmp(), in the order of a table. */
+int store_compare_keys(struct slice a, struct slice b);
 /* Writes `a` followed by `b` to `out`. */
 void store_join(uint8_t *out, struct slice a, struct slice b);
 

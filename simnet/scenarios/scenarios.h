@@ -357,6 +357,8 @@
     X(terms_lost, "terms-lost", "I8, I11, rows of terms and votes that are missing on the only node")                  \
     X(journal_sectors, "journal-sectors", "I2, I8, a journal alone, on torn, lost, reordered and corrupt sectors")     \
     X(heap_turnover, "heap-turnover", "the heap alone on real LMDB, with compaction, holes and restarts")              \
+    X(heap_heads, "heap-heads", "I8, I21, the heads of values through a migration, crashes and corruption")            \
+    X(chunk_files, "chunk-files", "I2, the chunk files alone, with compaction, failed commits and a lost index")       \
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \
@@ -418,6 +420,8 @@
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")            \
     X(upload_swept, "upload-swept", "I13, the parts of a completed upload, and its repetition")                        \
     X(upload_quota, "upload-quota", "parts that fill a bucket, and their completion")                                  \
+    X(get_unpinned, "get-unpinned", "short gets commit nothing, and survive a removal while others need their slots")  \
+    X(get_shared, "get-shared", "stalled, cancelled and interrupted gets in the slots of shared memory")               \
     X(get_pinned, "get-pinned", "a get that outlives its version and a leader, and one whose node fails")              \
     X(client_jobs, "client-jobs", "batches, services and ticks on agents that crash, pause, leave and fail over")      \
     X(jobs_claims, "jobs-claims", "agents that lose their claims before, and after, they commit a result")             \

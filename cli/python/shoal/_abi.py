@@ -280,6 +280,7 @@ class File(Structure):
         ("has_sse", c_bool),
         ("has_customer_key", c_bool),
         ("is_sealed", c_bool),
+        ("raw_content", c_void_p),
     ]
 
 
@@ -320,6 +321,8 @@ class GetOptions(Structure):
         ("raw", c_bool),
         ("hash_once", c_bool),
         ("padding", c_uint8 * 6),
+        ("trust_checksums", c_bool),
+        ("padding_2", c_uint8 * 7),
     ]
 
 
@@ -348,6 +351,8 @@ class ListOptions(Structure):
         ("padding", c_uint8 * 6),
         ("after_ms", c_uint64),
         ("next_version", Version),
+        ("raw_contents", c_bool),
+        ("padding2", c_uint8 * 7),
     ]
 
 
