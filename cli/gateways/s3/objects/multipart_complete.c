@@ -133,28 +133,44 @@ static bool parts_have_default_checksum(const struct s3_completion *c) {
     return i == c->count && !c->target.object.summary.encrypted;
 }
 
-/* An upload that was created without an algorithm takes the one of the request, or else the default of its parts. */
-static bool choose_checksum(struct s3_request *r, const struct s3_completion *c, struct s3_summary *summary) {
+/* The request may repeat the algorithm and the type that the upload was created with, but it cannot change them. */
+static bool check_upload_algorithm(struct s3_request *r, const struct s3_completion *c,
+                                   const struct s3_summary *summary) {
     const char *type = s3_header(r, "x-amz-checksum-type");
-    enum s3_algorithm algorithm = c->claimed ? c->claimed_algorithm : summary->checksum.algorithm;
-    if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
-        if (!c->claimed) {
-            if (parts_have_default_checksum(c)) {
-                summary->checksum.algorithm = S3_CRC64NVME;
-            }
-            return true;
-        }
-        summary->checksum.algorithm = algorithm;
-        bool ok = s3_checksum_type_of_request(r, summary);
-        if (!type && (algorithm == S3_CRC32 || algorithm == S3_CRC32C)) {
-            summary->composite = strchr(c->claimed, '-') != NULL;
-        }
-        return ok;
-    }
-    if (algorithm != summary->checksum.algorithm || (type && strcmp(type, s3_checksum_type(summary)) != 0)) {
+    const bool algorithm_differs = c->claimed && c->claimed_algorithm != summary->checksum.algorithm;
+    const bool type_differs = type && strcmp(type, s3_checksum_type(summary)) != 0;
+    if (algorithm_differs || type_differs) {
         s3_failf(r, S3_BadDigest, "The upload was created with a %s checksum of the type %s.",
                  s3_algorithm_info(summary->checksum.algorithm)->name, s3_checksum_type(summary));
         return false;
+    }
+    return true;
+}
+
+static bool adopt_claimed_algorithm(struct s3_request *r, const struct s3_completion *c, struct s3_summary *summary) {
+    summary->checksum.algorithm = c->claimed_algorithm;
+    if (!s3_checksum_type_of_request(r, summary)) {
+        return false;
+    }
+
+    /* If no header gives the type, the value shows it: only a composite checksum ends in "-" and the part count. */
+    const bool allows_both_types = c->claimed_algorithm == S3_CRC32 || c->claimed_algorithm == S3_CRC32C;
+    if (allows_both_types && !s3_header(r, "x-amz-checksum-type")) {
+        summary->composite = strchr(c->claimed, '-') != NULL;
+    }
+    return true;
+}
+
+/* An upload that was created without an algorithm takes the one of the request, or else the default of its parts. */
+static bool choose_checksum(struct s3_request *r, const struct s3_completion *c, struct s3_summary *summary) {
+    if (summary->checksum.algorithm != S3_NO_CHECKSUM) {
+        return check_upload_algorithm(r, c, summary);
+    }
+    if (c->claimed) {
+        return adopt_claimed_algorithm(r, c, summary);
+    }
+    if (parts_have_default_checksum(c)) {
+        summary->checksum.algorithm = S3_CRC64NVME;
     }
     return true;
 }
@@ -184,12 +200,22 @@ static bool combine_checksums(struct s3_request *r, struct s3_completion *c, str
     return true;
 }
 
-/* A composite checksum may be sent without its suffix. */
+/* A client may send a composite checksum without its suffix, which is "-" and the part count. */
+static bool checksum_matches(const char *claimed, const char *actual) {
+    if (strcmp(claimed, actual) == 0) {
+        return true;
+    }
+    const size_t size_without_suffix = strcspn(actual, "-");
+    return strlen(claimed) == size_without_suffix && strncmp(claimed, actual, size_without_suffix) == 0;
+}
+
 static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     struct s3_summary *summary = &c->target.object.summary;
-    const char *claimed = c->claimed;
-    if (!choose_checksum(r, c, summary) || summary->checksum.algorithm == S3_NO_CHECKSUM) {
-        return !s3_is_over(r);
+    if (!choose_checksum(r, c, summary)) {
+        return false;
+    }
+    if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
+        return true;
     }
     if (!c->target.cipher && !unlock(r, &c->target)) {
         return false;
@@ -199,8 +225,7 @@ static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     }
 
     const char *actual = s3_checksum_text(&r->arena, summary);
-    size_t size = strcspn(actual, "-");
-    if (claimed && strcmp(claimed, actual) != 0 && (strlen(claimed) != size || strncmp(claimed, actual, size) != 0)) {
+    if (c->claimed && !checksum_matches(c->claimed, actual)) {
         s3_failf(r, S3_BadDigest, "The %s checksum of the parts is not the one in the request.",
                  s3_algorithm_info(summary->checksum.algorithm)->name);
         return false;
@@ -281,7 +306,8 @@ static bool match_part(struct s3_completion *c, const struct shoal_file *file) {
         return false;
     }
     s3_cipher_mask_checksum(c->target.cipher, &stored);
-    if ((c->target.cipher || !stored.encrypted) && !has_listed_checksums(chosen->element, &stored.checksum)) {
+    const bool is_checksum_readable = c->target.cipher || !stored.encrypted;
+    if (is_checksum_readable && !has_listed_checksums(chosen->element, &stored.checksum)) {
         return false;
     }
 
@@ -310,7 +336,11 @@ static void parts_arrived(struct s3_request *r, struct shoal_op *op, int status)
     const struct shoal_file *file = NULL;
     int rc = status;
     while (c->matched < c->count && (rc = shoal_file_next(op, &file)) == 0) {
-        if (file->part >= c->parts[c->matched].number && !match_part(c, file)) {
+        const bool is_omitted_by_client = file->part < c->parts[c->matched].number;
+        if (is_omitted_by_client) {
+            continue;
+        }
+        if (!match_part(c, file)) {
             break;
         }
     }
