@@ -181,8 +181,8 @@ static int get_download(struct get *g) {
     return get_report(g, g->op, rc);
 }
 
-/* The digest also covers the bytes of the partial file. */
-static int get_add_part(struct get *g) {
+/* Passes the bytes of the partial file to the download, which needs them to verify the digest of the whole file. */
+static int get_hash_partial_file(struct get *g) {
     uint8_t *bytes = malloc(UPLOAD_BLOCK);
     int rc = 0;
     CHECK(bytes);
@@ -228,7 +228,7 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
     progress_init(&g->progress, g->name, g->resumed_bytes + size);
     g->progress.moved = g->progress.before = g->resumed_bytes;
 
-    int exit_code = get_add_part(g);
+    int exit_code = get_hash_partial_file(g);
     if (exit_code == CLI_DONE) {
         exit_code = get_download(g);
     }

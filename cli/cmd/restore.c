@@ -73,7 +73,8 @@ static int print_result(const struct load_params *params, const struct catalog_t
     return cli_finish_output();
 }
 
-/* A job's signature names its swarm, so the agents of this one refuse it. */
+/* Lists the unfinished jobs, which must be submitted again: their signatures name the old swarm, so agents refuse
+ * them. */
 static void note_jobs_of_pool(struct shoal *shoal, const char *pool) {
     const struct shoal_job_info *job;
     struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(shoal, pool), POOL_WAIT_MS);

@@ -426,7 +426,8 @@ static bool is_in_one_space(const struct txn_command *t) {
     return true;
 }
 
-/* In a bucket with a default, the nodes refuse this too. */
+/* Refuses to replace a file that has server-side encryption with plain text. The nodes refuse that only in a bucket
+ * with default encryption. */
 static int check_replaced_files(const struct txn_command *t, struct shoal *shoal) {
     for (size_t i = 0; i < t->count; i++) {
         const struct shoal_file *file;

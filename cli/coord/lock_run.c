@@ -95,9 +95,9 @@ int lock_events_unlock(const struct lock_events *e, struct shoal_op *lock) {
 
 /* ---- waiting ---------------------------------------------------------------------------------------------------- */
 
-/* cli_connect has the advice for a node that is not running. */
 int lock_run_report(const struct cli_args *args, const struct shoal_op *op, int status) {
     if (status == SHOAL_ERR_UNREACHABLE || status == SHOAL_ERR_REFUSED) {
+        /* Connect again only for the error message: cli_connect has the advice for a node that is not running. */
         struct shoal *probe;
         if (cli_connect(args, NULL, -1, &probe) != CLI_DONE) {
             return cli_exit_of(status); /* cli_connect has printed the cause */
@@ -112,6 +112,8 @@ int lock_run_wait(const struct lock_run_params *p) {
     int rc = shoal_lease_state(p->lock, &lease);
     if (rc == SHOAL_ERR_ABORTED || (rc == 0 && is_cancelled(p->events))) {
         rc = lock_events_unlock(p->events, p->lock);
+        /* A barrier may have been passed despite the cancellation, so the result of its withdrawal is reported
+         * below. */
         if (!p->is_barrier || rc == SHOAL_ERR_ABORTED) {
             return LOCK_EXIT_FAILED;
         }
@@ -227,6 +229,8 @@ static int supervise(struct lock_runner *r) {
     return process_exit_code(result->status);
 }
 
+/* Releases the lock, or settles a queue's job by the exit code. A job that the lease or a signal cut short has no
+ * result of its own, so it is only released. */
 static int release(const struct lock_runner *r, int exit_code) {
     const struct lock_run_params *p = r->params;
     if (!p->is_job || r->supervisor.result.cut_short) {

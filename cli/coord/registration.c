@@ -217,7 +217,8 @@ static int leave(struct registration *r) {
     return rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* A signal, as at shutdown, leaves the record in place, so that the node restores the instance. */
+/* Keeps the instance registered, and returns the exit code. A signal, as at shutdown, leaves the record in place, so
+ * that the node restores the instance. */
 static int keep_until_end(struct registration *r) {
     const char *why = NULL;
     bool removed = false;
@@ -301,7 +302,8 @@ static int list_and_keep(struct registration *r, bool restorable) {
     return keep_detached(r, *state);
 }
 
-/* A client whose rights are limited to prefixes cannot use the records. */
+/* Removes the record of an earlier registration, so that no node restores it. A denial is no error, because a client
+ * whose rights are limited to prefixes cannot use the records. */
 static int remove_any_record(const struct registration *r) {
     bool removed;
     const int rc = service_record_remove(r->shoal, r->params, NULL, SHOAL_FOREVER, &removed);

@@ -72,8 +72,8 @@ static bool sync_marks(struct agent *a, char message[JOB_MESSAGE_SIZE]) {
     return true;
 }
 
-/* A healthy agent checks whenever it is awake anyway. Other faults than those of the disk show only in the next start.
- */
+/* Sets or clears the agent's fault by the state of its disk, and returns when to wake for the next check. Only a broken
+ * agent wakes for it. A fault with another cause is cleared too, because only the next start can test that. */
 static uint64_t check_disk(struct agent *a) {
     char message[JOB_MESSAGE_SIZE];
     if (shoal_now_ms() >= a->check_at_ms) {
@@ -87,6 +87,7 @@ static uint64_t check_disk(struct agent *a) {
     return a->metrics.broken ? a->check_at_ms : SHOAL_FOREVER;
 }
 
+/* After a start has failed through a fault of this machine, the agent takes no tasks for a pause that doubles. */
 static void note_start(struct agent *a, const struct slot_end *end) {
     if (end->is_fault && !a->metrics.broken) {
         if (a->pause_ms) {
@@ -243,7 +244,8 @@ static void reload_trust(const struct agent *a) {
     }
 }
 
-/* This is no different from a crash: the runners keep all that the next agent needs. */
+/* Executes the program again. As after a crash, nothing is handed over: the runners keep all that the next agent
+ * needs. */
 static void restart(const struct agent *a) {
     if (a->leaving) {
         site_log("warning", "not restarting: the agent is leaving the pool");

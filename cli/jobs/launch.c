@@ -422,6 +422,8 @@ bool launch_start(const struct launch *l, shoal_strings command, struct supervis
     if (error != 0) {
         return job_fail(message, "cannot start a process: %s", strerror(error));
     }
+    /* A successful exec closes the pipe without a report, and a working sandbox reports SANDBOX_READY. Any other text
+     * is an error. A sandbox without a report has failed in bubblewrap, which gives its reason on standard error. */
     if (strcmp(report, confinement.wrapper ? SANDBOX_READY : "") == 0) {
         return true;
     }

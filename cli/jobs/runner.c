@@ -1,5 +1,7 @@
 /* A runner is the process that carries out attempts for an agent, one after another. It survives the agent's restart.
- */
+ *
+ * await_attempt() waits for an order in the slot, which is memory shared with the agent. run_attempt() then prepares
+ * the workspace and the inputs, starts and watches the command, stores its files, and reports the end in the slot. */
 #include "cli/jobs/runner.h"
 
 #include <errno.h>
@@ -76,8 +78,10 @@ static int check_interval_ms(const struct runner *r) {
     return (int)earlier_ms(r->site.ttl_ms / CHECK_DIVISOR, CHECK_MS_MAX);
 }
 
-/* A runner that has never had an attempt is of no use to the next agent. */
+/* Whether the runner has given up on its agent, which is final. It waits one lease time for the next agent to adopt it,
+ * unless it has never had an attempt and so is of no use to that agent. */
 static bool is_orphaned(struct runner *r) {
+    /* No events are requested, so poll reports only the error of a FIFO that has lost its reader, the agent. */
     struct pollfd reader = {.fd = RUNNER_REPORTS_FD};
     if (poll(&reader, 1, 0) <= 0) {
         r->alone_since_ms = 0;
@@ -98,7 +102,7 @@ static bool must_stop(struct runner *r) {
     return r->slot->stop_reason != 0 || is_orphaned(r);
 }
 
-/* Keeps the first cause. */
+/* Marks the attempt as failed. Only the first message is kept, because later failures may be its consequences. */
 static void fail(struct runner *r, const char *message) {
     if (!r->end.result.failed) {
         (void)job_fail(r->end.message, "%s", message);
@@ -139,7 +143,8 @@ static bool prepare_launch(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     return grant_issue(r->shoal, &r->workspace, r->spec, &r->settings, message);
 }
 
-/* A stop interrupts the downloads. */
+/* Sets up the workspace, the inputs and the credentials. A stop interrupts the downloads. After a failure, `permanent`
+ * blames the job and `is_fault` blames this machine. */
 static bool prepare(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     const struct shoal_attempt *attempt = r->attempt;
     if (!job_settings_parse(r->spec, &r->settings, message)) {
@@ -172,6 +177,8 @@ static bool prepare(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     return prepared;
 }
 
+/* Returns when the supervisor must signal the command by itself. A fenced command must be dead before the lease ends,
+ * because another agent may then start the task. A stop with a shortened grace period also advances the kill. */
 static struct supervisor_deadline deadline_of(const struct runner *r) {
     const struct slot *slot = r->slot;
     const uint64_t lease_ms = slot->deadline_at_ms;
@@ -426,7 +433,8 @@ static bool lease_is_overdue(const struct runner *r) {
     return shoal_now_ms() >= r->slot->deadline_at_ms;
 }
 
-/* An outage of the swarm must not fail a command that has succeeded. */
+/* Uploads the outputs. An outage of the swarm must not fail a command that has succeeded, so a failure while the lease
+ * is overdue is retried after the next renewal. */
 static bool collect_outputs(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     while (!task_files_collect(&r->files, message)) {
         if (!lease_is_overdue(r)) {
@@ -521,8 +529,6 @@ static void report_end(const struct runner *r) {
     wake_agent();
 }
 
-/* The page cache and the shared memory of a task would count against the next one's limit, so that gets a new cgroup.
- */
 static void run_attempt(struct runner *r) {
     char message[JOB_MESSAGE_SIZE] = "";
     begin_attempt(r);
@@ -544,6 +550,7 @@ static void run_attempt(struct runner *r) {
     sys_close(r->output_fds[0]);
     sys_close(r->output_fds[1]);
 
+    /* The specification is read now, because the agent may overwrite it after report_end. */
     const bool limits_memory = r->spec->memory_bytes != 0;
     r->end.result.lost |= r->is_orphaned && !r->end.result.unsignalled;
     const bool revoked = grant_revoke(r->shoal, &r->workspace);
@@ -551,12 +558,13 @@ static void run_attempt(struct runner *r) {
     r->slot->reusable = reusable && !r->is_orphaned;
     report_end(r);
     r->has_leftovers = !workspace_clear(&r->workspace);
+    /* This task's page cache and shared memory would count against the next task's limit, so that gets a new cgroup. */
     if (limits_memory) {
         cgroup_remove(r->workspace.cgroup);
     }
 }
 
-static void replace_runner(struct runner *r) {
+static void clean_up_dead_runner(struct runner *r) {
     workspace_reclaim(&r->workspace);
     if (r->slot->assigned != 0) {
         begin_attempt(r);
@@ -598,10 +606,11 @@ static _Noreturn void finish(struct runner *r) {
     _exit(0);
 }
 
-/* Without its slot, the runner cannot have started anything: its agent has died just after creating it. */
 void runner_main(const char *name, const char *number) {
     struct runner r = {.slot = slot_attach((int)strtol(number, NULL, 10), name)};
     if (!r.slot) {
+        /* The agent has died just after creating this runner. Without the link, the next agent knows that nothing was
+         * started here. */
         (void)unlinkat(RUNNER_WORKSPACE_FD, SLOT_LINK, 0);
         cli_error("agent: only an agent can start a runner");
         _exit(CLI_USAGE);
@@ -619,7 +628,7 @@ void runner_main(const char *name, const char *number) {
     workspace_init(&r.workspace, &r.site, name);
     r.workspace.fd = RUNNER_WORKSPACE_FD;
     if (r.slot->replaces) {
-        replace_runner(&r);
+        clean_up_dead_runner(&r);
     }
 
     while (await_attempt(&r)) {

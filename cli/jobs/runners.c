@@ -79,6 +79,7 @@ static _Noreturn void become_runner(int fds[], const char *name, int number) {
         _exit(1);
     }
     (void)snprintf(text, sizeof(text), "%d", number);
+    /* The descriptors first move above their targets, so that no dup2 overwrites one that is still needed. */
     for (int i = 0; i < COUNT; i++) {
         fds[i] = fcntl(fds[i], F_DUPFD, RUNNER_FDS_END);
     }
@@ -186,7 +187,8 @@ done:
     return NULL;
 }
 
-/* The slot keeps a result until it is committed, because the next agent may have to do that. */
+/* Whether the runner may be reused or retired. Its last result must be committed first, because the next agent would
+ * need it from the slot. */
 static bool is_idle(const struct runners *all, const struct runner_handle *h) {
     if (h->fd < 0 || h->slot->retires) {
         return false;
@@ -215,6 +217,7 @@ bool runners_start(struct runners *all, struct shoal_attempt *attempt, struct sl
         return false;
     }
 
+    /* While `prepared` is ahead of `assigned`, the slot may be half written, and the next agent does not adopt it. */
     h->slot->prepared = h->slot->assigned + 1;
     if (!slot_put_attempt(h->slot, attempt)) {
         out->result.permanent = true;

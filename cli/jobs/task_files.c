@@ -83,7 +83,8 @@ static bool is_missing(int rc) {
     return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
 }
 
-/* A directory is verified first, because a wrong one would leave files behind. The copy may still be incomplete. */
+/* Fetches the job's own copy of an input, which may still be incomplete. A directory is therefore compared with the pin
+ * before the download, because a wrong one would leave files behind. */
 static int fetch_copy(struct input_target target, const char *copy, const struct shoal_job_pin *pin,
                       char error[INPUT_ERROR_SIZE]) {
     if (shoal_check_name(copy, strlen(copy), NULL) != 0) {
@@ -107,7 +108,8 @@ static int fetch_copy(struct input_target target, const char *copy, const struct
     return rc;
 }
 
-/* Each source replaces the content from the previous one. The same content may have been stored again. */
+/* Tries the sources of an input in turn: the job's own copy, the pinned version, and the current version, which may
+ * have the same content. Each download overwrites the previous one. */
 static int fetch_pinned(struct input_target target, const char *name, const struct shoal_job_pin *pin,
                         char error[INPUT_ERROR_SIZE]) {
     const struct shoal_attempt *attempt = target.files->attempt;
@@ -192,7 +194,8 @@ static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error)
     return shoal_wait(op);
 }
 
-/* A handle that has never reached its node fails at once, so the tries alone would not outlast a restart. */
+/* Pauses, and returns whether to try again. Both the tries and the time must be used up, because a handle that has
+ * never reached its node fails at once, and a few tries would not outlast the node's restart. */
 static bool pause_for_retry(int tries, uint64_t began_ms) {
     (void)poll(NULL, 0, UPLOAD_PAUSE_MS);
     return tries < UPLOAD_TRIES || shoal_now_ms() < began_ms + UPLOAD_RETRY_MS;

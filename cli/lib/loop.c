@@ -1,4 +1,7 @@
-/* The blocking driver: polling, the threads that wait meanwhile, callbacks, and the thread that renews leases. */
+/* The blocking driver: polling, the threads that wait meanwhile, callbacks, and the thread that renews leases.
+ *
+ * One waiting thread at a time is the poller: it waits in epoll without the mutex, and drives the core for all. The
+ * others sleep on their own condition variables. When the poller leaves, it wakes one of them to take over. */
 #include <errno.h>
 #include <limits.h>
 #include <signal.h>

@@ -121,7 +121,8 @@ static uint64_t time_after(uint64_t ms) {
     return now_ms + MIN(ms, CLIENT_NEVER - now_ms);
 }
 
-/* A wait sends all earlier requests, and those on files may first need the response to a lookup. */
+/* Waits briefly for pending key lookups. A wait must send all earlier requests, but a request on a file is sent only
+ * after its lookup, and there may be no thread to drive the core once the caller has returned. */
 static void finish_lookups(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
     while (!s->poller && !waiter->interrupted) {
         const uint64_t busy_ms = keyring_busy_until_ms(s->core);
@@ -181,6 +182,8 @@ static void drain(struct shoal *s, const struct client_op *until_end_of, uint64_
     lib_waiter_release(s, &waiter);
 }
 
+/* Calls `attempt` for the operation's next result, and waits for it if the operation allows that. With `corked`, the
+ * caller is about to write more, so output below CORK_SIZE may stay buffered to save system calls. */
 static int take(struct shoal_op *op, const struct lib_family *family, lib_attempt *attempt, void *arg, bool corked) {
     if (!op) {
         return ERR_NOMEM;

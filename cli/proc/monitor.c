@@ -112,6 +112,7 @@ static _Noreturn void run_command(const struct command_monitor *m, bool shares_g
     const struct supervisor_params *params = m->params;
     eventfd_t go;
     const bool ready = prepare_process(params, shares_group);
+    /* If the monitor died before the parent-death signal was set, that signal will never come. */
     if (getppid() != parent) {
         _exit(EXIT_CANNOT_EXECUTE);
     }
@@ -192,6 +193,7 @@ static void terminate(struct command_monitor *m, struct descendants_filter filte
     const bool spares_wrapper = params->confinement && params->confinement->wrapper && !m->exited;
     filter.spared = spares_wrapper ? m->command : 0;
     descendants_signal(filter, filter.spared ? 0 : m->own_group, params->stop_signal ? params->stop_signal : SIGTERM);
+    /* A stopped process handles the signal only after it continues. */
     descendants_signal(filter, m->own_group, SIGCONT);
     m->terminating = true;
     if (grace_ms < SUPERVISOR_NEVER / 2) {
@@ -232,6 +234,8 @@ static void forward(struct command_monitor *m, const struct monitor_request *req
     }
 }
 
+/* Handles the caller's signals and deadlines, and terminates the command if the caller is gone. Once a deadline has cut
+ * the command short, a new one can only advance the kill. */
 static void read_requests(struct command_monitor *m) {
     struct monitor_request request;
     ssize_t size;
@@ -275,6 +279,7 @@ static bool reap(struct command_monitor *m) {
 
 /* Unlike the timeout of poll(2), the timer counts the time during which the machine is suspended. */
 static bool sleep_until(const struct command_monitor *m, uint64_t at_ms) {
+    /* The extra nanosecond keeps a time of 0 from disarming the timer. */
     const struct itimerspec at = {
         .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000 + 1}};
     struct pollfd fds[] = {{.fd = m->timer_fd, .events = POLLIN},

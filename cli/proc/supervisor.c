@@ -13,7 +13,8 @@
 #include "cli/proc/monitor_internal.h"
 #include "crypto/check.h"
 
-/* Sets *used beyond the text if the list does not fit. */
+/* Copies a list of strings into the memory shared with the monitor, which has it at the same address. Returns the copy,
+ * or NULL. If the list does not fit, *used exceeds the size of the text. */
 static char **share_words(struct monitor_command *next, size_t *used, char *const *words) {
     size_t count = 0;
     size_t size = sizeof(*words);
@@ -21,6 +22,7 @@ static char **share_words(struct monitor_command *next, size_t *used, char *cons
         size += sizeof(*words) + strlen(words[count]) + 1;
     }
     const size_t start = *used;
+    /* The padding aligns the pointers of the next list. */
     *used += size + (sizeof(*words) - size % sizeof(*words));
     if (!words || *used > sizeof(next->text)) {
         return NULL;
@@ -36,6 +38,7 @@ static char **share_words(struct monitor_command *next, size_t *used, char *cons
     return copy;
 }
 
+/* Passes the next command to the running monitor. Returns false if the caller must start a new monitor instead. */
 static bool continue_series(const struct supervisor *s, const struct supervisor_params *params) {
     const struct confinement *confinement = params->confinement;
     const int fds[MONITOR_FDS] = {params->stdio[0],

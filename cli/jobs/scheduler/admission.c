@@ -34,8 +34,7 @@ static bool has_task_after_expiry(const struct jobs_job *job) {
     return false;
 }
 
-/* Any member can claim that a task has started before. An expired job therefore continues only on an agent that saw it
- * in time. */
+/* Returns the reason to refuse the specification, or NULL after recording it in the marks. */
 static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (!jobs_is_trusted(&a->record, job->job.key)) {
@@ -48,6 +47,8 @@ static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) 
         return "it was signed for another swarm or pool; submit it again";
     }
 
+    /* Any member can claim that a task has started before. An expired job therefore continues only if this agent's own
+     * mark shows that it saw the job in time. */
     const struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
     if (jobs_has_expired(a, spec) && (!mark || mark->generation < spec->generation)) {
         return EXPIRED;
@@ -137,6 +138,8 @@ static void publish_refusal(struct jobs_agent *a, const struct jobs_job *job) {
 
 /* ---- the task list ---------------------------------------------------------------------------------------------- */
 
+/* Fills `offsets` with the start of each entry and the end of the last. An entry is a terminated item, followed by one
+ * pin for each input. Returns false if the list does not consist of exactly that many entries. */
 static bool index_list(const struct jobs_spec *spec, const uint8_t *list, uint32_t entries, uint32_t *offsets) {
     const size_t pins_size = (size_t)jobs_string_count(spec->inputs) * JOBS_PIN_SIZE;
     size_t offset = 0;
@@ -156,7 +159,7 @@ static bool index_list(const struct jobs_spec *spec, const uint8_t *list, uint32
     return offset == spec->list_size;
 }
 
-/* Takes the content of `list`. */
+/* Keeps the task list if it matches the signed digest, and refuses the job otherwise. Consumes `list` in both cases. */
 static void accept_list(struct jobs_agent *a, struct jobs_job *job, struct buf *list) {
     const struct jobs_spec *spec = &job->job.spec;
     const uint32_t entries = spec->has_items ? spec->count : 1;

@@ -1,4 +1,9 @@
-/* Follows each attempt from its claim to its end. */
+/* Follows each attempt from its claim to its end.
+ *
+ * In each step, follow() compares an attempt with the view. claim_shown() starts it once the view has its claim,
+ * follow_running() publishes its health and considers stops and moves, and jobs_commit() writes its result. If a
+ * running attempt loses its claim, it is killed, unless it is an unfenced instance, which follow_unclaimed()
+ * handles. */
 #include <inttypes.h>
 
 #include "cli/jobs/scheduler/agent_internal.h"
@@ -25,6 +30,8 @@ static void end_unstarted(struct jobs_attempt *attempt, enum jobs_stop reason, c
     jobs_copy_text(attempt->message, sizeof(attempt->message), refusal);
 }
 
+/* Requests the end of an attempt. The first reason stays, except that JOBS_STOP_LOST turns an orderly stop into a
+ * kill. */
 static void stop(struct jobs_attempt *attempt, enum jobs_stop reason) {
     const bool kills = reason == JOBS_STOP_LOST;
     if (reason == JOBS_STOP_NONE) {
@@ -52,7 +59,8 @@ static void discard_history(struct jobs_agent *a, const struct jobs_spec *spec, 
     }
 }
 
-/* Honest claims stay within the capacity, and instances that wait for a successor add at most as much again. */
+/* Guards against forged claims, which any member can write. Honest claims stay within the capacity, and instances that
+ * wait for a successor add at most as much again, so nothing starts above twice the capacity. */
 static bool is_overloaded(const struct jobs_agent *a) {
     struct jobs_resources used = {0};
     const struct jobs_attempt *attempt;
@@ -65,7 +73,8 @@ static bool is_overloaded(const struct jobs_agent *a) {
     return used.cpu_milli > 2 * a->record.capacity.cpu_milli || used.memory_bytes > 2 * a->record.capacity.memory_bytes;
 }
 
-/* The last reading of the swarm's clock may be wrong by now, so only a new one refuses a tick. */
+/* Whether a run that would be refused must first wait for a new reading of the swarm's clock. The last reading may be
+ * wrong by now, and a refusal is permanent. */
 static bool awaits_clock(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
     if (job->job.spec.kind != JOBS_PERIODIC || record->phase != JOBS_RUNNING || record->tick_ms == 0) {

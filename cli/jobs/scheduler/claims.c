@@ -107,7 +107,9 @@ static bool is_being_claimed(const struct jobs_agent *a, const struct jobs_job *
     return false;
 }
 
-/* The other agents cannot know that the slot is free, so each takes only the numbers of its own residue class. */
+/* Returns a waiting task to claim together with a result, or NULL. The plan cannot assign it, because the other agents
+ * do not know yet that this one is free. To avoid collisions, the k-th of N eligible agents takes only the numbers that
+ * are k modulo N. */
 static const struct jobs_task *find_next(const struct jobs_agent *a, const struct jobs_job *job) {
     uint64_t classes = 1;
     uint64_t own = 0;

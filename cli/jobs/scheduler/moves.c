@@ -47,6 +47,8 @@ static bool pool_is_settled(const struct jobs_pool *pool) {
     return true;
 }
 
+/* Returns the agent to which the task should move for load balancing, or NULL. To keep tasks from moving constantly,
+ * the attempt, the target's record and the pool's last voluntary stop must all be `balance_ms` old. */
 static const struct jobs_member *balance_target(struct jobs_agent *a, const struct jobs_attempt *attempt,
                                                 const struct jobs_job *job, const struct jobs_task *task) {
     if (!job->job.spec.movable) {
@@ -81,6 +83,7 @@ static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt 
         return record->move; /* a surplus instance, or a run of an earlier schedule, would not start again */
     }
 
+    /* Stopping the only instance for an update would interrupt the service, so a handover is tried for that too. */
     const bool has_gap = is_outdated && spec->count == 1 && record->ready;
     const bool can_leave = (must_leave || has_gap) && jobs_has_destination(&a->pool, job, task, false);
     if (must_leave && !can_leave) {

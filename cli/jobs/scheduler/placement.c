@@ -163,7 +163,7 @@ static void add_sibling(struct jobs_pool *pool, const struct jobs_member *member
 }
 
 /* Sets `eligible` and `siblings` of each agent. An instance that is about to move is no sibling. */
-static void prepare(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *moving) {
+static void prepare_ranking(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *moving) {
     JOBS_EACH(struct jobs_member, member, pool->members) {
         member->eligible = jobs_is_eligible(job, member, NULL);
         memset(member->siblings, 0, sizeof(member->siblings));
@@ -229,6 +229,7 @@ static bool score(const struct jobs_job *job, const struct jobs_task *task, cons
     return true;
 }
 
+/* Whether this time has come. If not, the next planning is scheduled for no later than that. */
 static bool is_due(struct jobs_plan *plan, uint64_t at_ms) {
     if (at_ms > plan->now_ms && at_ms < plan->wake_ms) {
         plan->wake_ms = at_ms;
@@ -255,6 +256,7 @@ static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan
             }
         }
     }
+    /* `rank` counts the agents that are better than this one. It is also 0 if the task does not fit here. */
     if (rank == 0) {
         task->offered_ms = 0;
         return chosen;
@@ -301,7 +303,7 @@ static void hold_back(struct jobs_pool *pool, const struct jobs_job *job, const 
 
 static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
-    prepare(pool, job, NULL);
+    prepare_ranking(pool, job, NULL);
     JOBS_EACH(struct jobs_task, task, job->tasks) {
         if (!jobs_is_claimable(job, task) || task->attempt) {
             continue;
@@ -342,6 +344,7 @@ static int priority_of(const struct jobs_job *job) {
 }
 
 void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
+    /* The plan only decides this agent's own claims, so it is skipped if no claimable task fits here. */
     bool is_concerned = false;
     JOBS_EACH(struct jobs_job, job, pool->jobs) {
         is_concerned |= job->claimable > 0 && jobs_fits(job, plan->self, NULL);
@@ -386,7 +389,7 @@ const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const stru
     const struct jobs_member *best = NULL;
     uint64_t limit = load_of(from, from->steady) * BALANCE_PERCENT / 100;
 
-    prepare(pool, job, task);
+    prepare_ranking(pool, job, task);
     JOBS_EACH(struct jobs_member, member, pool->members) {
         const uint64_t load = load_of(member, sum_of(member->steady, job->job.spec.reserves));
         const bool keeps_spread = member->siblings[IN_ZONE] <= from->siblings[IN_ZONE] &&

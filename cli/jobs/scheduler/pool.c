@@ -70,7 +70,8 @@ static int apply_member(struct jobs_pool *pool, const char *name, bool is_drain,
     return 0;
 }
 
-/* The key has the agent's lease, and follows the agent's key in a listing. */
+/* A fault without a member is ignored. That loses none: its key expires with the agent's lease, and a listing returns
+ * it after the agent's key. */
 static void apply_fault(struct jobs_member *member, const struct space_row *row) {
     struct jobs_refusal_record record;
     if (member) {
@@ -146,6 +147,7 @@ static int apply_task(struct jobs_job *job, const char *name, const struct space
         task->record = (struct jobs_task_record){
             .phase = JOBS_FAILED, .exit_status = -1, .message = "its record is corrupt, or needs a later release"};
     }
+    /* The token is the revision of the claim. The claim cannot know that in advance, so it stores 0. */
     if (task->record.phase == JOBS_RUNNING && task->record.token == 0) {
         task->record.token = row->changed;
     }
@@ -307,7 +309,6 @@ void jobs_pool_release(struct jobs_pool *pool) {
     pool->complete = false;
 }
 
-/* A new listing may come from a replica that is behind. An agent that acted on it would repeat finished attempts. */
 static int apply_batch(struct jobs_pool *pool, const struct space_response *batch, struct rows_reader *rows,
                        uint64_t now_ms) {
     struct space_row row;
@@ -323,6 +324,8 @@ static int apply_batch(struct jobs_pool *pool, const struct space_response *batc
 
     const bool is_empty = pool->jobs.count == 0 && pool->members.count == 0;
     pool->revision = batch->revision;
+    /* A new listing may come from a replica that is behind, and an agent that acted on it would repeat finished
+     * attempts. The view therefore stays incomplete until it reaches the newest revision seen so far. */
     const bool is_listing = batch->held && batch->more;
     pool->complete = !is_listing && (is_empty || batch->revision >= pool->newest_revision);
     if (batch->revision > pool->newest_revision) {

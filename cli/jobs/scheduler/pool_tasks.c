@@ -21,7 +21,8 @@ static bool seems_expired(const struct jobs_agent *a, const struct jobs_job *job
            jobs_latest_time_ms(a) >= job->job.spec.expires_ms;
 }
 
-/* The swarm dates a file by the clocks of a majority. The reading is late by its own delay, so no tick fires early. */
+/* Reads the swarm's clock by writing an empty file, which the swarm dates by the clocks of a majority. The date is
+ * already old when the response arrives, so the estimate lags and no tick fires early. */
 static void read_clock(struct jobs_agent *a, bool is_needed) {
     const struct client_message *m;
     if (a->clock && a->clock->status != CLIENT_PENDING) {
@@ -125,7 +126,7 @@ static bool has_expired(struct jobs_agent *a, const struct jobs_job *job) {
     return seems_expired(a, job) && has_come(a, expires_ms);
 }
 
-static bool has_task(struct jobs_agent *a, const struct jobs_job *job) {
+static bool needs_bookkeeping(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (spec->kind == JOBS_PERIODIC) {
         return job->tasks.count > JOBS_RUNS_KEPT || is_ahead(a, job) ||
@@ -139,6 +140,7 @@ static bool has_task(struct jobs_agent *a, const struct jobs_job *job) {
     return jobs_has_unopened(job) && !is_window_full;
 }
 
+/* Whether this agent has waited long enough for the agents that rank before it. The first call starts that wait. */
 static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
     if (!job->task_ms) {
         job->task_ms = a->now_ms;
@@ -146,7 +148,7 @@ static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
     return jobs_is_due(a, job->task_ms + jobs_task_wait_ms(&a->pool, job, a->self));
 }
 
-static void run_task(struct jobs_agent *a, const struct jobs_job *job) {
+static void send_bookkeeping(struct jobs_agent *a, const struct jobs_job *job) {
     struct jobs_progress progress = job->progress;
     struct jobs_txn txn;
 
@@ -216,7 +218,7 @@ void jobs_step_pool_tasks(struct jobs_agent *a) {
         }
 
         needs_clock |= job->job.spec.kind == JOBS_PERIODIC || seems_expired(a, job);
-        if (!has_task(a, job)) {
+        if (!needs_bookkeeping(a, job)) {
             job->task_ms = 0;
             continue;
         }
@@ -228,7 +230,7 @@ void jobs_step_pool_tasks(struct jobs_agent *a) {
         }
 
         if (job->job.spec.kind != JOBS_PERIODIC || jobs_has_read_clock_since(a, job->task_ms)) {
-            run_task(a, job);
+            send_bookkeeping(a, job);
         }
     }
     read_clock(a, needs_clock);

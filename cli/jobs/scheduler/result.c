@@ -51,10 +51,11 @@ static void record_stop(const struct jobs_attempt *attempt, const struct jobs_sp
     }
 }
 
-/* Any failure before the end of an update counts as quick, which makes the update fail. */
+/* Schedules the restart of an instance. It prefers the same agent, but avoids it after repeated quick failures. */
 static void record_restart(const struct jobs_agent *a, const struct jobs_attempt *attempt,
                            struct jobs_task_record *record) {
     const struct jobs_job *job = jobs_find_job(&a->pool, attempt->job);
+    /* Any failure before the end of an update counts as quick, which makes the update fail. */
     const bool is_quick = attempt->ended_ms - attempt->started_ms < QUICK_FAILURE_MS || (job && jobs_is_updating(job));
     record->phase = JOBS_WAITING;
     record->failures++;

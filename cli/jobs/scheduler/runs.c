@@ -53,6 +53,7 @@ uint64_t jobs_run_serial(const struct jobs_agent *a, const struct jobs_job *job,
     return 2 * jobs_requested_at(a, job);
 }
 
+/* Records that all runs up to this serial are over. Serials are even, so `serial | 1` excludes no later run. */
 static void close_runs(struct jobs_agent *a, struct jobs_mark *mark, uint64_t serial) {
     if ((serial | 1) > mark->serial) {
         mark->serial = serial | 1;

@@ -92,7 +92,8 @@ static bool is_own(const struct jobs_submit *s, const struct jobs_signed *job) {
     return has_own_key && is_same_job && has_same_place && jobs_signature_is_valid(job);
 }
 
-/* A new generation is also the remedy for a stop, a refusal and a failed update. */
+/* Whether the submission can keep the old generation. An identical job still needs a new one after a stop, a refusal or
+ * a failed update, because submitting again is the remedy for those. */
 static bool is_unchanged(const struct jobs_submit *s, const struct jobs_job *old) {
     struct jobs_signed job = {.spec = s->spec};
     memcpy(job.key, s->signer.public_key, sizeof(job.key));
@@ -105,7 +106,8 @@ static bool is_unchanged(const struct jobs_submit *s, const struct jobs_job *old
     return !old->has_stop && !has_failed_update && jobs_is_same_job(&job, &old->job) && is_own(s, &old->job);
 }
 
-/* Only an agent of this release ends a guarded update. A service that has never worked needs no guard. */
+/* Whether the update must prove healthy. That needs an agent with JOBS_FEATURE_0_4, because no older one ends a guarded
+ * update. A service that has never worked has nothing to protect. */
 static bool needs_guard(const struct jobs_submit *s, const struct jobs_job *old) {
     bool has_agent = false;
     bool has_worked = jobs_is_updating(old) || jobs_was_rolled_back(old);
@@ -190,7 +192,8 @@ static void apply_row(struct jobs_submit *s, const struct space_row *row) {
     }
 }
 
-static bool have_listings(struct jobs_submit *s) {
+/* Applies the rows that have arrived, and returns whether all listings are complete. */
+static bool take_listings(struct jobs_submit *s) {
     struct space_row row;
     bool are_complete = true;
 
@@ -241,11 +244,12 @@ static void choose_generation(struct jobs_submit *s, uint64_t revision) {
     s->spec.id = old ? old->progress.id : s->spec.generation;
 }
 
-static void job_read(struct jobs_submit *s) {
+static void reading_ended(struct jobs_submit *s) {
     struct rows_reader rows;
     struct space_row row;
     struct jobs_txn txn;
     const struct space_response *response = client_txn_response(s->request, &rows);
+    /* The generation comes from the revision of the pool's space, so a first write must create that space. */
     if (!response || response->revision == 0) {
         jobs_txn_init(&txn);
         jobs_txn_put(&txn, jobs_path("turn"), NULL, NULL, 0);
@@ -274,7 +278,7 @@ static void job_read(struct jobs_submit *s) {
 
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
-static void job_written(struct jobs_submit *s) {
+static void writing_ended(struct jobs_submit *s) {
     const struct space_response *response = client_txn_response(s->request, NULL);
     const struct client_keep_alive_params params = {
         .space = s->pool.space.text, .lease = response->revision, .ttl_ms = OWNER_RENEW_AS_MS};
@@ -313,7 +317,7 @@ static void submit_step(struct client_op *op) {
     if (rc != 0) {
         return;
     }
-    if (!have_listings(s)) {
+    if (!take_listings(s)) {
         return;
     }
     if (!has_no_space && !jobs_await(op, s->request)) {
@@ -321,13 +325,13 @@ static void submit_step(struct client_op *op) {
     }
 
     if (s->state == SUBMIT_READING) {
-        job_read(s);
+        reading_ended(s);
     } else if (s->state == SUBMIT_CREATING) {
         read_job(s);
     } else if (s->state == SUBMIT_STORING) {
         write_job(s);
     } else {
-        job_written(s);
+        writing_ended(s);
     }
 }
 

@@ -1,4 +1,7 @@
-/* One request with its attempts: timeouts, retries, failover and the idempotency key. */
+/* One request with its attempts: timeouts, retries, failover and the idempotency key.
+ *
+ * attempt() attaches a channel, sends the request and its body, and waits for responses. A refusal, a lost connection
+ * and a timeout all lead to attempt_failed(), which chooses between retry_after() and give_up(). */
 #include "cli/lib/core/call.h"
 
 #include <stdio.h>
@@ -94,8 +97,8 @@ static bool is_unknown_to_node(const struct client_call *call) {
     return call->opened && call->kind >= CLIENT_HELLO && call->channel.plain;
 }
 
-/* A group records its own refusals under the key, so they also hold for an earlier attempt that arrives late. A node's
- * refusals do not. */
+/* Whether an earlier attempt may still be applied, although its retry was refused with this status. A group records its
+ * own refusals under the idempotency key, so they also stop an attempt that arrives late. A node's refusals do not. */
 static bool leaves_earlier_open(const struct client_call *call, int status) {
     switch (status) {
     case ERR_PRECONDITION:
@@ -114,7 +117,7 @@ static bool leaves_earlier_open(const struct client_call *call, int status) {
     }
 }
 
-/* Fails with ERR_UNSURE if the change may have been applied, and returns whether it has. */
+/* Fails the call with ERR_UNSURE if the change may have been applied. Returns true if it has failed the call. */
 static bool fail_if_unsure(struct client_call *call, int status, const char *message) {
     char subject[SUBJECT_SIZE];
     struct client_op *op = &call->op;
@@ -194,6 +197,8 @@ static uint64_t retry_ms(const struct client_call *call) {
     return call->op.client->retry_ms;
 }
 
+/* Whether another attempt is safe. It is not if the caller has taken a response and cannot resume, or if a change that
+ * must happen once was sent without an idempotency key. */
 static bool may_repeat(const struct client_call *call) {
     if (call->channel.has_response && !call->params.resumes && call->taken) {
         return false;
@@ -215,6 +220,8 @@ static bool has_attempts_left(const struct client_call *call) {
     return call->failures < least || client->now_ms - call->failed_ms < retry_ms(call);
 }
 
+/* The next node is tried at once. Only a whole round of failures is followed by a pause, of which a random part up to
+ * one half is left out so that clients do not retry together. */
 static uint64_t backoff_ms(const struct client_call *call) {
     struct client *client = call->op.client;
     uint8_t jitter;
@@ -251,9 +258,10 @@ static void retry_after(struct client_call *call, uint64_t delay_ms) {
     }
 }
 
-/* A node that refuses the connection for another reason, such as its permissions, is as unusable as a dead one. */
+/* Schedules another attempt, or fails the call if a retry is unsafe or cannot help. */
 static void attempt_failed(struct client_call *call, int status, const char *message) {
     struct client *client = call->op.client;
+    /* A node that refuses the connection, for example because of its permissions, is as unusable as a dead one. */
     bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
     if (call->params.optional && status == ERR_CLOSED && is_unknown_to_node(call)) {
         give_up(call, status, NULL);
@@ -299,6 +307,8 @@ void client_call_fail_over(struct client_op *op, int status, const char *message
 
 /* ---- an attempt ------------------------------------------------------------------------------------------------- */
 
+/* Records that the node may now have the whole request. A change also marks all enclosing operations, so that their
+ * deadlines report ERR_UNSURE instead of ERR_TIMEOUT. */
 static void request_sent(struct client_call *call, bool carried_key) {
     call->deduplicated = carried_key && (!call->sent || call->deduplicated);
     call->sent = true;
@@ -316,6 +326,7 @@ static void end_stream(struct client_call *call, const struct system_part *syste
     client_channel_send(&call->channel, &end);
 }
 
+/* Whether the node must refuse this request in an encrypted bucket, because no gate has checked a key for it. */
 static bool is_plain_only(const struct client_call *call) {
     const struct client_keyring *keyring = call->op.client->keyring;
     if (!keyring || call->op.is_gated) {
@@ -383,6 +394,8 @@ static void send_body(struct client_call *call) {
     }
 }
 
+/* Whether the frame is a RESULT with an error, or one that is out of place. A success before the end of the stream is
+ * valid only in a retry, because an earlier attempt may have completed the change. */
 static bool is_refusal(const struct client_call *call, const struct client_frame *frame) {
     const struct client_message *message = &frame->message;
     bool expects_result = client_response_kind(call->kind) == CLIENT_RESULT || call->kind == CLIENT_COMMIT;
@@ -390,8 +403,8 @@ static bool is_refusal(const struct client_call *call, const struct client_frame
     return message->kind == CLIENT_RESULT && (message->u.result.status != 0 || !expects_result || precedes_end);
 }
 
-/* The node's message does not know how this client would get a key, but it is better for a request with several files.
- */
+/* Whether the client replaces the node's message with its own, which explains how to get the bucket's key. A request
+ * with several files keeps the node's message, because the client cannot tell which of them is encrypted. */
 static bool lacks_key(const struct client_call *call, int status) {
     if (status != ERR_ENCRYPTED || !is_plain_only(call)) {
         return false;
@@ -416,7 +429,8 @@ static void handle_refusal(struct client_call *call) {
         keyring_explain_missing(call->op.client->keyring, name_of(call), message, sizeof(message));
     }
 
-    /* The node has missed the upgrade or lost its member table, and will soon know better. */
+    /* The swarm is known to support this request, so this node has missed the upgrade or lost its member table. It will
+     * soon catch up, so its refusal is retried as a temporary failure. */
     const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_protocol_10 &&
                       client_response_kind(call->kind) == CLIENT_FS_REPLY;
     attempt_failed(call, lags ? ERR_UNAVAILABLE : m->u.result.status, message[0] ? message : NULL);
@@ -457,6 +471,8 @@ static uint64_t idle_timeout_ms(const struct client_call *call) {
     return CLIENT_IDLE_TIMEOUT_MS;
 }
 
+/* Arms the idle timer, or fails the attempt if it has fired. An attempt does not time out while it waits for the
+ * bandwidth limit, or for the caller to take a response, because the node has not caused those delays. */
 static void check_idle_timeout(struct client_call *call) {
     const struct client_channel *channel = &call->channel;
     uint64_t limit_ms = idle_timeout_ms(call);
@@ -586,7 +602,8 @@ bool client_call_needs_restart(const struct client_op *op) {
     return op->status == CLIENT_PENDING && ((const struct client_call *)op)->state == CALL_RESTARTING;
 }
 
-/* The node closes the connection for a request that it cannot decode, which would fail all other requests too. */
+/* Encodes the request, and decodes it again as a check. The node closes the connection for a request that it cannot
+ * decode, which would fail all other requests too. */
 static void set_request(struct client_call *call, const struct client_message *request) {
     struct client_message decoded;
     struct buf *frame = &call->request;

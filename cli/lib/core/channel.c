@@ -132,6 +132,8 @@ static uint64_t fair_window(struct client_channel *channel, const struct client_
     return channel->window;
 }
 
+/* Returns credit for consumed responses. It withholds the amount by which `window` is smaller than the channel's own,
+ * which limits the node to the smaller window. */
 static void return_credit(struct client_channel *channel, uint64_t window) {
     const uint64_t withheld = channel->window - window;
     if (channel->consumed >= withheld + window / CREDIT_STEPS) {

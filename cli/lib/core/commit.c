@@ -1,4 +1,7 @@
-/* A transaction over files and spaces. With an idempotency key it also stores a marker, which a retry finds. */
+/* A transaction over files and spaces. With an idempotency key it also stores a marker, which a retry finds.
+ *
+ * If such a transaction is refused, the cause may be the marker of an earlier attempt. settle() then either stores the
+ * refusal as the marker or reads the existing one, and settling_ended() reports the result that the marker holds. */
 #include "cli/lib/core/commit.h"
 
 #include <stdio.h>
@@ -70,7 +73,7 @@ static void fail_as_stored(struct client_commit *t, struct space_bytes value) {
     }
 }
 
-/* A concurrent attempt may be about to save a note. */
+/* Reads an empty marker again after a pause, because the attempt that committed may be about to save its note there. */
 static void poll_for_note(struct client_commit *t) {
     client_op_free(t->settling);
     t->settling = NULL;

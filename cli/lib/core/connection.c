@@ -36,6 +36,8 @@ static uint64_t liveness_ms(const struct client *client) {
     return (uint64_t)LIVENESS_MS << MIN(rounds, DOUBLINGS_MAX);
 }
 
+/* Sends a PING if a connection with open requests has been silent. Fails the connection if it has not become ready in
+ * time, or if nothing has arrived since the PING. */
 static void liveness_due(struct timer *t) {
     struct client_conn *conn = CONTAINER(t, struct client_conn, timer);
     struct client *client = conn->client;
@@ -129,6 +131,7 @@ static void detach_waiting(struct client_conn *conn, int status) {
     client_conn_fail(conn, status, NULL);
 }
 
+/* Makes the winner's node the current one if the connection to the current node is still not ready. */
 static void win_race(struct client_conn *winner) {
     struct client *client = winner->client;
     struct client_conn *conn;
@@ -206,7 +209,8 @@ static bool is_last(const struct client_channel *channel, enum client_kind kind)
     return kind == CLIENT_RESULT || kind == CLIENT_END || !has_several;
 }
 
-/* After an early refusal the node still expects the rest of the stream. */
+/* Ends a channel after its last response. After an early refusal the node still expects the rest of the stream, so the
+ * stream is cancelled. A plain connection has no CANCEL, and is closed instead. */
 static void end_channel(struct client_conn *conn, struct client_channel *channel) {
     client_conn_remove_channel(channel);
     if (channel->sends_stream && conn->plain) {
@@ -217,7 +221,7 @@ static void end_channel(struct client_conn *conn, struct client_channel *channel
     client_conn_set_reading(conn, true);
 }
 
-/* Takes the frame. */
+/* Queues the frame on the channel that the node has selected, or frees it. Returns 0 or ERR_PROTOCOL. */
 static int queue_response(struct client_conn *conn, struct client_frame *frame) {
     struct client_channel *channel = client_conn_channel(conn, conn->receiving_id);
     enum client_kind kind = frame->message.kind;
@@ -280,7 +284,8 @@ static void become_ready(struct client_conn *conn) {
     }
 }
 
-/* A plain connection cannot act for another client, and would have all rights. */
+/* Whether a failed negotiation may lead to plain connections, as an old local node needs. A client that acts for
+ * another must not use one: it cannot name that client there, and would have all rights. */
 static bool may_fall_back(const struct client_conn *conn) {
     return !conn->client->has_seen_protocol_10 && !conn->client->nodes[conn->node].endpoint.remote &&
            !conn->client->acts;
@@ -322,7 +327,7 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
     return 0;
 }
 
-/* Takes the frame. */
+/* Dispatches a frame, and takes ownership of it. An error ends the connection. */
 static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
     enum client_kind kind = frame->message.kind;
     if (conn->session && (kind == CLIENT_ACCESS || !conn->session->admitted)) {

@@ -358,7 +358,8 @@ bool client_file_is_sealed(struct client_op *op) {
     return g && g->lookup.has_key;
 }
 
-/* The child of a gate that has failed has no results, unless it has failed itself. */
+/* Whether the caller's call goes on to the child. If the gate has failed for a reason of its own, such as its deadline,
+ * the child was aborted, and the caller must get the gate's status instead. */
 static bool can_forward(const struct client_gate *g) {
     if (!g->child) {
         return false;

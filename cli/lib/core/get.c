@@ -68,10 +68,7 @@ static void fail_as_corrupt(struct client_get *g) {
                    (int)g->request.u.get.name.size, g->name);
 }
 
-/*
- * The layout is unavailable from an older node, for a version that has just been removed but is still being sent, and
- * above the limit of chunks. Only the node's own check of each chunk remains then.
- */
+/* Adds a response to the layout of a composed file, and requests the next part until the layout is complete. */
 static void take_layout(struct client_get *g) {
     const struct client_message *message;
     int rc = client_call_next(g->layout_call, &message, NULL);
@@ -96,6 +93,8 @@ static void take_layout(struct client_get *g) {
     } else if (rc == ERR_NOMEM) {
         client_op_fail_as(&g->op, NULL);
     } else if (rc != 0) {
+        /* The layout is unavailable from an older node, for a version that has just been removed but is still being
+         * sent, and above the limit of chunks. The download continues with only the check of each chunk. */
         file_layout_free(g->layout);
         g->layout = NULL;
     }
@@ -108,6 +107,8 @@ static bool relies_on_node(const struct client_get *g) {
     return g->hashes_once && !may_hold_batches(g->window);
 }
 
+/* Chooses how to verify the file's digest: by its layout, as one inline DATA, with the caller's hasher, or with a
+ * digester. It chooses none for a range, which the digest does not describe, or if the caller relies on the node. */
 static int begin_digest(struct client_get *g) {
     uint64_t size = g->head.u.head.size;
     bool is_whole =
@@ -260,7 +261,7 @@ static bool has_chunks(const struct client_get *g) {
     return g->chunks && !chunk_queue_is_empty(g->chunks);
 }
 
-/* The caller first gets the content that arrived before the failure. */
+/* Fails the download with the call's error, but only after the caller has got the content that arrived before it. */
 static void fail_as_call(struct client_get *g) {
     if (has_chunks(g) || g->next) {
         return;
@@ -362,7 +363,8 @@ static int begin_chunk(struct client_get *g, const struct client_message *messag
     return 0;
 }
 
-/* Returns 0 or ERR_NOMEM. */
+/* Adds DATA to the announced chunk, or keeps it in `next` if there is none. A chunk advances the request's offset only
+ * when it is complete, because a failover drops an incomplete one. Returns 0 or ERR_NOMEM. */
 static int take_response(struct client_get *g, const struct client_message *message) {
     if (message->kind == CLIENT_CHUNK) {
         return begin_chunk(g, message);

@@ -85,7 +85,8 @@ static void remember(struct client *client, const struct name *parsed, const uin
     known->until_ms = client->now_ms + for_ms;
 }
 
-/* Every operation reads its key, and scrypt takes 50 ms. */
+/* Derives the rest of a key from its secret. Results are cached, because every operation loads its key and scrypt takes
+ * 50 ms. */
 static int complete_key(struct client *client, struct bucket_key *key, char error[CLIENT_ERROR_MAX]) {
     for (size_t i = 0; i < client->derived_count && i < CLIENT_DERIVED_KEYS; i++) {
         if (memcmp(client->derived_keys[i].secret, key->secret, sizeof(key->secret)) == 0) {
@@ -107,7 +108,6 @@ static int complete_key(struct client *client, struct bucket_key *key, char erro
     return rc;
 }
 
-/* An unreachable directory may hold a key, unless this client has found none there before. */
 int keyring_load(struct client *client, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
     const struct client_known_bucket *known = slot_of(client, bucket);
     const struct key_pin *pin;
@@ -125,6 +125,8 @@ int keyring_load(struct client *client, const char *bucket, struct bucket_key *o
     if (rc == 0 && !bucket_key_id_is_set(out->id)) {
         return complete_key(client, out, error);
     }
+    /* An unreachable key directory may hold a key, and ignoring that could send plain text. It is therefore an error,
+     * unless this client has found no key for the bucket before. */
     const bool was_plain = strcmp(known->name, bucket) == 0 && !bucket_key_id_is_set(known->key_id);
     if (rc != ERR_UNREACHABLE) {
         return rc;
@@ -264,6 +266,8 @@ static void resume_in_order(struct client *client) {
     }
 }
 
+/* Compares the bucket's key id with the local one. Returns 0 if the request may proceed, CLIENT_PENDING or an error. A
+ * match also returns CLIENT_PENDING, so that this lookup continues in order with the others. */
 static int take_id(struct client_op *owner, struct key_lookup *lookup, const struct name *parsed, const char *verb,
                    struct client_text name) {
     const struct client_message *message = NULL;
@@ -288,7 +292,7 @@ static int take_id(struct client_op *owner, struct key_lookup *lookup, const str
         return CLIENT_PENDING;
     }
 
-    /* One partition may have lost its record in a rescue. */
+    /* One partition may have lost its record in a rescue, so a missing id counts only after all have been read. */
     if (bucket_key_id_is_set(id) || lookup->reads_all) {
         return fail_for_id(owner, lookup, parsed->bucket, id);
     }

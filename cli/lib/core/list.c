@@ -84,7 +84,7 @@ static struct client_text without_bucket(struct client_text name) {
     return name;
 }
 
-/* A node that broke the order could make the listing endless. */
+/* Whether the new entry lies after the cursor. Without this check, a faulty node could make the listing endless. */
 static bool advances(const struct name_stream *stream) {
     const struct client_message *message = &stream->pager.request;
     const struct client_text key = without_bucket(stream->entry.name);
@@ -160,7 +160,7 @@ static size_t folder_size(const struct client_list *l, struct client_text name) 
     return slash ? (size_t)(slash + 1 - name.bytes) : 0;
 }
 
-/* A page that ends inside a folder need not be followed by the rest of that folder. */
+/* At the end of a page, moves the cursor past the folder, so that the next page does not list the rest of its names. */
 static void skip_folder(struct name_stream *stream, size_t size) {
     size_t more = sizeof(LAST_CHARACTERS) - 1;
     if (stream->pager.page.left == 0 && size + more <= NAME_KEY_MAX) {
@@ -193,7 +193,8 @@ static void enter_key(struct version_position *position, struct client_text key)
     buf_clear(&position->reported);
 }
 
-/* Versions are listed newest first. Their ids decide between those of the same millisecond. */
+/* Whether this version was reported before. Versions are listed newest first, so one that is older than the position is
+ * new. Their ids decide between those of the same millisecond. */
 static bool is_passed(const struct version_position *position, const struct client_entry *entry) {
     static const uint8_t none[ID_SIZE];
     if (position->modified_ms == 0 || entry->modified_ms < position->modified_ms) {
@@ -257,7 +258,8 @@ static void fall_back_if_refused(struct client_list *l) {
     }
 }
 
-/* A get reports content that is corrupt. */
+/* Returns the entry's inline content, or NULL if it is absent or corrupt. Corruption does not fail the listing, because
+ * a get of that file reports it. */
 static const void *verified_content(const struct client_entry *entry) {
     struct digest digest;
     if (!entry->has_content || entry->content_size != entry->size) {

@@ -71,7 +71,7 @@ static uint64_t now_of(const struct client_lock *l) {
     return client_now_ms(l->op.client);
 }
 
-/* Without a request, the state begins with a pause or has none. */
+/* Enters a state without sending a request. After the pause, lock_step calls the state's `idle` function. */
 static void enter_idle(struct client_lock *l, enum lock_state state, uint64_t pause_ms) {
     client_op_free(l->request);
     l->request = NULL;
@@ -128,8 +128,8 @@ static void slot_left(struct client_lock *l) {
     }
 }
 
-/* If no node responds, the lease expires by itself. */
-static void release(struct client_lock *l) {
+/* Gives up the slot. The request has a time limit, because the lease expires by itself if no node responds. */
+static void release_slot(struct client_lock *l) {
     stop_renewing(l);
     const uint64_t until_ms = client_earlier(l->expires_ms, now_of(l) + LOCK_RESPONSE_MS);
     if (l->slot.token != 0 && now_of(l) < until_ms) {
@@ -154,12 +154,11 @@ static void leave(struct client_lock *l) {
     } else if (l->slot.kind == CLIENT_BARRIER && l->join_unsure) {
         fail_unsure(l);
     } else {
-        release(l);
+        release_slot(l);
     }
 }
 
-/* Leaves the queue, and then fails with this error. A join that was sent must end first, because it returns the slot.
- */
+/* Leaves the queue, and then fails with this error. */
 static void __attribute__((format(printf, 3, 4))) give_up(struct client_lock *l, int status, const char *format, ...) {
     char line[CLIENT_ERROR_MAX];
     va_list list;
@@ -171,6 +170,7 @@ static void __attribute__((format(printf, 3, 4))) give_up(struct client_lock *l,
     l->reason = strdup(line);
     l->outcome = status;
     l->rejoins = false;
+    /* A join that was sent must end first, because only its response names the slot that has to be released. */
     if (l->state == LOCK_JOINING && l->request && l->request->changes) {
         client_op_set_deadline(l->request, client_earlier(l->entered_ms, l->wait_until_ms) + LOCK_RESPONSE_MS);
         client_op_schedule(&l->op);
@@ -179,7 +179,8 @@ static void __attribute__((format(printf, 3, 4))) give_up(struct client_lock *l,
     }
 }
 
-/* ERR_TIMEOUT is reserved for the end of the wait, and ERR_UNSURE for a barrier. */
+/* Reports an unresponsive node as ERR_UNAVAILABLE. To the caller, ERR_TIMEOUT would mean that the wait ran out, and
+ * ERR_UNSURE that a barrier may have been passed. */
 static void give_up_on_node(struct client_lock *l) {
     give_up(l, ERR_UNAVAILABLE,
             "%s: timeout: the node did not respond, or has no quorum; check 'shoal status' and the node's log",
@@ -194,6 +195,8 @@ static void give_up_as(struct client_lock *l, const struct client_op *child) {
     }
 }
 
+/* Handles the end of the lease. A holder or an adopted slot fails, and any other waiter joins again. A barrier's party
+ * withdraws first, to learn whether it was counted before its lease ended. */
 static void slot_lost(struct client_lock *l, const struct client_op *cause) {
     if (l->state == LOCK_HELD || l->adopted) {
         l->slot.token = 0;
@@ -210,7 +213,7 @@ static void slot_lost(struct client_lock *l, const struct client_op *cause) {
 static void barrier_passed(struct client_lock *l) {
     l->outcome = 0;
     l->rejoins = false;
-    release(l);
+    release_slot(l);
 }
 
 static void withdrawal_ended(struct client_lock *l) {
@@ -253,7 +256,7 @@ static void guard_ended(struct client_lock *l) {
         give_up_as(l, l->request);
     } else if (!l->raised_token) {
         l->raised_token = l->rejoins = true;
-        release(l);
+        release_slot(l);
     } else {
         give_up(l, ERR_STALE,
                 "%s: %s has a fencing token that this lock never issued; stop the writer that uses it, then remove the "
@@ -271,7 +274,8 @@ static void slot_granted(struct client_lock *l) {
     }
 }
 
-/* The holder starts with at least half of its lease. Otherwise a renewal is under way. */
+/* Reports the lock as held if more than half of the lease is left, so that the holder does not lose it at once.
+ * Otherwise a renewal is under way, and its response runs this function again. */
 static void confirm(struct client_lock *l) {
     if (now_of(l) < client_lease_state(l->keeper)->renewed_ms + l->ttl_ms / 2) {
         l->state = LOCK_HELD;
@@ -317,13 +321,14 @@ static void reading_ended(struct client_lock *l) {
     }
 }
 
-/* A listing means that the history since the last reading is gone, so the queue must be read again. */
+/* Reads the queue again if a watched slot was removed (version 0), or after any change in a barrier. */
 static void take_changes(struct client_lock *l) {
     struct space_response batch;
     struct rows_reader rows;
     struct space_row row;
     bool moved = false;
     while (!moved && client_watch_next(l->request, &batch, &rows) == 0) {
+        /* `held` marks a listing: the history since the last reading is gone, and may have included a removal. */
         moved = batch.status == 0 && batch.held;
         while (rows_next(&rows, &row) == 0) {
             moved |= row.version == 0 || l->slot.kind == CLIENT_BARRIER;
@@ -340,7 +345,8 @@ static void watch_ended(struct client_lock *l) {
 
 /* ---- joining ---------------------------------------------------------------------------------------------------- */
 
-/* It fails at once without a node. It retries if the node is busy, or if this client had joined before. */
+/* Handles a failed request on the way into the queue. It is retried until the wait ends if the node is busy, or if this
+ * client has joined before. Otherwise the lock fails at once, and an election after a few attempts. */
 static void entry_failed(struct client_lock *l, enum lock_state retry) {
     const int status = l->request->status;
     bool retries = (l->has_joined || status == ERR_BUSY) && now_of(l) < l->wait_until_ms;
@@ -478,6 +484,8 @@ static const struct {
                          [LOCK_WITHDRAWING] = {.ended = withdrawal_ended},
                          [LOCK_RELEASING] = {.ended = release_ended}};
 
+/* Returns when the wait fails. Joining and the first reading of the queue get extra time, so that even a wait of 0
+ * acquires a free lock. */
 static uint64_t give_up_at_ms(const struct client_lock *l) {
     if (l->state > LOCK_WATCHING || l->outcome != 0) {
         return CLIENT_NEVER;
@@ -500,7 +508,7 @@ static void wait_ended(struct client_lock *l) {
     }
 }
 
-/* The release or the withdrawal continues in the background. */
+/* Ends the operation without waiting any longer for the node. A release or a withdrawal continues in the background. */
 static void grace_ended(struct client_lock *l) {
     if (l->outcome == 0 && (l->state < LOCK_WITHDRAWING || l->rejoins)) {
         give_up_on_node(l);
@@ -642,7 +650,7 @@ void client_lock_unlock(struct client_op *op) {
         return;
     }
     if (l->state == LOCK_HELD) {
-        release(l);
+        release_slot(l);
     } else if (l->state < LOCK_WITHDRAWING || l->rejoins) {
         give_up(l, ERR_ABORTED, "%s: the wait was cancelled", l->slot.space);
     }

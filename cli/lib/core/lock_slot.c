@@ -64,6 +64,8 @@ bool lock_slot_joined(const struct client_op *join, struct lock_joined *out) {
     if (rows_next(&rows, &row) != 0) {
         return false;
     }
+    /* If the nonce was new (`held`), the transaction's revision is the token. The slot is then the first if the step
+     * that reads an earlier slot returned no row. Otherwise the row is the nonce of an earlier attempt. */
     *out = (struct lock_joined){.token = response->held ? response->revision : row.created,
                                 .resumed = !response->held,
                                 .first = response->held && row.step > STEP_OF_FIRST};

@@ -98,11 +98,12 @@ bool offer_queue_is_ready(struct offer_queue *q) {
     return true;
 }
 
-/* The kind of a record replaces the last byte of the chunk's header. */
+/* Sends the oldest chunk as a record: one byte for the kind, and then the digest or the content. */
 static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes) {
     struct queued_chunk *chunk = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
     const bool skips = chunk->is_known && !q->is_unsupported;
     const size_t size = skips ? OFFER_DIGEST_RECORD_SIZE : 1 + chunk->size;
+    /* The kind overwrites the last byte of the chunk's header, so the record is contiguous without a copy. */
     uint8_t *record = chunk->stored + CHUNK_HEADER_SIZE - 1;
     size_t written = 0;
     record[0] = skips ? OFFER_DIGEST : OFFER_CONTENT;

@@ -49,7 +49,8 @@ struct client_put {
 
 /* ---- streams ---------------------------------------------------------------------------------------------------- */
 
-/* A short body of digests may stand for gigabytes, which the node processes after the END. */
+/* Sends the PUT. With offers it gets the long timeout, because a short body of digests may stand for gigabytes, which
+ * the node processes after the END. */
 static void begin_call(struct client_put *p, const struct client_message *request) {
     p->call = client_call(
         p->op.client, &p->op,
@@ -111,6 +112,8 @@ static int fail_for_backlog(struct client_put *p, int status) {
     return status;
 }
 
+/* Prepares the upload for another node. The content comes from the backlog if that has all of it. Otherwise the caller
+ * must write it again, and the upload fails if the caller cannot rewind. */
 static void restart(struct client_put *p) {
     if (p->written && !p->keeps && !p->rewindable) {
         client_op_fail(&p->op, ERR_CLOSED,
@@ -170,7 +173,8 @@ static int catch_up(struct client_put *p) {
     return 0;
 }
 
-static bool takes_content(struct client_put *p) {
+/* Sends the content that is due, and returns whether the caller may write more. */
+static bool catch_up_for_write(struct client_put *p) {
     const int rc = catch_up(p);
     if (!p->offers.upload) {
         return rc == 0;
@@ -222,7 +226,7 @@ static void put_step(struct client_op *op) {
         return;
     }
 
-    const bool takes = takes_content(p);
+    const bool takes = catch_up_for_write(p);
     if (takes && !p->ended) {
         client_op_notify(op);
     }
@@ -244,7 +248,7 @@ static int caller_state(struct client_put *p) {
         return CLIENT_RESTART;
     }
 
-    const bool takes = takes_content(p);
+    const bool takes = catch_up_for_write(p);
     if (p->op.status < 0) {
         return p->op.status;
     }
@@ -254,7 +258,8 @@ static int caller_state(struct client_put *p) {
     return CLIENT_PENDING;
 }
 
-static void keep(struct client_put *p, const uint8_t *bytes, size_t size) {
+/* Copies sent bytes into the backlog. If they do not fit, the upload continues, but cannot fail over any more. */
+static void keep_for_retry(struct client_put *p, const uint8_t *bytes, size_t size) {
     CHECK(p->resent == p->backlog.size);
     if (p->backlog.size + size > CLIENT_PUT_KEPT_MAX) {
         drop_backlog(p);
@@ -277,7 +282,7 @@ static int send_content(struct client_put *p, const uint8_t *bytes, size_t size,
     p->keepalive_ms = client_now_ms(p->op.client) + KEEPALIVE_MS;
     p->sent_bytes += *ret_size;
     if (p->keeps && *ret_size > 0) {
-        keep(p, bytes, *ret_size);
+        keep_for_retry(p, bytes, *ret_size);
     }
     return 0;
 }
@@ -295,7 +300,8 @@ static int hold_content(struct client_put *p, const uint8_t *bytes, size_t size,
     return 0;
 }
 
-/* A write that completes a chunk is accepted only as it is sent, so the caller cannot leave in the middle of one. */
+/* Holds the bytes in the backlog unless they complete a chunk. Those that do are accepted only as they are sent, so the
+ * caller keeps writing until the node has the whole chunk. */
 static int gather(struct client_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {
     const size_t missing = CHUNK_PLAIN_MAX - p->size % CHUNK_PLAIN_MAX;
     if (!p->call && size >= missing && p->op.client->put_streams < STREAMS_UNFINISHED) {

@@ -252,6 +252,7 @@ static void claim_ended(struct queue_take *t) {
         value_claimed(t, response->revision, rows);
         return;
     }
+    /* A claim needs space too. In a full queue the next attempt removes the reserve key, so workers can empty it. */
     const bool reserve_may_help = t->request->status == ERR_FULL && !t->frees_reserve;
     if (!response && !reserve_may_help) {
         request_failed(t);

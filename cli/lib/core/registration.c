@@ -1,4 +1,8 @@
-/* The keeper of one instance's two keys. It sends one request at a time. */
+/* The keeper of one instance's two keys. It sends one request at a time.
+ *
+ * The listed key publishes the instance. The known key has a longer lease, so it remains when the instance is lost but
+ * not when it is deregistered. After each response, request_ended() updates the state, and keep() or leave() chooses
+ * the next request. */
 #include <stdio.h>
 
 #include "crypto/errors.h"
@@ -77,7 +81,8 @@ static void prepare_grant(struct registration_keeper *r, struct instance_key *ke
     key->renewed_ms = now_of(r); /* the lease may be as old as the first request */
 }
 
-/* With a new lease, or with the current one if the key still has it. A delayed attempt must not undo a later write. */
+/* Writes the description. Without a lease, the write requests one, under an id that makes a retry safe. With a lease,
+ * it requires that the key still has it and is unchanged, so that a delayed attempt cannot undo a later write. */
 static void write_key(struct registration_keeper *r, struct instance_key *key) {
     if (key->lease == 0 && key->grant_id[0] == '\0') {
         prepare_grant(r, key);
@@ -213,6 +218,8 @@ static void request_succeeded(struct registration_keeper *r, struct instance_key
 }
 
 static void request_failed(struct registration_keeper *r, struct instance_key *key, int status) {
+    /* The known key is urgent only while the listed one is lost, because it then decides whether the instance
+     * returns. */
     const bool is_essential = key == &r->listed || r->listed.lease == 0;
     r->known_checked = r->record_checked = false;
     if (r->leaving && key == &r->known) {

@@ -105,12 +105,13 @@ static void remove_endpoint(struct client *client, uint32_t index) {
     client->remote->endpoints_revision++;
 }
 
-/* A member that is no longer listed may have been removed, so its key must no longer be trusted. The sender's endpoint
- * stays even if it is not listed: it works, perhaps through a forwarded port. Behind an address by hand, that keeps the
- * sender's key. */
+/* Replaces the endpoints with the list that a node has sent. An unlisted member may have been removed, so its key must
+ * no longer be trusted. The sender's endpoint stays in any case: it works, perhaps through a forwarded port. */
 static void replace_endpoints(struct client_conn *sender, const struct access_node *nodes, uint32_t count) {
     struct client *client = sender->client;
     bool known[ACCESS_NODES_MAX] = {0};
+    /* An address that the user gave has no key of its own. If its node is unlisted, another endpoint with that node's
+     * key must stay, or the next handshake with it would fail. */
     bool keeps_key = endpoint_of(sender)->by_hand;
     if (!keeps_key) { /* another connection may have exchanged the key meanwhile */
         memcpy(client->nodes[sender->node].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE);
@@ -149,7 +150,7 @@ static void replace_endpoints(struct client_conn *sender, const struct access_no
 
 /* ---- admission -------------------------------------------------------------------------------------------------- */
 
-/* Addresses are stored as words of the credentials. */
+/* Accepts only printable ASCII without spaces, because each address is stored as one word of the credentials. */
 static bool address_valid(const char *address) {
     size_t size = 0;
     while (address[size] > ' ' && address[size] <= '~') {

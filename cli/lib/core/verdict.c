@@ -407,7 +407,7 @@ static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason 
     return true;
 }
 
-/* Several replicas report the same file. */
+/* Whether no earlier fact has this kind and text. Several replicas report the same file, which must be named once. */
 static bool is_first_with_text(const struct facts *facts, const struct fact *fact) {
     const struct fact *first = facts->items;
     while (first->kind != fact->kind || strcmp(first->text, fact->text) != 0) {
@@ -559,7 +559,7 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     return true;
 }
 
-/* Two nodes can count one arc while its leadership moves. */
+/* Limits a count to the number of arcs, because two nodes can both count an arc while its leadership moves. */
 static uint32_t clamp_arcs(const struct swarm_seen *s, uint64_t count) {
     uint32_t total = s->status->u.status_reply.arcs_total;
     return (uint32_t)MIN(count, total);

@@ -24,7 +24,8 @@ void handle_free(struct shoal_fs_handle *handle) {
     free(handle);
 }
 
-/* It runs while the file's requests still exist, unlike a release function. */
+/* Frees the file's contents. This cannot be a release function: the blocks free their own requests, and client_op_free
+ * would have freed those by then. */
 static void file_stop(struct client_op *op) {
     struct mount_file *file = (struct mount_file *)op;
     struct mount_slot *slot = slot_find(file->mount, file->inode.number);
@@ -131,6 +132,8 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     }
 
     out->valid_ms = (uint32_t)(slot->valid_until_ms - now);
+    /* The slot has one count of moves for all cached names. While a name with an older count may be cached, a new one
+     * must not be, because replacing the count would hide the stale name from the next open. */
     if (is_named && (slot->named_until_ms <= now || slot->named_moves == current.moves)) {
         out->name_valid_ms = out->valid_ms;
         slot->named_moves = current.moves;
@@ -232,13 +235,14 @@ void mount_end_retry(struct mount *mount, uint32_t thread) {
     }
 }
 
-/* Whether the caller may have reached the inode by a name that it has lost. The kernel repeats an open only once, but
- * looks up all names for that, so the repetition always passes. */
-static bool is_stale(struct mount_call *call, const struct fs_inode *inode) {
+/* Returns true if the caller may have reached the inode by a name that it has lost, and then remembers the thread. The
+ * kernel repeats an open only once, but looks up all names for that, so the repetition always passes. */
+static bool refuse_stale_open(struct mount_call *call, const struct fs_inode *inode) {
     struct mount *mount = call->mount;
     const uint32_t at = call->in.thread % MOUNT_RETRIES;
     const bool repeats = mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms;
     mount_end_retry(mount, call->in.thread);
+    /* `done` is the inode's count of moves when the caller learned its name; see open_step. */
     if (repeats || call->done >= inode->moves) {
         return false;
     }
@@ -272,6 +276,7 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
     return 0;
 }
 
+/* Caches the content that came with the response to an open, which saves the first read a request. */
 static void keep_content(struct mount_file *file, const struct fs_response *response) {
     const bool is_current =
         !response->more && response->inode.content == file->inode.content && fs_patches_valid(response->data);
@@ -297,7 +302,7 @@ static int open_responded(struct mount_call *call) {
     if ((inode.mode & FS_TYPE) != FS_FILE) {
         return EINVAL;
     }
-    if (is_stale(call, &call->response->inode)) {
+    if (refuse_stale_open(call, &call->response->inode)) {
         return ESTALE;
     }
     if (call->response->number != 0 && !(call->in.flags & SHOAL_FS_RAW)) {
@@ -326,7 +331,6 @@ void open_step(struct mount_call *call) {
 
 /* ---- syncing ---- */
 
-/* A close keeps the error, because it may be that of a copy of the descriptor, as in a child process. */
 void fsync_step(struct mount_call *call) {
     struct shoal_fs_handle *handle = call->in.handle;
     if (call_sync(call, call->file)) {
@@ -335,6 +339,8 @@ void fsync_step(struct mount_call *call) {
             error = EIO;
         }
         call->result.status = handle->status;
+        /* Only an fsync clears the error. A close may be that of a copy of the descriptor, as in a child process, and
+         * the writer would then never see the error. */
         if (call->in.kind == SHOAL_FS_FSYNC) {
             handle->error = handle->status = 0;
         }

@@ -285,6 +285,7 @@ static bool folder_may_follow(const char *name, const char *later) {
     return strncmp(name, later, size) == 0 && (uint8_t)later[size] < '/';
 }
 
+/* Sets *ret_is if a folder has the file's name. If that folder could sort beyond this page, it takes a request. */
 static int is_hidden(struct flat_query *q, const struct page_entry *file, const struct page_entry *end, bool *ret_is) {
     const size_t size = strlen(file->name);
     const struct page_entry *next = file + 1;

@@ -93,7 +93,8 @@ bool call_sync(struct mount_call *call, struct mount_file *file) {
     return !call->waits;
 }
 
-static bool has_space(struct mount_file *file, const struct dirty_block *block) {
+/* Returns whether another write can be buffered. If not, it requests the flushes that will free the space. */
+static bool has_space_or_flush(struct mount_file *file, const struct dirty_block *block) {
     const struct write_batch *batch = file->dirty;
     if (file->mount->now.dirty_bytes >= DIRTY_BYTES_MAX) {
         struct mount_file *other;
@@ -142,7 +143,7 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
     }
 
     struct dirty_block *block = before && before->index == index ? before : NULL;
-    if (!has_space(file, block)) {
+    if (!has_space_or_flush(file, block)) {
         return EAGAIN;
     }
 
@@ -181,6 +182,7 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
 
 static void flush_failed(struct mount_file *file, int status, enum fs_refusal refusal) {
     struct shoal_fs_handle *handle;
+    /* After a node failure the write could still be applied later. Only the end of its lease prevents that. */
     if (refusal == FS_LEASE_ENDED || client_is_node_failure(status)) {
         mount_lease_ended(file->mount, file->flushing->lease);
     }
@@ -194,6 +196,7 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
     }
 
     file->mount->has_dropped_writes = true;
+    /* The dirty batch counts as started and ended too, so that the calls that wait for it get the error. */
     if (file->dirty->count > 0) {
         file->started++;
     }
@@ -206,7 +209,8 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
 
 /* ---- chunks ---- */
 
-/* The group checks that the block has no bytes beyond these, so a wrong guess costs only time. */
+/* Whether the buffered writes seem to replace the whole block. Another mount may have extended the file, but the group
+ * checks that the block has no bytes beyond these, so a wrong guess costs only time. */
 static bool seems_whole(const struct mount_file *file, const struct dirty_block *block) {
     struct space_bytes rest = fs_bytes_of(&block->patches);
     struct fs_patch patch = {0};
@@ -221,7 +225,8 @@ static bool seems_whole(const struct mount_file *file, const struct dirty_block 
     return !block->must_fold && is_only_patch && reaches_end;
 }
 
-/* A change of a part of a block stays a patch for longer, because its chunk would be read and stored again. */
+/* Whether the block must be stored as a chunk instead of being committed as patches. A partial change has a higher size
+ * limit, because its old chunk would have to be read and stored again. */
 static bool needs_chunk(const struct mount_file *file, const struct dirty_block *block) {
     const size_t most = seems_whole(file, block) ? FS_PATCH_BYTES + FS_PATCH_HEAD : FS_ROW_BYTES_MAX / 2;
     return block->must_fold || block->patches.size > most ||
@@ -339,7 +344,8 @@ static void commit_begin(struct mount_file *file) {
     buf_release(&data);
 }
 
-/* Returns whether the refusal names a block that can be sent differently. */
+/* Marks the blocks to store again after a refusal, and returns whether there are any. FS_FOLD lists their indexes in
+ * rising order. FS_CHUNK_GONE means that a chunk has expired, and discards all chunks of the batch. */
 static bool prepare_retry(struct mount_file *file, const struct fs_response *response) {
     struct cbor_reader indexes;
     struct dirty_block *block;

@@ -75,7 +75,8 @@ uint64_t lease_step(struct mount *mount) {
     return CLIENT_NEVER;
 }
 
-static bool call_has_lease(struct mount_call *call) {
+/* Returns true if the mount has a lease. Otherwise it requests one, and the call waits or fails with ENOLCK. */
+static bool await_lease(struct mount_call *call) {
     struct mount *mount = call->mount;
     mount->lease.used_ms = mount_now_ms(mount);
     if (mount->lease.id != 0) {
@@ -269,7 +270,7 @@ static bool prepare_lock(struct mount_call *call) {
     if (!has_turn(call)) {
         return false;
     }
-    return call_has_lease(call);
+    return await_lease(call);
 }
 
 void lock_step(struct mount_call *call) {

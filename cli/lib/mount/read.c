@@ -27,8 +27,7 @@ static struct cached_block *load(struct mount_file *file, uint64_t index) {
     return block;
 }
 
-/* If the response shows a newer content, the file's other blocks are dropped. While a commit runs, the next content is
- * taken to be its own; its response will show otherwise. */
+/* Takes the response to a block's FS_READ. If it shows newer content, the file's other blocks are dropped. */
 static void block_loaded(struct cached_block *block) {
     struct mount_file *file = block->file;
     const struct fs_response *response = NULL;
@@ -49,6 +48,8 @@ static void block_loaded(struct cached_block *block) {
     }
     block->patches = response->data;
 
+    /* While a commit runs, one step of the content counter is assumed to come from it. If another mount made that
+     * change, the commit's response reveals it. */
     const uint64_t own_changes = file->commit ? 1 : 0;
     if (response->inode.number == file->inode.number && response->inode.content > file->inode.content + own_changes) {
         /* Outside the list, this block survives the drop. */
