@@ -45,7 +45,9 @@ void clock_jumps_add(struct clock_jumps *jumps, struct clock_jump jump) {
     jumps->items[jumps->count++] = jump;
 }
 
-/* Searches the periods between the jumps for the date, from the newest to the oldest. */
+/* Returns the net distance that the clock has jumped since it last showed `since_ms`; backward jumps count as negative.
+ * The clock ran normally in the periods between the jumps. After a backward jump, several periods may contain the date.
+ * The search begins with the newest, because the shortest age cannot cause an early deletion. */
 static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms, uint64_t now_ms) {
     uint64_t period_end_ms = now_ms;
     int64_t sum_ms = 0, if_skipped_ms = 0;
@@ -56,6 +58,7 @@ static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms,
         if (is_in_period) {
             return sum_ms;
         }
+        /* If no period contains the date, it counts from the newest jump that passed over it. */
         const bool was_skipped = since_ms > jump->from_ms && since_ms < jump->to_ms;
         if (if_skipped_ms == 0 && was_skipped) {
             if_skipped_ms = sum_ms + (int64_t)(jump->to_ms - since_ms);
@@ -64,6 +67,7 @@ static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms,
         period_end_ms = jump->from_ms;
     }
 
+    /* A date from before the oldest jump has been followed by all of them. */
     if (since_ms <= period_end_ms + CLOCK_JITTER_MS) {
         return sum_ms;
     }
@@ -73,6 +77,7 @@ static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms,
 uint64_t clock_jumps_measured_ms(const struct clock_jumps *jumps, uint64_t since_ms, uint64_t now_ms) {
     now_ms = clamp_date(now_ms);
     const int64_t gap_ms = unmeasured_ms(jumps, clamp_date(since_ms), now_ms);
+    /* Undoing a net backward jump would give a date in the future, so only forward jumps are subtracted. */
     if (gap_ms <= 0) {
         return now_ms;
     }

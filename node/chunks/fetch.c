@@ -9,7 +9,10 @@
  *
  * The local disk has the same timeout as another node, because a disk that hangs may never respond. A read replaces
  * each late request by one to a further node, and uses the response that comes first (Dean and Barroso, "The Tail at
- * Scale", 2013). A wrong copy or shard is reported to its holder, which verifies it before it repairs it (I10). */
+ * Scale", 2013). A wrong copy or shard is reported to its holder, which verifies it before it repairs it (I10).
+ *
+ * An attempt runs through attempt_run (pool), attempt_assembled, attempt_hashed, attempt_verified, if needed
+ * search_run or compare_run (pool), and attempt_done. After each response or failed attempt, advance() continues. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -159,7 +162,7 @@ static void note_failure(struct fetch *x, int status) {
     }
 }
 
-/* Takes over the reference. A node with a shard does not have the chunk, if no further shards are found. */
+/* Adds a shard to the set, and takes over its reference. */
 static void keep_shard(struct fetch *x, uint32_t from, struct blob *shard) {
     if (!shard) {
         note_failure(x, ERR_NOMEM);
@@ -170,6 +173,7 @@ static void keep_shard(struct fetch *x, uint32_t from, struct blob *shard) {
         note_failure(x, rc);
         return;
     }
+    /* A shard alone is not the chunk, so the fetch reports it as missing if too few others arrive. */
     note_failure(x, ERR_NOT_FOUND);
 }
 
@@ -376,6 +380,7 @@ static void attempt_hashed(struct hash_job *job, int status) {
     attempt_verified(attempt, status);
 }
 
+/* Returns whether some fetch has not reached hashing yet, so that its chunk could still join the batch. */
 static bool others_are_fetching(const struct fetch_attempt *attempt) {
     const struct fetch *x;
     TAILQ_FOREACH(x, &attempt->chunks->fetches, link) {
@@ -496,6 +501,7 @@ static void node_responded(void *ctx, int status, const uint8_t *body, size_t si
     struct chunks *c = request->chunks;
     const uint32_t node = request->node;
     uint64_t took_ms = clock_now_ms(c->params.clock) - request->requested_ms;
+    /* A failure counts as a slow response. Otherwise a node that fails quickly would be preferred. */
     if (status) {
         took_ms += CHUNKS_ATTEMPT_MS;
     }
@@ -586,7 +592,9 @@ static uint64_t cost(struct fetch *x, const struct raft_config *config, uint32_t
     return score;
 }
 
-static uint32_t choose(struct fetch *x) {
+/* Removes a candidate and returns its node. The cheaper of two random candidates is taken, to spread the load, unless
+ * it is much slower than the best one, or only one of the two is in this zone. */
+static uint32_t take_next_node(struct fetch *x) {
     struct chunks *c = x->chunks;
     struct groups_info info;
     groups_info(c->params.groups, x->group, &info);
@@ -620,7 +628,8 @@ static uint32_t choose(struct fetch *x) {
     return take_candidate(x, is_similar ? drawn : best);
 }
 
-/* A request within the zone is repeated in another one only when that would have responded too. */
+/* Returns the time after which a request to `node` is hedged. If the hedge would have to leave the zone, the time for
+ * the fastest remaining node is added, so that a small delay causes no traffic between zones. */
 static uint64_t late_after_ms(struct fetch *x, uint32_t node) {
     const uint64_t own_ms = latency_late_ms(x->chunks, node);
     if (x->candidate_count == 0 || is_in_other_zone(x, node)) {
@@ -642,7 +651,7 @@ static void request_next(struct fetch *x) {
     struct fetch_request *request = calloc(1, sizeof(*request));
     CHECK(request && x->request_count < FETCH_REQUESTS_MAX);
     *request = (struct fetch_request){
-        .chunks = c, .fetch = x, .node = choose(x), .requested_ms = clock_now_ms(c->params.clock)};
+        .chunks = c, .fetch = x, .node = take_next_node(x), .requested_ms = clock_now_ms(c->params.clock)};
     request->late_at_ms = request->requested_ms + late_after_ms(x, request->node);
     latency_note_request(c, request->node);
     TAILQ_INSERT_TAIL(&c->requests, request, link);
@@ -652,7 +661,8 @@ static void request_next(struct fetch *x) {
 
 /* ---- the next step ----------------------------------------------------------------------------------------------- */
 
-/* Hedges one late copy, or as many late shards as the code has parity. */
+/* Returns whether to send another request. Late ones do not count towards `wanted`, up to a limit: one for a whole
+ * copy, or as many as the code has parity shards. */
 static bool may_request(const struct fetch *x, unsigned wanted) {
     const unsigned late_max = x->shards.count > 0 ? x->shards.at[0].info.k - 1u : 1;
     unsigned timely = 0;
@@ -699,6 +709,7 @@ static void advance(struct fetch *x) {
         x->reported_lost = true;
     }
     const bool may_be_elsewhere = x->unreachable || (x->given_up && !x->reported_lost);
+    /* The chunk is reported as missing or corrupt only if no unreachable node could still have it. */
     const bool open = x->worst == 0 || (is_conclusive(x->worst) && may_be_elsewhere);
     fetch_finish(x, open ? ERR_UNAVAILABLE : x->worst, NULL, 0);
 }
@@ -715,6 +726,7 @@ static void timeout_fire(struct timer *t) {
     for (uint32_t i = 0; i < x->request_count; i++) {
         x->requests[i]->late = x->requests[i]->late_at_ms <= clock_now_ms(c->params.clock);
     }
+    /* The local disk has not responded and may have the chunk, like an unreachable replica. */
     if (x->attempt) {
         x->unreachable = true;
     }

@@ -4,7 +4,10 @@
  *
  * A shard is stored only where the disk holds nothing of the chunk. A corrupt or outdated shard is replaced by a full
  * copy, which swap.c converts later, so stale knowledge here cannot destroy one of the last k shards (CODING.md, R2).
- */
+ *
+ *   pull_begin ─▶ read_references ─▶ pull_fetch ─▶ pull_fetched ─▶ pull_store ─▶ pull_over
+ *                   ▼ ▲ a pending one                └─▶ pull_failed_everywhere ───▲
+ *                 read_version */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -38,6 +41,7 @@ static void pull_over(struct pull *p, int status) {
     struct repair_item *it = pull_item(p);
     const struct chunks_params *params = &p->repair->chunks->params;
     p->item = NULL;
+    /* pull_begin charged the budget for a full chunk, because the size was not known yet. */
     pace_refund(groups_pace(params->groups), PACE_CHUNKS, CHUNK_STORED_MAX - p->size);
 
     if (it->pending == PENDING_FREE) {
@@ -333,8 +337,7 @@ static void read_references(struct pull *p) {
     groups_query_local(c->params.groups, p->item->group, &q, references_read, p);
 }
 
-/* The references are read first, so that an unreferenced chunk is not requested forever. After a failure, `settled`
- * holds until a reference refutes it. */
+/* Reads the references first, so that an unreferenced chunk is not requested forever. */
 static void pull_begin(struct pull *p, struct repair_item *it) {
     const struct chunks *c = p->repair->chunks;
     CHECK(!p->item && it->state == ITEM_MISSING);
@@ -345,6 +348,8 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     p->config_index = repair_config_index(p->repair, it->group);
     repair_item_detach(it);
     repair_item_enter(it, ITEM_PULLING);
+    /* A chunk may be declared lost only if no write of it is in progress. After a failure the pull assumes that, and
+     * version_checked withdraws the assumption if a put may still be running. */
     it->settled = it->failures > 0 || it->presence == PRESENCE_LOST;
     p->item = it;
     read_references(p);

@@ -58,7 +58,7 @@ struct scrub {
     struct scrub_page page;
     struct disk_op io; /* loads or saves the row of LOCAL */
     enum scrub_state state;
-    bool settles; /* the store may forget the loss that it reported as soon as this pass is saved */
+    bool settles; /* the pass was begun for corruption found at startup, and save_done must call disk_settle */
     bool saving, save_again;
     bool requested; /* the pass was requested, so it need not be spread over the period */
     bool stale;     /* the page being read belongs to an abandoned pass */
@@ -69,7 +69,8 @@ struct scrub {
     uint32_t tries, reported; /* reported: finds of the page that have been reported */
     uint64_t undecoded;       /* shards of this pass that could not be compared with their chunk */
     struct buf row;
-    /* Corruption that only an operator can repair: counted as found and not yet as repaired; seen in this pass. */
+    /* Every pass finds the corruption again that only an operator can repair. To count each case once, `standing`
+     * holds the cases that are counted and not yet repaired, and `seen` those that this pass has found. */
     uint32_t standing[CORRUPTION_KINDS_COUNT], seen[CORRUPTION_KINDS_COUNT];
 };
 
@@ -128,6 +129,7 @@ static void save_done(struct disk_op *op, int status) {
     if (s->save_again) {
         save(s);
     } else if (s->settles) {
+        /* The saved pass resumes after a restart, so the store need not report the corruption again. */
         s->settles = false;
         disk_settle(s->chunks->params.disk, DISK_CHUNKS);
     }
@@ -175,6 +177,7 @@ static void pause_after_page(struct scrub *s) {
     uint64_t exact = clock_exact_us(s->chunks->params.clock) / 1000;
     uint64_t took = exact > s->submitted_ms ? exact - s->submitted_ms : 0;
     uint64_t per_second = rate(s);
+    /* This is bytes * 1000 / per_second: the time that the page may take at the scrub's rate. */
     uint64_t ms = s->page.bytes / per_second * 1000 + s->page.bytes % per_second * 1000 / per_second;
     bool late = s->submitted_ms > s->timer.at_ms + SCRUB_LATE_MS;
     uint64_t least = SCRUB_STEP_MS;
@@ -214,7 +217,7 @@ static bool group_of_row(const struct scrub *s, enum scrub_stage stage, const st
     return info.here;
 }
 
-/* Every pass finds such corruption again, so it is counted only as far as it exceeds that of the last pass. */
+/* Logs corruption that only an operator can repair. It counts as new only if this pass has seen more than is known. */
 static void __attribute__((format(printf, 3, 4)))
 report_standing(struct scrub *s, enum corruption_kind kind, const char *format, ...) {
     char text[SCRUB_REPORT_MAX];
@@ -230,7 +233,7 @@ report_standing(struct scrub *s, enum corruption_kind kind, const char *format, 
     }
 }
 
-static void settle_standing(struct scrub *s) {
+static void count_vanished_as_repaired(struct scrub *s) {
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         for (; s->standing[kind] > s->seen[kind]; s->standing[kind]--) {
             corruption_repaired(s->chunks->params.corruption, (enum corruption_kind)kind,
@@ -306,7 +309,7 @@ static void pass_end(struct scrub *s) {
     s->info.last_rows = s->info.rows;
     s->info.last_chunks = s->info.chunks;
     s->requested = false;
-    settle_standing(s);
+    count_vanished_as_repaired(s);
     if (s->undecoded > 0) {
         log_event(s->chunks->params.log, LOG_SCRUB, NULL,
                   "%" PRIu64 " shards were checked only against their checksums, because too few other shards were "
@@ -351,7 +354,7 @@ static uint64_t save_interval_ms(const struct scrub *s) {
     return MIN(ms, most_ms);
 }
 
-static void page_over(struct scrub *s) {
+static void report_page_and_advance(struct scrub *s) {
     const struct scrub_page *p = &s->page;
     while (s->reported < p->find_count) {
         if (!report_find(s, &p->finds[s->reported])) {
@@ -379,6 +382,7 @@ static void page_over(struct scrub *s) {
 
 static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size);
 
+/* Verifies the page's shards one at a time; shard_decoded calls this again. Ends the page after the last one. */
 static void decode_shards(struct scrub *s) {
     struct scrub_page *p = &s->page;
     for (; p->shard_count > 0 && !s->stale; p->shard_count--) {
@@ -394,7 +398,7 @@ static void decode_shards(struct scrub *s) {
         s->stale = false;
         pause_after_page(s);
     } else {
-        page_over(s);
+        report_page_and_advance(s);
     }
 }
 
@@ -412,7 +416,7 @@ static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size) {
     decode_shards(s);
 }
 
-static void page_done(struct disk_op *op, int status) {
+static void page_read_done(struct disk_op *op, int status) {
     struct scrub_page *p = CONTAINER(op, struct scrub_page, op);
     struct scrub *s = CONTAINER(p, struct scrub, page);
     CHECK(s->magic == SCRUB_MAGIC && s->state == SCRUB_READING);
@@ -427,7 +431,7 @@ static void page_done(struct disk_op *op, int status) {
     }
 }
 
-static void read_page(struct scrub *s) {
+static void begin_page(struct scrub *s) {
     struct disk *d = s->chunks->params.disk;
     s->state = SCRUB_READING;
     s->page.from = s->place;
@@ -438,7 +442,7 @@ static void read_page(struct scrub *s) {
     } else {
         s->page.chunk_bytes = rate(s) / SCRUB_CHUNK_PAGES;
     }
-    s->page.op = (struct disk_op){.run = scrub_page_run, .done = page_done};
+    s->page.op = (struct disk_op){.run = scrub_page_run, .done = page_read_done};
     s->submitted_ms = clock_exact_us(s->chunks->params.clock) / 1000;
     disk_read(d, scrub_env(s->place.stage), &s->page.op);
 }
@@ -448,6 +452,7 @@ static void scrub_fire(struct timer *t) {
     uint64_t wall = clock_wall_ms(s->chunks->params.clock);
     CHECK(s->state == SCRUB_IDLE || s->state == SCRUB_PAUSE);
     if (!s->info.running) {
+        /* A clock that was set back makes a pass due at once, because it could otherwise postpone it for years. */
         bool due = wall < s->last_began_ms || wall - s->last_began_ms >= half_period_ms(s);
         if (!due && !s->requested) {
             wait_for_next_pass(s);
@@ -458,7 +463,7 @@ static void scrub_fire(struct timer *t) {
     if (s->place.stage == SCRUB_STAGES) {
         pass_end(s);
     } else {
-        read_page(s);
+        begin_page(s);
     }
 }
 
@@ -500,7 +505,8 @@ static void load_done(struct disk_op *op, int status) {
         save(s); /* otherwise a node that restarts every half period would never scrub */
     }
 
-    /* The corruption may have removed later pieces of a chunk and left the first, which is all that an audit checks. */
+    /* The store found corruption at startup. An audit checks only the first piece of each chunk and would miss the loss
+     * of a later one, so a full pass begins now. */
     if (!store_report_is_clean(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
         s->requested = s->settles = true;
         pass_begin(s);
@@ -549,6 +555,7 @@ void scrub_free(struct chunks *c) {
 
 /* ---- interface --------------------------------------------------------------------------------------------------- */
 
+/* Estimates the progress. Chunks are read in the order of their digests, which are evenly distributed. */
 static uint32_t permille(const struct scrub *s) {
     const struct scrub_position *p = &s->place;
     if (!s->info.running) {

@@ -87,11 +87,9 @@ static void write_unref(struct chunk_write *c) {
     }
 }
 
-/*
- * While most of a stream's chunks are on their way to the disks, the next ones can wait to fill a hashing batch at no
- * cost in speed. Each of the former ends in write_finish, which decides again. Otherwise they wait briefly, because the
- * chunks of a batch also share their messages and syncs.
- */
+/* Decides when the writer's queued chunks are hashed. While more chunks are being stored than queued, waiting for a
+ * full batch costs no speed, and write_finish calls this again. Otherwise a stream waits only WRITE_BATCH_MS, which
+ * pays off because the chunks of a batch also share their messages and syncs. */
 static void hash_unless_busy(struct chunk_writer *writer) {
     if (writer->unhashed == 0) {
         return;
@@ -181,7 +179,7 @@ static const struct copy *source_of(const struct chunk_write *c, const struct co
     return copies_source(c->chunks, copy);
 }
 
-/* On the bulk lane it would wait behind other chunks. */
+/* Sends an announcement or a request to fetch. It uses the control lane, so that it does not wait behind chunks. */
 static uint64_t send_without_bytes(const struct chunk_write *c, struct copy *copy, struct chunk_put_request request,
                                    peers_reply_cb *cb) {
     struct buf body;
@@ -196,7 +194,8 @@ static uint64_t send_without_bytes(const struct chunk_write *c, struct copy *cop
     return id;
 }
 
-/* This continues after the chunk is durable, because the majority need not include these copies. */
+/* Has each replica whose source has stored the chunk fetch it from there. This continues after the chunk is durable,
+ * because the majority need not include these replicas. */
 static void forward_all(struct chunk_write *c) {
     const bool is_needed = c->writer ? !c->writer->over : c->is_durable;
     if (!is_needed || c->chunks->stopped) {
@@ -220,7 +219,8 @@ static void announcement_responded(void *ctx, int status, const uint8_t *body, s
     (void)size;
 }
 
-/* A replica that has the reference and receives nothing would soon pull the chunk over the slow link. */
+/* Notifies the waiting replicas that the chunk is on its way. A replica that has the reference and receives nothing
+ * would otherwise start a repair, and pull the chunk over the slow link. */
 static void announce_all(struct chunk_write *c) {
     const uint64_t now_ms = clock_now_ms(c->chunks->params.clock);
     if (now_ms < c->announced_ms + WRITE_ANNOUNCE_MS) {
@@ -248,6 +248,7 @@ static void copy_responded(void *ctx, int status, bool before) {
     } else {
         copy->state = COPY_IDLE;
     }
+    /* A copy that an earlier attempt of this write may have stored does not show that the chunk is a duplicate. */
     copy->before = status == 0 && !copy->tried && before;
     copy->tried = copy->given;
     if (status == 0 && !copy->given && copy->node != groups_self(c->chunks->params.groups)) {
@@ -297,7 +298,7 @@ static enum chunk_form copy_form(const struct chunk_write *c) {
  * Stores the local copy directly, without verifying the digest that was just computed. Returns false for a claim, for
  * another node, or if this one would refuse the chunk; the normal request then returns the reason.
  */
-static bool keep_copy(struct chunk_write *c, struct copy *copy) {
+static bool try_store_locally(struct chunk_write *c, struct copy *copy) {
     struct chunks *chunks = c->chunks;
     if (!copy->given || copy->node != groups_self(chunks->params.groups)) {
         return false;
@@ -329,7 +330,7 @@ static void encode_request(const struct chunk_write *c, bool with_bytes, struct 
 
 /* `request` is empty, or was already encoded for another copy. */
 static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *request) {
-    if (keep_copy(c, copy)) {
+    if (try_store_locally(c, copy)) {
         return;
     }
     if (request->size == 0) {
@@ -478,6 +479,7 @@ done:
 }
 
 static void send_shards(struct chunk_write *c, const struct raft_config *config, const struct command_result *result) {
+    /* The result of a coded REF_ADD carries the k of the chunk's mark in `node`, and the coded index in `epoch`. */
     const uint32_t marked_k = result->node;
     const struct shard_write_params params = {.group = c->group,
                                               .digest = c->digest,
@@ -525,7 +527,8 @@ static bool wants_shards(const struct chunk_write *c) {
     return k > 0 && (!c->frame || c->frame->size > shard_size(k, c->size));
 }
 
-/* The route is only a hint, which saves the commit of a reference that would have to be replaced. */
+/* Guesses from the route whether all voters can store a shard. If not, writing the chunk whole at once saves the commit
+ * of a coded reference that would have to be replaced. */
 static bool shards_may_succeed(const struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
     const struct route *route = groups_route(p->groups, c->group);

@@ -79,7 +79,7 @@ static int compare_names(const void *a, const void *b) {
     return strcmp(((const struct files_bucket *)a)->name, ((const struct files_bucket *)b)->name);
 }
 
-/* Returns whether the listing stays, for its later pages. */
+/* Reports the first page of the rows. Returns whether the listing must be kept for its later pages. */
 static bool report_rows(struct bucket_work *w) {
     uint32_t count = 0;
     if (w->result.status == 0) {
@@ -93,7 +93,7 @@ static bool report_rows(struct bucket_work *w) {
     return w->connection != 0 && count > 0 && count < w->count;
 }
 
-/* A change that has failed may still have reached some partitions. */
+/* Invalidates the cached settings even after a failure, because the change may have reached some partitions. */
 static void update_caches(struct bucket_work *w) {
     const bool sets_policy = w->storage.changed_ms != 0;
     if (w->bucket.bucket_size > 0) {
@@ -230,7 +230,7 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     bucket->count.old_bytes += row->count.old_bytes;
 }
 
-static void query_next(struct bucket_work *w);
+static void send_more_or_report(struct bucket_work *w);
 
 /* Adds the rows of a page, and advances the query past the last one. */
 static int take_page(struct bucket_request *request, const uint8_t *result, size_t size, bool *ret_more) {
@@ -285,7 +285,7 @@ static void page_received(void *ctx, int status, const struct raft_config *confi
     CHECK(w->open > 0);
     request->work = NULL;
     w->open--;
-    query_next(w);
+    send_more_or_report(w);
 }
 
 static void settings_applied(void *ctx, int status, const struct raft_config *config,
@@ -302,12 +302,13 @@ static void settings_applied(void *ctx, int status, const struct raft_config *co
     CHECK(w->open > 0);
     request->work = NULL;
     w->open--;
-    query_next(w);
+    send_more_or_report(w);
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_request *request) {
+/* Sends one query or command. `place` is a group if all buckets are listed, and otherwise a partition. */
+static void send_request(struct bucket_work *w, uint32_t place, struct bucket_request *request) {
     struct groups *g = w->files->params.groups;
     const struct name *bucket = &w->bucket;
     request->work = w;
@@ -332,10 +333,10 @@ static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_requ
     groups_command(g, request->group, &command, w->timeout_ms, settings_applied, request);
 }
 
-static void query_next(struct bucket_work *w) {
+static void send_more_or_report(struct bucket_work *w) {
     for (uint32_t i = 0; i < w->window && w->next < w->places && !w->result.status; i++) {
         if (!w->requests[i].work) {
-            query_slot(w, w->next++, &w->requests[i]);
+            send_request(w, w->next++, &w->requests[i]);
         }
     }
     if (w->open > 0) {
@@ -392,7 +393,7 @@ static void work_begin(struct bucket_work *w) {
     if (!w->requests || (w->listed && (!w->rows || !w->order))) {
         fail_later(w, ERR_NOMEM, NULL);
     } else if (!w->result.status) {
-        query_next(w);
+        send_more_or_report(w);
     }
 }
 
@@ -509,6 +510,7 @@ void files_bucket_set(struct files *f, const char *bucket, size_t size, const st
     set_begin(w, done, ctx);
 }
 
+/* Fails the work if a node lacks the space to turn the bucket's shards back into full copies. */
 static void check_decoding(struct bucket_work *w, const struct files_bucket *bucket) {
     struct decoding_shortage shortage;
     char remedy[FILES_MESSAGE_MAX / 2];
@@ -601,6 +603,7 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     }
 
     policy_forget(w->files, &w->bucket);
+    /* The bucket now refuses plain text. Report success only once no node can have its earlier kind cached. */
     if (status == 0 && bucket_kind_refusal(&w->change.kind, BUCKET_OP_PUT_PLAIN) != 0) {
         timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + CACHES_EXPIRE_MS);
         return;

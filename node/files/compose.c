@@ -178,7 +178,8 @@ static void count_taken(struct composing *c) {
     c->files->parts_requested--;
 }
 
-/* No client sends these bytes, so the intake does not limit them, and this count must. */
+/* Updates the node's count of buffered content. The intake limits only bytes that clients send, so compositions need
+ * this limit of their own. */
 static void count_kept(struct composing *c) {
     size_t kept = 0;
     if (c->put) {
@@ -202,7 +203,8 @@ static void advance(struct composing *c);
 
 /* ---- the new file ------------------------------------------------------------------------------------------------ */
 
-static void state_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void upload_state_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                              size_t size) {
     struct composing *c = ctx;
     struct name_row row;
     struct sequence chunks = {0};
@@ -227,7 +229,7 @@ static void find_first_result(struct composing *c) {
     struct groups *g = c->files->params.groups;
     struct query q = {.kind = QUERY_NAME, .name = c->to};
     CHECK(name_set_upload(&q.name, c->completion.upload.bytes, UPLOAD_STATE_PART) == 0);
-    groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, state_read, c);
+    groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, upload_state_read, c);
 }
 
 static void tree_composed(void *ctx, const struct files_result *result) {
@@ -307,6 +309,7 @@ static bool replace_seal(struct composing *c, const struct composed_part *part, 
     return true;
 }
 
+/* Records the source's version and content, and passes its effects on the quota and the attributes to the put. */
 static void take_row(struct composing *c, struct composed_part *part, const struct name_row *row,
                      struct sequence *chunks) {
     const struct name name = name_of(c, part);
@@ -421,6 +424,8 @@ static void query_ahead(struct composing *c) {
 
 /* ---- their content ----------------------------------------------------------------------------------------------- */
 
+/* Returns whether more content may be buffered. The oldest reading composition may exceed the node's limit until it
+ * holds a chunk, so that one of them always makes progress. */
 static bool may_keep_more(struct composing *c) {
     count_kept(c);
     return c->files->parts_kept < PARTS_KEPT_MAX || (c->kept < CHUNK_STORED_MAX && c == first_reading(c->files));
@@ -476,7 +481,7 @@ done:
     composing_unref(c);
 }
 
-static void chunk_decoded(void *ctx, int status, uint8_t *stored, size_t size) {
+static void unconfirmed_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct composing *c = ctx;
     c->fetch_size = 0;
     if (!c->put || put_is_over(c->put)) {
@@ -495,11 +500,11 @@ done:
     composing_unref(c);
 }
 
-static void decode(struct composing *c, const struct chunk_ref *chunk) {
+static void fetch_unconfirmed(struct composing *c, const struct chunk_ref *chunk) {
     if (may_keep_more(c)) {
         c->fetch_size = (size_t)chunk->size;
         c->refs++;
-        (void)fetch_begin(c->files->params.chunks, &chunk->digest, FETCH_READ, chunk_decoded, c);
+        (void)fetch_begin(c->files->params.chunks, &chunk->digest, FETCH_READ, unconfirmed_fetched, c);
     }
 }
 
@@ -590,6 +595,7 @@ static bool take_part(struct composing *c) {
         return false;
     }
     if (rc) {
+        /* Seeking clears the reader's error, so that the next attempt fetches the list again. */
         sequence_seek(&c->chunks, c->chunks.at);
         read_failed(c, rc);
         return false;
@@ -625,7 +631,7 @@ static bool take_step(struct composing *c) {
 
     query_ahead(c);
     if (put_unconfirmed(c->put)) {
-        decode(c, put_unconfirmed(c->put));
+        fetch_unconfirmed(c, put_unconfirmed(c->put));
         return false;
     }
     if (c->taken == c->count) {
@@ -791,6 +797,7 @@ static bool take_pieces(struct composing *c) {
         if (!check_piece(c, &part->piece)) {
             return false;
         }
+        /* A part may be listed twice, but frees its quota only once. Counting only ascending numbers ensures that. */
         part->is_first_use = part->piece.part > highest_part;
         if (part->is_first_use) {
             highest_part = part->piece.part;

@@ -125,7 +125,8 @@ static void end_unpinned(struct files_get *g) {
     timer_stop(g->files->params.timers, &g->pin_timer);
 }
 
-/* After its head a get cannot change to another version, so it keeps its chunks until a pin holds. */
+/* Resumes a get that waits for its pin. A get that has sent its head cannot restart with another version, so it may
+ * give up the chunks in its slots only if the pin is held. */
 static void pin_changed(struct pin_holder *h) {
     struct files_get *g = CONTAINER(h, struct files_get, pin);
     const bool may_drop_chunks = g->unpinned_slots > 0 && pin_state(h) == PIN_HELD;
@@ -141,16 +142,17 @@ static void pin_version(struct files_get *g) {
     }
 }
 
-static void pin_after_all(struct files_get *g) {
+static void fall_back_to_pin(struct files_get *g) {
     pin_version(g);
     pin_changed(&g->pin); /* another get may have committed the pin already */
 }
 
 static void pin_due(struct timer *t) {
-    pin_after_all(CONTAINER(t, struct files_get, pin_timer));
+    fall_back_to_pin(CONTAINER(t, struct files_get, pin_timer));
 }
 
-/* A get whose pin comes too late cannot yield its slots, so some slots always remain for gets that can. */
+/* Protects the get against a removal of its version. A single chunk needs no protection. A short range is fetched
+ * completely before its first byte is delivered, which saves the commit of a pin. A longer one is pinned. */
 static void protect_version(struct files_get *g) {
     struct files *f = g->files;
     if (name_is_upload(&g->name) || !groups_has_feature(f->params.groups, FEATURE_PINS)) {
@@ -164,6 +166,7 @@ static void protect_version(struct files_get *g) {
         return;
     }
 
+    /* Gets without a pin cannot yield their slots, so they may take only a part of the node's. */
     const uint32_t slots_left = UNPINNED_SLOTS_OF(f->params.tuning.gets_chunks) - f->unpinned_slots;
     if (chunks > FILES_GET_WINDOW || chunks > slots_left) {
         pin_version(g);
@@ -345,7 +348,7 @@ static void get_fail(struct files_get *g, int status, const char *remedy) {
     get_over(g);
 }
 
-static void get_done(struct files_get *g) {
+static void get_succeed(struct files_get *g) {
     CHECK(g->has_sent_head && g->at == g->end);
     g->result =
         (struct files_result){.version = g->head.version, .size = g->head.size, .modified_ms = g->head.modified_ms};
@@ -383,7 +386,8 @@ static struct chunk_slot *next_slot(struct files_get *g) {
     return NULL;
 }
 
-/* The requested range decides, so a chunk that is fetched again after a stall gets the same check as before. */
+/* Returns whether checksums may verify the chunk instead of its digest. This depends on the requested range and not on
+ * the position, so a chunk that is fetched again after a stall gets the same check as before. */
 static bool trusts_checksums(const struct files_get *g, const struct sequence_place *at) {
     if (g->params.trust == FILES_TRUST_PARTIAL_CHUNKS) {
         return at->start < g->params.offset || at->chunk.size > g->end - at->start;
@@ -478,6 +482,7 @@ static bool deliver_whole(struct files_get *g, struct chunk_slot *slot) {
         return false;
     }
 
+    /* The callback may abandon the get, which clears the slots, so the buffer leaves its slot first. */
     uint8_t *bytes = slot->bytes;
     slot->bytes = NULL;
     g->at += size;
@@ -493,7 +498,8 @@ static bool deliver_whole(struct files_get *g, struct chunk_slot *slot) {
     return true;
 }
 
-/* Delivers only a part of a chunk that is copied, because the reader may pause after it. */
+/* Hands the whole chunk to the reader if possible. Otherwise delivers at most FILES_DATA_MAX bytes of it, so that the
+ * reader can pause in between. */
 static void deliver_part(struct files_get *g, struct chunk_slot *slot) {
     const uint64_t from = g->at - slot->at.start;
     send_head(g);
@@ -528,11 +534,12 @@ static void deliver_part(struct files_get *g, struct chunk_slot *slot) {
 
 static void query_name(struct files_get *g);
 
-/* A version that was removed before it could be pinned has a successor, or the name is gone. */
+/* Returns false while the get waits for its pin, or for the chunks that replace a pin. May also set `recheck`. */
 static bool may_deliver(struct files_get *g) {
     if (g->unpinned_slots > 0) {
         return holds_range(g);
     }
+    /* The version was removed before it could be pinned, so read the name again to find its successor. */
     if (!g->has_sent_head && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed < GET_PIN_TRIES) {
         g->pins_missed++;
         g->recheck = true;
@@ -603,7 +610,7 @@ static void continue_reading(struct files_get *g) {
     if (g->at >= g->end) {
         send_head(g);
         if (g->state == GET_READING) {
-            get_done(g);
+            get_succeed(g);
         }
         return;
     }
@@ -614,8 +621,9 @@ static void continue_reading(struct files_get *g) {
         rc = fetch_ahead(g);
     }
     if (lacks_slots(g)) {
-        pin_after_all(g);
+        fall_back_to_pin(g);
     }
+    /* An unreadable chunk list matters only once the chunks before it have been delivered. */
     if (rc && !next_slot(g)) {
         part_failed(g, rc, false);
     }

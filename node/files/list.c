@@ -101,7 +101,8 @@ static bool needs_page(const struct list_stream *stream) {
 
 static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-/* A stream's share is even at first. It is larger where most entries are folders that every partition has. */
+/* Returns the number of entries to request from a stream. Its share is even at first, and then follows its part of the
+ * page so far. That is larger where most entries are folders, which every partition may have. */
 static uint32_t likely_entries(const struct list *l, const struct list_stream *stream) {
     CHECK(l->count < l->limit);
     const uint32_t left = l->limit - l->count;
@@ -211,7 +212,7 @@ static int add_entry(struct list *l, const struct list_entry *from) {
     return 0;
 }
 
-/* A key lies in one stream, but a folder may be at the head of all of them. */
+/* Moves the stream's head to the page. A folder may head several streams, so all of them skip it, to list it once. */
 static int take_entry(struct list *l, struct list_stream *first) {
     TRY(add_entry(l, &first->head));
     if (first->head.kind == ENTRY_FOLDER) {
@@ -479,6 +480,7 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
 
     struct query q = l->query;
     const bool has_version = params->scope != LISTING_FILES && !version_is_zero(&params->after_version);
+    /* The last page may have ended among the versions of a key, so this one starts at that key and not after it. */
     if (has_version && key_filter_folder_size(filter, params->after.bytes, params->after.size) == 0) {
         key_bound_at(params->after, &bound);
         q.version = params->after_version;

@@ -1,4 +1,6 @@
-/* Operations that need only one command or query in the name's group, such as remove, restore and stat. */
+/* Operations that need only one command or query in the name's group, such as remove, restore and stat.
+ *
+ * A request first assumes a flat bucket. After ERR_LAYOUT, change_in_tree or stat_in_tree repeats it by path. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -93,6 +95,7 @@ static void tree_changed(void *ctx, int status, const struct raft_config *config
     struct single_command *s = ctx;
     struct tree_response r = tree_result_of(status, result);
     (void)config;
+    /* One command purges only a limited number of old versions, so it is repeated until none is left. */
     if (r.status == 0 && r.fs.more) {
         change_in_tree(s);
         return;

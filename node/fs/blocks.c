@@ -17,7 +17,7 @@
 #define ATTEMPTS_MAX 16
 #define RETRY_MS 200 /* a replica may be about to repair the chunk */
 
-static void read_row(struct fs_call *call);
+static void query_row(struct fs_call *call);
 
 /* ---- the wait queue ---- */
 
@@ -28,7 +28,7 @@ static void start_reads(struct fs *fs) {
         CHECK(call->slot == FS_SLOT_AWAITED);
         call->slot = FS_SLOT_HELD;
         fs->reading++;
-        read_row(call);
+        query_row(call);
     }
 }
 
@@ -62,6 +62,7 @@ static void chunk_stored(void *ctx, const struct files_result *result) {
     buf_release(&data);
 }
 
+/* Stores the patches as one chunk, with zeros in the gaps. `revision` is that of the block which they include. */
 static void store(struct fs_call *call, struct space_bytes patches, uint64_t revision) {
     static const uint8_t zeros[4096];
     struct fs *fs = call->fs;
@@ -111,9 +112,10 @@ static void content_read(struct fs_call *call, const uint8_t *chunk) {
 }
 
 static void retry_due(struct timer *timer) {
-    read_row(CONTAINER(timer, struct fs_call, timer));
+    query_row(CONTAINER(timer, struct fs_call, timer));
 }
 
+/* Reads the row again. The first retry is immediate, because a write may just have replaced the chunk. */
 static void chunk_missed(struct fs_call *call, bool is_lost) {
     struct fs *fs = call->fs;
     if (is_lost && call->attempts < ATTEMPTS_MAX) {
@@ -161,7 +163,8 @@ static void reference_checked(void *ctx, int status, const struct raft_config *c
     }
 }
 
-/* A client can write any digest into a row, but only a FS_STORE in this bucket creates the reference. */
+/* Keeps a client with limited rights from reading the chunks of other buckets. It can write any digest into a row, but
+ * only a FS_STORE in this bucket creates the reference that is checked here. */
 static void check_reference(struct fs_call *call) {
     const struct files_params *params = &call->fs->params;
     struct query query = {.kind = QUERY_REF, .digest = call->block.chunk.digest};
@@ -204,6 +207,8 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
     } else if (call->block.chunk.size == 0) {
         content_read(call, NULL);
     } else if (call->attempts >= ATTEMPTS_MAX) {
+        /* An unchanged row names a chunk that cannot be read. A changed one means that writes have overtaken the
+         * read. */
         finish(call, call->block.revision == missed_revision ? ERR_CORRUPT : ERR_BUSY, NULL);
     } else if (call->params.is_limited) {
         check_reference(call);
@@ -212,7 +217,7 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
     }
 }
 
-static void read_row(struct fs_call *call) {
+static void query_row(struct fs_call *call) {
     struct groups *groups = call->fs->params.groups;
     struct query query = {.kind = QUERY_FS, .name = call->name, .fs = call->request};
     query.fs.op = FS_BLOCK_ROW;

@@ -2,7 +2,9 @@
  *
  * Results are returned as soon as they are computed, because the entries are durable on a majority. The state becomes
  * durable later, which then allows log compaction. Only entries that are durable in the local log are applied, so the
- * state is never ahead of that log. */
+ * state is never ahead of that log.
+ *
+ *   apply_start ──▶ apply_run (disk thread) ──▶ apply_ran (responds) ──▶ apply_done (compacts the log) */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
@@ -161,6 +163,7 @@ static void respond(struct replica *r, struct apply_op *batch, uint32_t i) {
     if (i + 1 < batch->count) {
         end = batch->slots[i + 1].result_at;
     }
+    /* Another leader's entry has replaced the proposal at this index, so the proposer must retry. */
     if (pending->term != entry->term) {
         CHECK(pending->call); /* An early response is sent only for a committed entry. */
         groups_reply_route(r->groups, pending->call, ERR_NOT_LEADER, r->group);
@@ -279,6 +282,7 @@ static void apply_done(struct disk_op *op, int status) {
     }
 }
 
+/* Marks the entries for which the machine must report whether it would accept all similar commands (early.c). */
 static void request_precedents(const struct replica *r, struct apply_op *batch) {
     const struct pending *pending;
     TAILQ_FOREACH(pending, &r->pending, link) {

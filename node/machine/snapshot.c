@@ -267,6 +267,8 @@ static int diff_end_table(struct txn *txn, uint32_t group, const struct machine_
     return stage_gap(txn, group, arc, &diff->last, (struct slice){0});
 }
 
+/* Stages one row of a snapshot unless the state has the same row. The rows of a table must arrive in order, so that
+ * local rows between two of them are known to be obsolete, and can be staged as a gap. */
 static int diff_row(struct txn *txn, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
                     enum txn_table table, struct slice key, struct slice value) {
     struct machine_cursor *last = &diff->last;
@@ -436,6 +438,7 @@ int machine_job_step(struct txn *txn, uint32_t group, const struct machine_arc *
     struct row_key key;
     CHECK(budget > 0);
     stage_group(group, &key);
+    /* The job's row would be taken for a staged row, so it is deleted here and written again if work remains. */
     TRY(ignore_not_found(txn_del(txn, TABLE_STAGE, row_key_slice(&key))));
 
     while (budget > 0 && *job != MACHINE_DONE) {
@@ -469,8 +472,10 @@ int machine_job_get(struct txn *txn, uint32_t group, enum machine_job *ret_job) 
     if (rc == ERR_NOT_FOUND || !slice_starts(found, row_key_slice(&key))) {
         *ret_job = MACHINE_DONE;
     } else if (found.size > key.size) {
+        /* Staged rows without a job are left from a snapshot whose installation never began. */
         *ret_job = MACHINE_DISCARD;
     } else {
+        /* If the job is unreadable, the state may be half installed, so it must be wiped. */
         const bool valid = rc == 0 && value.size == 1 && value.bytes[0] <= MACHINE_REPLACE;
         *ret_job = valid ? (enum machine_job)value.bytes[0] : MACHINE_WIPE;
     }

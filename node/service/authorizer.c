@@ -1,4 +1,10 @@
-/* Admits remote clients by their records in the root group, and disconnects those whose access has ended. */
+/* Admits remote clients by their records in the root group, and disconnects those whose access has ended.
+ *
+ *   authorizer_request ─▶ login_applied (with a ticket) ─▶ requested_record_read ─▶ decide
+ *                                                            └─no quorum─▶ local_record_read (admits only monitors)
+ *
+ * Access is a lease of AUTHORIZER_LEASE_MS. tick polls the revision of the records: an unchanged one renews the lease,
+ * and a new one has the record read again. A client whose lease ends is disconnected, unless it is a monitor. */
 #include "node/service/authorizer_internal.h"
 
 #include <stdlib.h>
@@ -113,6 +119,8 @@ static void client_disconnect(struct authorizer *authorizer, struct authorized_c
     }
 }
 
+/* Renews the lease from the time at which the read was sent, because the record may have changed since. Responses can
+ * arrive out of order, so an older one is ignored. */
 static void client_confirm(struct authorized_client *client, uint64_t revision, uint64_t sent_ms) {
     if (sent_ms >= client->confirmed_ms) {
         client->revision = revision;
@@ -130,16 +138,17 @@ void authorizer_enforce(struct authorizer *authorizer, struct authorized_client 
     }
 }
 
-/* A revoked key may log in again with another ticket, and through another node. */
+/* Compares the whole grant, because a revoked key may have logged in again elsewhere, with another ticket. */
 static bool is_same_record(const struct authorized_client *client, const struct access_record *record) {
     const struct access_rights *a = &client->principal.rights, *b = &record->grant.rights;
     return strcmp(client->name, record->grant.name) == 0 && a->access == b->access &&
            strcmp(a->prefixes, b->prefixes) == 0 && client->expires_ms == access_expires_ms(record);
 }
 
-/* A client whose rights have changed connects again by itself. `record` is NULL if there is none. */
-static void client_replace(struct authorizer *authorizer, struct authorized_client *client,
-                           const struct access_record *record) {
+/* Disconnects a client whose record has changed, or is gone (NULL). If it is still the same login, the error is a
+ * transient one, so that the client connects again and gets its new rights. */
+static void disconnect_outdated(struct authorizer *authorizer, struct authorized_client *client,
+                                const struct access_record *record) {
     const bool same_login =
         record && record->created_ms == client->created_ms && strcmp(client->name, record->grant.name) == 0;
     if (same_login) {
@@ -177,7 +186,7 @@ static void client_reread(void *ctx, int status, const struct client_records *pa
         if (record && is_same_record(client, record)) {
             client_confirm(client, page->revision, r->sent_ms);
         } else {
-            client_replace(authorizer, client, record);
+            disconnect_outdated(authorizer, client, record);
         }
     }
     read_free(r);
@@ -293,7 +302,7 @@ static void admit(struct record_read *r, const struct access_record *record, uin
     struct authorizer *authorizer = r->authorizer;
     struct authorized_client *client = client_find(authorizer, r->key);
     if (client && !is_same_record(client, record)) {
-        client_replace(authorizer, client, record);
+        disconnect_outdated(authorizer, client, record);
         client = NULL;
     }
     if (!client) {
@@ -320,8 +329,8 @@ static void decide(struct record_read *r, const struct access_record *record, ui
     request_finish(r, 0, "");
 }
 
-/* The replica decides unless the node's memory is as recent. A missing record may be newer than the replica, so it does
- * not prove a revocation. */
+/* Admits a monitor without a quorum, by the local replica or the cached client, whichever is newer. The replica may
+ * lag, so a missing record does not prove a revocation, and gives ERR_UNAVAILABLE. */
 static void local_record_read(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
     const struct access_record *record = NULL;

@@ -1,4 +1,9 @@
-/* COMMIT: an atomic transaction over several spaces and files. */
+/* COMMIT: an atomic transaction over several spaces and files.
+ *
+ *   commit_input ─▶ body_received ─▶ check_buckets ─▶ check_quotas ─▶ txns_commit ─▶ transaction_ended
+ *
+ * Each check walks the parts. If one needs a query, the check returns, and the callback resumes it at the next part.
+ * Any step may end the request with refuse(), which frees the commit. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -301,7 +306,7 @@ static void check_buckets(struct commit *c) {
     check_quotas(c);
 }
 
-static void commit_end(struct commit *c) {
+static void body_received(struct commit *c) {
     c->parts = calloc(CLIENT_PARTS_MAX, sizeof(*c->parts));
     c->commands = calloc(CLIENT_PARTS_MAX, sizeof(*c->commands));
     if (!c->parts || !c->commands || c->stream.error == ERR_NOMEM) {
@@ -344,6 +349,7 @@ static void commit_end(struct commit *c) {
         }
     }
 
+    /* Only a request that is limited to plain buckets needs their check. For others, all parts count as checked. */
     c->plain = c->request->channel->plain_only ? 0 : c->count;
     check_buckets(c);
 }
@@ -362,7 +368,7 @@ static void commit_input(struct service_request *r, const struct client_message 
     if (message->kind == CLIENT_DATA) {
         buf_append(&c->stream, message->u.data.bytes, message->u.data.size);
     } else {
-        commit_end(c);
+        body_received(c);
     }
 }
 

@@ -1,4 +1,8 @@
-/* Accepts remote clients: the handshake, their authorization, and the encrypted transport of their connections. */
+/* Accepts remote clients: the handshake, their authorization, and the encrypted transport of their connections.
+ *
+ *   remote_server_take ─▶ HANDSHAKE ─conn_key_proved─▶ AUTHORIZING ─conn_decided─▶ OPEN
+ *
+ * A failure in any state leads to CLOSING, and conn_closed frees the connection. */
 #include "node/service/remote.h"
 
 #include <stdio.h>
@@ -163,12 +167,13 @@ void remote_server_members_changed(struct remote_server *s) {
 
 /* ---- admission -------------------------------------------------------------------------------------------------- */
 
-/* Many containers may share one key, so a client may take three quarters of the slots. */
+/* Returns NULL if the client may open another connection, and otherwise the reason. */
 static const char *slot_refusal(const struct remote_server *s, const struct authorized_client *client) {
     uint32_t reserved = client->principal.rights.access == ACCESS_ADMIN ? 0 : s->open_max / ADMIN_SHARE;
     if (s->open + reserved >= s->open_max) {
         return "this node has no free connection slot for remote clients; retry later, or use another node";
     }
+    /* Many containers may share one key, so a client may take three quarters of the slots. */
     if (client->count > s->open_max - s->open_max / 4) {
         return "this client has too many connections to this node; close some, or use another node";
     }
@@ -203,6 +208,7 @@ static void conn_open(struct remote_conn *c) {
     announce_to(c);
 }
 
+/* The authorizer calls this to admit or refuse the client, and again if its access ends later. */
 static void conn_decided(struct authorization *a, int status, const char *why) {
     struct remote_conn *c = CONTAINER(a, struct remote_conn, authorization);
     CHECK(c->magic == REMOTE_MAGIC);

@@ -60,7 +60,7 @@ static void schedule(struct connection *c, uint64_t delay_ms) {
 
 /* ---- the end of a stream ---------------------------------------------------------------------------------------- */
 
-static void read_done(struct request_stream *s) {
+static void release_read_weight(struct request_stream *s) {
     if (s->reading) {
         CHECK(s->connection->reads >= s->weight);
         s->connection->reads -= s->weight;
@@ -77,7 +77,7 @@ static void stream_end(struct request_stream *s) {
     credit_release(s);
     stream_release_charges(s);
     buf_release(&s->request);
-    read_done(s);
+    release_read_weight(s);
     if (c->in_use != s) {
         free(s);
     }
@@ -97,7 +97,8 @@ static void stream_cancel(struct request_stream *s) {
     stream_end(s);
 }
 
-/* The stream may be gone afterwards. */
+/* Passes a message to the request, which may end the stream. `in_use` delays freeing it until the channel has returned,
+ * so the caller must not use `s` afterwards. */
 static int stream_deliver(struct request_stream *s, const struct client_message *message) {
     struct connection *c = s->connection;
     CHECK(!c->in_use);
@@ -112,6 +113,7 @@ static int stream_deliver(struct request_stream *s, const struct client_message 
 
 /* ---- events of its channel -------------------------------------------------------------------------------------- */
 
+/* Returns whether responses must pause. If the connection is the cause, also queues the stream to be resumed. */
 static bool stream_is_full(struct channel *channel) {
     struct request_stream *s = stream_of(channel);
     if (s->responded >= s->window) {
@@ -123,7 +125,8 @@ static bool stream_is_full(struct channel *channel) {
     return s->wait == STREAM_WAITS_FOR_SPACE;
 }
 
-/* Otherwise each of thousands of gets or watches would add one more response before it notices. */
+/* Pauses all streams as soon as the connection is full. Otherwise each of thousands of gets or watches would add one
+ * more response before it notices. */
 static void pause_all_if_full(struct connection *c) {
     if (c->all_paused || !output_is_full(c)) {
         return;
@@ -147,13 +150,14 @@ static void stream_respond(struct channel *channel, const struct client_message 
     if (!channel->request) {
         stream_end(s);
     } else if (s->reading) {
-        read_done(s);
+        release_read_weight(s);
         schedule(c, 0);
     }
     pause_all_if_full(c);
 }
 
-/* Each connection may add one response after the node's limit is reached, so that response must be a small one. */
+/* Sends a whole chunk and takes over its buffer, or returns false so that the get sends small parts. Each connection
+ * may add one response after the node's limit is reached, and that response must not be a whole chunk. */
 static bool stream_take_data(struct channel *channel, uint8_t *buffer, const uint8_t *bytes, size_t size) {
     struct request_stream *s = stream_of(channel);
     struct connection *c = s->connection;
@@ -319,7 +323,8 @@ static int stream_open(struct connection *c, const struct client_message *messag
 
 /* ---- frames of the client --------------------------------------------------------------------------------------- */
 
-/* On a slow link, the client's PING waits behind its upload for longer than the client waits for the PONG. */
+/* Sends unrequested PONGs during an upload. On a slow link the client's PING waits behind its own data, so the client
+ * would otherwise time out. */
 static void show_liveness(struct connection *c) {
     const uint64_t now_ms = clock_now_ms(c->clients->node->clock);
     const bool is_uploading = c->unreported || c->unused_credit > 0;
@@ -343,6 +348,7 @@ void streams_read_done(struct connection *c) {
 
 static int receive_body(struct connection *c, const struct client_message *message) {
     struct request_stream *s = stream_find(c, c->selected_in);
+    /* The client may still be sending the body of a request that has ended here, so such frames are dropped. */
     if (!s) {
         if (c->selected_in == 0) {
             return ERR_PROTOCOL;

@@ -191,6 +191,7 @@ static void group_untrack(struct lease_group *g) {
     }
 }
 
+/* Proposes the next verdicts, or drops a group that is no longer needed. `g` may be freed afterwards. */
 static void group_responded(struct lease_group *g) {
     if (g->over) {
         if (!g->proposing && !g->reading) {
@@ -285,6 +286,7 @@ static void propose_verdicts(struct lease_group *g) {
 
 /* ---- loading the leases after an election ------------------------------------------------------------------------ */
 
+/* Starts timing a lease of an earlier leader. One that is already doubted gets only the rest of its duration. */
 static void adopt_lease(struct lease_group *g, const struct lease_entry *entry) {
     uint64_t stamp_ms = groups_stamp_ms(g->all->spaces->params.groups, g->group);
     if (lease_find(g, &entry->name)) {
@@ -394,6 +396,7 @@ void leases_leader(struct spaces *s, uint32_t group, bool leading) {
 }
 
 void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *effect) {
+    /* The effect's version field carries the lease's id and then its duration, which is 0 if the lease has ended. */
     struct lease_name name = {.space = effect->digest, .lease = get_u64(effect->version.bytes)};
     uint64_t encoded = get_u64(effect->version.bytes + sizeof(name.lease));
     uint64_t lasts_ms = encoded & ~EFFECT_DOUBTED;
@@ -450,6 +453,8 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
         if (l->need == LEASE_DOUBT && !l->proposing) {
             lease_needs(l, LEASE_NOTHING);
         }
+        /* A later leader would count from the logged doubt and expire the lease early. The renewal therefore fails
+         * until the doubt is cleared in the log. */
         if (l->doubted || l->need != LEASE_NOTHING) {
             rc = ERR_BUSY;
             if (l->need == LEASE_NOTHING) {

@@ -169,6 +169,7 @@ static bool is_other_space(const struct space_watch *w, const struct space_respo
 static void changes_received(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
     bool ahead = w->revision > WATCH_ORIGIN && w->revision > response->revision;
     if (response->status == ERR_STALE || ahead || is_other_space(w, response)) {
+        /* The local replica may only be lagging, so the watch restarts only if the leader responds the same way. */
         if (w->by_leader) {
             restart_listing(w);
         }
@@ -366,6 +367,8 @@ void space_changed(struct spaces *s, const struct digest *space) {
 
 static void offer_leader_page(struct space_watch *w, const struct space_response *page,
                               const struct rows_reader *rows) {
+    /* The leader has never confirmed the client's revision, which is ahead of this page. The watch's own query shows
+     * whether the page is merely older, or the watch must restart. */
     if (w->current_ms == WATCH_NEVER && w->revision > page->revision) {
         w->needs_leader = w->needs_query = true;
         return;
@@ -483,13 +486,14 @@ struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_par
     return w;
 }
 
-/* Downloads can keep a connection full at every report. Its client would then take the watch for stale. */
 void spaces_watch_hold(struct space_watch *w, bool held) {
     w->held = held;
     if (held) {
         return;
     }
     w->busy++;
+    /* Send the progress report that was skipped during the hold. Downloads can keep a connection full at the time of
+     * every report, and its client would then consider the watch stale. */
     if (w->owes_report && w->state == WATCH_FOLLOWING) {
         w->owes_report = false;
         send_response(w, (struct space_response){0}, NULL);

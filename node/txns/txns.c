@@ -159,6 +159,8 @@ static void holder_pushed(void *ctx, int status, const struct raft_config *confi
     }
 }
 
+/* Clears the blocking transaction away. TXN_PUSH aborts it in its home group, or sets `live` if it has committed.
+ * holder_pushed applies that outcome to its intent, and holder_resolved retries the blocked part. */
 static void push(struct transaction_part *part) {
     const struct command command = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = part->holder};
     part->transaction->txns->params.metrics->txns_pushed++;
@@ -201,6 +203,7 @@ static void part_blocked(struct transaction_part *part, const struct command_res
     if (txn_intent_decode(result->response, &part->holder) != 0) {
         refuse(tx, which, ERR_PROTOCOL);
     } else if (memcmp(&part->holder.id, &tx->id, sizeof(tx->id)) == 0) {
+        /* Two parts of this transaction conflict with each other, so waiting cannot help. */
         refuse(tx, which, ERR_INVALID);
     } else if (now >= tx->deadline_ms) {
         refuse(tx, which, ERR_BUSY);
@@ -238,6 +241,7 @@ static void part_responded(void *ctx, int status, const struct raft_config *conf
         part->state = PART_REFUSED;
         refuse(tx, which, status);
     }
+    /* Here `live` means that a push has aborted the transaction, so a new attempt may succeed. */
     if (which == 0 && status == ERR_ABORTED && result->live) {
         tx->again = true;
     }
@@ -412,6 +416,7 @@ static void decision_withdrawn(void *ctx, int status, const struct raft_config *
 
     tx->parts[0].state = PART_REFUSED;
     tx->commits = result->live;
+    /* A duplicate has committed it, but its result is not known here. The caller must not be given a refusal. */
     if (tx->commits) {
         tx->status = ERR_UNAVAILABLE;
     }
@@ -426,6 +431,7 @@ static void withdraw(struct transaction *tx) {
     request_group(tx, command.u.txn.intent.home, &command, decision_withdrawn, tx);
 }
 
+/* Ends a failed attempt. The prepared parts may be aborted only once the deciding command can no longer commit. */
 static void fail(struct transaction *tx) {
     if (tx->parts[0].state == PART_UNKNOWN) {
         give_up(tx);
@@ -482,7 +488,7 @@ static void begin_attempt(struct transaction *tx) {
     advance(tx);
 }
 
-static bool take_part(struct transaction *tx, uint32_t number, const struct command *command) {
+static bool encode_part(struct transaction *tx, uint32_t number, const struct command *command) {
     struct transaction_part *part = &tx->parts[number];
     part->transaction = tx;
     part->at.number = number;
@@ -523,7 +529,7 @@ int txns_commit(struct txns *txns, const struct command *commands, uint32_t coun
     tx->timer.fire = transaction_fire;
     TAILQ_INSERT_TAIL(&txns->transactions, tx, link);
     for (uint32_t i = 0; i < count; i++) {
-        if (!take_part(tx, i, &commands[i])) {
+        if (!encode_part(tx, i, &commands[i])) {
             refuse(tx, i, tx->parts[i].command.error == ERR_NOMEM ? ERR_NOMEM : ERR_TOO_LARGE);
         }
     }

@@ -191,7 +191,8 @@ static void need_group(const struct groups *g, uint32_t group) {
     }
 }
 
-/* Such a replica may need the confirmation of a majority of the members, or of all (passive.c). */
+/* Returns whether the replica is passive, and its configuration is empty or includes a node that is gone. It may then
+ * need the confirmation of a majority of the members, or of all (passive.c). */
 static bool awaits_members(const struct replica *r) {
     const struct raft_config *config = raft_config(r->raft);
     if (r->activity != REPLICA_PASSIVE) {

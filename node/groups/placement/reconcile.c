@@ -202,6 +202,8 @@ static void send_request(struct replica *r, uint32_t node, enum peer_op op, uint
     replica_query_send(g, node, op, &req, GROUPS_ATTEMPT_MS, request_done, query);
 }
 
+/* Returns whether the configuration was proposed. One without reachable majorities is not, because it takes effect when
+ * it is appended, and the group could then commit nothing. */
 static bool propose(struct replica *r, const struct raft_config *config) {
     if (!groups_majority_reachable(r->groups, config, RAFT_VOTER, (struct member_domain){0}) ||
         !groups_majority_reachable(r->groups, config, RAFT_VOTER_OLD, (struct member_domain){0})) {
@@ -333,6 +335,7 @@ static const struct raft_replica *replaced_voter(const struct replica *r, const 
     return substitute_leaver(r->groups, config);
 }
 
+/* Takes the learner's next step: drop it, create its replica, wait for its log and its chunks, or promote it. */
 static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
                             const struct raft_replica *learner, const struct goal *goal) {
     const struct raft_progress *progress = replica_progress_of(status, learner->id);
@@ -353,6 +356,7 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         return;
     }
 
+    /* Fix the index for the check of the chunks once, so that further writes cannot postpone the promotion. */
     if (r->move.deciding != learner->id) {
         r->move.deciding = learner->id;
         r->move.decided_at = status->commit;
@@ -446,6 +450,7 @@ static enum replica_progress begin_addition(struct replica *r, const struct raft
     return MOVING;
 }
 
+/* Continues the group's move. Without `may_start`, it returns READY instead of beginning a new one. */
 static enum replica_progress step(struct replica *r, bool may_start) {
     struct raft_status status;
     const struct raft_config *config = raft_config(r->raft);
@@ -576,6 +581,7 @@ void reconcile_fire(struct timer *timer) {
         g->reconcile.full_pass_ms = now;
     }
 
+    /* The groups with the fewest reachable voters are closest to losing data, so they get the budget first. */
     for (uint32_t reachable = 1; reachable <= RAFT_REPLICAS_MAX && ready > 0; reachable++) {
         ready -= start_moves(g, reachable, &moving);
     }

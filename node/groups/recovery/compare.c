@@ -148,6 +148,7 @@ static void durable_done(struct disk_op *op, int status) {
     disk_view_read(c->view, &c->op);
 }
 
+/* Writes nothing. The operation only serves to make the lazily written state durable. */
 static int durable_run(struct txn *txn, struct disk_op *op) {
     (void)txn;
     (void)op;
@@ -218,6 +219,8 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
         peers_reply(call, ERR_DAMAGED, NULL, 0);
         return;
     }
+    /* An idle group is compared at the same index every time. A digest is therefore reported only once, and the next
+     * request computes a new one, which can reveal new corruption. */
     if (!c || c->reported) {
         compare_at_rest(r, req->index);
         peers_reply(call, is_pending(r, req->index) ? ERR_BUSY : ERR_STALE, NULL, 0);

@@ -341,6 +341,8 @@ void inquiry_forget(struct replica *r) {
     }
 }
 
+/* Returns true if the evidence suffices; the inquiry is then freed. One about the term only records the term that is
+ * confirmed so far, and runs until its timer fires. */
 static bool try_conclude(struct inquiry *q) {
     struct replica *r = q->replica;
     switch (q->about) {
@@ -396,6 +398,7 @@ static void note_config(struct inquiry *q, struct queried_node *queried, const s
 
     queried->votes = own && votes(own);
     queried->holds = here && here->node == q->replica->groups->self;
+    /* Absence shows a removal only if the configuration is newer, and had already assigned the replica's id. */
     queried->gone = config->index > q->known.index && q->replica->id < config->next_id && !queried->holds;
     queried->vouches = unknown_replica && unknown_replica->node == q->from;
 }

@@ -126,7 +126,8 @@ static void refusal_fire(struct timer *timer) {
     }
 }
 
-/* The same state will hardly fit into the same space, so the pause grows longest while neither changes. */
+/* Delays the next transfer after the receiver had no space. The pause doubles with each refusal. refusal_fire ends it
+ * early if the state has changed or the receiver has more space, because the snapshot may then fit. */
 static void pause_after_refusal(struct snapshot_out *s) {
     struct replica *r = sender_of(s);
     if (!r) {
@@ -169,6 +170,7 @@ static void backlog_poll_fire(struct timer *timer) {
     backlog_poll(CONTAINER(timer, struct snapshot_out, again));
 }
 
+/* Handles a backlog that cannot continue the follower's log. A transfer sends at most one snapshot instead. */
 static void backlog_falls_short(struct snapshot_out *s) {
     if (s->snapshot_sent) {
         finish(s, true);
@@ -195,7 +197,7 @@ static void backlog_read(struct disk_op *op, int status) {
     }
 }
 
-/* An installation may take any time, unless the receiver's disk hangs or is full. */
+/* Returns whether to keep waiting for an installation. It may take any time, unless the disk hangs or is full. */
 static bool can_install(const struct snapshot_out *s) {
     const struct peers *peers = s->groups->params.peers;
     const struct peer_ping *ping = peers_last_ping(peers, s->node);
@@ -300,7 +302,8 @@ static void snapshot_next_fire(struct timer *timer) {
     snapshot_next(CONTAINER(timer, struct snapshot_out, again));
 }
 
-/* The transfer also lasts through a long installation, because the floor must stay at the snapshot until then. */
+/* Continues with the backlog if the log was compacted past the snapshot. It also does so after a large snapshot,
+ * because the entries that follow it must be kept throughout its long installation. */
 static void snapshot_ends(struct snapshot_out *s, const struct replica *r) {
     s->groups->params.metrics->snapshots_sent++;
     s->snapshot_sent = true;

@@ -130,7 +130,7 @@ static void call_pause(struct group_call *c) {
 }
 
 /* Pauses briefly. The leader is known and the conflict ends soon, so a long backoff would only add latency. */
-static void call_wait(struct group_call *c) {
+static void call_pause_briefly(struct group_call *c) {
     c->backoff_ms = MIN(c->backoff_ms, WAIT_BACKOFF_MAX_MS);
     call_pause(c);
 }
@@ -155,7 +155,7 @@ static void finish_propose(struct group_call *c, const uint8_t *body, size_t siz
     if (rc) {
         call_finish(c, rc, NULL, NULL, 0);
     } else if (is_blocked_by_txn(c, &reply)) {
-        call_wait(c);
+        call_pause_briefly(c);
     } else {
         call_finish(c, 0, &reply.config, reply.result, reply.result_size);
     }
@@ -209,6 +209,8 @@ static void call_withdraw(struct group_call *c) {
     timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
 }
 
+/* Handles a refusal. If an earlier attempt of a command may have been applied, the refusal does not prove that the
+ * command failed, so the caller gets ERR_UNAVAILABLE. See enum when_full for the exceptions. */
 static void call_refused(struct group_call *c, int status) {
     if (!c->unsure || c->op != OP_PROPOSE) {
         call_finish(c, status, NULL, NULL, 0);
@@ -243,6 +245,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
     case ERR_UNREACHABLE:
     case ERR_TIMEOUT:
     case ERR_CLOSED:
+        /* Only ERR_UNREACHABLE shows that the request was never sent. */
         if (status != ERR_UNREACHABLE) {
             c->unsure = true;
         }
@@ -251,7 +254,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
         break;
     case ERR_BUSY:
         if (c->op == OP_QUERY) {
-            call_wait(c);
+            call_pause_briefly(c);
         } else {
             call_pause(c);
         }
@@ -507,6 +510,7 @@ static int adds_bytes(const struct command *command, bool *ret_adds) {
  * that frees space, because a full disk refuses every transaction of an even client. */
 static int number_by_key(struct command *command, const struct idempotency_key *key) {
     CHECK(key->floor <= key->key);
+    /* With both low bits set, the odd id and the even one below it are never 0, which means no client. */
     command->client = key->session | 3;
     command->seq = key->key * SEQ_PER_KEY;
     command->ack_below = key->floor * SEQ_PER_KEY;

@@ -46,7 +46,8 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
 
 /* ---- on the leader ----------------------------------------------------------------------------------------------- */
 
-/* Such a follower may report free space, but it has too little to catch up. */
+/* Returns whether the follower needs a snapshot while snapshots are being refused. It may then report free space, but
+ * has too little to catch up, so it cannot count towards a quorum. */
 static bool snapshot_was_refused(const struct replica *r, uint64_t follower) {
     struct raft_status status;
     if (r->refusals == 0) {
@@ -189,10 +190,11 @@ static bool is_stored(const struct replica *r, const struct raft_entry *entry) {
     return entry->index <= r->commit || (own && own->term == entry->term);
 }
 
-/* A new leader's no-op entry is no larger than the election's own write. Without it, a swarm with full disks could not
- * serve reads after a restart. `pending_bytes` is the space that earlier entries and this one will still take. */
+/* `pending_bytes` is the space that earlier entries and this one will still take. Below `lowest`, any entry fits. */
 static bool entry_fits(const struct disk *disk, const struct raft_entry *entry, uint64_t pending_bytes,
                        enum disk_level lowest) {
+    /* A new leader's no-op entry is no larger than the election's own write. Without it, a swarm with full disks could
+     * not serve reads after a restart. */
     if (entry->kind == RAFT_ENTRY_NOOP) {
         return true;
     }
@@ -220,7 +222,9 @@ static bool leader_can_resign(const struct replica *r, uint64_t leader) {
     return 2 * full > voters && !raft_config_joint(config);
 }
 
-/* The leader may have accepted entries before it learned that this disk is full. */
+/* Times how long the refused entry at `index` stays uncommitted; the first call for it starts the wait. Returns true
+ * once the quorum evidently needs this follower, because the leader accepted the entry before it knew of the full
+ * disk. */
 static bool quorum_waits_for(struct replica *r, uint64_t index, const struct raft_message *append) {
     const uint64_t now = clock_now_ms(r->groups->params.clock);
     if (r->slow.replica != r->id || r->slow.match != index - 1) {

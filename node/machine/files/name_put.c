@@ -127,7 +127,7 @@ static bool has_no_feed(const struct name_put *put) {
     return !put->partition.feed.started;
 }
 
-/* For a rule that tests only fields which put_likeness requires to be blank. */
+/* The is_general of a rule that cannot refuse a put with a likeness, because the fields that it tests are blank. */
 static bool always(const struct name_put *put) {
     (void)put;
     return true;
@@ -159,7 +159,8 @@ static bool rules_are_general(const struct name_put *put) {
     return true;
 }
 
-/* Only an unconditional put of an inline file has a likeness. */
+/* Computes the likeness: the properties that similar puts share, so that the leader can predict their results
+ * (groups/requests/early.c). Returns false unless this is an unconditional put of an inline file. */
 static bool put_likeness(const struct command *command, struct machine_likeness *ret_likeness,
                          struct version *ret_version) {
     const struct name *name = &command->u.put.name;
@@ -242,6 +243,7 @@ static int name_put(struct apply_context *context, const struct command *command
         context->effects->verdict = VERDICT_REPEAT;
         return 0;
     }
+    /* A prepared put has passed the rules, and must not be refused once its transaction has committed. */
     if (context->phase != APPLY_COMMIT) {
         TRY(check_rules(&put, &result->status));
     }

@@ -10,6 +10,7 @@ struct updated_row {
     struct name_head head;
 };
 
+/* Finds the version among the current and the retained ones. A delete marker counts as ERR_NOT_FOUND. */
 static int find_row(struct apply_context *context, const struct name *name, const struct version *version,
                     struct updated_row *out) {
     struct current now;
@@ -33,8 +34,8 @@ static int find_row(struct apply_context *context, const struct name *name, cons
     return 0;
 }
 
-static int refusal(uint64_t date_ms, const struct attributes_update *update, const struct system_part *stored,
-                   const struct bucket_record *record) {
+static int revision_or_lock_refusal(uint64_t date_ms, const struct attributes_update *update,
+                                    const struct system_part *stored, const struct bucket_record *record) {
     if (update->if_revision && stored->revision != update->to.system.revision) {
         return ERR_PRECONDITION;
     }
@@ -49,6 +50,7 @@ static int refusal(uint64_t date_ms, const struct attributes_update *update, con
 }
 
 static void merge(const struct attributes_update *update, struct attributes *attributes) {
+    /* UPDATE_ATTRIBUTES overwrites the whole struct, so the system part is edited in a copy and put back last. */
     struct system_part system = attributes->system;
     const struct system_part *to = &update->to.system;
     if (update->parts & UPDATE_SYSTEM) {
@@ -71,6 +73,8 @@ static void merge(const struct attributes_update *update, struct attributes *att
     attributes->system = system;
 }
 
+/* A refusal is a normal outcome: it sets result->status and returns 0. An error is returned only if the command could
+ * not be applied, for example because a row is corrupt. */
 static int name_update(struct apply_context *context, const struct command *command, struct command_result *result) {
     const struct name *name = &command->u.update.name;
     struct bucket_partition partition;
@@ -78,6 +82,7 @@ static int name_update(struct apply_context *context, const struct command *comm
     CHECK(command->kind == COMMAND_NAME_UPDATE);
     TRY(machine_partition_of(context, name, &partition));
     result->status = bucket_kind_refusal(&partition.value.kind, BUCKET_OP_FLAT_NAMES);
+    /* A request for an object needs a bucket that was created explicitly, and so has a record. */
     if (command->u.update.as_object && partition.value.record.created_ms == 0) {
         result->status = ERR_NO_BUCKET;
     }
@@ -94,12 +99,15 @@ static int name_update(struct apply_context *context, const struct command *comm
         return rc;
     }
 
+    /* This date leaves out the clock's jumps, so that a clock that was set forward cannot end a retention. */
     uint64_t date_ms;
     TRY(machine_lock_date(context, &row.head.attributes.system.lock, row.head.modified_ms, &date_ms));
     result->version = row.head.version;
     result->modified_ms = row.head.modified_ms;
     result->flags = row.head.attributes.system.flags;
-    result->status = refusal(date_ms, &command->u.update.change, &row.head.attributes.system, &partition.value.record);
+    result->status = revision_or_lock_refusal(date_ms, &command->u.update.change, &row.head.attributes.system,
+                                              &partition.value.record);
+    /* An encrypted bucket allows only a change of the lock. So does a fenced name, because an update has no token. */
     if (result->status == 0 && (command->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
         result->status = bucket_kind_refusal(&partition.value.kind, BUCKET_OP_UPDATE);
         if (result->status == 0) {

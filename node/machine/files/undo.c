@@ -40,8 +40,8 @@ int machine_old_versions_holds(struct apply_context *context, const struct name 
 }
 
 /* Reads a row that is about to be deleted, and subtracts it from the counts. */
-static int read_last(struct apply_context *context, const struct row_key *key, struct bucket_partition *partition,
-                     struct slice *ret_value, struct name_head *ret_head) {
+static int read_and_uncount(struct apply_context *context, const struct row_key *key,
+                            struct bucket_partition *partition, struct slice *ret_value, struct name_head *ret_head) {
     const int rc = name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(key), ret_value, ret_head);
     machine_count_subtract(&partition->value.count.old_versions, 1);
     machine_count_subtract(&partition->value.count.old_bytes, ret_head->size);
@@ -52,8 +52,9 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
                                 struct bucket_partition *partition) {
     struct slice value;
     struct name_head head = {0};
-    int rc = read_last(context, key, partition, &value, &head);
+    int rc = read_and_uncount(context, key, partition, &value, &head);
     TRY(apply_ignore_corruption(context, rc));
+    /* A corrupt row is deleted too, but its size is unknown, so the partition's counts may now be wrong. */
     if (rc != 0) {
         partition->unsure = true;
     } else if (!head.is_inline) {
@@ -114,7 +115,7 @@ int machine_old_versions_take(struct apply_context *context, const struct name *
     struct slice value;
     struct name_head head = {0};
     TRY(prune(context, name, &(const struct pruning){.reads_only = true, .one_more = true, .instead = key}, partition));
-    TRY(read_last(context, key, partition, &value, &head));
+    TRY(read_and_uncount(context, key, partition, &value, &head));
     buf_append(ret_row, value.bytes, value.size);
     TRY(ret_row->error);
     return apply_del_row(context, TABLE_OLD_VERSIONS, key);
@@ -137,6 +138,7 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
                              const struct name_head *head, struct bucket_partition *partition) {
     struct row_key key;
     uint64_t ended = 0;
+    /* The bucket keeps no undo versions, so the chunks are released at once. */
     if (partition->value.settings.versions == 0) {
         if (head->is_inline) {
             return 0;

@@ -60,7 +60,7 @@ int machine_version_close(struct apply_context *context, const struct name *name
     return rc;
 }
 
-/* After such a long pause the version may have been aborted, and the record of that may have expired. */
+/* A put that is late must be refused: its version may have been aborted, and the record of that may have expired. */
 bool machine_version_is_late(const struct apply_context *context, uint64_t since_ms) {
     return since_ms > 0 && saturating_sub(context->wall_ms, since_ms) > VERSION_LATE_MS;
 }
@@ -114,6 +114,8 @@ static int version_in_use(struct apply_context *context, const struct command *c
     return ignore_not_found(rc);
 }
 
+/* Sets result->live if the version is stored, or refuses with ERR_IN_USE if its references are still needed. Otherwise
+ * records it as aborted, so that its references can be dropped without a late put storing it. */
 static int version_settle(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct row_key key;
     struct current now;
@@ -153,6 +155,7 @@ static int version_settle(struct apply_context *context, const struct command *c
     return machine_aborted_forget(context, &key);
 }
 
+/* Protects the version of a running put from being aborted for `lasts_ms`. A duration of 0 ends the protection. */
 static int version_keep(struct apply_context *context, const struct command *command, struct command_result *result) {
     const struct name *name = &command->u.version.name;
     uint64_t lasts_ms = command->u.version.lasts_ms;

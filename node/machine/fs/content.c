@@ -56,6 +56,7 @@ int fs_block_row(struct fs_tree *tree) {
     return 0;
 }
 
+/* Advances *index to the next missing block. After SEEK_ROWS_MAX blocks, it skips past the end of any file. */
 static int seek_hole(const struct fs_tree *tree, const struct fs_inode *inode, uint64_t *index) {
     for (uint32_t rows = 0;; rows++) {
         uint64_t found = *index;
@@ -147,7 +148,7 @@ static int delete_blocks(struct fs_tree *tree, struct fs_inode *inode, uint64_t 
     }
 }
 
-/* Returns the index after the file's last block, or `low` if that is more. Tables have no backward seek. */
+/* Finds the index after the file's last block, at least `low`. It bisects, because tables have no backward seek. */
 static int find_end(const struct fs_tree *tree, const struct fs_inode *inode, uint64_t low, uint64_t *ret_end) {
     uint64_t high = blocks_of(inode->size);
     while (low < high) {
@@ -166,7 +167,8 @@ static int find_end(const struct fs_tree *tree, const struct fs_inode *inode, ui
     return 0;
 }
 
-/* A long file shrinks in steps, each of which leaves a prefix of it. */
+/* Truncates the file. One command deletes at most FS_PAGE_MAX blocks, and sets `more` if it must be repeated. It
+ * deletes from the end, so that the file is a prefix of its old content after each step. */
 static int shrink(struct fs_tree *tree, struct fs_inode *inode, uint64_t size) {
     const uint64_t first = blocks_of(size);
     const uint32_t rest = (uint32_t)(size % FS_BLOCK);
@@ -292,6 +294,8 @@ static int block_after(struct fs_tree *tree, const struct fs_extent *extent, str
     TRY(fs_block_get(tree, tree->request->inode, extent->index, out));
     *ret_old_end = fs_block_end(out);
     if (extent->chunk.size > 0) {
+        /* A chunk replaces the whole block. To lose no other write, it must either cover all present bytes, or have
+         * been built from the present revision. */
         if (extent->revision == FS_ANY_REVISION) {
             *ret_fits = *ret_old_end <= extent->chunk.size;
         } else {
@@ -306,7 +310,8 @@ static int block_after(struct fs_tree *tree, const struct fs_extent *extent, str
     return tree->patches.error;
 }
 
-/* Lists the blocks that need folding in the response. A chunk that is gone does not end the list. */
+/* Checks all extents before any is written. Returns ERR_FS_FOLD if some blocks must first be stored as chunks, and
+ * lists those in the response. The list is also completed for ERR_FS_CHUNK_GONE. */
 static int check_extents(struct fs_tree *tree) {
     struct rows_reader rows = fs_rows(&fs_extent_schema, tree->request->data, FS_PAGE_MAX);
     uint64_t index_min = 0, growth = 0;

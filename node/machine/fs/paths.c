@@ -82,6 +82,7 @@ static int check_target(const struct fs_tree *tree, const struct fs_path_request
     TRY(at->obstacle);
     TRY(check_condition(request, at));
 
+    /* A replaced file frees its inode and its bytes only if this is its last link. */
     const bool replaces = at->inode.number != 0 && (at->of_directory || at->inode.links == 1);
     uint64_t names = at->missing;
     if (replaces) {
@@ -450,11 +451,14 @@ static int path_remove(struct fs_tree *tree, const struct fs_path_request *reque
     }
     TRY(check_condition(request, at));
 
+    /* An inode without links is an old version. Discarding it leaves the key's current file alone. */
     if (has_version && inode.number != 0 && inode.links == 0) {
         TRY(fs_orphan_discard(tree, &inode));
         return respond_with(tree, inode);
     }
 
+    /* The old versions go first, and may need several commands. The key stays until the last of them, so that the
+     * condition still holds for each. */
     if (request->is_final) {
         TRY(purge(tree, request->key, &inode));
         if (tree->response.more) {
@@ -531,6 +535,7 @@ int fs_path_change(struct fs_tree *tree) {
 
     TRY(fs_place_find(tree, request.key, &at));
     TRY(actions[request.action](tree, &request, &at));
+    /* These actions keep the history correct themselves. It cannot describe the others, so it restarts after them. */
     const bool minds_history =
         request.action == FS_PATH_BEGIN || request.action == FS_PATH_PUT || request.action == FS_PATH_REMOVE;
     if (!minds_history) {

@@ -71,6 +71,7 @@ static bool holds(const struct space_step *step, const struct space_item *item) 
         uint64_t stored = numbers[step->kind];
         return relates(step->relation, (stored > step->number) - (stored < step->number));
     }
+    /* A missing key has no value: it is unequal to every value, and neither less nor greater. */
     if (item->version == 0) {
         return step->relation == SPACE_UNEQUAL;
     }
@@ -128,6 +129,7 @@ static int plan_get(struct transacting *transaction, uint32_t index, const struc
             return ignore_not_found(rc);
         }
         const bool has_enough = step->number > 0 && count == step->number;
+        /* One row is reserved for each step, because the steps that write may also return one. */
         const bool fits = transaction->row_count < SPACE_ROWS_MAX - SPACE_STEPS_MAX &&
                           transaction->rows.size + space_cost(key, item.value.size) <= SPACE_READ_BYTES_MAX;
         if (has_enough || !fits) {
@@ -305,6 +307,7 @@ static bool is_in_branch(const struct transacting *transaction, const struct spa
 }
 
 static int plan(struct transacting *transaction, const struct space_step *steps, uint32_t count) {
+    /* A new lease's id is the revision. It is set first, because a put may use the lease before the granting step. */
     for (uint32_t i = 0; i < count; i++) {
         if (is_in_branch(transaction, &steps[i]) && steps[i].kind == SPACE_GRANT) {
             transaction->granted = transaction->context->revision;
@@ -318,6 +321,7 @@ static int plan(struct transacting *transaction, const struct space_step *steps,
 
     check_limit(transaction, SPACE_LIMIT_REMOVED_KEYS, transaction->removals, SPACE_REMOVE_MAX);
     check_limit(transaction, SPACE_LIMIT_REMOVED_BYTES, transaction->removed_bytes, SPACE_REMOVE_BYTES);
+    /* A prepared part has passed this check, and must not be refused once its transaction has committed. */
     if (transaction->growth > 0 && transaction->context->phase != APPLY_COMMIT) {
         check_limit(transaction, SPACE_LIMIT_BYTES, transaction->state.bytes + (uint64_t)transaction->growth,
                     transaction->state.bytes_max);
@@ -552,6 +556,7 @@ static int transact(struct transacting *transaction, const struct space_step *st
     TRY(compare(transaction, steps, count));
     TRY(plan(transaction, steps, count));
 
+    /* In a cross-group transaction, a failed comparison refuses the part instead of running its else branch. */
     const bool fails_as_part = transaction->context->phase != APPLY_STANDALONE && !transaction->response.held;
     const bool refused = transaction->response.status != 0 || fails_as_part;
     if (!refused && transaction->context->phase != APPLY_PREPARE) {
