@@ -304,7 +304,7 @@ static bool file_is_valid(const struct catalog_item *item) {
     return true;
 }
 
-/* A restore finds the keys of a space through the space's own entry. */
+/* A key is valid only if its space has an entry too, because a restore finds the keys through that entry. */
 static bool key_is_valid(struct catalog *c, const struct catalog_item *item) {
     uint8_t value[SHOAL_VALUE_MAX];
     size_t size = 0;
@@ -412,7 +412,8 @@ static void count_plain(void *ctx, const char *name, const struct saved_version 
     totals->bytes += version->size;
 }
 
-/* Parsing is most of the cost, so the validation counts too. */
+/* Fills c->totals. With `validate`, returns false at the first invalid entry. Both jobs share one scan, because parsing
+ * the entries is most of their cost. */
 static bool count_all(struct catalog *c, bool validate) {
     struct catalog_cursor *cursor = catalog_scan(c, "");
     c->totals = (struct catalog_totals){0};

@@ -56,7 +56,9 @@ void listed_name_free(struct listed_name *listed) {
     }
 }
 
-/* A listing starts a name again if its cursor is removed. The versions after a repeated one then follow again. */
+/* A listing resumes after the last version that it returned. If that version was removed meanwhile, the listing starts
+ * the name again, so versions can arrive twice. Returns whether `old` is such a repetition. If so, it drops the
+ * versions collected after `old`, because those that still exist will arrive again. */
 static bool rewind_to(struct listed_name *listed, const struct shoal_version *old) {
     for (size_t i = listed->exists ? 1 : 0; i < listed->count; i++) {
         if (memcmp(&listed->versions[i].version, old, sizeof(*old)) == 0) {
@@ -67,7 +69,7 @@ static bool rewind_to(struct listed_name *listed, const struct shoal_version *ol
     return false;
 }
 
-/* The old versions of long names are not listed next to their name. */
+/* Puts the current version first, and appends an old one, so that the newest is first whichever arrives earlier. */
 static void add_version(struct listed_name *listed, const struct shoal_file *file) {
     if (file->is_old && rewind_to(listed, &file->version)) {
         return;
@@ -91,8 +93,9 @@ static void add_version(struct listed_name *listed, const struct shoal_file *fil
     }
 }
 
-/* Current and old versions are read at different times. If the current one is among the old ones, it was replaced in
- * between, and the versions before it in the list are from after that. */
+/* Current and old versions are read at different times. If the file was replaced in between, its "current" version also
+ * appears among the old ones, behind any that were written later. Dropping everything before that second appearance
+ * leaves the history as it was when the current version was read. */
 static void drop_later_versions(struct listed_name *listed) {
     for (size_t i = 1; listed->exists && i < listed->count; i++) {
         if (memcmp(&listed->versions[i].version, &listed->versions[0].version, sizeof(struct shoal_version)) == 0) {
@@ -128,6 +131,7 @@ int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versione
     struct shoal_op *op = shoal_list(shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
     int rc = shoal_file_next(op, &file);
     while (rc == 0) {
+        /* The old versions of a long name are not listed next to it, so continue from any stored earlier. */
         struct listed_name *listed = load(listing, file->name);
         listed->is_versioned = is_versioned;
         do {

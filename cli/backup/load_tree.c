@@ -72,6 +72,7 @@ static json_t *find_file(const struct tree_loader *l, const char *kind, const ch
     return file;
 }
 
+/* Returns rc. CLI_UNAVAILABLE ends the restore, so a later failure does not replace it. */
 static int count_failure(struct tree_loader *l, int rc) {
     if (rc != CLI_DONE) {
         l->params->failed++;
@@ -83,7 +84,7 @@ static int count_failure(struct tree_loader *l, int rc) {
 }
 
 /* Returns true in a dry run, after it has printed the action. */
-static bool only_plans(const struct tree_loader *l, const char *verb, const char *name) {
+static bool print_if_dry_run(const struct tree_loader *l, const char *verb, const char *name) {
     if (l->params->dry_run && !l->params->json) {
         flockfile(stdout);
         format_planned(verb, name);
@@ -135,7 +136,8 @@ static int set_attributes(struct name_job *j, uint64_t inode) {
     return access_do(access, set_stat, j->name);
 }
 
-/* The content comes before the extended attributes, because its change deletes those that describe it. */
+/* A change of the content deletes the extended attributes that describe it. The content is therefore written and synced
+ * before any of them is set. */
 static int write_file(struct name_job *j, uint64_t inode) {
     struct fs_access *access = &j->loader->access;
     const struct shoal_fs_call resize = {
@@ -194,6 +196,8 @@ static int create_temporary(struct name_job *j, const char *temporary, uint64_t 
     return rc;
 }
 
+/* Completes the inode under a temporary name, and renames it into place. The temporary name is derived from the final
+ * one, so a repeated restore finds and removes the leftover of an interrupted one. */
 static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
     char temporary[sizeof(TEMPORARY_START) - 1 + HEX_SIZE(TEMPORARY_TAG_SIZE)];
     struct fs_reply reply = {0};
@@ -223,7 +227,7 @@ static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
 
 enum name_state { NAME_ABSENT, NAME_SAME, NAME_UNREADABLE /* but it has the saved size and time */, NAME_DIFFERS };
 
-static int compare(const struct name_job *j, const struct shoal_fs_stat *found, enum name_state *out) {
+static int compare_with_saved(const struct name_job *j, const struct shoal_fs_stat *found, enum name_state *out) {
     struct content_read content = {.name = j->name, .stat = found, .progress = &j->loader->params->sender->progress};
     *out = NAME_DIFFERS;
     if ((found->mode & S_IFMT) != (j->stat.mode & S_IFMT) || found->size != j->stat.size ||
@@ -252,7 +256,7 @@ static int examine(const struct name_job *j, enum name_state *out, uint64_t *ret
     if (j->inode != ABSENT && access_call(&j->loader->access, lookup, &found) != ENOENT) {
         rc = access_report(&found, j->name);
         if (rc == CLI_DONE) {
-            rc = compare(j, &found.r.stat, out);
+            rc = compare_with_saved(j, &found.r.stat, out);
         }
     }
     *ret_inode = found.r.stat.inode;
@@ -285,7 +289,7 @@ static int restore_name(struct name_job *j) {
         return CLI_FAILED;
     }
 
-    if (state != NAME_SAME && !only_plans(l, verbs[state], j->name)) {
+    if (state != NAME_SAME && !print_if_dry_run(l, verbs[state], j->name)) {
         char *key = inode_key(j->stat.inode);
         if (j->stat.links > 1) {
             inode = find_inode(&l->linked, key);
@@ -385,7 +389,7 @@ static int ensure_directory(const struct name_job *j, bool is_root, struct fs_re
         *ret_missing = error == ENOENT || (l->params->dry_run && reply->r.status == SHOAL_ERR_NO_BUCKET);
     }
     if (*ret_missing) {
-        if (only_plans(l, "restore", j->name)) {
+        if (print_if_dry_run(l, "restore", j->name)) {
             return CLI_DONE;
         }
         call.kind = SHOAL_FS_MAKE;
@@ -400,7 +404,8 @@ static int ensure_directory(const struct name_job *j, bool is_root, struct fs_re
     return CLI_DONE;
 }
 
-/* Finds or creates a directory. A root that was never changed counts as new. */
+/* Finds or creates a directory, and queues it for step 4 if it needs attributes. Returns its inode, ABSENT or
+ * BLOCKED. */
 static uint64_t open_directory(struct tree_loader *l, const char *name, uint64_t parent, bool is_root) {
     struct name_job *j = job_new(l, name, parent);
     struct fs_reply reply = {0};
@@ -417,6 +422,7 @@ static uint64_t open_directory(struct tree_loader *l, const char *name, uint64_t
         goto done;
     }
     inode = reply.r.stat.inode;
+    /* A bucket's root always exists, so it counts as new if it was never changed. */
     const bool is_new = is_missing || reply.r.stat.change == 0;
     if (is_new || l->params->is_whole || (l->params->overwrite && is_selected(l, name))) {
         catalog_set(&l->directories, copy_text(name, SIZE_MAX), inode_key(inode));
@@ -435,7 +441,8 @@ static struct directory_level last_level(const struct tree_loader *l) {
     return level;
 }
 
-/* Returns the inode of the name up to its last slash. The names below a directory are adjacent in a catalogue. */
+/* Returns the inode of the name up to its last slash, and creates missing directories on the way. The names below a
+ * directory are adjacent in a catalogue, so the stack in l->levels is enough to open each directory only once. */
 static uint64_t find_directory(struct tree_loader *l, const char *name) {
     while (l->levels.size > 0 && strncmp(l->path, name, last_level(l).path_size) != 0) {
         l->levels.size -= sizeof(struct directory_level);
@@ -466,6 +473,7 @@ static void submit_file(struct tree_loader *l, const struct catalog_entry *entry
     json_decref(key);
 }
 
+/* Step 2: restores the name if its inode has no entry in l->linked yet, and otherwise leaves it to step 3. */
 static void submit_first_link(struct tree_loader *l, const struct catalog_entry *entry) {
     struct name_job *j = job_new(l, entry->key, strtoull(entry->value, NULL, 16));
     char *key = inode_key(j->stat.inode);

@@ -128,6 +128,7 @@ static int each_block(struct archive *a, uint32_t number, block_visitor *visit, 
     return rc;
 }
 
+/* Records where a block is stored. A block beyond the end of a truncated pack is left out, and so counts as missing. */
 static int note_block(struct archive *a, const struct digest *digest, struct block_place place, void *data) {
     if (place.offset + place.size <= ((const struct stat *)data)->st_size) {
         digest_map_add(&a->packs->places, digest, place_encode(place));
@@ -262,7 +263,8 @@ int packs_finish(struct archive *a) {
     return rc;
 }
 
-/* The index is created first and removed last, because only indexes are looked for. */
+/* Packs are found through their indexes, so a data file without one would never be cleaned up. The index is therefore
+ * created first, and remove_pack removes it last. */
 static int begin_pack(struct archive *a) {
     struct packs *p = a->packs;
     char path[PATH_SIZE];
@@ -285,7 +287,7 @@ static int begin_pack(struct archive *a) {
     return CLI_DONE;
 }
 
-/* A failed write ends the pack, because it may have left a part. */
+/* A failed write closes the pack. It may have written some bytes, so the offsets of further blocks would be wrong. */
 static int write_to(struct archive *a, enum pack_file file, const void *bytes, size_t size) {
     char path[PATH_SIZE];
     if (!sys_write_all(a->packs->fds[file], bytes, size)) {
@@ -360,7 +362,8 @@ static int weigh_block(struct archive *a, const struct digest *digest, struct bl
     return CLI_DONE;
 }
 
-/* An interrupted sweep may have copied the block already. A block beyond the end of its pack was missing before. */
+/* Copies a used block out of a pack that is being replaced. Skips a block that was missing already (see note_block),
+ * and one with an intact copy in another pack, which an interrupted sweep may have made. */
 static int copy_block(struct archive *a, const struct digest *digest, struct block_place place, void *ctx) {
     const struct pack_usage *usage = ctx;
     char path[PATH_SIZE];
@@ -388,6 +391,7 @@ static int remove_pack(const struct archive *a, uint32_t number) {
     return CLI_DONE;
 }
 
+/* The copies must be durable before the packs with their originals are removed. */
 static int remove_replaced(struct archive *a) {
     struct pack_list *replaced = &a->packs->replaced;
     TRY(packs_finish(a));
@@ -401,7 +405,7 @@ static int remove_replaced(struct archive *a) {
     return CLI_DONE;
 }
 
-/* Also lists the packs that are worth rewriting. */
+/* Removes the packs without a used block. Adds those that are less than three quarters used to `sparse`. */
 static int remove_unused(struct archive *a, struct pack_usage *usage, struct pack_list *sparse) {
     for (size_t i = 0; i < a->packs->readable.count; i++) {
         const uint32_t number = a->packs->readable.numbers[i];

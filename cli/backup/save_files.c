@@ -48,7 +48,8 @@ struct file_saver {
 
 /* ---- the journal of finished files ------------------------------------------------------------------------------ */
 
-/* The journal only saves downloads, so it is not synced, and corrupt lines are skipped. */
+/* Loads the files that an interrupted run had finished, and opens the journal for appending. A lost line only costs a
+ * repeated download, so the journal is not synced, and corrupt lines are skipped. */
 static int open_journal(struct file_saver *s) {
     char *line = NULL;
     size_t capacity = 0;
@@ -127,8 +128,8 @@ static json_t *describe_version(const struct shoal_file *file) {
     return value;
 }
 
-/* Returns a status of libshoal. The swarm's digest of a composed file is not that of its content, which a restore
- * compares. */
+/* Copies the content into the backup's blocks, and returns a status of libshoal. A restore compares the digest of the
+ * content. The swarm's digest of a composed file is a different one, so such a file is hashed here. */
 static int copy_content(struct file_saver *s, struct shoal_op *op, struct block_writer *writer, json_t *version) {
     const bool composed = json_object_get(version, "composed") != NULL;
     struct shoal_hasher *hasher = NULL;
@@ -207,7 +208,7 @@ done:
     return rc;
 }
 
-/* A change in place keeps the id, and raises the revision. */
+/* Compares the revision too, because a change in place keeps the version's id and raises only its revision. */
 static bool is_version(const json_t *saved, const struct listed_version *version) {
     struct shoal_version found;
     size_t size = 0;
@@ -219,9 +220,10 @@ static bool is_version(const json_t *saved, const struct listed_version *version
 /* The records of a name from which versions can be taken over. Each may be NULL. */
 enum source { SOURCE_THIS_RUN, SOURCE_PREVIOUS, SOURCE_RESUMED, SOURCES };
 
-/* A version that an earlier run found lost is tried again. With `verify`, the blocks are read. */
-static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], enum source source, bool verify,
-                  const struct listed_version *version, json_t *versions) {
+/* If the source has a record of the version and its blocks are stored, appends that record to `versions` and returns
+ * true, which saves a download. With `verify`, the blocks are also read and checked. */
+static bool reuse_version(const struct file_saver *s, json_t *const sources[SOURCES], enum source source, bool verify,
+                          const struct listed_version *version, json_t *versions) {
     const json_t *known = json_object_get(sources[source], "versions");
     struct saved_version saved;
     for (size_t i = 0; i < json_array_size(known); i++) {
@@ -229,6 +231,7 @@ static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], en
         if (!is_version(candidate, version) || !catalog_get_version(candidate, &saved) || saved.inode) {
             continue;
         }
+        /* A version that an earlier run could not read may have been repaired since, so it is downloaded again. */
         if (saved.is_lost && source != SOURCE_THIS_RUN) {
             continue;
         }
@@ -248,7 +251,8 @@ static bool reports_only_losses(struct shoal *shoal) {
     return reports;
 }
 
-/* An older node also reports corruption if the only intact copy is on an unreachable node or disk. */
+/* Fails the backup if a reported loss may be only an outage. Before PROTOCOL_OF_LOSSES, a node also reports corruption
+ * if the only intact copy is on an unreachable node or disk. */
 static int check_all_reachable(struct shoal *shoal, const char *name) {
     const struct shoal_swarm *swarm;
     struct shoal_op *op = shoal_status_get(shoal, false);
@@ -293,13 +297,13 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
                         const struct listed_version *version, json_t *const sources[SOURCES], json_t *versions,
                         enum download *out) {
     *out = DOWNLOAD_SAVED;
-    if (reuse(s, sources, SOURCE_THIS_RUN, false, version, versions)) {
+    if (reuse_version(s, sources, SOURCE_THIS_RUN, false, version, versions)) {
         return CLI_DONE;
     }
-    if (!s->params.full && reuse(s, sources, SOURCE_PREVIOUS, false, version, versions)) {
+    if (!s->params.full && reuse_version(s, sources, SOURCE_PREVIOUS, false, version, versions)) {
         return CLI_DONE;
     }
-    if (reuse(s, sources, SOURCE_RESUMED, true, version, versions)) {
+    if (reuse_version(s, sources, SOURCE_RESUMED, true, version, versions)) {
         return CLI_DONE;
     }
 
@@ -309,7 +313,7 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
     }
     *out = DOWNLOAD_SAVED;
     progress_clear(&s->progress);
-    if (reuse(s, sources, SOURCE_PREVIOUS, true, version, versions)) {
+    if (reuse_version(s, sources, SOURCE_PREVIOUS, true, version, versions)) {
         cli_error("warning: the swarm cannot read a version of %s, so the snapshot takes it from the previous one; "
                   "'shoal restore BACKUP NAME' repairs it",
                   listed->name);
@@ -321,6 +325,7 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
 
 /* ---- one name --------------------------------------------------------------------------------------------------- */
 
+/* Records that the content may have moved to another name, and requests a further pass to look for it. */
 static void displace(struct file_saver *s, const struct digest *content) {
     pthread_mutex_lock(&s->lock);
     *digest_map_at(&s->displaced, content) = 1;
@@ -328,7 +333,9 @@ static void displace(struct file_saver *s, const struct digest *content) {
     pthread_mutex_unlock(&s->lock);
 }
 
-static bool is_settled(struct file_saver *s, const struct listed_name *listed, const json_t *saved) {
+/* Returns whether the record of an earlier pass, `saved`, can stay. After the full passes it stays even if the file has
+ * changed, unless the new content is displaced and so may have been moved here. */
+static bool may_skip_name(struct file_saver *s, const struct listed_name *listed, const json_t *saved) {
     const json_t *current = catalog_current_version(saved);
     if (!saved || (listed->exists && !current)) {
         return false;
@@ -430,7 +437,7 @@ static int save_name(void *ctx, struct pool_worker *worker, void *job) {
     return rc;
 }
 
-/* The save_fallback. */
+/* The save_fallback of save_plain_files: takes `listed`, and queues it for a worker. Returns false to end the pass. */
 static bool submit_name(void *saver, struct listed_name *listed) {
     struct file_saver *s = saver;
     struct save_job *j = malloc(sizeof(*j));
@@ -438,7 +445,7 @@ static bool submit_name(void *saver, struct listed_name *listed) {
     j->name = listed;
     j->key = catalog_key("file", listed->name, NULL);
     j->saved = catalog_get_value(s->catalog, j->key);
-    if (is_settled(s, j->name, j->saved)) {
+    if (may_skip_name(s, j->name, j->saved)) {
         free_job(j);
     } else if (!pool_submit(&s->pool, j)) {
         return false;
@@ -493,7 +500,8 @@ done:
     return rc;
 }
 
-/* The bucket may have been removed since it was listed. */
+/* Saves the bucket's settings. It may have been removed since it was listed, so a missing storage policy is no
+ * error. */
 static int save_bucket(struct file_saver *s, const struct shoal_bucket *bucket, bool is_fs) {
     const struct shoal_storage_policy *policy;
     struct shoal_op *op = shoal_bucket_storage(s->params.shoal, bucket->name);

@@ -68,7 +68,9 @@ done:
     return rc;
 }
 
-/* The root is the only inode that a later bucket of the same name has too. */
+/* Builds the record of an inode, without its content. An unchanged inode takes its extended attributes from the
+ * previous snapshot. The root never does: a recreated bucket has the same root number, so an equal change counter
+ * proves nothing there. */
 static int describe(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, const json_t *previous,
                     json_t **ret_version) {
     const json_t *inode = json_object_get(catalog_current_version(previous), "inode");
@@ -88,7 +90,7 @@ static int describe(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
 }
 
 /* Takes the content over if the saved file has it. With `verify`, the blocks are read. */
-static bool reuse(const struct tree_saver *s, const json_t *file, bool verify, json_t *version) {
+static bool reuse_content(const struct tree_saver *s, const json_t *file, bool verify, json_t *version) {
     const json_t *known = catalog_current_version(file);
     struct saved_version saved;
     if (!json_equal(json_object_get(known, "version"), json_object_get(version, "version"))) {
@@ -139,7 +141,7 @@ static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
         if (content.extents) {
             CHECK(json_object_set(version, "extents", content.extents) == 0);
         }
-    } else if (reuse(s, previous, true, version)) {
+    } else if (reuse_content(s, previous, true, version)) {
         cli_error("warning: the swarm cannot read %s, so the snapshot takes it from the previous one; "
                   "'shoal restore BACKUP NAME' repairs it",
                   name);
@@ -192,10 +194,10 @@ static int save_inode(void *ctx, struct pool_worker *worker, void *job) {
 
     bool is_reused = false;
     if (!s->params->save->full) {
-        is_reused = reuse(s, previous, false, version);
+        is_reused = reuse_content(s, previous, false, version);
     }
     if (!is_reused) {
-        is_reused = reuse(s, resumed, true, version);
+        is_reused = reuse_content(s, resumed, true, version);
     }
     if (!is_reused) {
         rc = download(s, &j->stat, name, previous, version);
@@ -294,7 +296,8 @@ static int save_snapshot(const struct save_context *params, const char *bucket, 
 
 /* ---- the snapshot ----------------------------------------------------------------------------------------------- */
 
-/* The name belongs to the backup's directory, whose lock therefore shows that no other run is using it. */
+/* Derives the snapshot's name from the backup directory. This run holds that directory's lock, so an existing snapshot
+ * of this name is a leftover, and can be removed. */
 static int name_snapshot(const struct archive *archive, char out[SNAPSHOT_NAME_SIZE]) {
     char *path = realpath(archive->path, NULL);
     struct stat st;

@@ -178,7 +178,8 @@ static void host_on_hangup(void *ctx) {
               "received SIGHUP: a node has nothing to reload; restart it to change its options");
 }
 
-/* A stopped node still uses the disk when a connection ends, so no socket may report anything from here on. */
+/* Even a stopped node uses the disk when a connection ends. The disk is gone now, so the sockets are disconnected
+ * before they can report another event. */
 static void host_on_disk_closed(void *ctx) {
     struct host *h = ctx;
     h->disk = NULL;
@@ -331,7 +332,7 @@ static int host_load_settings(struct host *h) {
     return rc;
 }
 
-static int host_count_files(struct host *h) {
+static int host_budget_descriptors(struct host *h) {
     char text[DESCRIPTORS_TEXT_MAX];
     int rc = descriptors_take(&h->files);
     descriptors_text(&h->files, text);
@@ -486,7 +487,7 @@ static int host_start_node(struct host *h) {
 }
 
 static int host_open_parts(struct host *h, const char *path) {
-    TRY(host_count_files(h));
+    TRY(host_budget_descriptors(h));
     TRY(host_open_dir(h, path));
     TRY(host_open_world(h));
     TRY(host_open_identity(h));
@@ -527,7 +528,8 @@ static void host_close(struct host *h) {
     datadir_close(&h->dir);
 }
 
-/* Scripts for the first release gave these options to `node` to found a swarm. */
+/* Scripts for the first release founded a swarm with 'shoal node --arcs' or '--replicas'. Refers them to 'shoal init'.
+ * Returns CLI_END if the node may start. */
 static int refuse_founding(struct cli_args *args, const struct node_options *o) {
     if (o->arcs == 0 && o->replicas == 0) {
         return CLI_END;

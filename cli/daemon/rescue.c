@@ -271,7 +271,8 @@ static void print_loss(const struct rescue_run *r, const struct rescue_swarm *sw
            "and possibly the last ones before it stopped.\n");
 }
 
-/* The rescue gives the directory a new swarm id, after which --from cannot combine its shards with those of others. */
+/* Returns 0 if the options confirm every kind of loss. Erasure-coded files need an option of their own: --from might
+ * still rebuild them now, but cannot use this directory's shards once the rescue has given it a new swarm id. */
 static int confirm_alone(const struct rescue_run *r, bool loses_arcs, bool loses_coded) {
     const bool accepts_losses = (r->empty_arcs || !loses_arcs) && (r->lose_coded || !loses_coded);
     if (r->yes && accepts_losses) {

@@ -50,6 +50,7 @@ static void apply_filter(struct tree_entries *entries, struct filter *filter, bo
     }
 }
 
+/* Returns the entry with the same path on the other side, even if one is a file and the other a directory, or NULL. */
 static struct tree_entry *find_either(const struct tree_entries *entries, const struct tree_entry *entry) {
     if (entry->counterpart) {
         return entry->counterpart;
@@ -83,8 +84,10 @@ static bool is_hidden_in_source(const struct planner *p, const struct tree_entry
     return false;
 }
 
-/* A stored mount point keeps its mark until files appear in the bare directory, or --allow-empty accepts it. */
-static void find_files(struct planner *p) {
+/* Sets has_files in the source, from the leaves up. A mount point whose disk is missing looks like an empty directory.
+ * It therefore inherits is_mount from the destination until it has files or --allow-empty accepts it, so that
+ * find_unmounted can prevent the deletion of its stored files. */
+static void mark_files_and_mounts(struct planner *p) {
     for (size_t i = p->source->count; i-- > 0;) {
         struct tree_entry *entry = p->source->all[i];
         entry->has_files |= !entry->is_directory;
@@ -110,7 +113,7 @@ static bool is_unmounted(const struct planner *p, const struct tree_entry *entry
     return other->is_mount && !other->has_files;
 }
 
-/* Each such mount point fails once, and only if it has a file to lose. A failure stops all deletions. */
+/* Emits one failure for each unmounted directory below which a file would be deleted. A failure stops all deletions. */
 static void find_unmounted(struct planner *p) {
     const struct tree_entry *reported = NULL;
     for (size_t i = 0; i < p->destination->count; i++) {
@@ -127,7 +130,7 @@ static void find_unmounted(struct planner *p) {
     }
 }
 
-/* A stored folder is only a name, so it can be deleted while names below it stay. A local directory cannot. */
+/* Marks the destination entries that must not be deleted. */
 static void protect(struct planner *p) {
     for (size_t i = p->destination->count; i-- > 0;) {
         struct tree_entry *entry = p->destination->all[i];
@@ -136,6 +139,7 @@ static void protect(struct planner *p) {
         if (!p->options->delete_extra || !is_extra || is_hidden_in_source(p, entry)) {
             entry->is_protected = true;
         }
+        /* A local directory must stay while anything in it stays. A stored folder is only a name, so it can go. */
         if (entry->is_protected && entry->parent && is_restore(p)) {
             entry->parent->is_protected = true;
         }
@@ -160,15 +164,16 @@ bool plan_compares_digests(const struct tree_entry *source, const struct tree_en
 
 static bool same_time(const struct tree_entry *source, const struct tree_entry *destination) {
     uint64_t a = source->metadata.mtime_ns, b = destination->metadata.mtime_ns;
+    /* The differences are unsigned: the negative one wraps around, so only the other can be below the precision. */
     return a == b || a - b < destination->precision_ns || b - a < destination->precision_ns;
 }
 
-/* A name that was stored without an owner is restored as root's when root restores it. */
 static bool same_owner(const struct planner *p, const struct file_metadata *from, const struct file_metadata *to) {
     if (!(from->flags & METADATA_OWNER)) {
         return true;
     }
     if (!is_restore(p) && !(to->flags & METADATA_OWNER)) {
+        /* Root restores a name without a stored owner as its own, so root's file need not be stored again. */
         return from->uid == 0 && from->gid == 0 && !(from->mode & (S_ISUID | S_ISGID));
     }
     return from->uid == to->uid && from->gid == to->gid;
@@ -238,6 +243,8 @@ static void check_stored_obstacle(struct planner *p, struct tree_entry *entry) {
     }
 }
 
+/* Checks the local entry at the path that a restore will write. If a file has to replace a directory or the reverse,
+ * and the old entry may be deleted, the new one is staged under a temporary name for ACTION_SWAP. */
 static void check_local_obstacle(struct planner *p, struct tree_entry *entry) {
     struct tree_entry *other = find_either(p->destination, entry);
     if (!other) {
@@ -385,7 +392,7 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
     }
 
     pair_entries(&p);
-    find_files(&p);
+    mark_files_and_mounts(&p);
     protect(&p);
     find_unmounted(&p);
     find_obstacles(&p);
@@ -396,6 +403,7 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
     }
 
     find_changes(&p);
+    /* A source without files is probably a mistake, and would empty the destination. */
     if (out->selected == 0 && out->deletions > 0 && out->failures == 0 && !options->allow_empty) {
         out->refusal = PLAN_EMPTY_SOURCE;
         out->count = 0;

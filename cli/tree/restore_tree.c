@@ -139,7 +139,7 @@ static void finish_directories(struct tree_restoring *r) {
 }
 
 /* Flushes the file system of the root, and those that are mounted below it. */
-static void flush(struct tree_restoring *r) {
+static void sync_file_systems(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
     for (size_t i = 0; i < t->destination.count; i++) {
         const struct tree_entry *entry = t->destination.all[i];
@@ -173,7 +173,8 @@ static int remove_entry(int parent, const char *base, const struct tree_entry *e
     return unlinkat(parent, base, entry->is_directory ? AT_REMOVEDIR : 0);
 }
 
-/* The file may have been written since the scan. On a file system that ignores case, it may be one just restored. */
+/* Fails with ESTALE if the file is not the one that the scan saw. It may have been written since, or, on a file system
+ * that ignores case, it may be a file that this run has just restored under another spelling. */
 static int remove_if_unchanged(int parent, const char *base, const struct tree_entry *entry) {
     struct stat st;
     if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -241,6 +242,7 @@ static void discard_staged(struct tree_restoring *r) {
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
+/* The planner emits the destructive actions last, and their kinds are the last of enum action_kind. */
 static bool has_destructive_actions(const struct tree_plan *plan) {
     return plan->count > 0 && plan->actions[plan->count - 1].kind >= ACTION_DELETE;
 }
@@ -256,8 +258,9 @@ static void execute(struct tree_restoring *r) {
     create_directories(r);
     transfer_run(t, 1 << ACTION_TRANSFER, restore_file, r);
     transfer_run(t, 1 << ACTION_LINK, restore_hard_link, r);
+    /* The new files must be durable before old ones are deleted, or a crash could lose both. */
     if (has_destructive_actions(&t->plan)) {
-        flush(r);
+        sync_file_systems(r);
     }
     if (transfer_may_delete(t)) {
         delete_and_swap(r);
@@ -267,7 +270,7 @@ static void execute(struct tree_restoring *r) {
 
     relock_directories(r);
     finish_directories(r);
-    flush(r);
+    sync_file_systems(r);
     if (r->withheld) {
         cli_error("warning: set-user-ID bits, capabilities or privileged extended attributes were not restored%s",
                   t->options->source ? "" : "; if you trust the stored tree, restore as root with --setuid");
@@ -275,6 +278,8 @@ static void execute(struct tree_restoring *r) {
     interrupt_close(&interrupt);
 }
 
+/* Opens the destination, and refuses one inside a node's data directory. If it does not exist yet, its parent is
+ * checked instead, and r->root stays negative until create_root. */
 static int open_root(struct tree_restoring *r, const struct node_guard *guard) {
     struct transfer *t = &r->transfer;
     char copy[PATH_MAX];

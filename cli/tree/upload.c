@@ -123,7 +123,8 @@ static int read_block(struct upload *u, struct upload_reader *reader, size_t *re
     return 0;
 }
 
-/* Reads the file again. That leaves the last block in u->block, as the first read did. */
+/* Returns whether a second read gives the same bytes. It overwrites u->block, which has not been sent yet, but on
+ * success that holds the same last block again. */
 static bool reads_the_same(struct upload *u, const struct upload_reader *first) {
     struct upload_reader again = {.limit = first->total};
     size_t size;
@@ -162,8 +163,8 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
         return NULL;
     }
 
-    bool explained = st.st_nlink != was->st_nlink || st.st_mode != was->st_mode;
-    const bool hides_write = !explained && !same_time(&st.st_ctim, &was->st_ctim);
+    bool is_ctime_explained = st.st_nlink != was->st_nlink || st.st_mode != was->st_mode;
+    const bool hides_write = !is_ctime_explained && !same_time(&st.st_ctim, &was->st_ctim);
     if (st.st_size != was->st_size || !same_time(&st.st_mtim, &was->st_mtim) || hides_write) {
         return "it was changed while it was read, so it is not stored; retry";
     }
@@ -173,7 +174,8 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     return NULL;
 }
 
-/* A file in /proc reports size 0 and has content all the same. An empty file that gets content changes its size. */
+/* Returns true for a file that reports size 0 but has content, as in /proc. The size is checked again after the read,
+ * to rule out an ordinary empty file that has just been written to. */
 static bool is_generated(const struct upload *u) {
     struct stat st;
     uint8_t byte;
@@ -296,13 +298,14 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     return CLI_DONE;
 }
 
-/* The request for a pipe leaves at once, so that a refusal need not wait for the first block. */
+/* Sends the content, again from its start after each SHOAL_REWIND, and returns an exit code. */
 static int send_all(struct upload *u, struct shoal_op *op) {
     const struct shoal_file *stored = NULL;
     uint64_t shown = 0;
     int rc = 0;
 
     if (!S_ISREG(u->opened.st_mode)) {
+        /* An empty write sends the request at once, so that a refusal need not wait for the pipe's first block. */
         rc = shoal_write(op, NULL, 0, NULL);
     }
 

@@ -59,7 +59,8 @@ static DIR *open_listing(int parent, const char *name, int flags) {
     return list;
 }
 
-static bool is_own_lock(const struct datadir *d) {
+/* A node's lock file holds only a process id, so a larger file of that name belongs to another program. */
+static bool has_node_lock_file(const struct datadir *d) {
     struct stat st;
     if (fstatat(d->fd, LOCK_NAME, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return false;
@@ -129,7 +130,7 @@ static bool is_of_a_node(const struct datadir *d) {
     struct parts seen;
     datadir_find_parts(d, &seen);
     bool env = seen.env[DISK_LOG] || seen.env[DISK_META] || seen.env[DISK_CHUNKS];
-    return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || is_own_lock(d);
+    return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || has_node_lock_file(d);
 }
 
 /* A new file system or home directory has lost+found or hidden files, and still counts as empty. */
@@ -201,7 +202,8 @@ static mode_t key_mode(const struct datadir *d) {
     return 0;
 }
 
-/* Some file systems ignore modes. identity_file_check() then refuses the key. */
+/* Removes other users' access to an entry that this user owns. A failure is ignored, as some file systems ignore modes
+ * anyway; identity_file_check() refuses the key if it is still exposed. */
 static void make_private(int parent, const char *name, const struct stat *st) {
     if (st->st_uid != geteuid() || !(st->st_mode & OTHERS_ACCESS)) {
         return;
@@ -290,7 +292,8 @@ static int datadir_protect(struct datadir *d, const struct stat *dir) {
     return 0;
 }
 
-/* Without this check, the store would look new, and its creation would fail with a bare I/O error. */
+/* Refuses a store that is a dangling link, as when its disk is not mounted. Otherwise the store would look new, and its
+ * creation would fail with a bare I/O error. */
 static int datadir_check_links(struct datadir *d) {
     for (int env = 0; env < DISK_ENVS; env++) {
         const char *name = parts_env_name((enum disk_env)env);
@@ -381,6 +384,7 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
     }
     TRY(datadir_check_owner(d, &st));
     TRY(datadir_refuse_foreign(d));
+    /* Leave an empty directory untouched: a lock file would make it look like a node's. */
     if (!make && !is_of_a_node(d)) {
         return 0;
     }

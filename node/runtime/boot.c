@@ -1,4 +1,9 @@
-/* Startup: loads and checks the disk, and then joins a swarm or starts serving. bootstrap.c creates a new swarm. */
+/* Startup: loads and checks the disk, and then joins a swarm or starts serving. bootstrap.c creates a new swarm.
+ *
+ *   boot_load -> load_done, once for each environment -> load_finish, which takes one of two paths:
+ *     a member:       boot_member -> generation_advance -> directory_complete
+ *     an empty disk:  boot_empty -> join or enrol -> boot_admitted -> generation_first -> directory_complete
+ *   directory_complete -> roster_begin -> boot_start -> groups_started -> boot_check_ready */
 #include <stdio.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,7 +28,7 @@ static const char *listen_reason(int rc) {
     }
 }
 
-/* node/peers accepts no connection before it knows a swarm. */
+/* node/peers accepts no connection before it knows a swarm, so until then the enrolment takes them. */
 static void accept_peer(void *ctx, struct net_conn *conn) {
     struct node *n = ctx;
     if (n->enrol && (n->state == NODE_LOADING || n->state == NODE_ENROLLING)) {
@@ -83,6 +88,7 @@ void boot_check_ready(void *node) {
         return;
     }
     const bool is_sole_member = members_count(roster_members(n->roster)) == 1;
+    /* groups_count includes the root group, while groups_leading counts only arcs. */
     if (is_sole_member && groups_leading(n->groups) + 1 < groups_count(n->groups)) {
         return;
     }
@@ -163,7 +169,8 @@ static bool option_matches(struct node *n, const char *name, uint32_t given, uin
     return false;
 }
 
-/* An option that was right when it was written into a unit file must not keep the node down after a change. */
+/* A differing --replicas stops the start only if the swarm's count was never changed. After a change it only causes a
+ * warning, because an option that was right when it was written into a unit file must not keep the node down. */
 static bool replicas_match(struct node *n) {
     struct replica_setting setting = members_replicas(roster_members(n->roster), n->swarm.settings.replicas);
     if (setting.epoch == 0) {
@@ -239,10 +246,8 @@ void boot_admitted(void *node, const struct swarm_row *swarm) {
     generation_first(n, directory_complete);
 }
 
-/*
- * Checks that the parts belong together. Only the member table can show that a key which matches the stores is not that
- * of the member whose number they record.
- */
+/* Returns whether the key and the stores belong together, and reports the failure otherwise. A key can match the stores
+ * and still not belong to the member whose number they record, so it is also compared with the member table. */
 static bool check_parts(struct node *n, const struct boot_load *load) {
     char why[PARTS_WHY_MAX];
     const struct member *self = members_find(roster_members(n->roster), load->row.self);
@@ -328,7 +333,8 @@ static void vouch_for_corrupt(struct boot_load *load, enum disk_env env, enum di
     }
 }
 
-/* No other node could rebuild a state that is lost entirely, and a start would make the original unfit to restore. */
+/* Returns true if the state store is empty and no other node has a replica to rebuild it from. load_finish does not
+ * vouch for such a store, because after a start the operator could no longer put the original back. */
 static bool state_irreplaceable(const struct boot_load *load) {
     const struct members *table = roster_members(load->node->roster);
     size_t remaining = 0;

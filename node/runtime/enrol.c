@@ -49,7 +49,7 @@ static bool is_own(const struct enrol *e, uint32_t peer) {
 
 /* ---- the agreement ----------------------------------------------------------------------------------------------- */
 
-/* A corrupt row counts as an agreement with an unknown node. */
+/* A corrupt row counts as an agreement with an unknown node, so that this node cannot agree to a second founder. */
 int enrol_load(struct txn *txn, struct enrol *e) {
     struct slice value;
     int rc = txn_get(txn, TABLE_LOCAL, AGREEMENT_KEY, &value);
@@ -173,6 +173,7 @@ static void peer_agreed(struct enrol *e) {
     round_continue(e, 0);
 }
 
+/* Continues with the next peer. The rounds repeat without end, so a peer's reason is logged only when it changes. */
 static void peer_failed(struct enrol *e, const char *why) {
     struct digest reason;
     digest_of(why, strlen(why), &reason);

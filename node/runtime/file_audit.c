@@ -226,9 +226,11 @@ static int rebuild_chunk(struct txn *txn, struct disk_op *op) {
     return shard_set_rebuild(&a->shards, &a->ref.digest, a->stored, &a->size);
 }
 
-/* Keeps the shard that was read. Returns 0 if a rebuild is worth trying, or else ERR_NOT_FOUND or ERR_NOMEM. */
+/* Keeps the shard that was read. Returns 0 if there are enough shards to try a rebuild, ERR_NOT_FOUND if the search has
+ * to continue, or ERR_NOMEM. */
 static int collect_shard(struct file_audit *a) {
     if (!a->needs_bytes) {
+        /* Only the node's own disk is searched, and it has one of the k shards that a rebuild needs. */
         a->shards_missing = a->own_shard.k - 1u;
         return ERR_NOT_FOUND;
     }
@@ -333,6 +335,7 @@ static void chunk_was_read(struct file_audit *a, int status) {
     advance(a);
 }
 
+/* The audited disk is tried first, and then each source. So disks_tried > 1 means that a chunk came from a source. */
 static void look_on_next_disk(struct file_audit *a) {
     struct disk *disk = a->params.disk;
     if (a->disks_tried > 0) {
@@ -358,12 +361,13 @@ static void look_for_chunk(struct file_audit *a, bool is_list) {
 
 /* ---- files and references ---------------------------------------------------------------------------------------- */
 
-/* A node's own disk may still have rows of a replica that was removed from it. */
+/* Advances to the next file that has chunks to check. A file with inline content is counted as readable on the way. */
 static int scan_files(struct txn *txn, struct disk_op *op) {
     struct file_audit *a = audit_of(op);
     a->has_row = false;
     for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row; i++) {
         TRY(salvage_next_file(txn, &a->cursor, &a->file));
+        /* Skip the rows of a lost arc: a node's own disk may still have them from a replica that was removed. */
         if (!is_arc_lost(a, name_position(&a->file.name))) {
             a->has_row = a->file.chunk_count > 0;
             if (!a->has_row && a->file.is_current) {

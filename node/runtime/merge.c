@@ -1,5 +1,12 @@
 /* Builds one node from the disks of several: chooses each group's newest copy, copies it, gathers the chunks and
- * commits. */
+ * commits.
+ *
+ *   merge_new:     read_next_source -> source_read, for each source; then choose_sources
+ *   merge_build:   begin_group -> read_piece -> piece_read -> piece_stored, for each piece of each group;
+ *                  then begin_audit -> files_audited
+ *   merge_commit:  chunks_durable -> state_durable -> log_durable
+ *
+ * Each of the three steps ends in finish_step, and the caller starts the next one. */
 #include "node/runtime/merge.h"
 
 #include <stdlib.h>
@@ -88,7 +95,8 @@ static int compare_logs(const struct merge *m, uint32_t a, uint32_t b, uint32_t 
     return (x->last > y->last) - (x->last < y->last);
 }
 
-/* Rows may be missing or wrong in a way that reading them does not show. */
+/* Returns whether the source's state is known to have suffered corruption. Rows may then be missing or wrong even
+ * though they read without an error, so an equally new copy from another source is preferred. */
 static bool is_suspect(const struct merge *m, uint32_t source, uint32_t group) {
     const struct store_report *state = disk_report(m->params.sources[source], DISK_META);
     return state->range_count > 0 || state->more ||
@@ -406,7 +414,8 @@ static void chunks_durable(struct merge *m) {
     disk_write(m->target, DISK_META, prepare(m, commit_state, state_durable));
 }
 
-/* The node replaces the address and the capacity at its first start. */
+/* Fills the new node's member row and rescue row from the newest member table of the sources. The address and the
+ * capacity are placeholders, which the node replaces at its first start. */
 static void describe_self(struct merge *m, const struct identity *identity) {
     const struct members *table = rescue_members(m->nodes[0]);
     for (uint32_t i = 1; i < m->params.source_count; i++) {

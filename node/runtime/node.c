@@ -233,6 +233,8 @@ static void on_table_proof(void *ctx, const struct table_proof *proof) {
     roster_table_proof(n->roster, proof);
 }
 
+/* Fills the next ping. Returns false while the disk is stuck, so that no ping is sent and the node appears
+ * unreachable. */
 static bool on_make_ping(void *ctx, struct peer_ping *out) {
     struct node *n = ctx;
     uint64_t now = clock_now_ms(n->params.clock);
@@ -395,7 +397,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
     return copy_text(n->local, sizeof(n->local), params->local);
 }
 
-/* A small node keeps short logs. */
+/* Limits the Raft logs to their share of the node's capacity, so that they cannot fill a small node. */
 static void fit_logs(struct groups_tuning *tuning, uint64_t capacity) {
     uint32_t logs = (uint32_t)disk_budget_logs(capacity);
     tuning->logs_bytes_max = MIN(tuning->logs_bytes_max, logs);

@@ -254,7 +254,8 @@ static int alone_run(struct txn *txn, struct disk_op *op) {
     return rescue_row_put(txn, &r->alone);
 }
 
-/* The next member number becomes the new era, and a restored swarm may have an era above its member numbers. */
+/* Raises the next member number above the era of every arc. That number becomes the new era, which must be the highest,
+ * and a restored swarm may have an era above all its member numbers. */
 static int pass_eras(struct txn *txn, struct rescue *r) {
     uint32_t era = 0;
     int rc = 0;

@@ -1,4 +1,8 @@
-/* Users who log in with an S3 key. The nodes do not know their rights, so the dashboard enforces them here. */
+/* Users who log in with an S3 key. The nodes do not know their rights, so the dashboard enforces them here.
+ *
+ *   web_s3_become -> key_arrived -> the caller's next step
+ *   web_s3_authorize -> for each name: check_next_name -> bucket_arrived -> settings_arrived -> [sse_arrived]
+ *                    -> names_checked -> [versions_arrived] -> [object_arrived] -> the caller's next step */
 #include "cli/gateways/web/s3_user.h"
 
 #include "cli/gateways/s3/auth/policy.h"
@@ -256,7 +260,8 @@ static void accept_name(struct web_request *r) {
     check_next_name(r);
 }
 
-/* Gateways also encrypt if only the record has the mode, as after an interrupted change. */
+/* An interrupted change can leave the encryption mode in the bucket's record without the setting that obstacle_in
+ * checks. Gateways still encrypt then, so the dashboard must refuse to store the file. */
 static void sse_arrived(struct web_request *r) {
     int sse = SHOAL_SSE_OFF;
     const int rc = shoal_bucket_sse_result(r->op, &sse);

@@ -39,6 +39,7 @@ bool s3_pattern_check(const char *pattern, bool has_variables, struct s3_refusal
     return true;
 }
 
+/* Skips one UTF-8 character, including its continuation bytes. */
 static const char *next_character(const char *text) {
     do {
         text++;
@@ -397,6 +398,8 @@ static size_t find_tags(struct http_arena *arena, bool existing, const struct s3
     return count;
 }
 
+/* Collects the request's values for the condition's key, and returns their number. Zero means that the key is missing.
+ * Only the tag sources, which come last in enum key_source, can have several values. */
 static size_t actual_values(struct http_arena *arena, const struct s3_condition *c, const struct s3_attempt *attempt,
                             const char *out[TAGS_MAX]) {
     struct http_pair *tags = NULL;
@@ -477,6 +480,7 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const c
 
     for (size_t i = 0; i < COUNT(keys); i++) {
         size_t size = strlen(keys[i].name);
+        /* A name that ends with a slash must be followed by the key of a tag, and any other name by nothing. */
         if (strncasecmp(key, keys[i].name, size) == 0 && (key[size] != '\0') == (key[size - 1] == '/')) {
             c->key = &keys[i];
             c->tag = key + size;
@@ -506,7 +510,8 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const c
     return true;
 }
 
-/* Only an address lies in a range, and no other operator finds it there. */
+/* Returns false for a comparison that could never match. The address operators work only on aws:SourceIp. A string
+ * operator can compare that key with single addresses, but not with a range such as 10.0.0.0/8. */
 static bool operator_suits_key(const struct s3_condition *c) {
     if (c->key->source != FROM_ADDRESS || c->test->type != TEXT) {
         return c->test->type == PRESENCE || (c->test->type == ADDRESS) == (c->key->source == FROM_ADDRESS);

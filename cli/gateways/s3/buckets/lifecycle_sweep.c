@@ -1,4 +1,8 @@
-/* Lists the versions and then the uploads of one bucket, and removes those that are due. */
+/* Lists the versions and then the uploads of one bucket, and removes those that are due.
+ *
+ *   advance -> take_entry -> remove_if_due -> [tags_read] -> confirm_removal -> [latest_read] -> send_removal
+ *
+ * The listing pauses while too few removal slots are free. Each removal finishes in end_removal, which resumes it. */
 #include "cli/gateways/s3/buckets/lifecycle_sweep.h"
 
 #include <stdio.h>
@@ -152,9 +156,9 @@ static void tags_read(struct shoal_op *op, void *ctx) {
     }
 }
 
-/* Listings have no tags, so these are read only for versions on which they could decide. Returns whether the target may
- * be removed. */
-static bool consider(struct s3_sweep *sweep, const struct sweep_target *target, bool may_have_tags) {
+/* Returns whether it has started a removal, which the target's tags may still cancel. Listings have no tags, so they
+ * cost a request, and are read only if the decision depends on them. */
+static bool remove_if_due(struct s3_sweep *sweep, const struct sweep_target *target, bool may_have_tags) {
     struct sweep_removal *removal = sweep->removals;
     if (!is_due(sweep, target, NULL, may_have_tags)) {
         return false;
@@ -177,9 +181,10 @@ static bool consider(struct s3_sweep *sweep, const struct sweep_target *target, 
 
 /* ---- listings --------------------------------------------------------------------------------------------------- */
 
+/* A delete marker can expire only if it hides no older version, which is known once the listing has left its key. */
 static void end_key(struct s3_sweep *sweep) {
     if (sweep->has_marker) {
-        (void)consider(sweep, &sweep->marker, false);
+        (void)remove_if_due(sweep, &sweep->marker, false);
     }
     sweep->has_marker = false;
 }
@@ -197,14 +202,14 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
     }
 
     if (sweep->lists_uploads) {
-        (void)consider(sweep, &target, false);
+        (void)remove_if_due(sweep, &target, false);
     } else if (file->is_old) {
         sweep->has_marker = false;
         target.item.kind = S3_ITEM_NONCURRENT;
         target.item.since_ms = sweep->successor_ms;
         target.item.newer = sweep->newer;
         target.if_current = sweep->current; /* the version becomes current again if a client deletes that one */
-        (void)consider(sweep, &target, !file->is_marker);
+        (void)remove_if_due(sweep, &target, !file->is_marker);
         if (!file->is_marker) {
             sweep->newer++;
         }
@@ -217,7 +222,7 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
             sweep->current = (struct shoal_version){0};
         } else {
             target.item.kind = S3_ITEM_CURRENT;
-            bool may_expire = consider(sweep, &target, true);
+            bool may_expire = remove_if_due(sweep, &target, true);
             sweep->current = may_expire ? (struct shoal_version){0} : file->version;
         }
         sweep->newer = 0;

@@ -1,5 +1,12 @@
 /* CopyObject and UploadPartCopy. The target refers to the chunks of the source, unless its encryption differs. The
- * gateway reads the content only to encrypt it, or to compute a digest that the source does not have. */
+ * gateway reads the content only to encrypt it, or to compute a digest that the source does not have.
+ *
+ *   load_source_bucket -> find_source -> source_found -> copy_whole or copy_part, which choose one of three methods:
+ *     the digests are known:        compose_target -> target_composed -> respond
+ *     a digest is missing:          read_source -> streams_advanced (hashes) -> compose_target, as above
+ *     the stored bytes change:      read_source -> streams_advanced (hashes and writes) -> respond
+ *
+ * If the source's version disappears or the write has to restart, find_source starts over, within ATTEMPTS_MAX. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -87,6 +94,7 @@ static void target_composed(struct s3_request *r, struct shoal_op *op, int statu
     if (status == 0) {
         respond(r, op);
     } else if (status == SHOAL_ERR_NOT_FOUND && is_part(c)) {
+        /* Either the source or the upload is gone. A retry helps only if the upload still exists. */
         s3_await(r, shoal_upload_stat(r->shoal, r->name, &c->target.options.upload, 0), upload_confirmed);
     } else if (status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_STALE) {
         find_source(r);
@@ -273,7 +281,8 @@ static bool select_range(struct s3_request *r, struct s3_copy *c) {
     return http_resolve_range(&spec, c->source->summary.size, &c->range);
 }
 
-/* The ETag of a part is its MD5, which only a whole source without parts has at hand. */
+/* The ETag of a part is the MD5 of its content. That is known only if the part is a whole source that was not itself
+ * uploaded in parts. Any other content has to be read. */
 static void copy_part(struct s3_request *r, struct s3_copy *c) {
     const struct s3_summary *source = &c->source->summary;
     enum s3_algorithm algorithm = c->target.object.summary.checksum.algorithm;

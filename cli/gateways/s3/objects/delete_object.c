@@ -1,4 +1,9 @@
-/* DeleteObject and DeleteObjects. The first is a batch of one key. */
+/* DeleteObject and DeleteObjects. The first is a batch of one key.
+ *
+ *   start_more -> admit -> begin_deletion -> [version_read] -> remove_version -> version_removed -> start_more
+ *
+ * Up to RUNNING_MAX keys are in progress. A version is read first only if a condition or the policy depends on it. If
+ * it is replaced before the removal, the key returns to begin_deletion. start_more responds after the last key. */
 #include <string.h>
 
 #include "cli/gateways/s3/auth/authorize.h"
@@ -284,7 +289,7 @@ void s3_delete_objects(struct s3_request *r) {
         return;
     }
     for (const struct s3_element *e = first; e; e = s3_xml_next(e), b->count++) {
-        /* An unknown element may be a condition. */
+        /* Refuse an unknown element: it may be a condition, and ignoring it could delete a wanted object. */
         if (!s3_expect_children(e, "Key VersionId? ETag? Size? LastModifiedTime?", &why)) {
             s3_fail_as(r, &why);
             return;

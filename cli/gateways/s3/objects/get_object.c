@@ -1,5 +1,10 @@
 /* GetObject and HeadObject. A get is one request to the node if its range is known without the object, and a head
- * followed by a get of that version otherwise. */
+ * followed by a get of that version otherwise.
+ *
+ *   one request:  description_arrived ------------+-> prefix_arrived -> produce_content, for the rest
+ *   head first:   s3_find_object -> object_found -+
+ *
+ * If the version disappears before the response has begun, prefix_arrived starts over with a head. */
 #include "cli/gateways/s3/objects/get_object.h"
 
 #include <inttypes.h>
@@ -274,7 +279,8 @@ static struct s3_get *parse_request(struct s3_request *r) {
     return g;
 }
 
-/* A request that revalidates a cached copy mostly needs no content. */
+/* Returns whether to read the object's description before its content. With a part number, a suffix range, If-Range or
+ * encryption, the stored range depends on the object. A revalidation of a cached copy mostly needs no content. */
 static bool needs_head(const struct s3_request *r, const struct s3_get *g) {
     return g->part_number > 0 || (g->has_range && (g->spec.is_suffix || s3_header(r, "if-range"))) ||
            s3_has_customer_key(r) || r->settings->encrypts || s3_header(r, "if-none-match") ||

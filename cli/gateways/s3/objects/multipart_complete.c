@@ -1,5 +1,15 @@
 /* CompleteMultipartUpload. The stored parts are compared with the client's list, and exactly those versions are joined,
- * so a part that is uploaded again meanwhile cannot slip in. The response is sent only after the commit. */
+ * so a part that is uploaded again meanwhile cannot slip in. The response is sent only after the commit.
+ *
+ *   begin_attempt -> upload_arrived -> parts_arrived -> describe_and_commit -> commit -> upload_completed -> respond
+ *
+ * A request leaves this path in four cases:
+ *   - The upload is gone. The client may be retrying, so check_if_completed looks for the upload's object.
+ *   - A part does not match. upload_rechecked reports InvalidPart, unless the upload is gone by then.
+ *   - A part or the upload changed before the commit. begin_attempt starts over, for at most ATTEMPTS_MAX attempts.
+ *   - The commit's precondition failed. s3_target_failed responds, or checks the conditions again and repeats commit.
+ *
+ * A bool function that takes the request has sent an error response if it returns false, except take_own_object. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -47,6 +57,7 @@ static void respond(struct s3_request *r, struct shoal_op *op) {
     s3_send_xml(r, 200);
 }
 
+/* The ETag of a multipart object is based on the MD5 of its parts' MD5s, so no content has to be read. */
 static void compute_etag(const struct s3_completion *c, uint8_t out[S3_MD5_SIZE]) {
     struct s3_hash hash;
     s3_hash_init(&hash, S3_MD5);
@@ -56,8 +67,9 @@ static void compute_etag(const struct s3_completion *c, uint8_t out[S3_MD5_SIZE]
     s3_hash_finish(&hash, out);
 }
 
-/* Only checksums need the SSE-C key of an upload, and many clients send it only for them. */
-static bool unlock(struct s3_request *r, struct s3_target *t) {
+/* Sets t->cipher. Joining the parts of an SSE-C upload needs no key; only its checksums do. Many clients omit the key
+ * if the upload has no checksum, so such a request continues without a cipher. */
+static bool unlock_if_needed(struct s3_request *r, struct s3_target *t) {
     t->cipher = NULL;
     if (s3_has_customer_key(r) || s3_has_master_key(&t->object) ||
         t->object.summary.checksum.algorithm != S3_NO_CHECKSUM) {
@@ -90,19 +102,19 @@ static void current_object_read(struct s3_request *r, struct shoal_op *op, int s
         s3_fail_op(r, op, rc);
     } else if (rc != 0 || !take_own_object(r, c, file)) {
         s3_fail(r, S3_NoSuchUpload);
-    } else if (unlock(r, &c->target)) {
+    } else if (unlock_if_needed(r, &c->target)) {
         s3_cipher_mask_checksum(c->target.cipher, &object->summary);
         respond(r, op);
     }
 }
 
-static void upload_is_gone(struct s3_request *r) {
+static void check_if_completed(struct s3_request *r) {
     s3_await(r, shoal_head(r->shoal, r->name, NULL), current_object_read);
 }
 
 /* ---- committing ------------------------------------------------------------------------------------------------- */
 
-static s3_step read_upload, commit;
+static s3_step begin_attempt, commit;
 
 static void upload_completed(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_completion *c = r->state;
@@ -111,7 +123,7 @@ static void upload_completed(struct s3_request *r, struct shoal_op *op, int stat
     } else if (status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_STALE) {
         s3_target_failed(r, op, status, commit);
     } else if (++c->attempts < ATTEMPTS_MAX) {
-        read_upload(r);
+        begin_attempt(r);
     } else {
         s3_failf(r, S3_OperationAborted, "Parts are still being uploaded; retry.");
     }
@@ -175,6 +187,8 @@ static bool choose_checksum(struct s3_request *r, const struct s3_completion *c,
     return true;
 }
 
+/* Computes the object's checksum from those of its parts. A composite checksum is a hash of the parts' checksums. A
+ * full-object checksum is the CRC of the whole content, which follows from the CRCs and the sizes of the parts. */
 static bool combine_checksums(struct s3_request *r, struct s3_completion *c, struct s3_summary *summary) {
     const struct s3_algorithm_info *info = s3_algorithm_info(summary->checksum.algorithm);
     struct s3_hash hash;
@@ -217,7 +231,8 @@ static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
         return true;
     }
-    if (!c->target.cipher && !unlock(r, &c->target)) {
+    /* If the algorithm was chosen only now, upload_arrived has not demanded the key that a checksum needs. */
+    if (!c->target.cipher && !unlock_if_needed(r, &c->target)) {
         return false;
     }
     if (!combine_checksums(r, c, summary)) {
@@ -254,7 +269,7 @@ static bool set_size(struct s3_request *r, struct s3_completion *c) {
     return true;
 }
 
-static void describe_object(struct s3_request *r, struct s3_completion *c) {
+static void describe_and_commit(struct s3_request *r, struct s3_completion *c) {
     struct s3_object *object = &c->target.object;
     object->upload = c->upload;
     object->summary.part_count = (uint32_t)c->count;
@@ -290,6 +305,8 @@ static bool has_listed_checksums(const struct s3_element *element, const struct 
     return true;
 }
 
+/* Returns whether the stored part is the next one of the client's list. If so, records its version for the commit and
+ * advances c->matched. */
 static bool match_part(struct s3_completion *c, const struct shoal_file *file) {
     struct s3_chosen_part *chosen = &c->chosen[c->matched];
     struct s3_summary stored;
@@ -318,11 +335,12 @@ static bool match_part(struct s3_completion *c, const struct shoal_file *file) {
     return true;
 }
 
-/* A racing completion ends the upload, and its parts may vanish from the listing one by one. */
-static void mismatch_confirmed(struct s3_request *r, struct shoal_op *op, int status) {
+/* A concurrent completion ends the upload, and its parts may vanish from the listing one by one. A mismatch is
+ * therefore the client's error only if the upload still exists. */
+static void upload_rechecked(struct s3_request *r, struct shoal_op *op, int status) {
     const struct s3_completion *c = r->state;
     if (status == SHOAL_ERR_NOT_FOUND) {
-        upload_is_gone(r);
+        check_if_completed(r);
     } else if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
@@ -331,6 +349,7 @@ static void mismatch_confirmed(struct s3_request *r, struct shoal_op *op, int st
     }
 }
 
+/* Runs whenever the listing has progressed. Both lists ascend by part number, so one pass compares them. */
 static void parts_arrived(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_completion *c = r->state;
     const struct shoal_file *file = NULL;
@@ -353,16 +372,16 @@ static void parts_arrived(struct s3_request *r, struct shoal_op *op, int status)
     }
     s3_drop(r, op);
     if (c->matched == c->count) {
-        describe_object(r, c);
+        describe_and_commit(r, c);
     } else {
-        s3_await(r, shoal_upload_stat(r->shoal, r->name, &c->upload, 0), mismatch_confirmed);
+        s3_await(r, shoal_upload_stat(r->shoal, r->name, &c->upload, 0), upload_rechecked);
     }
 }
 
-static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
+static void upload_arrived(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_completion *c = r->state;
     if (status == SHOAL_ERR_NOT_FOUND) {
-        upload_is_gone(r);
+        check_if_completed(r);
         return;
     }
     const struct s3_object *upload = s3_take_upload(r, op, status);
@@ -371,14 +390,14 @@ static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
     }
     c->target.object = *upload;
     c->matched = 0;
-    if (unlock(r, &c->target)) {
+    if (unlock_if_needed(r, &c->target)) {
         s3_follow(r, shoal_upload_parts(r->shoal, r->name, &c->upload, c->parts[0].number - 1), parts_arrived);
     }
 }
 
-static void read_upload(struct s3_request *r) {
+static void begin_attempt(struct s3_request *r) {
     const struct s3_completion *c = r->state;
-    s3_await(r, shoal_upload_stat(r->shoal, r->name, &c->upload, 0), upload_read);
+    s3_await(r, shoal_upload_stat(r->shoal, r->name, &c->upload, 0), upload_arrived);
 }
 
 /* ---- the request ------------------------------------------------------------------------------------------------ */
@@ -436,5 +455,5 @@ void s3_complete_multipart_upload(struct s3_request *r) {
     if (s3_rejected(r, s3_parse_object_checksum(r, &c->claimed_algorithm, &c->claimed))) {
         return;
     }
-    read_upload(r);
+    begin_attempt(r);
 }
