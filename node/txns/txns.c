@@ -291,6 +291,7 @@ static void decide(struct transaction *tx) {
     if (count > 0) {
         txn_parts_encode(waiting, count, &list);
     }
+    CHECK(list.error == 0); /* Without the list, the home group would not keep the decision for the other parts. */
     tx->state = TRANSACTION_DECIDING;
     part->state = PART_SENT;
     const struct command command = {.client = part->client,
