@@ -426,9 +426,10 @@ static void page_read_done(struct disk_op *op, int status) {
     s->reported = 0;
     if (status && !s->stale) {
         page_failed(s, status);
-    } else {
-        decode_shards(s);
+        return;
     }
+    s->tries = 0;
+    decode_shards(s);
 }
 
 static void begin_page(struct scrub *s) {
