@@ -130,7 +130,8 @@ def test_a_full_object_crc32_covers_the_content(s3, bucket):
     upload = Upload(s3, bucket, "a", ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT")
     for number, part in enumerate(PARTS, 1):
         upload.add(number, part)
-    assert upload.complete(ChecksumCRC32=base64_of(crc32(WHOLE)))["ChecksumType"] == "FULL_OBJECT"
+    completed = upload.complete(ChecksumCRC32=base64_of(crc32(WHOLE)), ChecksumType="full_object")
+    assert completed["ChecksumType"] == "FULL_OBJECT"
     assert read(s3, bucket, "a", ChecksumMode="ENABLED") == WHOLE
 
 

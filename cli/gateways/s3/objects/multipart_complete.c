@@ -12,6 +12,7 @@
  * A bool function that takes the request has sent an error response if it returns false, except take_own_object. */
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/gateways/s3/objects/conditions.h"
 #include "cli/gateways/s3/objects/multipart.h"
@@ -150,7 +151,7 @@ static bool check_upload_algorithm(struct s3_request *r, const struct s3_complet
                                    const struct s3_summary *summary) {
     const char *type = s3_header(r, "x-amz-checksum-type");
     const bool algorithm_differs = c->claimed && c->claimed_algorithm != summary->checksum.algorithm;
-    const bool type_differs = type && strcmp(type, s3_checksum_type(summary)) != 0;
+    const bool type_differs = type && strcasecmp(type, s3_checksum_type(summary)) != 0;
     if (algorithm_differs || type_differs) {
         s3_failf(r, S3_BadDigest, "The upload was created with a %s checksum of the type %s.",
                  s3_algorithm_info(summary->checksum.algorithm)->name, s3_checksum_type(summary));
