@@ -79,8 +79,8 @@ static int sync_directory(const struct archive *a, const char *name) {
     return CLI_DONE;
 }
 
-/* One syncfs replaces an fsync for each block. It uses the descriptor that was open before all writes, because it
- * reports only the write errors since then. */
+/* Blocks are written without fsync, so a durable write first flushes them all with one syncfs. That call uses a->fd,
+ * which was opened before any write, because it reports only the write errors since its descriptor was opened. */
 int archive_write(struct archive *a, const char *name, const void *bytes, size_t size, bool durable) {
     char temporary[NAME_SIZE];
     (void)snprintf(temporary, sizeof(temporary), TEMPORARY "/%" PRIu64, (uint64_t)a->temporary_count++);
@@ -129,6 +129,7 @@ int archive_fail_temporary(const struct archive *a) {
     return CLI_FAILED;
 }
 
+/* Reads a JSON file with a checksum. Returns NULL and sets errno on failure, to EBADMSG if the file is corrupt. */
 static json_t *read_sealed(const struct archive *a, const char *name, struct digest *ret_id) {
     size_t size = 0;
     char *line = archive_read(a, name, SEALED_MAX, &size);
@@ -336,7 +337,8 @@ static int refuse_foreign(struct archive *a, int directory_fd, const char *name,
     return CLI_FAILED;
 }
 
-/* A corrupt header must not cost the backup, so each snapshot repeats its content. */
+/* Rebuilds a missing or corrupt header from the snapshots, which each repeat the swarm and the format. Without a
+ * readable snapshot, the directory is accepted only for a first backup, and only if it is empty. */
 static int recover_header(struct archive *a, enum archive_use use) {
     for (size_t i = a->count; i-- > 0;) {
         struct saved_snapshot snapshot;

@@ -35,8 +35,8 @@ void blocks_close(struct archive *a) {
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-/* An existing block is compared, because a power cut may have torn it before its backup was complete. In
- * format 1 a small block is a file too. */
+/* An existing file is compared, not trusted: a power cut may have torn it before its backup was complete. Even a small
+ * block is looked for as a file first, because format 1 has no packs. */
 int block_store(struct archive *a, const void *bytes, size_t size, struct digest *ret_digest) {
     char path[PATH_SIZE], directory[DIRECTORY_SIZE] = "";
     size_t stored_size = 0;

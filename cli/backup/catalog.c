@@ -107,8 +107,9 @@ static size_t sort_changes(struct catalog *c) {
     return count;
 }
 
-/* Changes above the newest temporary run extend it, so that nearly sorted input makes one run. The others stay in
- * memory until they fill half of it. */
+/* Moves changes from memory to a temporary run. The keys that sort after the newest temporary run are appended to it,
+ * so that nearly sorted input makes one run, and the other keys stay in memory. If those would still take more than
+ * half of CHANGES_BYTES_MAX, all changes go to a new run instead. */
 static void spill(struct catalog *c) {
     const size_t count = sort_changes(c);
     struct sorted_run *run = c->count > json_array_size(c->stored) ? &c->layers[c->count - 1].run : NULL;
@@ -226,6 +227,7 @@ struct catalog_cursor *catalog_scan(struct catalog *c, const char *prefix) {
         struct cursor_source *source = &cursor->sources[i];
         source->run = i < c->count ? &c->layers[i].run : &no_run;
         source->entry = run_seek(&c->files, source->run, &source->reader, prefix);
+        /* A seek can end past the last entry of a page. next_change() must then advance to the next page. */
         source->is_taken = !source->entry;
     }
     return cursor;
@@ -238,6 +240,7 @@ static const struct catalog_entry *next_change(struct catalog_cursor *cursor) {
         if (source->is_taken) {
             source->entry = run_next(&cursor->catalog->files, source->run, &source->reader);
         }
+        /* Later sources are newer, so they win a tie. */
         if (source->entry && (!lowest || strcmp(source->entry->key, lowest->key) <= 0)) {
             lowest = source->entry;
         }

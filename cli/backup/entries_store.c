@@ -83,7 +83,8 @@ static int compare_entries(const struct catalog_entry *a, const struct catalog_e
     return strcmp(a->key, b->key);
 }
 
-/* Returns the size of the differences, and sets that of all of `c`. Without a writer it only measures. */
+/* Writes the entries in which `c` differs from `previous`, and returns their size in bytes. Sets *ret_whole to the size
+ * of all entries of `c`. With a NULL writer it only measures. */
 static uint64_t write_changes(struct run_writer *writer, struct catalog *c, struct catalog *previous,
                               uint64_t *ret_whole) {
     struct catalog_cursor *now = catalog_scan(c, "");
@@ -125,6 +126,7 @@ int catalog_store(struct archive *archive, struct catalog *c, struct catalog *pr
     uint64_t changes = 0;
     if (appends) {
         changes = write_changes(NULL, c, previous, &whole);
+        /* Start afresh once more than half of the stored bytes would be obsolete. */
         appends = previous->stored_bytes + changes <= 2 * whole;
     }
     if (!appends || changes > 0) {

@@ -179,8 +179,8 @@ static void add_extent(json_t *extents, uint64_t offset, uint64_t size) {
     record_append(extents, record_pack("[oo]", record_number(offset), record_number(size)));
 }
 
-/* The swarm reports holes only in whole blocks. Trimming each block also makes the extents depend only on the content.
- */
+/* Adds one block to the content. If extents are recorded, the zeros at both ends are left out: the swarm reports only
+ * holes of whole blocks, and the extents should depend on the content alone. */
 static void take_block(struct content_read *content, struct shoal_hasher *hasher, uint64_t offset, const uint8_t *bytes,
                        size_t size) {
     size_t first = 0;

@@ -62,7 +62,7 @@ static int end_search(struct shoal_op *op, int status, const char *kind, const c
     return rc;
 }
 
-/* An operator may look at the new swarm in the dashboard first. */
+/* The dashboard's spaces do not count as data, because an operator may open it before the restore. */
 static bool has_data(const struct shoal_space *space) {
     return space->keys > 0 && !is_web_space(space->name);
 }
@@ -308,7 +308,7 @@ static void batch_add(struct key_batch *batch, const struct catalog_entry *entry
     catalog_item_release(&item);
 }
 
-/* A quota may have been set below the size of its space, so it comes last. */
+/* Loads the keys with the quota lifted and then sets the saved quota, which may be below the size of the space. */
 static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
     struct key_batch *batch = malloc(sizeof(*batch));
     char *prefix = catalog_key("space", item->name, NULL);

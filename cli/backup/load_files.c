@@ -69,7 +69,7 @@ int load_content(struct load_sender *sender, struct shoal *shoal, const char *na
     return rc;
 }
 
-/* A marker on top of another one has no condition. */
+/* Adds a delete marker on top of *version, and zeroes *version. A second marker in a row is thus unconditional. */
 static int put_marker(struct shoal *shoal, const char *name, struct shoal_version *version) {
     int status = shoal_finish(
         shoal_remove(shoal, name, SHOAL_OPTIONS(shoal_change_options, .as_object = true, .if_version = *version)));
@@ -80,7 +80,8 @@ static int put_marker(struct shoal *shoal, const char *name, struct shoal_versio
     return cli_report_last(status);
 }
 
-/* Replaces *version, which is zero if the name must not exist. CLI_PRECONDITION is not reported. */
+/* Stores `saved` on top of *version (zero: the name must not exist), and sets *version to the new version. Returns
+ * CLI_PRECONDITION, without a message, if the name has changed meanwhile. */
 static int put_version(struct file_loader *l, struct shoal *shoal, const char *name, const json_t *saved,
                        struct shoal_version *version) {
     struct saved_version source;
@@ -148,7 +149,7 @@ static int complete_name(struct file_loader *l, struct shoal *shoal, const struc
     const bool has_extra_marker = listed && listed->versions[0].is_marker && listed->count > json_array_size(versions);
     if (removed && has_extra_marker && !catalog_ends_with_marker(versions)) {
         unmarked = (struct listed_name){.count = listed->count - 1, .versions = listed->versions + 1};
-        listed = &unmarked; /* the removal below has added that marker */
+        listed = &unmarked; /* put_missing() added that marker when it removed the name */
     }
     if (listed && !is_beginning(listed, versions, removed)) {
         cli_error("%s differs from the backup; if no client has written it, or to discard that, run 'shoal rm --now' "

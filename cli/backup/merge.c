@@ -202,7 +202,8 @@ static bool has_content(const struct shoal_file *file, const struct saved_versio
            memcmp(file->digest.bytes, version->swarm_digest.bytes, DIGEST_SIZE) == 0;
 }
 
-/* Corrupt metadata hides the current version, which may be newer than the saved one. */
+/* Restores or repairs one name, given the lookup of its current version. If the metadata is corrupt, that version is
+ * unknown and may be newer than the saved one, so it is replaced only with --overwrite. */
 static int merge_with_head(const struct name_merge *m, const json_t *file, struct shoal_op *head) {
     const struct shoal_file *current;
     struct saved_version saved;

@@ -74,7 +74,8 @@ static bool is_used(void *marks, const struct digest *digest) {
     return (digest_map_get(marks, digest) & MARK_USED) != 0;
 }
 
-/* Counts a snapshot for the blocks that all earlier ones have too. */
+/* Raises the share count of each block that all snapshots counted so far have too. In the end, a count equal to
+ * trusted_shares marks a block of every readable removable snapshot, which the verification skips. */
 static void count_shared(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct verifier *verifier = &((struct pruner *)ctx)->verifier;
     struct digest digest;
@@ -144,7 +145,7 @@ static void keep_version(void *ctx, const char *name, const struct saved_version
     }
 }
 
-/* Returns whether the snapshot stays. An unreadable one may become readable again. */
+/* Returns whether the snapshot stays. One that fails to load stays, because the failure may be temporary. */
 static bool visit_snapshot(struct pruner *p, const struct archive *archive, uint64_t number) {
     struct saved_snapshot snapshot;
     struct catalog catalog;

@@ -93,9 +93,11 @@ static int compare_names(const void *a, const void *b) {
     return shoal_compare_names((*left)->name, (*right)->name);
 }
 
-/* Quotes and escapes give a catalogue a slightly different order. The listing begins after the first name. */
+/* Lists the page's range with content, and saves the wanted files in it. A listing can only begin after a name, so the
+ * first wanted name is left to the fallback. */
 static int read_page(struct plain_saver *s) {
     char first[FULL_NAME_SIZE];
+    /* The names are in the catalogue's order, which JSON quotes and escapes make differ from the swarm's. */
     qsort((void *)s->wanted, s->wanted_count, sizeof(struct listed_name *), compare_names);
     const char *after = selection_full_name(s->wanted[0]->name, first) + strlen(s->bucket);
     struct shoal_op *op = shoal_list(
@@ -176,8 +178,8 @@ static bool take_previous(const struct save_context *context, const char *key, c
     return true;
 }
 
-/* Takes `listed`. The fallback handles a file that has changed since an earlier pass, or that an interrupted run has.
- */
+/* Takes `listed`, and drops it if it is saved already, adds it to the page, or passes it to the fallback. A file with
+ * an entry from an earlier pass or from an interrupted run never joins a page. */
 static void route_name(struct plain_saver *s, const char *key, struct listed_name *listed) {
     const bool may_be_plain = listed->exists && listed->count == 1 && listed->versions[0].revision == 0;
     if (!may_be_plain) {

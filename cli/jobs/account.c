@@ -105,7 +105,7 @@ bool account_adopt(const char *text, struct job_account *out) {
     return true;
 }
 
-/* These calls report no error, but return the previous value. */
+/* These calls report no error, but return the previous id. So each is repeated to check that it took effect. */
 static void set_file_ids(uid_t uid, gid_t gid) {
     (void)setfsgid(gid);
     (void)setfsuid(uid);

@@ -182,6 +182,7 @@ static int finish_attempt(struct follow *f, struct followed_task *task) {
     }
     TRY(read_log(f, task->open));
     if (f->write_error == 0 && task->open->reader.offset < task->open->log_size) {
+        /* The stored log is shorter than the task's result states. Report the missing end. */
         (void)output_arrived(task->open, LOG_STDOUT, NULL, 0, task->open->log_size - task->open->reader.offset);
     }
     close_attempt(f, task);
@@ -301,7 +302,7 @@ int follow_list(struct follow *f, const char *digits, struct attempt_id **ret_li
             continue;
         }
 
-        /* The array is full when the count is one below a power of two. */
+        /* Grow the array whenever the count is one below a power of two, so that no capacity has to be kept. */
         if ((count & (count + 1)) == 0) {
             list = reallocarray(list, 2 * count + 2, sizeof(*list));
             CHECK(list);

@@ -11,7 +11,7 @@
 #include "crypto/digest.h"
 #include "node/base/job_copy.h"
 
-/* The library compares the bytes of any other file with the digest in its description. */
+/* The library verifies a file against its listed digest, unless it is composed or has SSE. Those are hashed here. */
 static bool needs_hashing(const struct shoal_file *file) {
     return file->composed || file->has_sse;
 }
@@ -117,7 +117,7 @@ static int list_files(struct shoal *shoal, const char *directory, char ***ret_na
             continue;
         }
 
-        /* The array is full when the count is one below a power of two. */
+        /* Grow the array whenever the count is one below a power of two, so that no capacity has to be kept. */
         if ((count & (count + 1)) == 0) {
             names = (char **)reallocarray((void *)names, 2 * count + 2, sizeof(*names));
         }

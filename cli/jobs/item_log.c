@@ -66,7 +66,8 @@ static void write_line(const struct item_log *log, const struct shoal_task_info 
             escape(log->list->items[task->task].text, item));
 }
 
-/* `task` is NULL if the view does not list it. */
+/* Writes the line of a task, or keeps an unfinished one in log->open for the next update. `task` is NULL if the view
+ * does not list it; a task that was opened and is no longer listed has succeeded. */
 static void visit(struct item_log *log, const struct shoal_job_info *job, struct task_sight sight,
                   const struct shoal_task_info *task) {
     int state;

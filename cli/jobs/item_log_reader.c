@@ -110,7 +110,9 @@ static bool begins_unfinished_item(const struct log_reading *r, const struct lis
     return false;
 }
 
-/* Without its newline, a line was saved by an editor or cut short by a crash. Only the list tells them apart. */
+/* Counts a successful item, or returns false after reporting an error. A last line without a newline may be complete
+ * (an editor saved it) or cut short by a crash. It is dropped if it does not parse, and refused if its item could be
+ * the start of another unfinished one. */
 static bool take_line(struct log_reading *r, char *line, bool has_newline, bool *ret_is_torn) {
     char *escaped = NULL;
     const enum item_line kind = parse_line(line, &escaped);
@@ -178,7 +180,7 @@ static bool has_header(const struct text *text) {
     return false;
 }
 
-/* Returns the size of the text without a torn line. */
+/* Sets *ret_size to the size of the text without a torn last line. Returns false after reporting an error. */
 static bool take_lines(struct log_reading *r, const struct text *text, size_t *ret_size) {
     *ret_size = 0;
     for (const char *at = text->bytes; *at != '\0';) {

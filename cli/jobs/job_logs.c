@@ -25,7 +25,7 @@ static bool is_selected(const struct job_logs *l, uint64_t task) {
     return l->task == JOB_ALL_TASKS || l->task == task;
 }
 
-/* An attempt that is newer than the view counts as running. A task that the view omits has succeeded, or is such. */
+/* An attempt that started after the view's revision counts as running. An older one that the view omits has ended. */
 static bool may_be_running(const struct job_logs *l, struct attempt_id id, uint64_t revision) {
     const struct shoal_task_info *task;
     if (id.token > revision) {

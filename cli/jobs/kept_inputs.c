@@ -23,7 +23,7 @@ static bool offers(const struct shoal_agent_info *agent, const char *feature) {
     return false;
 }
 
-/* The agents of an empty pool may be of any release. */
+/* Whether an agent of release 0.4.0 may run the job. An empty pool counts, because any agent may join it later. */
 static bool may_have_agent_0_4(struct shoal_op *view) {
     const struct shoal_agent_info *agent;
     size_t count = 0;

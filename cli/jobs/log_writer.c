@@ -20,6 +20,7 @@ static void begin_segment(struct job_log *w, uint64_t number) {
     CHECK(!w->segment.error);
     w->number = number;
     w->stored_size = sizeof(header);
+    /* In the first round of the ring the name is unused. Later, the version to replace must be looked up first. */
     w->knows_version = number < LOG_RING_SEGMENTS;
     w->version = (struct shoal_version){0};
 }

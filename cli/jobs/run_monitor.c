@@ -213,11 +213,12 @@ static bool logs_are_settled(struct run_monitor *m, int rc, bool finished) {
         return false;
     }
     cli_error("cannot read the output: %s; retry with 'shoal job logs %s'", m->follow.error, m->name);
+    /* Any lost byte turns the exit code of a successful job into a failure. */
     m->follow.lost_bytes++;
     return true;
 }
 
-/* Returns true at the end. */
+/* Prints the new output and results of the current view. Returns true when there is nothing more to follow. */
 static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
     const struct shoal_job_info *job;
     int rc = shoal_pool_job(m->p.view, m->name, 0, &job);

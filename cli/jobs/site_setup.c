@@ -351,7 +351,7 @@ bool site_open(struct site *site, const struct agent_options *options) {
     return true;
 }
 
-/* An agent that exited now would abandon its runners. */
+/* Waits until a node is reachable. Exiting instead would abandon the runners that the previous agent has left. */
 static void await_swarm(const struct site *site) {
     struct shoal *shoal;
     for (bool is_first = true; site_connect(site, &shoal) == 0; is_first = false) {

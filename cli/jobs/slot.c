@@ -20,7 +20,8 @@ static struct slot *map(int number) {
     return (intptr_t)slot == -1 ? NULL : slot;
 }
 
-/* Linux lets a process attach a segment that is marked for removal; see shmop(2). */
+/* The segment is marked for removal at once, so that it disappears with its last user. Linux still lets other processes
+ * attach it; see shmop(2). */
 struct slot *slot_new(const char *name, int *ret_number) {
     *ret_number = shmget(IPC_PRIVATE, sizeof(struct slot), SHM_NORESERVE | 0600);
     if (*ret_number < 0) {

@@ -34,6 +34,7 @@ static char *file_name(const struct submit_args *args, const struct submit_list 
     CHECK(!path.error);
     CHECK(name_escape_unless_text((const char *)path.bytes, name, size));
     if (ret_is_escaped) {
+        /* path.size includes the terminator, so this is true only if escapes have made the name longer. */
         *ret_is_escaped = strlen(name) >= path.size;
     }
     buf_release(&path);

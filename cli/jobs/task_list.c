@@ -30,7 +30,7 @@ static bool add_item(struct task_list *list, const char *text, size_t size, size
         return false;
     }
 
-    /* The array is full when the count is one below a power of two. */
+    /* Grow the array whenever the count is one below a power of two, so that no capacity has to be kept. */
     if ((list->count & (list->count + 1)) == 0) {
         list->items = reallocarray(list->items, 2 * list->count + 2, sizeof(*list->items));
         CHECK(list->items);

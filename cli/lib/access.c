@@ -87,7 +87,7 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
 
-/* Counts the prefixes, and then the write prefixes. */
+/* Returns a prefix as the user gave it. `index` runs through the prefixes, and then through the write prefixes. */
 static const char *typed_prefix(const struct shoal_invite_options *options, size_t index) {
     const char *const *list = options->prefixes;
     if (index >= options->prefix_count) {

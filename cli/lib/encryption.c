@@ -97,7 +97,7 @@ static int load_key(const char *bucket, struct bucket_key *out, char error[CLIEN
     return rc;
 }
 
-/* The call has succeeded when the handle was opened. */
+/* getentropy() has already worked when the handle was opened, so a failure is not expected here. */
 static void get_entropy(uint8_t out[KEYRING_ENTROPY_SIZE]) {
     CHECK(getentropy(out, KEYRING_ENTROPY_SIZE) == 0);
 }

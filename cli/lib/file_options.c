@@ -305,7 +305,9 @@ void lib_describe_system(struct client_op *op, struct shoal_file *file, const st
     file->is_marker = (system->flags & SYSTEM_MARKER) != 0;
 }
 
-/* A terminated text is no longer than its encoding. Nodes do not validate the pairs, so a malformed one ends them. */
+/* Copies the name and the metadata pairs into the operation's scratch buffer. `user_size` bytes suffice for the texts,
+ * because each terminator replaces a CBOR head. Nodes do not validate the pairs, so the list ends at a malformed
+ * one. */
 int lib_describe_file(struct shoal_op *op, struct shoal_file *file, struct client_text name) {
     struct cbor_reader reader;
     size_t user_size = file->attributes.user_size;

@@ -151,7 +151,8 @@ int shoal_open_for(const struct shoal_open_options *options, const char *client_
     return open_handle(options, key, ret_handle);
 }
 
-/* A claim or a lock returns by itself when its lease expires, but a popped value would be lost. */
+/* Returns until when shoal_close() waits for cancelled operations to be undone. A pop may get longer, because its value
+ * would be lost; a claim or a lock is released anyway when its lease expires. */
 static uint64_t undo_deadline_ms(const struct shoal *s, uint64_t began_ms) {
     const uint64_t pop_ms = client_queue_undo_wait_ms(s->core);
     const uint64_t wait_ms = MAX(pop_ms, UNDO_WAIT_MS);

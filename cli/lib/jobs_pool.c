@@ -201,7 +201,8 @@ int shoal_pool_job(struct shoal_op *op, const char *name, size_t index, const st
 
 /* ---- tasks ------------------------------------------------------------------------------------------------------ */
 
-/* No agent writes the ends that follow from the loss of a lease or from the expiry. */
+/* If a task ended because its agent was lost or its job expired, no agent has written a message, so one is made
+ * here. */
 static const char *message_of(struct lib_pool *p, const struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
     const bool was_active = record->phase == JOBS_RUNNING || record->phase == JOBS_PUBLISHING;

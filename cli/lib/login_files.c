@@ -238,7 +238,7 @@ static int replace_if_same_client(const struct login_path *path, const struct li
     return rc;
 }
 
-/* If another process holds the lock, it is probably storing the same endpoints. */
+/* Does not wait for the lock, because a process that holds it is probably storing the same endpoints. */
 int login_update(const struct lib_target *target) {
     struct login_path path;
     TRY(find_path(target->login, &path));
@@ -290,6 +290,7 @@ void lib_store_endpoints(struct shoal *s) {
     if (target) {
         credentials_of_client(s->core, target);
         memcpy(target->login, s->login, sizeof(target->login));
+        /* A failed update must not replace the caller's last error message. */
         (void)snprintf(error, sizeof(error), "%s", shoal_error());
         (void)login_update(target);
         (void)lib_set_error(0, "%s", error);

@@ -141,7 +141,8 @@ static bool name_matches(const struct filter_rule *rule, const char *component, 
     return matches;
 }
 
-/* A NULL name only follows the "**" that match no component. */
+/* Advances the automaton by one path component. A NULL name sets the initial states: 0, and those after leading
+ * "**". */
 static void advance(const struct filter_rule *rule, struct pattern_states *states, const char *name) {
     struct pattern_states next = {.at = {name == NULL}};
     const char *component = rule->components;

@@ -234,8 +234,9 @@ static bool any_applies(const struct filter_rule *rules, size_t count, const cha
     return false;
 }
 
-/* A path that the pattern does match was taken back by another rule, on purpose. Paths count as directories, so
- * that "name/" is doubtful for a file. */
+/* Returns a path that the plan would destroy and that a loose reading of the unused pattern matches, or NULL. A path
+ * that the pattern itself matches does not count, because another rule has taken it back on purpose. Paths are judged
+ * as directories, so that "name/" is also reported for a file of that name. */
 static const struct tree_entry *find_meant_path(const struct pattern_review *review, const struct filter_rule *rules,
                                                 size_t count, const char **ret_remedy) {
     struct filter path = {0}, words = {0};

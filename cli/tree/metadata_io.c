@@ -184,6 +184,7 @@ struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
     struct metadata_failure failure = {0};
 
     apply_owner(fd, m, &failure);
+    /* If the owner could not be set, drop the set-ID bits: they would grant the rights of the wrong user. */
     mode_t permissions = m->mode & (failure.error ? ACCESSPERMS | S_ISVTX : ALLPERMS);
     if (metadata_knows_xattrs(m)) {
         replace_xattrs(fd, m, &failure);

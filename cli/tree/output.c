@@ -166,7 +166,8 @@ int output_open(struct output *o, const char *path, const char *base, const stru
             return 0;
         }
         o->fd = -1;
-        return output_fail(o, ERR_INVALID, "%s: %s", path, strerror(EBADF)); /* or it is one of our own */
+        /* The descriptor is closed, or has FD_CLOEXEC and so was opened by this program, not inherited. */
+        return output_fail(o, ERR_INVALID, "%s: %s", path, strerror(EBADF));
     }
 
     TRY(output_set_path(o, path, base));
@@ -293,6 +294,7 @@ struct metadata_failure output_restore(struct output *o, struct file_metadata *s
     }
 
     stored->mode = less_umask(stored->mode);
+    /* A file that is replaced keeps its mode and owner, which take_over() has copied. */
     if (access(o->path, F_OK) == 0) {
         stored->mode = 0;
         stored->flags &= ~(uint32_t)METADATA_OWNER;

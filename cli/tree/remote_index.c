@@ -67,7 +67,7 @@ static bool normalize(const char *name, char *out) {
     return outside == 0;
 }
 
-/* A bucket with the layout fs can hold one. */
+/* A bucket with the layout fs can hold named pipes, sockets and devices. */
 static bool is_special(uint32_t mode) {
     return S_ISFIFO(mode) || S_ISSOCK(mode) || S_ISCHR(mode) || S_ISBLK(mode);
 }

@@ -57,6 +57,7 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_restoring *f = ctx;
     int error = 0;
 
+    /* NULL stands for a hole of `size` bytes. */
     if (!bytes) {
         if (lseek(f->temp.fd, (off_t)size, SEEK_CUR) < 0) {
             error = errno;
@@ -120,7 +121,6 @@ static int write_link(struct file_restoring *f, uint64_t size) {
     return CLI_DONE;
 }
 
-/* A file that replaces another is on the disk first. New files share one syncfs at the end. */
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     bool keeps_mode = f->metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
@@ -142,6 +142,8 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
         return fail(f, strerror(errno));
     }
+    /* Sync before replacing a file, so that a crash cannot lose both versions. New files share one syncfs at the
+     * end. */
     if (replaced && fsync(f->temp.fd) != 0) {
         return fail(f, strerror(errno));
     }

@@ -50,7 +50,7 @@ static bool is_mount_root(int at, const char *name) {
     return (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
-/* Only a long path needs a look for the bucket's key. */
+/* Whether the name fits, also after encryption. The bucket's key is looked up only if encryption would not fit. */
 static bool can_be_stored(const char *prefix, const struct tree_entry *entry) {
     char name[REMOTE_NAME_SIZE];
     if (!remote_name(prefix, entry, name)) {
@@ -200,7 +200,8 @@ void scan_digests(const struct scan_params *params, struct tree_entries *local, 
     }
 }
 
-/* Sets a time, and reads how much of it the file system has kept. */
+/* Returns the granularity of the file system's times in nanoseconds, or 0 if it is unknown. PROBE_NS is 1 ns short of
+ * an even second, so rounding down loses one whole unit less that nanosecond. */
 static uint64_t measure_precision(int fd) {
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(PROBE_NS)};
     struct stat st;

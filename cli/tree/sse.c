@@ -76,7 +76,8 @@ done:
     return matches;
 }
 
-/* A listing lacks the sizes of the parts. */
+/* Gives the local entry the stored digest if its content matches the ETag, so that the plan sees it as unchanged. This
+ * takes a stat, because the ETag depends on the sizes of the parts, which a listing lacks. */
 static int compare_entry(void *ctx, struct pool_worker *worker, void *job) {
     const struct sse_comparison *c = ctx;
     struct tree_entry *entry = job;

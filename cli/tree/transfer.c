@@ -281,7 +281,7 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
         }
     }
 
-    (void)pool_finish(&t->pool); /* its two causes are taken separately */
+    (void)pool_finish(&t->pool); /* its result only summarizes the two fields below */
     t->failed += t->pool.failed;
     t->gave_up = t->pool.gave_up;
 }

@@ -21,6 +21,7 @@ static void *take(struct worker_pool *pool) {
         job = pool->queue[pool->first];
         pool->first = (pool->first + 1) % POOL_QUEUE;
         pool->count--;
+        /* Wake the submitter only at half, so that it refills the queue in one go instead of job by job. */
         if (pool->count == POOL_QUEUE / 2) {
             pthread_cond_signal(&pool->has_space);
         }

@@ -12,7 +12,7 @@
 
 #define HOST_SIZE 256
 #define PORT_MAX 65535
-/* Of one connection, in the kernel. Otherwise the server produces megabytes for each client that does not read. */
+/* Limits a connection's unsent bytes in the kernel, which would buffer megabytes for a client that does not read. */
 #define UNSENT_MAX (256 * 1024)
 
 /* An IPv4 client of an IPv6 socket keeps its IPv4 address, which is the one that rules name. */

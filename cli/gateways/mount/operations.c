@@ -169,7 +169,7 @@ static void on_readlink(fuse_req_t req, fuse_ino_t inode) {
     CALL(req, reply_data, .kind = SHOAL_FS_READLINK, .inode = inode);
 }
 
-/* An ACL would be stored, but not enforced. */
+/* Replies with EOPNOTSUPP and returns true for a reserved name, or for an ACL, which nothing would enforce. */
 static bool refuses_xattr(fuse_req_t req, const char *name) {
     const bool is_acl = strncmp(name, "system.", strlen("system.")) == 0;
     const bool is_refused = is_acl || xattr_is_reserved(name);
@@ -226,7 +226,8 @@ static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset,
     CALL(req, reply_data, .kind = SHOAL_FS_READ, .handle = handle_of(file), .offset = (uint64_t)offset, .length = size);
 }
 
-/* The kernel appends at the size that it has cached, even after an open or a lock has invalidated that. */
+/* The offset of an append is the kernel's cached size, which can be stale even after an open or a lock. So the call
+ * carries SHOAL_FS_APPEND, and the library chooses the offset. */
 static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *file) {
     (void)inode;
@@ -251,7 +252,7 @@ static void on_fsync(fuse_req_t req, fuse_ino_t inode, int data_only, struct fus
     CALL(req, NULL, .kind = SHOAL_FS_FSYNC, .handle = handle_of(file));
 }
 
-/* The kernel ignores the outcome, and counts an unanswered release against its limit on read-ahead. */
+/* Replies at once: the kernel ignores the outcome, and counts a pending release against its limit on read-ahead. */
 static void on_release(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
     (void)inode;
     request_release_handle(adapter, handle_of(file));

@@ -51,7 +51,8 @@ void reply_attr(struct kernel_request *request, const struct shoal_fs_result *re
     request->adapter->fuse.reply_attr(request->req, &entry.attr, entry.attr_timeout);
 }
 
-/* The invalidator has dropped the pages if that was needed. A reply fails if the kernel no longer waits for it. */
+/* The kernel may keep a file's cached pages, because the invalidator has already dropped stale ones. If the reply
+ * fails, the kernel has stopped waiting and will never release the handle, so it is released here. */
 void reply_open(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param entry = entry_of(&result->stat);
     const struct libfuse *fuse = &request->adapter->fuse;
@@ -159,6 +160,7 @@ void reply_lock(struct kernel_request *request, const struct shoal_fs_result *re
     request->adapter->fuse.reply_lock(request->req, &lock);
 }
 
+/* Returns the unused part of the limit `most` (0: no limit), but no more than `otherwise`. */
 static uint64_t left_of(uint64_t most, uint64_t used, uint64_t otherwise) {
     if (most == 0) {
         return otherwise;
@@ -169,7 +171,8 @@ static uint64_t left_of(uint64_t most, uint64_t used, uint64_t otherwise) {
     return MIN(most - used, otherwise);
 }
 
-/* Removed files still take space, so a full file system keeps its size. df would hide one of size 0. */
+/* Returns the total size for statfs: used plus free blocks. Without free space it does not fall below `last_blocks`,
+ * because removed files still take space. It is never 0, because df would hide the mount. */
 static uint64_t size_blocks(uint64_t last_blocks, uint64_t used_bytes, uint64_t free_blocks) {
     const uint64_t blocks = (used_bytes + STATFS_BLOCK - 1) / STATFS_BLOCK + free_blocks;
     if (free_blocks > 0 || blocks > last_blocks) {

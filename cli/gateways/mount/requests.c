@@ -39,7 +39,8 @@ void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle
                   &(struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = handle});
 }
 
-/* The kernel repeats an open after ESTALE, and then finds the file that another machine has just created. */
+/* A create without O_EXCL must not fail because another machine has just created the file. ESTALE makes the kernel
+ * repeat the open, which then finds that file. */
 static int error_of(const struct kernel_request *request, int error) {
     if (request->kind == SHOAL_FS_CREATE && error == EEXIST && !(request->file.flags & O_EXCL)) {
         return ESTALE;
@@ -176,8 +177,8 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     }
 }
 
-/* Other signals must not end a call: programs do not expect EINTR from files. A fatal signal shows as a pending SIGKILL
- * until the process begins to exit. */
+/* Whether the thread is exiting or has a fatal signal, which shows as a pending SIGKILL. Only then may its call be
+ * abandoned, because programs do not expect EINTR from files. */
 static bool is_dying(pid_t pid) {
     char path[64], text[1024];
     (void)snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)pid, (int)pid);

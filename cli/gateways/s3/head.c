@@ -59,7 +59,8 @@ static void read_host(struct s3_request *r, const struct s3_hosts *hosts) {
     r->virtual_host = r->bucket != NULL;
 }
 
-/* A website's redirects repeat the host, and "NAME:@OTHER" would lead to another one. Caches often ignore the port. */
+/* A website's redirects repeat the Host header, so its port must be numeric. "NAME:@OTHER" would redirect to the host
+ * OTHER, and a cache that ignores the port would serve that redirect to other visitors. */
 static bool has_valid_port(const struct s3_request *r) {
     const char *host = s3_header(r, "host");
     if (!host) {

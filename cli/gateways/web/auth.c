@@ -148,8 +148,8 @@ static bool is_from_own_page(struct web_request *r) {
     return is_same_origin || strcmp(site, "none") == 0;
 }
 
-/* A removed node may be in other hands, and whoever has it could have made the link for any client. The monitor's
- * reading decides, so that a session still gets the last status while the dashboard's node is down. */
+/* A session ends when the node that signed its link leaves the swarm, because that node's key can sign a link for any
+ * client. The check uses the monitor's last reading, so that it also works while the dashboard's node is down. */
 static bool signer_has_left(const struct web_request *r, const struct web_session *session) {
     const struct shoal_swarm *swarm = web_monitor_reading(r->service->monitor)->swarm;
     for (size_t i = 0; swarm && i < swarm->node_count; i++) {

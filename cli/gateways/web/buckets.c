@@ -106,7 +106,8 @@ void web_route_create_bucket(struct web_request *r) {
     }
 }
 
-/* All settings are read before the first of up to three requests changes anything. */
+/* A change first reads the bucket and validates all settings: bucket_found -> policy_found -> encryption_found ->
+ * layout_found. Only then does send_next_change make up to three updates, one after another. */
 struct web_bucket_change {
     struct shoal_bucket bucket;
     struct shoal_storage_policy policy;

@@ -199,6 +199,7 @@ static void claims_arrived(struct web_request *r) {
 
     if (visit_has_ended(r, rc)) {
         const uint64_t keys = walk->current->space.keys;
+        /* A taken value has two keys: its claim and its item. */
         const uint64_t others =
             walk->counts[QUEUE_FAILED] + 2 * walk->counts[QUEUE_TAKEN] + walk->counts[QUEUE_BOOKKEEPING];
         JSON_PUT_OBJECT(&r->json, NULL, json_text("name", walk->current->name),

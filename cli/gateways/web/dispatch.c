@@ -146,7 +146,7 @@ static const char *without_base(const char *path, const char *base) {
     return path;
 }
 
-/* The addresses in the pages are relative. */
+/* Redirects BASE to BASE/, because the relative addresses in the pages need the final slash. */
 static void add_slash(struct web_request *r) {
     http_add_header(r->http, "Location", http_arena_printf(&r->arena, "%s/", r->path));
     web_send_bytes(r, 308, "text/plain", "", 0);

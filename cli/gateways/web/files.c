@@ -142,7 +142,8 @@ static void removed_version_found(struct web_request *r) {
     }
 }
 
-/* Only a conditional removal knows its version. */
+/* Looks up the removed version, to report whether it is kept for undo. Only a conditional removal knows that
+ * version. */
 static void file_removed(struct web_request *r) {
     const int rc = shoal_wait(r->op);
     if (!web_has_result(r, rc)) {

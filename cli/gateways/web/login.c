@@ -1,4 +1,6 @@
-/* Starts sessions: from a login link, an S3 key or a client's credentials. */
+/* Starts sessions: from a login link, an S3 key or a client's credentials. Once the user is verified, all three run
+ * start_session -> [record_link, which uses the link up] -> record_session -> send_session. An offline login writes
+ * neither record. */
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/web/attempts.h"
 #include "cli/gateways/web/auth.h"
@@ -41,7 +43,8 @@ static bool refuse_link(struct web_request *r, int rc) {
 
 /* ---- the session ------------------------------------------------------------------------------------------------ */
 
-/* After a redirect, a browser would withhold the strict cookie if the link was on another site's page. */
+/* A link gets a page that refreshes to the dashboard, not an HTTP redirect. After a redirect, a browser would withhold
+ * the SameSite=Strict cookie if the link was on another site's page. */
 static void send_session(struct web_request *r) {
     static const char page[] = "<!doctype html><meta http-equiv=\"refresh\" content=\"0; url=./\"><title>Shoal</title>"
                                "<a href=\"./\">Continue to the dashboard</a>\n";
@@ -55,7 +58,7 @@ static void send_session(struct web_request *r) {
 }
 
 /* Returns whether the write has succeeded. Otherwise it is pending, or the login has failed. */
-static bool is_recorded(struct web_request *r) {
+static bool take_write_result(struct web_request *r) {
     const struct web_login *login = r->state;
     const int rc = shoal_wait(r->op);
     if (rc < 0) {
@@ -71,7 +74,7 @@ static bool is_recorded(struct web_request *r) {
 }
 
 static void session_recorded(struct web_request *r) {
-    if (is_recorded(r)) {
+    if (take_write_result(r)) {
         send_session(r);
     }
 }
@@ -84,7 +87,7 @@ static void record_session(struct web_request *r) {
 }
 
 static void link_recorded(struct web_request *r) {
-    if (is_recorded(r)) {
+    if (take_write_result(r)) {
         record_session(r);
     }
 }
@@ -268,7 +271,7 @@ static void client_identified(struct web_request *r) {
     }
 }
 
-/* A page of another site could otherwise log the browser in as that site's user. It cannot send this content type. */
+/* Requires JSON, which a page of another site cannot send. It could otherwise log the browser in as its own user. */
 static bool may_come_from_own_page(const struct web_request *r) {
     const char *type = web_header(r, "Content-Type");
     return type && http_starts_with(type, "application/json");

@@ -70,7 +70,7 @@ static void end_attempt(struct web_monitor *m) {
     web_wake_all(&m->waiters);
 }
 
-/* As web_has_result. */
+/* Returns whether the step has succeeded. After an error it also records the message and ends the attempt. */
 static bool has_result(struct web_monitor *m, int rc) {
     if (rc < 0) {
         (void)snprintf(m->error, sizeof(m->error), "%s", shoal_op_error(m->op));

@@ -81,8 +81,9 @@ static void release_probe(struct web_request *r) {
 
 static shoal_callback probe_returned;
 
-/* The node does not acknowledge the start of a put. It checks the condition and the quota in up to two rounds of
- * queries, and a listing of the bucket takes as long as one round. */
+/* Gives the node time to refuse the put, whose start it does not acknowledge, and then reads the body. The node checks
+ * the condition and the quota in up to two rounds of queries. A bucket listing takes as long as one round, so two
+ * listings serve as the timer; their results are ignored. */
 static void probe(struct web_request *r) {
     struct web_upload *u = r->state;
     const size_t size = strcspn(u->name, "/");
@@ -91,6 +92,7 @@ static void probe(struct web_request *r) {
         bucket = http_arena_copy(&r->arena, u->name, size);
     }
     release_probe(r);
+    /* An empty write reveals whether the put has failed. */
     (void)write_body(r, (const uint8_t *)"", 0);
     if (u->failure != 0) {
         web_fail(r, u->failure, "%s", u->message);

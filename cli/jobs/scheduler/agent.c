@@ -33,7 +33,8 @@ static struct jobs_attempt *next_to_start(const struct jobs_agent *a) {
     return NULL;
 }
 
-/* Stops precede a new deadline, which must not extend an attempt of an earlier lease. Marks precede starts. */
+/* The order matters. Stops come before a new deadline, which must not extend an attempt of an earlier lease. Marks are
+ * saved before any start, so that a job cannot be replayed after a crash. */
 static enum jobs_event_kind next_kind(const struct jobs_agent *a) {
     if (next_to_stop(a)) {
         return JOBS_EVENT_STOP;
@@ -122,7 +123,6 @@ void jobs_attempt_unhealthy(struct client_op *op, struct jobs_start *attempt, co
     jobs_copy_text(at->health, sizeof(at->health), jobs_path(JOBS_UNHEALTHY "%.200s", reason).text);
 }
 
-/* For the deadline the driver kills a fenced attempt by itself, which is no failure of the task. */
 void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const struct jobs_result *result) {
     const struct jobs_agent *a = (struct jobs_agent *)op;
     struct jobs_attempt *at = CONTAINER(attempt, struct jobs_attempt, start);
@@ -138,6 +138,7 @@ void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const 
         at->stop = JOBS_STOP_NONE;
     }
 
+    /* The driver kills a fenced attempt at the lease's deadline. That counts as a loss, not as the task's failure. */
     const bool was_fenced_out =
         !has_succeeded && !result->unsignalled && attempt->fenced && at->ended_ms >= a->reported_deadline_ms;
     if (at->stop == JOBS_STOP_NONE && (result->lost || was_fenced_out)) {

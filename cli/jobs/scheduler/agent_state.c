@@ -96,6 +96,7 @@ bool jobs_slot_is_free(struct jobs_agent *a, struct jobs_slot *slot) {
         slot->op = NULL;
     }
 
+    /* The next request waits until the view includes the last one, so that it is not decided on stale records. */
     const bool is_current = a->pool.revision >= slot->revision || a->pool.revision == 0; /* 0: the space is gone */
     if (slot->op) {
         return false;

@@ -133,7 +133,8 @@ static void put_request(const struct jobs_control *c, const struct jobs_job *job
     jobs_txn_put(txn, jobs_key(c->name, leaf), &jobs_request_schema, &record, 0);
 }
 
-/* The run prefers an agent that accepts it, because an older one knows only runs with a tick. */
+/* Opens a run of a periodic job outside its schedule. Agents before release 0.4.0 know only scheduled runs, so if such
+ * an agent is eligible, the run names a newer one as its preferred agent. */
 static void request_run(struct jobs_control *c, const struct jobs_job *job) {
     struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
     struct jobs_progress progress = job->progress;
@@ -252,6 +253,7 @@ static void decide(struct jobs_control *c) {
 /* Returns whether the request has ended, and the action must be decided again. */
 static bool take_response(struct jobs_control *c) {
     if (c->erases && c->request->status == ERR_PRECONDITION) {
+        /* The job has changed. Wait for a view that is newer than the one on which the removal was decided. */
         c->revision++;
         return true;
     }

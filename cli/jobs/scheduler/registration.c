@@ -36,6 +36,7 @@ static void keep_lease(struct jobs_agent *a) {
     }
 }
 
+/* Starts or continues the request for the swarm's id, and returns whether the id is known. */
 static bool knows_swarm(struct jobs_agent *a) {
     if (a->knows_swarm) {
         return true;
@@ -79,7 +80,8 @@ static bool has_keys(const struct jobs_agent_record *record, struct space_bytes 
     return record->keys.size == keys.size && (keys.size == 0 || memcmp(record->keys.bytes, keys.bytes, keys.size) == 0);
 }
 
-/* Without the swarm it cannot commit its last results. Its lease ends by itself then. */
+/* Takes the next step of leaving: publishes the intent, and releases the lease once no attempt remains. If the swarm is
+ * unreachable, the agent gives up one lease period after its last attempt has ended, and the lease expires. */
 static void leave(struct jobs_agent *a, bool is_free) {
     const struct jobs_attempt *attempt;
     struct jobs_txn txn;

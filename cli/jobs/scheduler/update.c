@@ -9,7 +9,7 @@
 #include "crypto/minmax.h"
 
 #define SETTLE_MS 1000        /* an instance must have been ready for this long before the next one stops */
-#define EXIT_NOT_EXECUTED 126 /* or one more, as in a shell */
+#define EXIT_NOT_EXECUTED 126 /* as in a shell, where 127 means that the command was not found */
 
 uint64_t jobs_healthy_at_ms(const struct jobs_job *job, const struct jobs_task *task) {
     const bool is_new = jobs_is_updating(job) && task->record.generation == job->job.spec.generation;
@@ -67,7 +67,8 @@ static bool has_failed(const struct jobs_job *job, const struct jobs_task *task)
            record->quick_failures > 0;
 }
 
-/* A service that does not let the agent choose its ports may listen on a fixed one, or hold a lock. */
+/* Whether a new instance may have failed only because its predecessor still ran on the same agent. A service without
+ * --port may listen on a fixed port or hold a lock, so this first failure does not fail the update. */
 bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_task_record *record = &task->record;
     const bool has_run = record->signal != 0 || (record->exit_status >= 0 && record->exit_status != EXIT_NOT_EXECUTED &&

@@ -7,7 +7,8 @@
 
 #define PAGE_BYTES ((size_t)64 * 1024)
 #define PAGES_MAX UINT32_MAX
-#define HEAD_MAX ((size_t)5 * 1024 * 1024) /* An upload that has a stream holds less, and so works without a file. */
+/* Limits the head if the temporary file is unusable. An upload that has a stream holds back less, so it still works. */
+#define HEAD_MAX ((size_t)5 * 1024 * 1024)
 
 void put_backlogs_init(struct put_backlogs *all, const struct client_spool *spool) {
     *all = (struct put_backlogs){.spool = *spool};

@@ -90,7 +90,8 @@ static void swap_passed(struct barrier *b) {
 
     /* Only a withdrawal includes the third step, which releases the lease. */
     uint32_t count = b->withdraws ? 3 : 2;
-    /* An expired lease, or a party of release 0.1.0, leaves without changing LOCK_PASSED. */
+    /* Require that the group's parties are still there. The condition on LOCK_PASSED is not enough: a party whose lease
+     * expires, or one of release 0.1.0, leaves without changing that key. */
     for (uint32_t i = 0; !b->withdraws && i < slot->limit && i < CHECKED_MAX; i++) {
         steps[count++] = (struct space_step){.kind = SPACE_IF_CREATED,
                                              .keys.key = space_text_from(lock_slot_key(group->tokens[i], keys[i])),
@@ -101,7 +102,9 @@ static void swap_passed(struct barrier *b) {
     enter(b, BARRIER_SWAPPING, client_txn(b->reader.op.client, &b->reader.op, &params));
 }
 
-/* A party that has left was counted only if its key existed just before the change that let its token pass. */
+/* Withdraws, unless the token has passed already. If it has passed and the party's key is gone, the party may have left
+ * before its group was counted. The keys just before each change of LOCK_PASSED are then read, back to the change that
+ * let the token pass: the party was counted only if its key still existed then. */
 static void decide_withdrawal(struct barrier *b) {
     const struct barrier_group *group = &b->group;
     const bool has_passed = group->passed >= b->reader.slot.token;

@@ -40,7 +40,8 @@ static void end_content(struct cipher_put *p, const struct system_part *system) 
 
 /* ---- sending ---------------------------------------------------------------------------------------------------- */
 
-/* Returns as the child does, and 0 when it has all that has been encrypted. */
+/* Passes the ciphertext to the child, and after the end finishes the operation with the child's result. Returns 0 once
+ * the child has taken everything, and otherwise the child's status. */
 static int flush(struct cipher_put *p) {
     const struct client_message *message;
     while (p->sent < p->out.size) {
@@ -74,7 +75,7 @@ static int flush(struct cipher_put *p) {
     return 0;
 }
 
-/* Handles a result of the child. */
+/* Restarts the encryption or fails the operation if the child has done so. Returns 0, CLIENT_PENDING or the error. */
 static int follow_child(struct cipher_put *p, int rc) {
     if (rc == CLIENT_RESTART) {
         begin_attempt(p);
@@ -134,7 +135,8 @@ int cipher_put_write(struct cipher_put *p, const uint8_t *bytes, size_t size, si
     *ret_size = 0;
     int rc = send_output(p);
     if (rc == 0 && !p->ended && size <= BLOCK_SIZE) {
-        rc = follow_child(p, stored_put_write(p->child, bytes, 0, ret_size)); /* the node sees the client's progress */
+        /* The cipher may hold back a small write entirely. An empty write shows the node that the client is active. */
+        rc = follow_child(p, stored_put_write(p->child, bytes, 0, ret_size));
     }
     TRY(caller_state(p, rc));
     *ret_size = add_content(p, bytes, size);

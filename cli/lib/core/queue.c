@@ -92,8 +92,8 @@ static void fail_expired(struct claim_end *e) {
                    e->claim.receipt);
 }
 
-/* A delay hands the claim over to a lease that nobody renews. The pause serves for delays that are too short for that.
- */
+/* Adds the steps that end the claim. To delay a retry, the claim's key moves to a new lease that nobody renews, so the
+ * value returns when that expires. A delay below the shortest lease is left to pause_or_end(). */
 static void add_steps(struct claim_end *e, struct queue_steps *steps) {
     const struct queue_claim *claim = &e->claim;
     if (e->outcome == CLIENT_JOB_DONE || e->last_value) {
@@ -177,7 +177,8 @@ static void find_receipt(struct claim_end *e) {
     }
 }
 
-/* While the lease is certain, only an earlier attempt can have ended the claim. */
+/* A repeated request may find the claim gone. If the lease cannot have expired yet, an earlier attempt of the same
+ * request must have ended the claim, so that counts as success. */
 static void end_responded(struct claim_end *e) {
     struct rows_reader rows;
     const struct space_response *response = client_txn_response(e->request, &rows);

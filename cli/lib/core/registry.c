@@ -32,7 +32,8 @@ struct client_op *client_service_turn(struct client *client, struct client_op *p
 
 /* ---- deregistering ---------------------------------------------------------------------------------------------- */
 
-/* In this order, or the instance would return or seem lost. */
+/* The order of the removals. A remaining record would register the instance again, and an instance that is known but
+ * not listed is reported as lost. */
 enum { REMOVE_RECORD, REMOVE_KNOWN, REMOVE_LISTED, REMOVALS };
 
 struct deregistration {

@@ -30,7 +30,8 @@ bool sealed_fail_for_name(struct sealed *s, int status) {
     return sealed_fail(s, status, err_text(status));
 }
 
-/* A node shortens a long name, which then cannot be decrypted. It is most likely that of the operation. */
+/* Fails with the child's error, and replaces the encrypted name in its message with the plain one. A name that the node
+ * has shortened cannot be decrypted, so the operation's own name is shown instead. Returns false. */
 bool sealed_fail_as_child(struct sealed *s) {
     char bucket[NAME_BUCKET_MAX + 3], plain[NAME_TEXT_MAX + 1], shown[NAME_SHOWN_SIZE];
     const size_t key_at = s->name.key_at;

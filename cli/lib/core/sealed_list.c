@@ -48,7 +48,9 @@ static bool is_selected(const struct sealed_list *l, struct client_text name) {
            name_key_order(name.bytes + key_at, name.size - key_at, params->after.bytes, params->after.size) > 0;
 }
 
-/* A folder or a delete marker has no seal. It claims no more than a member can achieve by deleting files. */
+/* Verifies the entry's seal, and replaces its description with the plain one. Returns false for a forgery. A folder or
+ * a delete marker has no seal, and is accepted if the listing requested such entries: forging one gives a member no
+ * more power than deleting files. */
 static bool open_entry(const struct sealed_list *l, const char *key, struct client_listed *listed) {
     struct client_entry *stored = &listed->entry;
     const struct sealed_description description = {&stored->size, stored->digest, &stored->attributes};

@@ -80,7 +80,7 @@ static void add_content(struct client_op *op, const uint8_t *bytes, size_t size)
     }
 }
 
-/* An empty name that ends with a slash is stored without a header, because rclone takes only that for a folder. */
+/* An empty file whose name ends with a slash gets no header, because rclone takes only a size of 0 for a folder. */
 static void end_content(struct client_op *op, const struct system_part *callers) {
     struct sealed_put *p = (struct sealed_put *)op;
     const char *name = p->s.name.plain + p->s.name.key_at;
@@ -177,7 +177,7 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
 
     set_attributes(p, &request->u.put.attributes);
     message.u.put.name = client_text_of(p->s.name.stored);
-    message.u.put.offered = false; /* no attempt has the chunks of another */
+    message.u.put.offered = false; /* each attempt has a new nonce, so no chunk can be stored already */
     message.u.put.attributes = (struct attributes){.system.lock = system->lock};
     if (message.u.put.size > 0 && message.u.put.size <= SEALED_SIZE_MAX) {
         message.u.put.size = sealed_stored_size(message.u.put.size);

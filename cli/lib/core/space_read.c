@@ -39,7 +39,7 @@ static void take_page(struct client_keys *k, bool is_first) {
         return;
     }
 
-    /* The cursor would not advance. */
+    /* An empty page that announces more would be requested again forever. */
     if (message->u.answer.more && k->rows.left == 0) {
         client_op_fail_protocol(&k->op);
         return;

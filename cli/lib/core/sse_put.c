@@ -211,7 +211,7 @@ static void start_child(struct sse_put *p, bool rewindable) {
 
     request.u.put.attributes.system = p->put.system;
     request.u.put.attributes.system.lock = callers->lock;
-    request.u.put.offered = false; /* no attempt has the chunks of another */
+    request.u.put.offered = false; /* each attempt has a new key, so no chunk can be stored already */
     if (request.u.put.size > 0 && request.u.put.size <= INT64_MAX) {
         request.u.put.size = s3_sealed_size(request.u.put.size);
     }

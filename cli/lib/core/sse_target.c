@@ -71,7 +71,8 @@ static bool is_pending(const struct client_op *call) {
     return call && call->status == CLIENT_PENDING;
 }
 
-/* Returns NULL if there is none. After a lasting refusal, the request itself reports the cause if it is affected. */
+/* Returns the response to a lookup, or NULL. A transient failure fails the operation. A lasting refusal, such as a
+ * missing file, does not: if it matters, the change itself reports it. */
 static const struct client_message *take_response(struct sse_target *t, struct client_op *call) {
     const struct client_message *message = NULL;
     if (!call) {
@@ -91,12 +92,12 @@ static bool has_sse(const struct sse_target *t, const struct client_message *sta
     return stat && client_content_of(t->op.client, 0, &stat->u.stat_reply.attributes.system).has_sse;
 }
 
-/* The nodes of a file system read the target of a link. */
+/* A symbolic link in a file system is not encrypted, because the nodes must read its target. */
 static bool is_link_in_tree(const struct client_message *put, const struct bucket_kind *kind) {
     return kind->layout == LAYOUT_FS && (put->u.put.attributes.mode & FS_TYPE) == FS_SYMLINK;
 }
 
-/* It has no content to hide, and a client without the key must be able to update it. */
+/* A bucket's default does not apply to a folder: it has no content, and clients without the key must update it. */
 static bool is_folder(const struct client_message *put) {
     return (put->u.put.attributes.mode & FS_TYPE) == FS_DIRECTORY && put->u.put.size == 0;
 }

@@ -122,6 +122,8 @@ const struct fs_inode *call_cached_inode(const struct mount_call *call) {
     return &slot->inode;
 }
 
+/* Updates an open file from a newer inode. `own` is the number of content changes that this mount's request has made.
+ * If the counter has grown by more, the cached blocks lack some change, and are dropped. */
 static void file_learn(struct mount_file *file, const struct fs_inode *inode, unsigned own) {
     if (inode->change <= file->inode.change) {
         return;
@@ -134,7 +136,6 @@ static void file_learn(struct mount_file *file, const struct fs_inode *inode, un
     file->inode = *inode;
 }
 
-/* A slot stays with its inode while the caller may have a name of that, because an open needs it. */
 struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t sent_ms, unsigned own) {
     const struct fs_inode learned = *inode; /* dropping a block may free the response */
     struct mount_file *file = file_find(mount, learned.number);
@@ -146,6 +147,7 @@ struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, u
     if (learned.number == 0) {
         return *newest;
     }
+    /* Do not evict another inode while the caller may have its name cached, because an open needs the slot. */
     if (slot->inode.number != learned.number && slot->named_until_ms > mount_now_ms(mount)) {
         return *newest;
     }

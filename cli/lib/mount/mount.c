@@ -40,7 +40,8 @@ static void send_keep(struct mount *mount) {
     buf_release(&list);
 }
 
-/* A query shows whether any inode has become an orphan, so open files alone cause no writes. */
+/* Handles the response to either request of a round: FS_USAGE, which shows whether any inode has become an orphan, and
+ * FS_KEEP, which follows only if there may be orphans. So open files alone cause no writes. */
 static void keep_responded(struct mount *mount) {
     const struct fs_response *response = NULL;
     struct fs_usage usage = {0};
@@ -240,7 +241,7 @@ static int check_call(const struct mount *mount, const struct shoal_fs_call *in)
     return 0;
 }
 
-/* The locks may expire while the call waits. Its next request would then carry no lease. */
+/* Every step checks the locks, because they may expire while the call waits; its next request would carry no lease. */
 static void call_run(struct client_op *op) {
     struct mount_call *call = (struct mount_call *)op;
     call->waits = false;

@@ -10,7 +10,7 @@ static struct fs_inode learn_all(struct mount_call *call) {
     return mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
 }
 
-/* If the inode has lost a name since the response, it may be this one. */
+/* The caller may cache the name only if the inode has lost no name since the response, because it could be this one. */
 static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
     call_describe(call, inode, inode->moves == call->response->inode.moves);
     call_finish(call, 0);
@@ -86,7 +86,7 @@ void link_step(struct mount_call *call) {
     }
 }
 
-/* The caller updates its own names after its own change. */
+/* The caller updates its cached names after its own rename or removal, so that one move does not make them stale. */
 static void note_own_move(struct mount *mount, const struct fs_inode *inode) {
     struct mount_slot *slot = slot_find(mount, inode->number);
     if (slot && slot->named_moves + 1 == inode->moves) {

@@ -96,6 +96,7 @@ static bool add_grantee(char acl[S3_ACL_TEXT_MAX], const char *type, const char 
     return s3_refuse(why, S3_InvalidArgument, "The grantee '%s' is neither the name of a key nor a group.", value);
 }
 
+/* An ACL that only grants the owner full control is the default, and is stored as the empty text. */
 static void shorten_private(char acl[S3_ACL_TEXT_MAX], const char *owner) {
     size_t size = strlen(owner);
     if (strncmp(acl, owner, size) == 0 && strcmp(acl + size, "=f") == 0) {
@@ -216,6 +217,7 @@ bool s3_acl_from_xml(const struct s3_element *root, const char *owner, char out[
         return s3_refuse(why, S3_AccessDenied, "An ACL cannot change the owner, which is '%s'.", owner);
     }
     if (out[0] == '\0') {
+        /* The empty text means "private", so an ACL without any grant needs another spelling. */
         memcpy(out, "-", 2);
     }
     shorten_private(out, owner);

@@ -86,7 +86,7 @@ static bool lists_name(const char *list, const char *name) {
     }
 }
 
-/* This header needs no signature, unless it would replace the hash in a presigned URL. */
+/* Only x-amz-content-sha256 may be unsigned, and only if it does not contradict a hash in the presigned URL. */
 static bool may_be_unsigned(const struct s3_request *r, const struct http_pair *header) {
     bool harmless = strcmp(header->name, "x-amz-content-sha256") == 0;
     for (size_t i = 0; i < r->query_count && harmless; i++) {
@@ -95,7 +95,8 @@ static bool may_be_unsigned(const struct s3_request *r, const struct http_pair *
     return harmless;
 }
 
-/* Otherwise the holder of a presigned PUT could add x-amz-copy-source or x-amz-acl to it. */
+/* Requires that Host and the x-amz- headers are signed. Otherwise the holder of a presigned PUT could add
+ * x-amz-copy-source or x-amz-acl to it. */
 static struct s3_verdict check_signed_headers(struct s3_request *r, const struct s3_credentials *c) {
     const char *missing = lists_name(c->signed_headers, "host") ? NULL : "host";
     for (size_t i = 0; i < r->header_count && !missing; i++) {

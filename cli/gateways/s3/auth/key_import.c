@@ -52,6 +52,7 @@ static void choose_name(const struct s3_key_import *import, char out[S3_USER_MAX
     const bool is_valid = s3_user_is_valid(name) && strcmp(name, S3_SWARM_USER) != 0;
     (void)snprintf(out, S3_USER_MAX + 1, "%s%s", is_valid ? "" : "key-", name);
     for (char *at = out; *at; at++) {
+        /* The 'a' tests the character in second place, where punctuation is allowed. */
         if (!s3_user_is_valid((char[]){'a', *at, '\0'})) {
             *at = '-';
         }
@@ -74,7 +75,8 @@ static void note_row(const struct shoal_key *row, const char *access_key, const 
     }
 }
 
-/* The import row sorts before the keys, so an import that this listing misses has changed the row's revision. */
+/* Lists the keys into `found`. Every import rewrites the import row, which is listed before the keys. So if the listing
+ * misses a concurrent import, it has an old revision of that row, and store_key() fails its condition. */
 static int find_keys(struct shoal *shoal, const char *access_key, struct found_keys *found,
                      struct s3_key_imported *out) {
     const struct shoal_key *row;

@@ -144,6 +144,7 @@ static bool read_principals(struct policy_parser *p, json_t *object, struct poli
         return false;
     }
 
+    /* Each of the two members may be a single string, whose array size is 0; hence the two extra items. */
     size_t most =
         json_array_size(json_object_get(json, "AWS")) + json_array_size(json_object_get(json, "CanonicalUser"));
     statement->users.items = http_arena_alloc(p->arena, (most + 2) * sizeof(*statement->users.items));
@@ -436,6 +437,7 @@ static bool statement_applies(const struct policy_statement *statement, const st
     for (size_t i = 0; applies && i < statement->condition_count; i++) {
         const struct s3_condition *c = &statement->conditions[i];
         if (c->unenforceable & S3_ACTION_BIT(attempt->action)) {
+            /* Fail closed: a condition that cannot be checked satisfies a Deny, and never an Allow. */
             applies = statement->denies;
         } else {
             applies = s3_condition_holds(c, attempt);

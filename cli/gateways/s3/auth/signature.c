@@ -22,7 +22,7 @@ static void put_line(struct buf *buf, const char *text) {
     put(buf, "\n");
 }
 
-/* A text above the limit becomes NULL. */
+/* Moves the buffer's text into the request's arena. Returns NULL if the text exceeded the buffer's limit. */
 static const char *keep(struct s3_request *r, struct buf *buf) {
     const char *text = NULL;
     if (!buf->error) {
@@ -224,8 +224,8 @@ static void put_v2_query(struct s3_request *r, struct buf *buf) {
     }
 }
 
-/* Values are signed without encoding. The holder of a presigned URL could otherwise remove a signed parameter by moving
- * it into the value before it. */
+/* Whether another query could have the same signature. Version 2 signs values without encoding, so the holder of a
+ * presigned URL could remove a signed parameter by moving it into the value before it. */
 static bool is_ambiguous_in_v2(struct s3_request *r) {
     for (size_t i = 0; i < r->query_count; i++) {
         const struct http_pair *p = &r->query[i];

@@ -113,8 +113,9 @@ static size_t plain_size(const struct s3_form *f, const uint8_t *bytes, size_t s
     return size;
 }
 
-/* Bytes that were held back equal the start of the delimiter, so they need no buffer. Only its first byte is a carriage
- * return, so no other match can begin within them. */
+/* Bytes that may begin the delimiter are held back, and counted in `matched`. After a mismatch they are passed on from
+ * f->delimiter itself, so they need no buffer; `released` counts those that the callback has taken. No other match can
+ * begin within them, because only the delimiter's first byte is a carriage return. */
 size_t s3_form_feed_file(struct s3_form *f, const uint8_t *bytes, size_t size, s3_data_callback *data, void *ctx) {
     size_t used = 0;
     while (used < size && f->state == S3_FORM_FILE) {

@@ -166,7 +166,7 @@ static bool read_encryption(struct s3_bucket *b, const struct s3_element *root, 
     return true;
 }
 
-/* The names are stored. */
+/* The names are stored in the swarm, so they must not change. */
 static const struct setting_kind {
     const char *name, *root; /* NULL: the document is not XML */
     bool (*read)(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why);

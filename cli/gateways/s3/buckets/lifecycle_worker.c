@@ -1,4 +1,6 @@
-/* Elects one gateway, which sweeps the buckets that have lifecycle rules. */
+/* Elects one gateway, which sweeps the buckets that have lifecycle rules. A pass first updates the record of the
+ * swarm's time: begin_pass -> time_loaded -> clock_read -> probe_removed -> time_saved. If a sweep is due, it then
+ * repeats next_bucket -> record_read -> bucket_swept. A failed reading or sweep is retried after RETRY_MS. */
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 
 #include <stdlib.h>
@@ -119,6 +121,7 @@ static void clock_read(struct shoal_op *op, void *ctx) {
     int rc = shoal_file_info(op, &probe);
     if (rc == 0) {
         s3_lifecycle_time_advance(&w->time, probe->modified_ms, (uint64_t)time(NULL) * 1000, shoal_now_ms());
+        /* Rules fall due at midnight UTC, so the next pass runs shortly after that. */
         schedule_pass(w, DAY_MS - s3_lifecycle_time_now(&w->time, probe->modified_ms) % DAY_MS + RETRY_MS);
         start_op(w, shoal_upload_abort(w->shoal, CLOCK_PROBE, &probe->version), probe_removed);
     } else if (rc != SHOAL_PENDING) {
@@ -165,8 +168,9 @@ static void stop_pass(struct s3_lifecycle_worker *w) {
     w->in_pass = false;
 }
 
-/* A gateway stands for election only while some bucket has rules, so an idle one renews no lease. */
-static bool is_elected(struct s3_lifecycle_worker *w) {
+/* Joins or leaves the election, and returns whether this gateway leads. It is a candidate only while some bucket has
+ * rules, so that an idle gateway renews no lease. */
+static bool run_election(struct s3_lifecycle_worker *w) {
     const struct shoal_lease *lease;
     bool wanted = s3_config_is_current(w->config) &&
                   s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, (char[SHOAL_BUCKET_MAX + 1]){""});
@@ -187,7 +191,7 @@ static bool is_elected(struct s3_lifecycle_worker *w) {
 static void tick(uv_timer_t *timer) {
     struct s3_lifecycle_worker *w = timer->data;
     uint64_t changes = s3_config_changes_of(w->config, S3_SETTING_LIFECYCLE);
-    if (!is_elected(w)) {
+    if (!run_election(w)) {
         stop_pass(w);
         return;
     }

@@ -134,7 +134,8 @@ static void send_page(struct s3_request *r, bool truncated) {
     s3_send_xml(r, 200);
 }
 
-/* A plain version id does not locate a version that was deleted, and the node then repeats the key. */
+/* Whether the node has started the marker's key again from its current version. That happens if the marker is a plain
+ * version id and that version was deleted; the client would then receive versions twice. */
 static bool has_lost_position(const struct object_listing *l, const struct shoal_file *file) {
     return l->options.after && l->options.after_ms == 0 && l->count == 0 && !file->is_old &&
            strcmp(file->key, l->options.after) == 0;

@@ -65,7 +65,8 @@ static bool set_user_pairs(struct s3_request *r, struct s3_object *object, const
     return ok;
 }
 
-/* S3 limits only the text of the pairs, and allows any bytes. So some pairs may have to be stored with the headers. */
+/* Stores the x-amz-meta- headers as the file's user metadata. S3 also allows pairs that are not UTF-8 or do not fit
+ * there once encoded; those are appended to `headers` instead. */
 static bool read_user_metadata(struct s3_request *r, struct s3_object *object, struct http_pair *headers) {
     size_t total = 0, count = 0;
     struct buf items;
@@ -142,9 +143,10 @@ static uint64_t open_user_pairs(const struct s3_object *object, struct cbor_read
     return cbor_get_array(out, size) / 2;
 }
 
-/* The commands and the library have only user metadata, as in `put --meta content-type=text/html`. Their files are
- * recognized by an ETag with the suffix -1 that no multipart upload has produced. */
-static const char *header_of_commands(struct s3_request *r, const struct s3_object *object, const char *name) {
+/* Returns a content header of a file that was not stored through S3, or NULL. The commands and the library can set one
+ * only as user metadata, as in `put --meta content-type=text/html`. Their files are recognized by a part count of 1
+ * without an upload id. */
+static const char *header_from_user_metadata(struct s3_request *r, const struct s3_object *object, const char *name) {
     static const struct shoal_version no_upload;
     struct cbor_reader reader;
     struct http_pair pair;
@@ -171,7 +173,7 @@ static const char *response_value(struct s3_request *r, const struct s3_object *
         }
     }
     if (!value && header->override) {
-        value = header_of_commands(r, object, header->name);
+        value = header_from_user_metadata(r, object, header->name);
     }
     if (!value && strcmp(header->name, "content-type") == 0) {
         bool is_folder = object->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
@@ -280,9 +282,9 @@ void s3_inherit_metadata(struct s3_request *r, struct s3_object *object, const s
             headers[object->header_count++] = source->headers[i];
         }
     }
-    /* A copy that gets a new ETag no longer counts as a file of the commands. */
+    /* Store the headers that the source has only as user metadata; a copy with a new ETag would lose them. */
     for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
-        const char *name = content_headers[i].name, *value = header_of_commands(r, source, name);
+        const char *name = content_headers[i].name, *value = header_from_user_metadata(r, source, name);
         if (value && content_headers[i].override && !http_pair_value(headers, object->header_count, name)) {
             headers[object->header_count++] = (struct http_pair){name, value};
         }

@@ -1,4 +1,6 @@
-/* The steps that find and authorize one version of an object, and change its attributes. */
+/* The steps that find and authorize one version of an object, and change its attributes. A change runs s3_find_object
+ * -> head_received -> apply_change -> change_stored. Its update is conditional on the revision that was read, and
+ * starts again from the lookup if another writer came first. */
 #include "cli/gateways/s3/objects/object_lookup.h"
 
 #include "cli/gateways/s3/auth/authorize.h"

@@ -36,7 +36,8 @@ static void copy_bytes(void *out, struct s3_record_bytes from) {
     }
 }
 
-/* Clients compare an ETag of 32 digits with the MD5 of the content, and do not check one with a suffix. */
+/* A file without an S3 record has no MD5, so its ETag comes from its digest. A part count of 1 adds the suffix "-1",
+ * which keeps clients from comparing that ETag with the MD5 of the content. */
 static void summarize_plain_file(const struct shoal_file *file, struct s3_summary *out) {
     *out = (struct s3_summary){.size = file->size, .part_count = 1};
     memcpy(out->md5, file->digest.bytes, sizeof(out->md5));

@@ -98,7 +98,7 @@ bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
     return true;
 }
 
-/* An encrypted upload is exempt, because its completion would need the key. */
+/* The parts of an encrypted upload get no default checksum, because the completion would then need the key. */
 enum s3_algorithm s3_target_default_checksum(const struct s3_target *t) {
     return t->cipher && t->options.part > 0 ? S3_NO_CHECKSUM : S3_CRC64NVME;
 }
