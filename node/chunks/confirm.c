@@ -64,7 +64,6 @@ static void barrier_done(struct disk_op *op, int status) {
     disk_read(lookup->chunks->params.disk, DISK_CHUNKS, &lookup->op);
 }
 
-/* A swap that has yet to queue its write starts over, and the barrier waits for the others. */
 void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     const struct disk *disk = c->params.disk;
     if (size == 0 || size % DIGEST_SIZE != 0 || size / DIGEST_SIZE > COMMAND_CHUNKS_MAX) {
@@ -84,6 +83,8 @@ void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t
     *lookup = (struct copies_lookup){
         .op = {.run = barrier_run, .done = barrier_done}, .chunks = c, .call = call, .count = size / DIGEST_SIZE};
     memcpy(lookup->digests, body, size);
+    /* No swap that is under way may turn a confirmed copy into a shard. A swap that has not queued its write yet starts
+     * over. For the others, the lookup waits behind an empty write, and so sees their shards. */
     for (size_t i = 0; i < lookup->count; i++) {
         swap_restart(c, &lookup->digests[i]);
     }

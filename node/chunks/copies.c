@@ -39,7 +39,8 @@ static bool may_be_source(const struct chunks_params *params, const struct copy 
     return is_replica && peers_reaches(params->peers, copy->node);
 }
 
-/* A source is always an earlier copy, so no two wait for each other. */
+/* Returns the copy from whose node `copy` fetches the chunk, or NULL if this node sends the bytes itself. A source is
+ * always an earlier copy, so no two wait for each other. */
 const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy) {
     const struct groups *g = chunks->params.groups;
     const struct copy *first = NULL;

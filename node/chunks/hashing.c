@@ -29,6 +29,7 @@ struct hashing {
     bool stopped;
 };
 
+/* A full batch may run beside others. A partial one needs a flush, and keeps filling until no batch runs. */
 static bool may_start(const struct hashing *h) {
     if (h->stopped || h->running == BATCHES_MAX) {
         return false;

@@ -231,6 +231,7 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
         return false;
     }
     TAILQ_FOREACH(it, &r->groups[group].items, group_link) {
+        /* A lost chunk does not hold up the group, provided that it was declared lost in the current configuration. */
         const bool has_verdict = it->presence == PRESENCE_LOST && it->lost_in == r->groups[group].reviewed_in;
         if (it->index <= index && !has_verdict) {
             return false;
@@ -280,7 +281,7 @@ int repair_new(struct chunks *c) {
     return 0;
 }
 
-/* Only the check or pull that holds it still knows an item whose group has left. */
+/* Frees an item whose group left during a check or pull. It is no longer in the table, so it would leak. */
 static void free_held(struct repair_item *it) {
     if (it && it->pending == PENDING_FREE) {
         free(it);

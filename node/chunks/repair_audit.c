@@ -27,7 +27,8 @@ static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t s
             return rc;
         }
         rows++;
-        /* The references of one chunk are adjacent, but may span pages. */
+        /* The references of one chunk are adjacent, but may span pages. A chunk from the previous page is listed again
+         * if this page has a reference that is not pending, so that its item becomes acknowledged. */
         const bool is_new_chunk = !a->begun || !digest_equal(&row.digest, &a->after_digest);
         if (is_new_chunk || (a->count == 0 && !row.pending)) {
             a->acknowledged[a->count] = false;

@@ -87,7 +87,8 @@ static bool waits_for_link(const struct chunks *c) {
     return clock_now_ms(c->params.clock) < c->announced_until_ms || peers_receives_bulk(c->params.peers);
 }
 
-/* Periods end only at certain times, so that the chunks of a stream share their checks. */
+/* Uses up one grace period. Its end is rounded up to a multiple of `step_ms`, so that the chunks of a stream become
+ * ready together and are checked in one batch. */
 void repair_item_grace(struct repair_item *it) {
     const struct chunks_params *p = &it->repair->chunks->params;
     const uint64_t step_ms = p->tuning.grace_ms / GRACE_STEPS + 1;
@@ -113,6 +114,7 @@ static void check_done(struct disk_op *op, int status) {
         } else if (status) {
             repair_item_failed(it);
         } else if (i >= c->checked_count) {
+            /* check_run stopped at an unreadable chunk before it reached this one. */
             repair_item_ready(it);
         } else if (is_enough(it, f) && !it->corrupt) {
             if (f->holding == HOLDS_COPY && f->marked_k > 0) {

@@ -35,7 +35,7 @@ const char *scrub_table_name(enum scrub_stage stage) {
     return STAGES[stage].name;
 }
 
-static void to_key(struct scrub_position *p, struct slice key) {
+static void set_position(struct scrub_position *p, struct slice key) {
     CHECK(key.size > 0 && key.size <= sizeof(p->key));
     memmove(p->key, key.bytes, key.size);
     p->key_size = key.size;
@@ -66,7 +66,7 @@ static int read_rows(struct txn *t, struct scrub_page *p) {
         if (rc) {
             return rc;
         }
-        to_key(&p->to, key);
+        set_position(&p->to, key);
         key = (struct slice){p->to.key, p->to.key_size};
         rc = txn_get(t, table, key, &value);
         p->rows++;
@@ -93,10 +93,11 @@ struct copy_batch {
     uint8_t *bytes[DIGEST_BATCH];
 };
 
-static void find_chunk(struct scrub_page *p, const struct digest *d, int status) {
+static void add_chunk_find(struct scrub_page *p, const struct digest *d, int status) {
     scrub_page_add_find(p, (struct slice){d->bytes, sizeof(d->bytes)}, status);
 }
 
+/* Verifies a shard at once. A full copy goes to `batch`, which then owns its bytes. */
 static int read_chunk(struct txn *t, struct scrub_page *p, const struct digest *d, struct copy_batch *batch) {
     enum chunk_form form = CHUNK_WHOLE;
     size_t size = 0;
@@ -130,7 +131,7 @@ static void verify_and_free(struct scrub_page *p, struct copy_batch *batch) {
     digest_many(batch->inputs, batch->count, actual);
     for (uint32_t i = 0; i < batch->count; i++) {
         if (copies_verify_hashed(&batch->digests[i], &actual[i], batch->bytes[i], batch->inputs[i].size) != 0) {
-            find_chunk(p, &batch->digests[i], ERR_CORRUPT);
+            add_chunk_find(p, &batch->digests[i], ERR_CORRUPT);
         }
         free(batch->bytes[i]);
     }
@@ -161,10 +162,10 @@ static int read_chunks(struct txn *t, struct scrub_page *p) {
         if (rc == ERR_NOMEM) {
             break;
         }
-        to_key(&p->to, (struct slice){d.bytes, sizeof(d.bytes)});
+        set_position(&p->to, (struct slice){d.bytes, sizeof(d.bytes)});
         p->chunks++;
         if (rc) {
-            find_chunk(p, &d, rc);
+            add_chunk_find(p, &d, rc);
             break;
         }
     } while (p->chunks < DIGEST_BATCH && p->bytes < p->chunk_bytes);

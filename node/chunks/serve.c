@@ -145,6 +145,7 @@ static void source_responded(void *ctx, int status, const uint8_t *body, size_t 
         incoming_done(&in->op, ERR_NOT_FOUND);
         return;
     }
+    /* size_of_put counted the largest possible chunk. Give back the excess. */
     in->chunks->waiting_bytes -= in->size - size;
     in->size = size;
     in->form = chunk_is_compressed(body, size) ? CHUNK_ZSTD : CHUNK_WHOLE;
@@ -207,8 +208,8 @@ static void claim_done(struct disk_op *op, int status) {
     incoming_done(op, status == ERR_CORRUPT ? ERR_NOT_FOUND : status);
 }
 
-/* A request without bytes needs no space, but it would queue behind a write that waits for some. */
 int serve_chunk_refusal(const struct chunks *c, size_t size) {
+    /* Refuse even a request without bytes. It needs no space, but it would queue behind the write that waits. */
     if (disk_waits_for_space(c->params.disk, DISK_CHUNKS)) {
         return ERR_NO_SPACE;
     }

@@ -120,6 +120,7 @@ static int write_run(struct txn *t, struct disk_op *op) {
     uint64_t written = store_txn_bytes(t);
     int rc = claim_or_write(t, a);
     a->before = rc == 0 && store_txn_bytes(t) == written;
+    /* These results concern only this chunk, so they reach write_done without failing the transaction. */
     if (rc == ERR_NOT_FOUND || rc == ERR_EXISTS) {
         a->refusal = rc;
         return 0;

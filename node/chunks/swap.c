@@ -59,7 +59,8 @@ static struct swap_run *run_of(void *ctx) {
     return run;
 }
 
-/* A page of the scan fits into the upper half. */
+/* Returns the limit of the table. The scan continues only while the table is less than half full, so adding two pages
+ * guarantees that its next page fits. */
 static uint32_t swaps_max(const struct swaps *s) {
     return s->chunks->params.tuning.repair_items + 2 * SWAP_SCAN_PAGE;
 }

@@ -62,7 +62,7 @@ static void sweep_after(struct sweep *s, uint64_t pause_ms) {
     timer_start(c->params.timers, &s->timer, clock_now_ms(c->params.clock) + pause_ms);
 }
 
-static void page_over(struct sweep *s, bool more) {
+static void schedule_next_scan(struct sweep *s, bool more) {
     const struct chunks_params *p = &s->chunks->params;
     uint64_t page_ms = clock_now_ms(p->clock) - s->page_began_ms + SWEEP_PAUSE_MS;
     s->pass_ms += MIN(page_ms, SWEEP_PAGE_MS_MAX);
@@ -133,7 +133,7 @@ static void query_done(struct disk_op *op, int status) {
     if (status == 0) {
         drop_unused(s);
     }
-    page_over(s, true);
+    schedule_next_scan(s, true);
 }
 
 static bool is_placed(const struct groups *g, uint32_t group) {
@@ -201,7 +201,7 @@ static void scan_done(struct disk_op *op, int status) {
         return;
     }
     if (status || s->count == 0) {
-        page_over(s, false);
+        schedule_next_scan(s, false);
     } else {
         check_references(s);
     }

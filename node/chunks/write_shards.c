@@ -52,6 +52,7 @@ static void write_unref(struct shard_write *w) {
 }
 
 void shard_write_cancel(struct shard_write *w) {
+    /* Take a reference, so that write_unref frees the write now unless a callback is outstanding. */
     w->pending++;
     w->params.report = NULL;
     timer_stop(w->chunks->params.timers, &w->timer);
@@ -86,7 +87,6 @@ static void write_succeed(struct shard_write *w) {
     write_end(w, w->before ? SHARDS_FOUND : SHARDS_STORED);
 }
 
-/* A voter is slow if it needs much longer than the first k, so a link that is narrow for all is not taken for that. */
 static void note_stored(struct shard_target *target, bool before) {
     struct shard_write *w = target->write;
     const struct chunks_params *p = &w->chunks->params;
@@ -103,6 +103,8 @@ static void note_stored(struct shard_target *target, bool before) {
         return;
     }
     if (w->stored == w->params.k) {
+        /* The other voters get as long again as the first k needed, plus a margin. A fixed deadline would fail the
+         * write on a link that is slow for all voters. */
         w->late_ms = now + SHARD_LATE_MS + (now - w->begun_ms);
     }
     w->params.report(w->params.ctx, SHARDS_PROGRESS);

@@ -115,6 +115,7 @@ struct files_offer *files_offer(struct files *f, const struct files_offer_params
 
 void files_offer_cancel(struct files_offer *o) {
     o->params.done = NULL;
+    /* A query cannot be cancelled. If one is running, reference_read frees the offer. */
     if (o->fetch) {
         fetch_cancel(o->fetch);
     }

@@ -34,15 +34,16 @@ static void cancel_offer(struct offered_put *o) {
 
 static void advance(struct offered_put *o);
 
-/* The client retries after this error, and then offers the chunk again. */
 static void chunk_found(void *ctx, const uint8_t *content, size_t size) {
     struct offered_put *o = ctx;
     o->offer = NULL;
     if (!content) {
+        /* The client retries after this error, and then offers the chunk again. */
         put_abort(o->put, ERR_UNAVAILABLE, "a chunk that the client did not send is no longer available; retry");
         return;
     }
-    /* After a partial chunk, the next one would have content that the client has chosen. */
+    /* The put cuts the same stored chunk only if its buffer is empty. Otherwise the next chunk begins with the buffered
+     * bytes, which the client has chosen, and must not count as stored. */
     o->put->writer.next_is_stored = files_put_held(o->put) == 0;
     files_put_data(o->put, content, size);
     o->put->writer.next_is_stored = false;
@@ -50,7 +51,7 @@ static void chunk_found(void *ctx, const uint8_t *content, size_t size) {
     o->params.more(o->params.ctx);
 }
 
-/* Returns the number of bytes that it has used; 0: it must wait. */
+/* Consumes a record's head or some of its content. Returns the number of bytes consumed, or 0 if it must wait. */
 static size_t take_next(struct offered_put *o, const uint8_t *bytes, size_t size) {
     if (o->content_left > 0) {
         size = MIN(size, o->content_left);
@@ -155,7 +156,7 @@ void offered_put_data(struct offered_put *o, const uint8_t *bytes, size_t size) 
     advance(o);
 }
 
-/* An incomplete digest needs more input. */
+/* Less than one digest record may be buffered, because an incomplete digest cannot proceed without more input. */
 bool offered_put_wants(const struct offered_put *o) {
     return !o->offer && o->body.size - o->used < OFFER_DIGEST_RECORD_SIZE && files_put_wants(o->put);
 }

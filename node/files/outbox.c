@@ -68,6 +68,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
 
     removal->name = row.name;
     removal->version = row.version;
+    /* A failed item sends no command and makes the task retry, which postpones a pinned version. */
     removal->item.failed = row.pinned_until_ms > groups_stamp_ms(f->params.groups, page->group);
     removal->walk = (struct walk){.files = &f->params, .referenced = &removal->version, .ready = list_ready};
     walk_begin(&removal->walk, space, row.chunk_count);

@@ -60,6 +60,7 @@ static void pin_committed(void *ctx, int status, const struct raft_config *confi
     if (status == 0) {
         p->expires_ms = p->sent_ms + PIN_LASTS_MS;
     }
+    /* Success also leaves PIN_UNSURE: pin_state reports that as PIN_HELD until `expires_ms`. */
     p->state = status == ERR_NOT_FOUND ? PIN_TOO_LATE : PIN_UNSURE;
 
     const bool has_failed = status != 0 && status != ERR_NOT_FOUND;
@@ -83,6 +84,7 @@ static void pin_fire(struct timer *t) {
         request(p, FILES_CLEANUP_MS);
         return;
     }
+    /* No reader is left. A lifetime of 0 releases the pin. */
     send_pin(p, 0, FILES_CLEANUP_MS, files_ignore_result);
     pin_free(p);
 }

@@ -55,6 +55,7 @@ bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_o
 }
 
 void policy_forget(struct files *f, const struct name *name) {
+    /* The time is 1 ms ahead, so that remember() ignores every query sent so far, even in this millisecond. */
     *entry_of(f, name) = (struct cached_policy){.read_ms = clock_now_ms(f->params.clock) + 1};
 }
 
@@ -152,7 +153,8 @@ void files_check_allowed_cancel(struct files *f, const void *ctx) {
     }
 }
 
-/* The call waits, and not its caller, so the change is applied even if the client has gone by then. */
+/* Sends a command once the bucket is known to allow the operation. The group call is created at once and held during
+ * the check, so the change is applied even if the client disconnects meanwhile. */
 void policy_command(struct files *f, const struct name *name, enum bucket_operation operation, struct command *command,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx) {
     struct groups *g = f->params.groups;

@@ -224,6 +224,7 @@ static void put_fire(struct timer *t) {
     send_keepalive(p);
     bool waits_for_user = p->state == PUT_FILLING && p->active < p->window;
     if (waits_for_user && p->active == 0) {
+        /* Time spent waiting for the client's bytes must not count as a stall of the swarm. */
         put_progress(p);
     }
     if (now > p->writer.progress_ms + FILES_TIMEOUT_MS + FILES_WATCH_MS) {
@@ -237,10 +238,12 @@ static void put_fire(struct timer *t) {
     timer_start(f->params.timers, &p->timer, now + FILES_WATCH_MS);
 }
 
-/* The id of an upload begins with its time, so that the uploads of a key are listed in the order of their starts. */
+/* Points the name at the row of the upload or part, if the put writes one. Returns false if that is invalid. */
 static bool name_upload_row(struct files_put *p) {
     const struct files_put_params *params = &p->params;
     if (params->begins_upload) {
+        /* The id of an upload begins with its time, so that the uploads of a key are listed in the order of their
+         * starts. */
         const uint64_t random_bits = get_u64(p->version.bytes) & UINT16_MAX;
         put_u64(p->version.bytes, clock_wall_ms(p->files->params.clock) << 16 | random_bits);
         return name_set_upload(&p->name, p->version.bytes, 0) == 0;

@@ -10,7 +10,8 @@
 #define PUT_WINDOW_FIRST 8 /* until the links are known to be fast */
 #define WHOLE_BUFFERS_MAX 8
 
-/* A put stays among the oldest until it ends, so the whole buffers need no count. */
+/* Only the oldest puts get a full-size buffer. A put stays among them until it ends, so this limits the number of such
+ * buffers without a counter. */
 static bool is_among_oldest(const struct files_put *p) {
     const struct files_put *other = TAILQ_FIRST(&p->files->puts);
     for (unsigned i = 1; i < WHOLE_BUFFERS_MAX && other != p; i++) {

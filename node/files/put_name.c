@@ -1,4 +1,6 @@
-/* Ends a put whose chunks are durable: writes its last lists, checks the quota and commits the name. */
+/* Ends a put whose chunks are durable: writes its last lists, checks the quota and commits the name.
+ *
+ * put_advance ──▶ put_close ──lists durable──▶ check_bucket ──▶ check_quota ──▶ put_name ──▶ put_responded */
 #include <string.h>
 
 #include "crypto/minmax.h"

@@ -124,7 +124,8 @@ void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count) {
         p->size += chunks[i].size;
     }
     p->cut = true;
-    /* their lists may exist too, so check first: a full disk accepts no bytes */
+    /* The lists of these chunks may be stored too. Check for them before sending, because a full disk accepts no
+     * bytes. */
     p->writer.begun = p->writer.before = true;
     walk_begin(&p->stored, chunks, count);
     put_reference_stored(p);

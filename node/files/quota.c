@@ -62,6 +62,7 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
     (void)config;
     int rc = bucket_row_of_response(status, result, size, &row);
     if (rc == 0 && (row.settings.names_max > 0 || row.settings.bytes_max > 0)) {
+        /* The entry expires at once, so the next put counts the bucket. */
         (void)remember(q->files, &q->name, true, 0);
     }
     request_free(q);

@@ -21,7 +21,8 @@ static void continue_after(struct record_repair *repair, uint64_t delay_ms) {
     timer_start(params->timers, &repair->timer, clock_now_ms(params->clock) + delay_ms);
 }
 
-/* Any other error means that a client has changed or deleted the bucket meanwhile. */
+/* Retries the current bucket after a transient error, and otherwise moves on. Any other error means that a client has
+ * changed or deleted the bucket meanwhile. */
 static void bucket_done(struct record_repair *repair, int status) {
     const bool is_transient = status == ERR_UNAVAILABLE || status == ERR_TIMEOUT || status == ERR_BUSY ||
                               status == ERR_NOMEM || status == ERR_NO_SPACE;

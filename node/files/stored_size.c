@@ -43,7 +43,7 @@ static void fail(struct stored_size *s, int status, const char *remedy) {
     report(s);
 }
 
-/* Returns 0 if the batch is full, and otherwise as sequence_place. */
+/* Returns 0 if the batch is full, ERR_BUSY while a list is being fetched, and ERR_NOT_FOUND at the end of the file. */
 static int fill_batch(struct stored_size *s) {
     struct sequence_place place;
     while (s->count < CHUNKS_SIZES_MAX) {

@@ -87,7 +87,7 @@ static void fail(struct tree_compose *c, int status, const char *remedy) {
 
 /* ---- the end ---- */
 
-/* An upload that cannot be ended expires. A source that has changed since it was read stays. */
+/* Only a move reports a failed removal, because an upload that could not be ended expires by itself. */
 static void source_removed(void *ctx, const struct files_result *result) {
     struct tree_compose *c = ctx;
     if (c->request.kind != FILES_MOVE || result->status == 0 || result->status == ERR_NOT_FOUND) {
@@ -173,7 +173,7 @@ static void put_wants(void *ctx) {
     }
 }
 
-static void piece_read(void *ctx, const struct files_result *result) {
+static void piece_ended(void *ctx, const struct files_result *result) {
     struct tree_compose *c = ctx;
     c->get = NULL;
     if (result->status != 0) {
@@ -190,7 +190,7 @@ static void piece_read(void *ctx, const struct files_result *result) {
     }
 }
 
-/* The flat attempt has validated the names. */
+/* Sets `from` to the piece's file. Parsing cannot fail, because the attempt for a flat bucket validated the names. */
 static void take_name(struct tree_compose *c, const struct piece *piece) {
     c->from = c->to;
     if (piece->part == 0) {
@@ -209,7 +209,7 @@ static void read_piece(struct tree_compose *c) {
                                       .plain_only = c->request.plain_only,
                                       .head = piece_begun,
                                       .data = piece_data,
-                                      .done = piece_read,
+                                      .done = piece_ended,
                                       .ctx = c};
     if (piece->part > 0) {
         params.upload = c->request.upload;
@@ -252,7 +252,7 @@ static void begin_put(struct tree_compose *c) {
     c->put = files_put_begin(c->files, &params);
 }
 
-/* The streams come before the waiting compositions in the list. */
+/* Starts waiting compositions up to the limit. One pass suffices, because the running ones come first in the list. */
 static void start_streams(struct files *f) {
     uint32_t streams = 0;
     for (struct tree_compose *c = TAILQ_FIRST(&f->tree_compositions); c && streams < STREAMS_MAX;

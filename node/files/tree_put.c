@@ -180,6 +180,7 @@ static void file_linked(void *ctx, int status, const struct raft_config *config,
     CHECK(t->is_waiting);
     t->is_waiting = false;
     if (r.fs.refusal == FS_FOLD && !t->is_over && t->fill.size > 0) {
+        /* The tree cannot take the content inline. Store it as a chunk, and then link the file again. */
         file_digest_inline(t->fill.bytes, t->fill.size, &t->put->digest);
         store_block(t);
         advance(t);
@@ -247,6 +248,8 @@ done:
     return rc;
 }
 
+/* Sends the next command: FS_PATH_BEGIN creates the hidden file, FS_WRITE adds the durable blocks, and FS_PATH_PUT
+ * links the file once no block is left. */
 static void advance(struct tree_put *t) {
     struct files_put *p = t->put;
     if (t->is_over) {

@@ -137,6 +137,8 @@ enum walk_step walk_next(struct walk *w, bool open, struct walk_batch *out) {
             if (list_next(w)) {
                 return WALK_LIST;
             }
+            /* All lists of this level have been visited. Sorting makes the chunks of each group adjacent, for one
+             * batch. */
             qsort(l->chunks, l->count, sizeof(l->chunks[0]), by_digest);
         }
         if (l->next < l->count) {

@@ -22,7 +22,8 @@ static void deliver_message(struct groups *g, uint32_t from, uint32_t group, str
     if (message->kind == RAFT_APPEND) {
         const uint32_t fitting = admission_entries(r, message);
         if (fitting == 0 && message->entry_count > 0) {
-            return; /* After a response, the leader would resend the entries at once. */
+            /* Nothing fits. Do not respond, because the leader would then resend the entries at once. */
+            return;
         }
         /* This is safe: the leader could have sent fewer. It resends the rest, as it would after a loss. */
         taken.entry_count = replica_backpressured(r) ? 0 : fitting;
@@ -79,7 +80,6 @@ struct backlog_input {
     const struct backlog_piece *piece;
 };
 
-/* The entries are committed, so the commit index shows whether the core has accepted them. */
 static int take_append(const struct backlog_input *in, struct raft_message *message) {
     struct replica *r = in->replica;
     if (message->kind != RAFT_APPEND) {
@@ -93,6 +93,7 @@ static int take_append(const struct backlog_input *in, struct raft_message *mess
     message->floor = in->piece->floor;
     message->commit = message->index + message->entry_count;
     deliver_message(r->groups, in->node, r->group, message);
+    /* The entries are committed, so the commit index shows whether the core has accepted them. */
     if (r->commit < message->commit) {
         return ERR_STALE;
     }

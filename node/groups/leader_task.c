@@ -160,6 +160,8 @@ static struct leader_task_page *cursor_new(const struct leader_task_walk *walk) 
     return &cursor->page;
 }
 
+/* Turns the page's rows into items. `rc` is the result of opening the page, and ERR_NOT_FOUND ends the rows. A task
+ * without a query produces its own rows, and its page ends with the first item. */
 static void read_rows(struct leader_task_walk *walk, int rc, bool more) {
     const struct leader_task_params *params = &walk->task->params;
     struct leader_task_item *item;
@@ -176,7 +178,7 @@ static void read_rows(struct leader_task_walk *walk, int rc, bool more) {
     }
 }
 
-static void page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct leader_task_walk *walk = ctx;
     (void)config;
     CHECK(walk->state == WALK_READING);
@@ -209,7 +211,7 @@ static void read_page(struct leader_task_walk *walk) {
         return;
     }
     task->params.build_query(task->params.ctx, walk->page, &q);
-    groups_query_local(task->params.groups, walk->group, &q, page_read, walk);
+    groups_query_local(task->params.groups, walk->group, &q, page_received, walk);
 }
 
 static void page_finish(struct leader_task_walk *walk) {

@@ -184,9 +184,10 @@ static void count_update(const struct replica *r, const struct raft_update *upda
     }
 }
 
-/* A new leader's first messages precede role_changed, and leave the floor as it is. */
 static void send_messages(struct replica *r, const struct raft_update *update) {
     uint64_t floor = 0;
+    /* A new leader's first messages precede role_changed, which sets up its floor. They carry 0, so that the followers
+     * keep their floors. */
     if (replica_is_leader(r) && !update->role_changed && update->message_count > 0) {
         floor = backlog_update_floor(r);
     }

@@ -3,7 +3,8 @@
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 
-/* This depends only on the command and the arc, so a repeat of a rejected command needs no stored result. */
+/* Returns whether the command is valid for this arc. This depends only on the command and the arc, so a repeat of a
+ * rejected command needs no stored result. */
 static bool belongs(const struct machine_arc *arc, const struct command *command) {
     const struct command_row *row = command_row(command->kind);
     if (command->client != 0 && command->ack_below > command->seq) {

@@ -210,12 +210,12 @@ static int delete_mark(struct txn *txn, struct slice key) {
     return txn_del(txn, TABLE_ABORTED, key);
 }
 
-/* The row of counts has the key at which the visit begins, so the visit skips it. */
 int salvage_remove_marks(struct txn *txn, const struct machine_arc *arc) {
     uint8_t counts_key[sizeof(arc->first)];
     if (arc->root) {
         return 0;
     }
+    /* visit_keys begins after the key of the row of counts, so that row is deleted separately. */
     put_u64(counts_key, arc->first);
     TRY(ignore_not_found(delete_mark(txn, (struct slice){counts_key, sizeof(counts_key)})));
     return visit_keys(txn, arc, TABLE_ABORTED, delete_mark);

@@ -119,6 +119,7 @@ bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
     }
 
     for (unsigned i = 0; i < 2 * count; i++) {
+        /* Even turns use the first address. Odd turns cycle through the others, and then through one stray address. */
         unsigned turn = peer->search.tries++;
         unsigned other = 1 + turn / 2 % count;
         const char *addr;

@@ -89,6 +89,7 @@ static void announce(struct peers *p, const char *addr, bool moved) {
 
     memset(p->own.addr, 0, sizeof(p->own.addr));
     memcpy(p->own.addr, addr, strlen(addr));
+    /* This makes address_own sign the new address before it is sent. */
     p->own.life = 0;
     p->reached = p->reached_from_nat = false;
 
@@ -148,7 +149,6 @@ bool address_behind_nat(const struct peer *peer) {
     return strcmp(peer->addr, MEMBER_ADDR_NONE) == 0 || strcmp(peer->at->is.addrs[0], MEMBER_ADDR_NONE) == 0;
 }
 
-/* A neighbour behind the same NAT does not prove that the address is of use to the other members. */
 bool peers_reached(const struct peers *p) {
     bool alone = true, all_behind_nat = true;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
@@ -161,6 +161,7 @@ bool peers_reached(const struct peers *p) {
         }
     }
 
+    /* A neighbour behind the same NAT does not prove that the address is of use to the other members. */
     bool neighbours_count = all_behind_nat || !address_unlisted(p);
     bool has_no_address = address_none(p) && p->concealed[0] == '\0';
     return p->reached || (p->reached_from_nat && neighbours_count) || alone || has_no_address;

@@ -193,7 +193,8 @@ static bool is_dead_callback(const struct peer *peer, const struct link *out) {
            clock_now_ms(peer->peers->params.clock) >= out->opened_ms + PEERS_SETTLED_MS;
 }
 
-/* A router may drop a dial silently. The dial then lasts until its timeout, and the next one begins at once. */
+/* Returns whether a direct dial should give way to the peer's offer. If a router drops dials silently, each lasts until
+ * its timeout and the next begins at once, so the lane would never be free for an offer. */
 static bool is_futile_dial(const struct peer *peer, const struct link *out) {
     const struct peers *p = peer->peers;
     if (out->path != PATH_DIRECT || out->state != LINK_CONNECTING || peer->path.direct_works) {

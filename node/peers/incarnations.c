@@ -55,6 +55,8 @@ static bool same_incarnation(const struct incarnation *a, const struct incarnati
 
 /* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
 
+/* Returns whether the claimed incarnation is newer than the known one, and has either kept all of its journal records
+ * or tombstoned its replicas. */
 static bool claim_is_complete(const struct incarnation_mark *known, const struct incarnation_claim *claim) {
     if (claim->life.number <= known->life.number) {
         return false;

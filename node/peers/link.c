@@ -363,13 +363,13 @@ void link_go_raw(struct link *l, const struct link_events *events) {
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
 }
 
-/* The timeout is longer, because each round trip of this handshake crosses two connections. */
 int link_dial_again(struct link *l, const struct link_events *events) {
     struct peers *p = l->peers;
     CHECK(l->state == LINK_RAW && l->dialled && !l->session);
     set_role(l, LINK_MEMBER);
     l->events = events;
     l->state = LINK_HANDSHAKE;
+    /* The timeout is longer, because each round trip of this handshake crosses two connections. */
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
     return dial_session(l);
 }
@@ -502,7 +502,8 @@ static bool from_members_host(const struct link *l) {
     return false;
 }
 
-/* On a slow link, a response or a chunk may wait behind others for longer than any fixed timeout. */
+/* Records that bulk data is arriving, and whether it is slow. Requests and repair use this to keep waiting, because on
+ * a slow link a response or a chunk may queue for longer than any fixed timeout. */
 static void note_bulk_received(struct link *l, size_t size) {
     if (l->state != LINK_OPEN || l->lane != LANE_BULK) {
         return;

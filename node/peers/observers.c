@@ -47,7 +47,7 @@ unsigned observers_reachable(const struct peers *p, const struct peer *ret_peers
     return count;
 }
 
-/* An observer that has just started reaches few members. */
+/* Prefers the observer that lists the fewest unreachable members, because one that has just started reaches few. */
 uint32_t peers_best_observer(const struct peers *p) {
     const struct peer *observers[MEMBER_REPLICAS_MAX], *best = NULL;
     unsigned count = observers_reachable(p, observers);

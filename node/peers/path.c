@@ -107,7 +107,8 @@ static struct peer *choose_relay(const struct peer *to) {
     return NULL;
 }
 
-/* A relay that has lost power or hangs closes no connection, and the kernel would take seconds to notice. */
+/* Returns whether to leave the current relay for another. This cannot wait for the connection to close: a relay that
+ * has lost power or hangs closes nothing, and the kernel would take seconds to notice. */
 static bool relay_has_failed(const struct peer *peer) {
     const struct link *link = peer->out[LANE_CONTROL];
     if (!link || link->path != PATH_RELAYED || can_relay(peer_find(peer->peers, link->relay), peer)) {
@@ -237,9 +238,9 @@ static void direct_probe_closed(struct link *link, int status) {
 
 static const struct link_events direct_probe_events = {.opened = direct_probe_opened, .closed = direct_probe_closed};
 
-/* Without a majority, the search is as urgent as redialling. */
 static void probe_direct(struct peer *peer, uint64_t now) {
     struct peer_path *path = &peer->path;
+    /* Back off only while a majority is reachable. Without one, the search is as urgent as redialling. */
     uint32_t pause_max_ms = PROBE_PAUSE_MIN_MS;
     if (address_majority(peer->peers)) {
         pause_max_ms = PROBE_PAUSE_MAX_MS;

@@ -167,6 +167,8 @@ uint32_t reach_through(const struct peers *p, uint32_t node) {
             continue;
         }
         count++;
+        /* Reservoir sampling: the n-th candidate replaces the choice with probability 1/n, so all are equally
+         * likely. */
         if (random_u64(p->params.random) % count == 0) {
             chosen = peer->node;
         }

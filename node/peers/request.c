@@ -118,6 +118,7 @@ static bool waits_for_link(struct request *r) {
         return false;
     }
 
+    /* A request that was delivered since the last check gets one more timeout, so that the peer has time to respond. */
     const bool was_undelivered = r->was_undelivered;
     r->was_undelivered = link->queued_bytes < r->ends_at + net_undelivered(link->conn);
     if (r->was_undelivered || was_undelivered) {
@@ -159,7 +160,8 @@ static void request_fire(struct timer *timer) {
     }
 }
 
-/* Every member sends or receives the requests about the swarm as a whole, and none of them waits for a suspicion. */
+/* Records traffic with the peer. Requests about the swarm as a whole keep the session open, but do not speed up the
+ * pings: every member takes part in them, and none of them needs a failure to be detected quickly. */
 static void note_request(struct peer *peer, enum peer_op op) {
     bool is_upkeep = op == OP_MEMBERS || op == OP_TABLE_PROOF || op == OP_FACTS || op == OP_CENSUS ||
                      op == OP_TELEMETRY || op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET;

@@ -106,6 +106,8 @@ bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint6
     return voters == 2 && found;
 }
 
+/* Returns whether `has` holds for a majority of the voters with `flag`. If there are two and one is tombstoned, that
+ * one counts as agreeing: it can never vote again, and the other could not form a majority without it. */
 static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t tombstoned,
                         bool (*has)(void *ctx, uint64_t id), void *ctx) {
     bool alone = raft_config_sole_survivor(c, flag, tombstoned);

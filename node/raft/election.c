@@ -125,6 +125,7 @@ static bool granted_by(void *ctx, uint64_t id) {
     return r->granted >> row & 1;
 }
 
+/* Records a vote or pre-vote, and returns whether the granted ones now form a quorum. */
 static bool count_vote(struct raft *r, uint64_t from) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     int row = raft_config_row(config, from);

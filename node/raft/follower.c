@@ -148,6 +148,7 @@ static void accept_commit(struct raft *r, uint64_t commit) {
     }
 }
 
+/* Schedules an acknowledgement up to `need`. raft_send_durable_replies sends it as the entries become durable. */
 static void owe_ack(struct raft *r, uint64_t to, uint32_t node, uint64_t need, uint64_t context) {
     struct raft_pending_replies *pending = &r->pending_replies;
     bool owes_more = pending->ack_to == to && pending->ack_need > need;

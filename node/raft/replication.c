@@ -204,7 +204,7 @@ static const struct raft_peer *peer_of(const struct raft *r, uint64_t id) {
     return peer;
 }
 
-static bool is_active(void *ctx, uint64_t id) {
+static bool is_reachable_replica(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
     return id == r->self || is_reachable(r, peer_of(r, id));
 }
@@ -222,7 +222,8 @@ static bool responded_recently(void *ctx, uint64_t id) {
     return is_reachable(r, peer) || r->now_ms < since_ms + r->timing.election_min_ms;
 }
 
-/* Check-quorum (thesis §6.2). Followers that trust this node run no timer, so a pre-vote informs them at once. */
+/* Steps down unless a quorum has responded recently (thesis §6.2). Followers that trust this node run no timer, so it
+ * then sends a pre-vote, which shows them at once that they have no leader. */
 static int check_quorum(struct raft *r, struct raft_update *out) {
     if (raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, responded_recently, r)) {
         return 0;
@@ -334,7 +335,7 @@ static bool quiescent(struct raft *r) {
             return false;
         }
     }
-    return raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, is_active, r);
+    return raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, is_reachable_replica, r);
 }
 
 void raft_leader_rest(struct raft *r) {
@@ -522,6 +523,7 @@ static uint32_t count_for_append(const struct raft *r, uint64_t from, uint32_t c
 
 /* Returns how many entries the next append may carry. Heartbeats continue during a pause, so it needs no timer. */
 static uint32_t entries_allowed(const struct raft *r, const struct raft_peer *peer) {
+    /* `lost_ms` keeps only the low 16 bits of the time, so the difference must wrap in the same way. */
     if (peer->resends > 1 && (uint16_t)(r->now_ms - peer->lost_ms) < RESEND_PAUSE_MS << peer->resends) {
         return 0;
     }

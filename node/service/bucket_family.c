@@ -75,7 +75,6 @@ static void bucket_set_begin(struct service_request *r, const struct client_mess
                      &message->u.bucket.settings, bucket_changed, r);
 }
 
-/* Every backup reads the storage policy of each bucket before its files. */
 static void storage_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                           uint32_t count, bool more) {
     struct service_request *r = ctx;
@@ -86,6 +85,8 @@ static void storage_found(void *ctx, const struct files_result *result, const st
         return;
     }
     CHECK(count == 1);
+    /* Every backup reads a bucket's storage policy before its files, so this is the place to stop an old client that
+     * would misread them. */
     if (r->channel && client_misreads_in_backup(&r->channel->client, &buckets->kind)) {
         (void)snprintf(
             why, sizeof(why),
@@ -110,7 +111,6 @@ static void storage_set_begin(struct service_request *r, const struct client_mes
     }
 }
 
-/* Prefixes cannot select encrypted names. In an ordinary bucket, a refusal is left to the request that follows. */
 static void key_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets, uint32_t count,
                       bool more) {
     struct service_request *r = ctx;
@@ -128,6 +128,8 @@ static void key_found(void *ctx, const struct files_result *result, const struct
     const enum bucket_coverage coverage =
         rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name));
     if (bucket_key_id_is_set(buckets->kind.key_id)) {
+        /* A prefix cannot select encrypted names, so the client needs the whole bucket. For an ordinary bucket, the
+         * request that follows checks the rights. */
         if (coverage != BUCKET_COVERED) {
             request_refuse(r, ERR_ENCRYPTED,
                            "permission denied: an encrypted bucket needs a client whose prefix is the whole bucket; "

@@ -146,7 +146,8 @@ static int connection_message(void *ctx, const struct client_message *message) {
     return plain_receive(c, message);
 }
 
-/* Long requests that have arrived in part count as bodies, so that their sum is limited too. */
+/* Long requests that have arrived in part count as bodies, so that their sum is limited too. Returns false if the
+ * connection must close, because the node holds too much. */
 static bool charge_partial_frame(struct connection *c) {
     size_t size = c->reader.frames.partial.size;
     if (size <= CLIENT_REQUEST_SHORT) {

@@ -160,7 +160,9 @@ void credit_release(struct request_stream *s) {
     set_stage(s, UPLOAD_SMALL);
 }
 
-/* The intake counts the chunks of a put until they are stored, but not a transaction that is running. */
+/* Keeps the body charged to the connection while the request runs. A transaction is charged in full, because the intake
+ * no longer counts it. A put is charged at most the initial credit, because the intake counts its chunks until they are
+ * stored. */
 void credit_end(struct request_stream *s) {
     size_t most = s->body_max > 0 ? s->body_max : MULTIPLEX_INITIAL_CREDIT;
     credit_release(s);

@@ -90,6 +90,7 @@ static void command_applied(void *ctx, int status, const struct raft_config *con
     if (status != 0) {
         refuse(r, status);
     } else if (result->live) {
+        /* One command deletes a limited number of changes, and this partition may have more. */
         send_request(r);
     } else if (request->action != FEED_TRIM && request->partition + 1 < NAME_PARTITIONS) {
         request->partition++;

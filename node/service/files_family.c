@@ -71,7 +71,8 @@ static void put_stored(void *ctx, const struct files_result *result) {
     request_result(ctx, result);
 }
 
-/* A gateway describes its object only after the content. */
+/* Returns whether the put is already known to be unencrypted. That is never so for an object or a part, because a
+ * gateway describes those only after the content. */
 static bool is_plain_text(const struct client_message *put) {
     return !put->u.put.as_object && !upload_ref_is_set(&put->u.put.upload) &&
            bucket_file_of(&put->u.put.attributes.system, put->u.put.size).form == FORM_PLAIN;
@@ -205,7 +206,7 @@ static void get_unverified(void *ctx, const struct chunk_ref *chunk) {
     request_respond(ctx, &m);
 }
 
-static void get_read(void *ctx, const struct files_result *result) {
+static void get_ended(void *ctx, const struct files_result *result) {
     if (result->status) {
         request_result(ctx, result);
     } else {
@@ -232,7 +233,7 @@ static void get_begin(struct service_request *r, const struct client_message *me
                                  .take = get_take,
                                  .verifies_inline = r->channel->verifies_inline,
                                  .unverified = r->channel->verifies_chunks ? get_unverified : NULL,
-                                 .done = get_read,
+                                 .done = get_ended,
                                  .ctx = r};
     r->work = files_get_begin(r->node->files, &p);
 }
@@ -248,7 +249,7 @@ static void layout_begin(struct service_request *r, const struct client_message 
                                                                          .version = version_of(message->u.get.version),
                                                                          .offset = message->u.get.offset,
                                                                          .layout = layout_found,
-                                                                         .done = get_read,
+                                                                         .done = get_ended,
                                                                          .ctx = r});
 }
 

@@ -158,6 +158,7 @@ static struct intake_source *choose_for_spare(const struct intake *i, struct int
 
 struct intake_source *intake_next(struct intake *i) {
     struct intake_source *s = TAILQ_FIRST(&i->waiting);
+    /* Turns alternate between the longest waiting source and the newest, so a new upload need not wait for them all. */
     if (i->newest) {
         s = entered_last(i);
     }

@@ -54,7 +54,8 @@ void job_requests_pool(struct space_text space, char out[JOB_POOL_SIZE]) {
 
 /* ---- clients of release 0.4.0 ----------------------------------------------------------------------------------- */
 
-/* Only a run and a restart compare the specification and one more key, and then write a task. */
+/* Recognizes a run or restart from an old client, which writes no request record. Only those two transactions compare
+ * the specification and one more key, and then write a task. */
 static bool lacks_request(const struct space_step *steps, uint32_t count) {
     struct jobs_task_record task;
     if (count < 3 || steps[0].when != SPACE_IF || steps[1].when != SPACE_IF || steps[2].when != SPACE_THEN) {

@@ -197,6 +197,7 @@ static void ls_begin(struct service_request *r, const struct client_message *mes
         l->listed = l->request.u.ls.prefix;
         list_page(r, &l->request, l->listed, part_listed);
     } else {
+        /* An empty last page makes part_listed choose the client's first prefix and list it. */
         part_listed(r, &(const struct files_result){0}, NULL, 0, false);
     }
 }

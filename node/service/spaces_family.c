@@ -143,12 +143,13 @@ static void transaction_ended(void *ctx, int status, const struct space_response
     }
 }
 
-/* The result for an id or a key is stored for a day. A reader must not fill the disks, and may safely repeat a read. */
 static void transact_begin(struct service_request *r, const struct client_message *message) {
     static const struct idempotency_key no_key;
     if (!validate_request(r, message)) {
         return;
     }
+    /* The result for an id or a key is stored for a day, so a client that may only read could fill the disks with them.
+     * Its id and key are dropped, which is safe because a read can be repeated. */
     if (r->may_change_space) {
         r->work = spaces_transact(r->node->spaces, message->u.space.name, message->u.space.once, &r->channel->key,
                                   transaction_ended, r);

@@ -516,7 +516,8 @@ static void read_fire(struct timer *timer) {
 }
 
 /* This node does not adopt the table in the response, so it may have to wait for its root replica or for reports. */
-static void table_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void table_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
     struct change *c = ctx;
     struct roster *r = c->roster;
     struct members *table = NULL;
@@ -545,10 +546,11 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
 }
 
 static void read_table(struct change *c) {
-    table_query_root(c->roster, table_read, c);
+    table_query_root(c->roster, table_received, c);
 }
 
-/* The other members no longer respond to this node, so the change would wait until the process ends. */
+/* Responds early when this node has left the swarm. The other members no longer respond to this node, so the change
+ * would wait until the process ends. */
 static void node_left(struct waiter *waiter) {
     struct change *c = (struct change *)waiter;
     if (c->decided || (c->action == CLIENT_DRAIN && c->target == c->roster->swarm.self)) {

@@ -132,7 +132,8 @@ static uint32_t last_member(const struct roster *r) {
     return members_at(r->members, count - 1)->node;
 }
 
-/* Member numbers index the signatures, and a table from a faulty peer may have any. */
+/* Returns whether this node can sign its table. Member numbers index the signatures, so it refuses a table with a
+ * number above MEMBERS_MAX, which a faulty peer could have sent. */
 static bool may_sign(const struct roster *r) {
     if (r->state != ROSTER_RUNNING || r->gone) {
         return false;
@@ -226,7 +227,7 @@ static void save_done(struct disk_op *op, int status) {
     free(op);
 }
 
-/* False: nothing was new. */
+/* Writes the unsaved signatures to disk. Returns false if there were none. */
 static bool save(struct endorsements *e) {
     size_t count = 0;
     for (uint32_t i = 0; i < e->subject_count; i++) {
@@ -415,6 +416,7 @@ static void fetch_fire(struct timer *timer) {
         return;
     }
 
+    /* Request the newest members, and reach further back for any that is incomplete or was never fetched. */
     uint32_t after = last - MIN(last, FETCH_RECENT);
     if (incomplete != 0 && incomplete <= after) {
         after = incomplete - 1;

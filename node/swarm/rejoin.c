@@ -86,6 +86,7 @@ static bool proves(const struct roster *r, const struct table_proof *proof, cons
             goto done;
         }
     }
+    /* Subject 0 is the table itself. */
     proved = v.endorsed[0];
 done:
     free(v.endorsed);
@@ -125,7 +126,8 @@ static void proof_received(void *ctx, int status, const uint8_t *body, size_t si
     }
 }
 
-/* A known member that reports a newer table may be the last one of those that this node knows. */
+/* Requests a proof from the next member that reports a newer table. It may be the only known member that is left, and
+ * then no second report will come. */
 static void request_proof(struct roster *r) {
     const struct members *table = r->members;
     size_t count = members_count(table);

@@ -45,7 +45,7 @@ static void add_contact(const struct roster *r, struct facts *out) {
     }
 }
 
-/* Such a member is refused, so it cannot report this itself. */
+/* Adds the peers that have lost writes. Their sessions are refused, so they cannot report that themselves. */
 static void add_refused_peers(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);

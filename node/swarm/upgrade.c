@@ -73,7 +73,8 @@ static int save_copy_run(struct txn *txn, struct disk_op *op) {
     return swarm_row_put(txn, &CONTAINER(op, struct upgrade_save, op)->swarm);
 }
 
-/* A program that finds the journal corrupt reads the swarm row from the state, so that copy must refuse it too. */
+/* Writes a raised protocol version to the state's copy of the swarm row too. An older program reads that copy if the
+ * journal is corrupt, and must still refuse to start. */
 static void save_copy(struct disk_op *op, int status) {
     struct upgrade_save *s = CONTAINER(op, struct upgrade_save, op);
     const struct roster *r = s->roster;
@@ -175,7 +176,8 @@ void upgrade_set_hold(struct roster *r, bool held) {
     merge_hold(r, serial, held);
 }
 
-/* A serial that cannot be exceeded would make the hold permanent. */
+/* Merges a peer's hold unless its serial is implausibly high. A serial that cannot be exceeded would make the hold
+ * permanent. */
 static void take_hold(struct roster *r, const struct node_versions *peer) {
     if (peer->hold_serial <= PEER_WALL_MAX || peer->hold_serial <= r->upgrade.own.hold_serial + UINT32_MAX) {
         merge_hold(r, peer->hold_serial, peer->held);

@@ -276,6 +276,8 @@ static bool check_up(struct upkeep *u, size_t index, struct member_action *out) 
         return false;
     }
 
+    /* While another domain's data may still be moving, take a census of that member instead. It proposes nothing, and a
+     * later pass returns to this one. */
     const struct member *before = find_unrepaired(u, absent);
     if (before) {
         *out = (struct member_action){

@@ -30,6 +30,8 @@ static bool keeps_up(const struct replica *r, const struct raft_status *status, 
     return replica_caught_up(status, row->id) || (steady && is_near(status, replica_progress_of(status, row->id)));
 }
 
+/* Returns whether a majority of the replicas with `flag` is outside `without`, up to date and fit. An empty set passes,
+ * because only a joint configuration has old voters. */
 static bool has_fit_majority(const struct replica *r, const struct raft_status *status, uint8_t flag,
                              struct member_domain without) {
     const struct raft_config *config = raft_config(r->raft);

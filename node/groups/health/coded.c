@@ -64,6 +64,7 @@ static void read_next_stale(struct groups *g, uint32_t after) {
     for (uint32_t group = after + 1; group < g->count; group++) {
         struct replica *r = g->replicas[group];
         if (r && !r->marks_fresh && r->missing == RAFT_INTACT) {
+            /* Set before the query, so that an effect during the query makes the copy stale again. */
             r->marks_fresh = true;
             g->marks.reading = group;
             groups_query_local(g, group, &(const struct query){.kind = QUERY_MARKS}, marks_read, g);
@@ -177,6 +178,7 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
 
 /* ---- space for decoding ------------------------------------------------------------------------------------------ */
 
+/* Returns the bytes that this node gains by decoding all chunks whose code is too wide for the placement. */
 static uint64_t decoding_growth(const struct groups *g) {
     uint64_t growth = 0;
     for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
@@ -228,7 +230,8 @@ bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     return true;
 }
 
-/* Keys are hashed, so this node's arcs are representative, and each holds an equal part of the bucket. */
+/* Estimates the bytes that one replica gains if a bucket is decoded. Keys are hashed, so this node's arcs are
+ * representative, and each holds an equal part of the bucket. */
 static uint64_t arc_growth(const struct groups *g, uint64_t bucket_bytes) {
     struct coded_forecast all;
     groups_coded_forecast(g, 1, &all);

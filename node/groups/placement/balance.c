@@ -112,7 +112,6 @@ uint32_t groups_hand_over(struct groups *g) {
     return left;
 }
 
-/* If no majority has free space, the leader stays and refuses writes, because the group could not store them. */
 bool balance_give_up(struct replica *r) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
@@ -141,6 +140,7 @@ bool balance_give_up(struct replica *r) {
     if (groups_disk_state(g) != DISK_FULL) {
         return false;
     }
+    /* If no majority has free space, the leader stays and refuses writes, because the group could not store them. */
     if (2 * below_limit <= voters || !has_successor) {
         return false;
     }

@@ -88,6 +88,8 @@ static void absence_report_done(void *ctx, int status, const uint8_t *body, size
         if (query_another(query)) {
             return;
         }
+        /* No node is left to query. The first report suffices if no other node could disagree, but it destroys an
+         * existing replica only in a swarm that has no second member to confirm it. */
         is_confirmed = !query->contested && (!g->replicas[query->group] || groups_other_members(g) < 2);
     }
     if (is_confirmed) {

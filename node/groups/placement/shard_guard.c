@@ -9,7 +9,8 @@
 
 /* ---- the arc's marks ---- */
 
-/* A replica that is complete at the commit index has also rebuilt the chunks whose marks this read no longer saw. */
+/* Records the widest code of the arc. After a change, the replicas must prove again that they are complete, as of the
+ * present commit index: they have then also rebuilt the chunks whose marks this read no longer saw. */
 static void note_marks(struct replica *r, uint8_t k) {
     struct raft_status status;
     struct move *move = &r->move;
@@ -184,6 +185,8 @@ bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ct
 
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
+        /* A new voter must be complete. If the group shrinks, so must all that stay, unless the leaving one is given
+         * up. */
         const bool arrives = row->flags == RAFT_VOTER;
         const bool needed = arrives || ((row->flags & RAFT_VOTER) && dropped && !is_given_up(r, dropped));
         if (needed && !is_given_up(r, row) && !is_complete(ctx, row->id)) {

@@ -169,6 +169,7 @@ static void become_active(struct replica *r) {
     if (g->passive.copy || replica_is_sole_voter(r) || quorum_confirmed(g, raft_config(r->raft))) {
         replica_set_activity(r, REPLICA_ACTIVE);
     } else {
+        /* This rests on the member table, which may be old, so passive_review checks the replica again. */
         replica_set_activity(r, REPLICA_ACTIVE_BY_TABLE);
     }
     timer_start(g->params.timers, &r->timer, raft_wake_ms(r->raft));

@@ -146,6 +146,7 @@ static void stage_ran(struct disk_op *op) {
     if (state_is_corruption(s->status)) {
         groups_report_corruption(r->groups, r->group, "while receiving a snapshot");
     }
+    /* A difference is valid only for the state with which it was compared. */
     if (s->is_diff && stable_index(r) != r->in->diff_from) {
         s->status = ERR_STALE;
     }
@@ -172,8 +173,8 @@ static bool needs_reserve(const struct groups *g, const struct snapshot_piece *p
     return !disk_has_space(g->params.disk, DISK_META, 2 * (uint64_t)piece->size);
 }
 
-/* The free space does not reflect the pieces that are not durable yet. If they matter, this one is judged after them.
- */
+/* The free space does not reflect the pieces that are not durable yet. Returns true if they and this piece could use it
+ * up. The sender then retries, and the decision rests on a current figure. */
 static bool must_await_commits(const struct groups *g, const struct snapshot_piece *piece) {
     const enum disk_level level = disk_level(g->params.disk, 2 * (g->snapshots.staging_bytes + piece->size));
     return g->snapshots.staging_bytes > 0 && level >= DISK_LEVEL_NO_REPLICATION;

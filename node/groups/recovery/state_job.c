@@ -23,11 +23,11 @@ bool state_is_corruption(int status) {
     return status == ERR_DAMAGED || status == ERR_CORRUPT;
 }
 
-/* The staged rows are read again, and may have become corrupt. The replica is then left without any state. */
 static int step_run(struct txn *txn, struct disk_op *op) {
     const struct step_op *s = (const struct step_op *)op;
     struct state_job *job = s->job;
     int rc = machine_job_step(txn, job->group, &s->arc, s->budget, &job->left);
+    /* The staged rows are read again, and may have become corrupt. The replica is then left without any state. */
     if (state_is_corruption(rc) && job->left == MACHINE_MOVE) {
         job->failed = true;
         job->left = MACHINE_WIPE;
@@ -116,7 +116,7 @@ void state_job_start(const struct state_job *job) {
     step_begin(disk->job);
 }
 
-/* Any job leaves the stage empty. */
+/* A running job makes a new one unnecessary, because every job leaves the stage empty. */
 void state_discard_stage(struct groups *g, uint32_t group) {
     if (!g->disks[group].job) {
         state_job_start(&(const struct state_job){.groups = g, .group = group, .left = MACHINE_DISCARD});

@@ -110,7 +110,8 @@ struct machine_time stamps_now(const struct replica *r) {
     const struct replica_time *t = &r->time;
     bool sure = false;
     uint64_t wall_ms = peers_wall_ms(r->groups->params.peers, &sure);
-    /* After a restart, this is only a lower bound. */
+    /* After a restart, this is only a lower bound. A group that counts downtime then takes it from the agreed wall
+     * clock. */
     uint64_t passed_ms = clock_now_ms(r->groups->params.clock) - t->at_ms;
     if (!t->timed && sure && !leaves_out_downtime(r) && wall_ms > add_saturating(t->last.wall_ms, passed_ms)) {
         passed_ms = wall_ms - t->last.wall_ms;

@@ -98,6 +98,7 @@ static uint64_t position_of(const struct replica *r, const struct raft_progress 
         known = MAX(known, s->index);
     }
     if (known < base && progress->match == 0 && progress->missing == RAFT_INTACT) {
+        /* The follower has acknowledged nothing to this leader yet, so keep the floor from before the election. */
         return r->move.floor;
     }
     return known;

@@ -1,5 +1,9 @@
 /* Loads the replicas from disk and starts them. Log and state become durable at different times, so a crash can leave
- * either one ahead of the other. load_row.c lists the possible cases. */
+ * either one ahead of the other. load_row.c lists the possible cases.
+ *
+ * state_run ──▶ state_done ──▶ log_run ──▶ log_done ──▶ begin_all ──▶ start_running
+ *
+ * If state_done finds interrupted jobs, it finishes them and starts over, because they change the APPLIED rows. */
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
@@ -62,6 +66,7 @@ static int on_entry(void *ctx, const struct journal_run *run, struct raft_entry 
         raft_entry_unref(entry);
         return rc;
     }
+    /* The journal is read in the order of writing, so the later copy of an index wins. */
     if (row->entries[at]) {
         raft_entry_unref(row->entries[at]);
     }

@@ -280,7 +280,8 @@ int load_row_rescue(const struct groups *g, uint32_t group, struct load_row *row
     if (group == GROUPS_ROOT) {
         return append_command(row, &g->startup.rescue);
     }
-    /* A node joins between any two rescues, so the next member number is a rising era. */
+    /* Each rescue needs a higher era. The next member number provides one, because a node must join between any two
+     * rescues. */
     const struct command era = {.kind = COMMAND_SPACE_ERA, .u.era = g->startup.rescue.u.rescue.next_node};
     return append_command(row, &era);
 }

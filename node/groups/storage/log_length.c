@@ -4,10 +4,10 @@
 
 #include "crypto/minmax.h"
 
-/* A leader has the lower shared limit, because entries that a follower refuses must be sent again. */
 bool replica_backpressured(const struct replica *r) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
+    /* A leader has the lower shared limit, because entries that a follower refuses must be sent again. */
     uint64_t all_max = (uint64_t)(replica_is_leader(r) ? 1 : 2) * tuning->logs_bytes_max;
     uint64_t bytes = raft_log_bytes(r->raft);
     bool too_long = bytes > (uint64_t)GROUPS_LOG_STRETCH * tuning->log_bytes_max;
@@ -33,6 +33,7 @@ static const struct raft_progress *slowest_voter(struct replica *r, const struct
     return slowest;
 }
 
+/* Returns whether a follower at `match` has less than half of the entries that the leader keeps in memory. */
 static bool misses_most(const struct raft_status *status, uint64_t match) {
     uint64_t base = status->first - 1;
     uint64_t held = match > base ? match - base : 0;
@@ -180,7 +181,6 @@ void replica_compact(struct replica *r) {
     }
 }
 
-/* The leader of an idle group sends nothing, so its followers may never learn that a replica has caught up. */
 void log_length_review(struct groups *g) {
     const uint64_t now = clock_now_ms(g->params.clock);
     for (uint32_t i = 0; i < g->count; i++) {
@@ -193,6 +193,8 @@ void log_length_review(struct groups *g) {
         if (!keeps_entries && !follower_needs_snapshot(r)) {
             continue;
         }
+        /* The leader of an idle group sends no new floor, so its followers may never learn that a replica has caught
+         * up. Assume that it has, once all have been reachable for long enough. */
         if (now >= r->time.at_ms + GROUPS_FLOOR_STALE_MS && all_reachable(r, GROUPS_FLOOR_STALE_MS)) {
             r->floor = r->commit;
         }

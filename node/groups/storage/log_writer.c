@@ -151,7 +151,9 @@ fail:
     return false;
 }
 
-/* On a small disk, the obsolete batches must fit into the reserve (I21). Small batches are mostly padding. */
+/* Returns whether the journal wastes enough space to rewrite its oldest live entries. The slack is limited, because on
+ * a small disk the obsolete batches must fit into the reserve (I21). Padding is checked separately, because it makes up
+ * most of a small batch. */
 static bool is_sparse(const struct groups *g) {
     const struct journal *journal = &g->log.journal;
     const uint32_t share = g->params.tuning.logs_bytes_max / 4;

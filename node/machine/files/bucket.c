@@ -146,6 +146,8 @@ static int bucket_storage(struct apply_context *context, const struct command *c
 
 /* ---- the record ---- */
 
+/* Applies versioning and object lock, and returns the command's status. Object lock needs versioning: ERR_LOCKED
+ * refuses to suspend versioning under it, and ERR_PRECONDITION refuses to enable it without. */
 static int apply_modes(const struct bucket_record *to, struct bucket_record *record) {
     if (to->versioning != VERSIONING_OFF) {
         record->versioning = to->versioning;

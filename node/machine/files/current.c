@@ -53,7 +53,8 @@ bool current_is_retained(const struct current *now, const struct bucket_partitio
 
 /* ---- ending a version ---- */
 
-/* Returns whether there is a row to keep. The chunks of a corrupt row are unknown, so they stay. */
+/* Subtracts the current version from the partition's counts. Returns whether there is a row to keep. The chunks of a
+ * corrupt row are unknown, so they stay. */
 static bool uncount(const struct current *now, struct bucket_partition *partition) {
     CHECK(now->exists || !now->corrupt);
     if (now->exists) {
@@ -132,6 +133,7 @@ int current_set(struct apply_context *context, const struct command *command, co
     CHECK(name_head_decode((struct slice){row->bytes, row->size}, &head) == 0);
     head.attributes.system.flags |= flags;
     if (command->counts_return) {
+        /* Round up to the next multiple of the step, so that the revision shows that this version has returned. */
         head.attributes.system.revision = (head.attributes.system.revision | (SYSTEM_RETURN_STEP - 1)) + 1;
     }
     partition->value.count.names++;

@@ -220,7 +220,8 @@ int feed_fill_page(struct txn *txn, const struct machine_arc *arc, const struct 
 
 /* ---- the command ---- */
 
-/* A feed that is stopping records until it is empty, so its count is right if the stop is never finished. */
+/* Deletes a batch of changes, and sets result->live if more may remain. A stopping feed keeps recording until it is
+ * empty, so that its count stays right even if the stop is never finished. */
 static int trim(struct apply_context *context, const struct feed_request *feed, uint64_t count,
                 struct command_result *result) {
     struct row_key first, last;

@@ -29,6 +29,8 @@ static int decode(struct slice value, struct fence_value *out) {
     return 0;
 }
 
+/* Sets *ret_status if the stored fence refuses the writer: ERR_REFUSED if it has no token, ERR_IN_USE if it names
+ * another lock, and ERR_STALE if its token is older. */
 static int check_row(struct apply_context *context, const struct row_key *key, const struct fence *fence,
                      int *ret_status) {
     struct slice value;
@@ -122,7 +124,8 @@ const struct command_row command_name_fence = {COMMAND_FIELDS(fence_fields), .va
 
 /* ---- the fence of one name ---- */
 
-/* The query starts after the greatest id that sorts before the name's. */
+/* QUERY_FENCES can only list the fences after an id. To find the name's own fence first, start after the greatest id
+ * below it: drop a final zero byte, or else decrement the last byte and pad with 0xff. */
 struct query query_fence_of(const struct name *name, uint8_t after[FENCE_ID_MAX]) {
     struct row_key key;
     row_key_name(name, &key);

@@ -70,6 +70,8 @@ static int read_row(const struct key_cursor *cursor, const struct row_key *at, c
     return 0;
 }
 
+/* Returns whether the row key holds only the start of the key, followed by a digest. Such rows sort by the digest, so
+ * run_read must read all that share the start, and sort them. */
 static bool is_in_run(const struct key_cursor *cursor, const struct cursor_row *row) {
     const size_t terminator = cursor->tail > 0 ? 1 : 0;
     return row->row_key.size - cursor->base.size - cursor->tail > cursor->indexed + terminator;
@@ -102,6 +104,7 @@ static bool is_wanted(const struct key_cursor *cursor, const struct cursor_row *
 
 /* ---- runs ---- */
 
+/* Inserts the key, or its folder, into the sorted run. The run keeps only the `run_max` smallest distinct entries. */
 static void run_add(struct key_cursor *cursor, struct slice key) {
     struct key_run *run = cursor->run;
     const size_t folder = folder_size(cursor, key);
@@ -230,6 +233,7 @@ static int find_key(struct key_cursor *cursor, struct slice from) {
         if (cursor->is_listed) {
             cursor->skipped++;
         }
+        /* Pause only at a position beyond `from`, or the next query would make no progress. */
         if (cursor->skipped > SKIPPED_MAX && slice_compare(indexed, from) > 0) {
             set_key(&cursor->key, indexed, 0);
             cursor->state = CURSOR_PAUSED;

@@ -215,6 +215,8 @@ static int list_uploads(struct listing *listing) {
 
 /* ---- keys in order ---- */
 
+/* Returns the cursor with the smallest key, or NULL at the end. A paused cursor wins a tie, because it may still have
+ * rows for that key. */
 static const struct key_cursor *smallest(const struct listing *listing) {
     const struct key_cursor *found = NULL;
     for (size_t i = 0; i < listing->cursor_count; i++) {

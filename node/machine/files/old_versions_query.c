@@ -54,7 +54,7 @@ static int seek_first(const struct old_versions_listing *listing, const struct q
     return seek_behind(listing, query, ret_key);
 }
 
-/* The key holds the group's stamp. */
+/* Returns the date at which the version ended. The key holds the group's stamp instead, which must be converted. */
 static uint64_t ended_wall_ms(const struct old_versions_listing *listing, struct slice key, uint64_t modified_ms) {
     uint64_t ended_ms = machine_date_at(&listing->jumps, listing->applied, old_version_key_ended(key));
     return MAX(ended_ms, modified_ms);
@@ -142,6 +142,7 @@ int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc,
             rc = old_versions_walk_next(&walk);
         } while (rc == 0 && walk.nth > 0);
 
+        /* At the scan limit, list the name even if nothing has expired, so that the next query can resume after it. */
         bool last = seen >= OLD_VERSIONS_SCAN_MAX;
         if (!has_expired && !last) {
             continue;

@@ -21,6 +21,7 @@ static int ref_get(struct apply_context *context, const struct row_key *key, str
     return 0;
 }
 
+/* Returns the chunk's k and the reference's coded index to the writer, in the result fields `node` and `epoch`. */
 static int report_coded(struct apply_context *context, const struct digest *digest, const struct ref_value *ref,
                         struct command_result *result) {
     uint8_t k = 0;

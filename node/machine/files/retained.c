@@ -101,7 +101,8 @@ static int index_put(struct apply_context *context, const struct name *name, con
     return apply_put_row(context, TABLE_ABORTED, &key);
 }
 
-/* The result is above that of every retained row of the name. */
+/* Chooses the end time for a new retained row. It orders the name's rows, so it must exceed all earlier ones, even
+ * within one millisecond. */
 static int next_ended(struct apply_context *context, const struct name *name, uint64_t *ret_ended) {
     struct row_key newest;
     int rc = machine_retained_next(context->txn, name, NULL, &newest);

@@ -102,6 +102,7 @@ int machine_upload_check(struct apply_context *context, const struct command *co
     if (context->phase != APPLY_STANDALONE) {
         result->status = ERR_INVALID; /* A transaction could not keep the upload open until its decision. */
     } else if (!completes && name.part == 0) {
+        /* This put begins an upload. get_state leaves the deadline at 0 if the id is unused. */
         result->status = state.deadline_ms > 0 ? ERR_EXISTS : 0;
     } else if (completes && upload_is_completed_by(&state, &command->u.put.completes.pieces)) {
         *ret_repeats = true;

@@ -16,6 +16,8 @@ struct version_removal {
     uint64_t lock_date_ms;     /* Of the current version; see machine_lock_date. */
 };
 
+/* Finds the retained version that the removal makes current. There is none if the current version stays, or if the
+ * newest remaining one is a delete marker. */
 static int find_successor(struct apply_context *context, const struct name *name, struct version_removal *removal) {
     struct retained *next = &removal->successor;
     if (!removal->is_current && (removal->now.exists || !removal->target.exists)) {

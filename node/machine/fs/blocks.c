@@ -226,6 +226,7 @@ int fs_block_set(struct fs_tree *tree, struct fs_inode *inode, uint64_t index, c
     } else {
         TRY(apply_del_row(tree->context, TABLE_FS_IN_HARD, &key));
     }
+    /* A row that a snapshot keeps still needs its chunk. fs_sweep releases it later. */
     if (kept) {
         return 0;
     }

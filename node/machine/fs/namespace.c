@@ -331,7 +331,8 @@ static int unlink_inode(struct fs_tree *tree, struct fs_inode *directory, struct
     return fs_inode_changed(tree, inode);
 }
 
-/* Such an entry makes its directory unreadable. Its inode is unknown, and so is never deleted. */
+/* Removes an entry whose only copy is corrupt, because it makes the whole directory unreadable. The entry's inode is
+ * unknown, and so is never deleted. */
 static int remove_corrupt_entry(struct fs_tree *tree) {
     static const uint32_t types[] = {FS_FILE, FS_DIRECTORY};
     struct fs_inode *directory = &tree->response.directory;

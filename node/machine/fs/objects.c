@@ -192,7 +192,7 @@ static void owner_write(const struct owner_record *owner, const struct fs_inode 
     cbor_put_bytes(out, no_link, 0);
 }
 
-/* The whole record goes with the capabilities, because the owner is in the inode too. */
+/* Drops the whole record if it mentions file capabilities. The owner is not lost, because the inode has it too. */
 void fs_attributes_drop_capabilities(struct attributes *attributes) {
     static const char name[] = "security.capability";
     struct owner_record record;
@@ -218,10 +218,10 @@ bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *o
     return true;
 }
 
-/* Without its owner, a set-ID program would run with the rights of the directory's owner. */
 void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *inode) {
     const bool has_owner = fs_attributes_owner(attributes, inode);
     uint32_t permissions = attributes->mode & FS_PERMISSIONS;
+    /* Without its owner, a set-ID program would run with the rights of the directory's owner. */
     if (!has_owner && !fs_is_directory(inode)) {
         permissions &= ~SET_IDS;
     }
@@ -233,7 +233,6 @@ void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *i
     }
 }
 
-/* A directory keeps the time of its put, which the puts of its files would otherwise replace. */
 void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
                       struct attributes *out) {
     struct owner_record owner;
@@ -249,6 +248,7 @@ void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const 
     }
 
     out->mode = (out->mode & ~MODE_BITS) | inode->mode;
+    /* A directory keeps the time of its put, which the puts of its files would otherwise replace. */
     if (!had_mode || !fs_is_directory(inode)) {
         out->changed_ns = (uint64_t)inode->modified_ns;
     }
@@ -272,7 +272,8 @@ void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const 
 
 /* ---- objects ---- */
 
-/* It is a digest, because clients tell versions apart by their first bytes. */
+/* Hashes the inode's number and content counter. The plain numbers would all begin alike, and clients tell versions
+ * apart by their first bytes. */
 struct fs_version fs_version_of(const struct fs_inode *inode) {
     uint8_t numbers[2 * sizeof(uint64_t)];
     struct digest digest;
@@ -294,7 +295,8 @@ bool fs_version_is_blank(const struct fs_version *version) {
     return first == get_u64(version->bytes + sizeof(first)) && (first == 0 || first == UINT64_MAX);
 }
 
-/* `sync` compares symbolic links by their digests. */
+/* Supplies a digest for an inode that has none from a put. A symbolic link gets that of its target, because `sync`
+ * compares links by digest. Other content is not read: its digest is derived from the version. */
 static int find_digest(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object *object) {
     const struct digest_part parts[] = {{VERSION_TAG, sizeof(VERSION_TAG) - 1},
                                         {&object->version, sizeof(object->version)},

@@ -80,6 +80,7 @@ int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t dire
     fs_key(tree, FS_TAG_OLD, ret_key);
     fs_key_add(ret_key, path.bytes + path.start, PATH_BYTES_MAX - path.start);
     fs_key_add(ret_key, "", 1);
+    /* The counter is inverted, so that the newest version sorts first. */
     fs_key_add_number(ret_key, ~tree->head.orphanings);
     put_u64(value, inode->number);
     put_u64(value + sizeof(uint64_t), tree->context->wall_ms);
@@ -87,7 +88,8 @@ int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t dire
     return apply_put_row(tree->context, TABLE_FS_IN_HARD, ret_key);
 }
 
-/* Without this old version, the history is complete only from its end on. */
+/* Shortens the history before an old version is deleted: the tree can no longer be reconstructed for any time before
+ * that version ended. If that time is unreadable, the history restarts. */
 static int trim_history(struct fs_tree *tree, const struct row_key *key) {
     struct slice value;
     const int rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), &value);
@@ -133,6 +135,7 @@ static int old_seek(const struct fs_tree *tree, size_t prefix_size, struct row_k
                                   .kind = ENTRY_OLD,
                                   .ended_ms = get_u64(value.bytes + sizeof(uint64_t))};
         fs_key_add(at, "", 1); /* the least later key */
+        /* Skip the inodes of a deleted bucket that had the same name. */
         if (number < tree->head.first_inode) {
             continue;
         }

@@ -253,6 +253,7 @@ int fs_reap(struct fs_tree *tree) {
         }
         TRY(forget_path(tree, &key));
         TRY(delete_inode(tree, number));
+        /* Each round deletes one part. The orphan's row goes last, so the next round or command finds it again. */
         rc = delete_part(tree, number);
         if (rc == ERR_NOT_FOUND) {
             rc = apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);

@@ -132,6 +132,7 @@ int fs_row_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *
         return fs_plain_seek(tree, prefix_size, at, NULL);
     }
 
+    /* A snapshot also sees rows that were deleted since. Seek among current and past rows, and take the lower key. */
     past_key(tree, at, &past);
     const int current_rc = fs_plain_seek(tree, prefix_size, at, NULL);
     const int past_rc = fs_plain_seek(tree, prefix_size + 1, &past, NULL);
@@ -198,6 +199,7 @@ int fs_row_retire(struct fs_tree *tree, const struct row_key *key, bool *ret_kep
     if (rc != 0) {
         return apply_ignore_corruption(tree->context, ignore_not_found(rc));
     }
+    /* No snapshot sees a value that was written after the newest one, so it needs no copy. */
     if (value.size < FS_EPOCH_SIZE || get_u64(value.bytes) > tree->head.newest_snapshot) {
         return 0;
     }

@@ -68,7 +68,6 @@ bool ticket_admits_client(const struct ticket_value *ticket, const struct access
     return ticket->for_client && ticket_proves_login(ticket->key, hello->key, hello->proof);
 }
 
-/* A key that is already registered with this ticket belongs to a retry, which succeeds without another use. */
 static int client_login(struct apply_context *context, const struct command *command, struct command_result *result) {
     const struct access_hello *hello = &command->u.login;
     struct record_search known = {.key = hello->key};
@@ -81,6 +80,7 @@ static int client_login(struct apply_context *context, const struct command *com
     }
 
     TRY(machine_client_search(context, &known));
+    /* A key that is already registered with this ticket belongs to a retry, which succeeds without another use. */
     if (known.found) {
         if (memcmp(known.record.ticket, hello->ticket, TICKET_ID_SIZE) != 0) {
             result->status = ERR_EXISTS;

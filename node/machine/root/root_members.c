@@ -123,7 +123,7 @@ static int member_join(struct apply_context *context, const struct command *comm
 
 /* A member can change its own state only by coming up. Any other state that it reports is ignored, because it may not
  * know yet that it is draining. */
-static enum member_state set_state(enum member_state current, enum member_state reported) {
+static enum member_state state_after_report(enum member_state current, enum member_state reported) {
     bool away = current == MEMBER_JOINING || current == MEMBER_OUT;
     return away && reported == MEMBER_UP ? MEMBER_UP : current;
 }
@@ -152,7 +152,7 @@ static int set_known(struct apply_context *context, const struct command *comman
         result->status = ERR_REFUSED;
         return 0;
     }
-    row.state = set_state(current.state, row.state);
+    row.state = state_after_report(current.state, row.state);
     TRY(machine_settings_keep(context, &current, &row));
     if (member_fields_equal(&current, &row)) {
         return 0;

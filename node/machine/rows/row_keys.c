@@ -123,7 +123,8 @@ void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struc
     add_bytes(out, id, UPLOAD_ID_SIZE);
 }
 
-/* With the digest, an id gives no access to the upload of another key. */
+/* The row key includes the digest of the file's key, so that an upload id gives no access to the upload of another
+ * key. */
 void row_key_part(const struct name *upload, uint32_t part, struct row_key *out) {
     struct digest digest;
     uint8_t number[PART_NUMBER_SIZE];
@@ -153,7 +154,8 @@ void row_key_old_version_name(const struct name *name, struct row_key *out) {
     row_key_old_version_in((struct slice){(const uint8_t *)name->key, name->key_size}, out);
 }
 
-/* The rows of a key that continues with this byte sort after it. */
+/* Replaces the name's zero terminator with 1. The result sorts after all old versions of this name, and before those of
+ * every longer one. */
 void row_key_behind_old_versions(const struct name *name, struct row_key *out) {
     row_key_old_version_name(name, out);
     out->bytes[out->size - 1] = 1;
@@ -170,6 +172,8 @@ uint64_t old_version_key_ended(struct slice key) {
     return (UINT64_MAX - get_u64(key.bytes + key.size - OLD_VERSIONS_TAIL)) & ~OLD_VERSIONS_RETAINED;
 }
 
+/* row_key_old_version inverts the end time, so that the newest sorts first. A retained row therefore has the bit
+ * clear. */
 bool old_version_key_is_retained(struct slice key) {
     return key.size > OLD_VERSIONS_TAIL &&
            (get_u64(key.bytes + key.size - OLD_VERSIONS_TAIL) & OLD_VERSIONS_RETAINED) == 0;

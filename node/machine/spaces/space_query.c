@@ -150,6 +150,8 @@ static void end_page(struct space_reading *reading, const struct revision_start 
     reading->rows.size = start->size;
 }
 
+/* Returns whether the current revision must move to the next page. The first revision with rows always stays, so that
+ * every page makes progress. */
 static bool is_overfull(const struct space_reading *reading, const struct revision_start *start) {
     return start->count > 0 &&
            (reading->count > SPACE_ROWS_MAX - SPACE_REMOVE_MAX || reading->rows.size > RESPONSE_BYTES_MAX / 2);

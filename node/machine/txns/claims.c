@@ -12,6 +12,8 @@ void claims_name(const struct name *name, bool changes, struct claims *out) {
     out->of[0] = (struct claim){.keys = {.span = SPACE_ONE, .key = {name->key, name->key_size}}, .changes = changes};
 }
 
+/* A change claims the empty prefix, and so conflicts with every name of the partition. A read claims only the empty
+ * key, which no file has, and so conflicts only with such a change. */
 void claims_bucket(const struct name *bucket, unsigned partition, bool changes, struct claims *out) {
     out->position = name_partition_position(bucket->bucket, bucket->bucket_size, partition);
     out->count = 1;
