@@ -269,7 +269,7 @@ int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice k
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_val found = to_val(key), row;
     struct slice stored;
-    MDB_cursor *cursor;
+    MDB_cursor *cursor = NULL;
     TRY(lmdb_env_error(cursor_of(t, table, &cursor)));
     int rc = mdb_cursor_get(cursor, &found, &row, MDB_SET_RANGE);
     if (rc != 0 && rc != MDB_NOTFOUND) {
