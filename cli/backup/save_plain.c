@@ -75,7 +75,7 @@ static int save_supplied(struct plain_saver *s, struct shoal_op *op) {
             reads_left--;
             const int status = shoal_file_next(op, &file);
             if (status != 0) {
-                s->reads_pages = status == SHOAL_DONE || status_is_corrupt(status);
+                s->reads_pages = status != ERR_VERSION && status != ERR_PROTOCOL;
                 return CLI_DONE;
             }
         }
