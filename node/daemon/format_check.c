@@ -50,9 +50,18 @@ static bool join_path(const char *dir, const char *name, char out[PATH_MAX]) {
     return (size_t)snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
 }
 
+/* Returns `found` if this store may have that format, and otherwise the format to compare it with. */
+static unsigned expected_store_format(enum disk_env env, unsigned found) {
+    if (env == DISK_LOG || found <= STORE_FORMAT) {
+        return STORE_FORMAT;
+    }
+    if (env == DISK_META) {
+        return STORE_FORMAT_HEADS;
+    }
+    return MIN(found, STORE_FORMAT_INDEXED);
+}
+
 static void find_formats(const char *dir, struct format_findings *out) {
-    static const unsigned newest[DISK_ENVS] = {
-        [DISK_LOG] = STORE_FORMAT, [DISK_META] = STORE_FORMAT_HEADS, [DISK_CHUNKS] = STORE_FORMAT_INDEXED};
     char path[PATH_MAX];
     *out = (struct format_findings){0};
     for (int env = 0; env < DISK_ENVS; env++) {
@@ -62,10 +71,7 @@ static void find_formats(const char *dir, struct format_findings *out) {
             store_formats_read(path, &formats);
         }
 
-        unsigned current = STORE_FORMAT;
-        if (formats.store >= STORE_FORMAT) {
-            current = MIN(formats.store, newest[env]);
-        }
+        const unsigned current = expected_store_format((enum disk_env)env, formats.store);
         add_finding(out, (struct format_finding){name, "store", formats.store, current, IMPORT_STORE_FORMAT});
         add_finding(out,
                     (struct format_finding){name, "journal", formats.journal, JOURNAL_FORMAT, IMPORT_JOURNAL_FORMAT});

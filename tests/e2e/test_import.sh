@@ -124,3 +124,6 @@ for change in "identity s/shoal-identity-2/shoal-identity-3/" "meta/data.mdb s/s
     done
     [ "$(fingerprint newer)" = "$before" ] || fail "a newer directory was changed"
 done
+cp -a 1 misplaced
+sed -i 's/shoal store [37]/shoal store 6/g' misplaced/meta/data.mdb
+refused 1 "meta has store format 6" "a state in the format of a chunk store" "$SHOAL" node -d misplaced
