@@ -6,11 +6,12 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
+#include "node/store/leaf_prefetch_internal.h"
 #include "node/store/store_lmdb_internal.h"
 
 /* Other writes wait for a step, and each value may cost a seek. */
 #define STEP_ROWS 1024
-#define STEP_VALUES 64
+#define STEP_VALUES 16
 #define ALL_TABLES_DONE UINT8_MAX
 
 struct slice head_of_value(struct slice value) {
@@ -74,6 +75,7 @@ static int add_in_table(struct heap_txn *t, MDB_cursor *cursor, struct heads_pos
             return 0;
         }
 
+        leaf_prefetch(t->read, t->txn, txn_table_name(at->table), (struct slice){at->key, at->key_size}, rows + 1);
         if (heap_lacks_head(&stored)) {
             values++;
             TRY(heap_add_head(t, at->table, cursor, &key, &stored));

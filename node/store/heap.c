@@ -14,12 +14,15 @@
 #include "node/base/buf.h"
 #include "node/store/store_impl.h"
 #include "node/store/heads_internal.h"
+#include "node/store/leaf_prefetch_internal.h"
 
 #define POINTER_SIZE 17
 #define POINTER_ROW_MIN (POINTER_SIZE + TXN_SUM_SIZE)
 #define POINTER_ROW_MAX (POINTER_ROW_MIN + HEAD_SIZE_MAX + TXN_SUM_SIZE)
 #define RECORD_HEAD 7
 #define USAGE_SIZE 8
+#define SEGMENTS_NAME "heap"
+#define USAGE_NAME "heap usage"
 /*
  * The table number in the checksums of usage rows; part of the format. The ordinary table with the same number has
  * longer keys, so their rows cannot be confused.
@@ -632,14 +635,15 @@ int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t space_
 
 /* ---- opening ----------------------------------------------------------------------------------------------------- */
 
-static int count_all(struct heap *h, MDB_txn *txn) {
+static int count_all(struct heap *h, MDB_txn *txn, const struct map_read *read) {
     MDB_cursor *cursor;
     MDB_val key, value;
     *h = (struct heap){.segments = h->segments, .usage = h->usage, .next = NO_SEGMENT + 1};
     TRY(mdb_cursor_open(txn, h->usage, &cursor));
     int rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
-    while (rc == 0) {
+    for (uint64_t count = 1; rc == 0; count++) {
         int64_t live, bytes;
+        leaf_prefetch(read, txn, USAGE_NAME, slice_of(&key), count);
         rc = usage_read(&key, &value, &live, &bytes);
         if (rc != 0) {
             break;
@@ -699,7 +703,8 @@ static int recount_rows(struct heap_txn *t, enum txn_table table, MDB_dbi rows) 
     MDB_val key, stored;
     TRY(mdb_cursor_open(t->txn, rows, &cursor));
     int rc = mdb_cursor_get(cursor, &key, &stored, MDB_FIRST);
-    while (rc == 0) {
+    for (uint64_t count = 1; rc == 0; count++) {
+        leaf_prefetch(t->read, t->txn, txn_table_name(table), slice_of(&key), count);
         rc = recount_row(t, table, cursor, &key, &stored);
         if (rc != 0) {
             break;
@@ -719,7 +724,8 @@ static int recount_segments(struct heap_txn *t) {
     MDB_val key, bytes;
     TRY(mdb_cursor_open(t->txn, t->heap->segments, &cursor));
     int rc = mdb_cursor_get(cursor, &key, &bytes, MDB_FIRST);
-    while (rc == 0) {
+    for (uint64_t count = 1; rc == 0; count++) {
+        leaf_prefetch(t->read, t->txn, SEGMENTS_NAME, slice_of(&key), count);
         struct heap_change *change = NULL;
         uint64_t segment = key.mv_size == KEY_SIZE ? get_u64(key.mv_data) : NO_SEGMENT;
         HASH_FIND(hh, t->changes, &segment, sizeof(segment), change);
@@ -758,18 +764,18 @@ static int recount(struct heap *h, MDB_txn *txn, struct map_read *read, const MD
 }
 
 static int open_tables(struct heap *h, MDB_txn *txn) {
-    TRY(mdb_dbi_open(txn, "heap", MDB_CREATE, &h->segments));
-    return mdb_dbi_open(txn, "heap usage", MDB_CREATE, &h->usage);
+    TRY(mdb_dbi_open(txn, SEGMENTS_NAME, MDB_CREATE, &h->segments));
+    return mdb_dbi_open(txn, USAGE_NAME, MDB_CREATE, &h->usage);
 }
 
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again) {
     TRY(open_tables(h, txn));
     if (!again) {
-        const int rc = count_all(h, txn);
+        const int rc = count_all(h, txn, read);
         if (rc != MDB_CORRUPTED) {
             return rc;
         }
     }
     TRY(recount(h, txn, read, tables));
-    return count_all(h, txn);
+    return count_all(h, txn, read);
 }

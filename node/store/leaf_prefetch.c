@@ -8,6 +8,7 @@
 #include "node/store/store_lmdb_internal.h"
 
 #define LEAVES_AHEAD 16
+#define ROWS_PER_PREFETCH 32 /* fewer rows are not a scan */
 
 struct mapped_pages {
     const uint8_t *base;
@@ -63,8 +64,8 @@ static size_t find_child(const struct mapped_pages *pages, uint64_t page, struct
     return index;
 }
 
-static bool read_tree_head(MDB_txn *txn, enum txn_table table, struct tree_head *out) {
-    MDB_val name = lmdb_text(txn_table_name(table)), value;
+static bool read_tree_head(MDB_txn *txn, const char *table, struct tree_head *out) {
+    MDB_val name = lmdb_text(table), value;
     if (mdb_get(txn, MAIN_TREE, &name, &value) != 0 || value.mv_size != sizeof(*out)) {
         return false;
     }
@@ -72,10 +73,13 @@ static bool read_tree_head(MDB_txn *txn, enum txn_table table, struct tree_head 
     return true;
 }
 
-void leaf_prefetch(const struct map_read *read, MDB_txn *txn, enum txn_table table, struct slice key) {
+void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key, uint64_t rows) {
     struct tree_head tree;
     MDB_envinfo info;
     MDB_stat stat;
+    if (rows % ROWS_PER_PREFETCH != 0) {
+        return;
+    }
     if (!read->base || mdb_env_info(read->env, &info) != 0 || mdb_env_stat(read->env, &stat) != 0) {
         return;
     }

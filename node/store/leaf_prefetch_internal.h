@@ -8,7 +8,10 @@
 #include "node/store/map_read_internal.h"
 #include "node/store/txn.h"
 
-/* Starts to read some leaves after the one that holds `key`. It does not wait, and ignores malformed pages. */
-void leaf_prefetch(const struct map_read *read, MDB_txn *txn, enum txn_table table, struct slice key);
+/*
+ * Call this for each row of a scan; `rows` counts them from 1. At intervals, it starts to read some leaves after the
+ * one that holds `key`, as of the last commit. It does not wait, and ignores malformed pages.
+ */
+void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key, uint64_t rows);
 
 #endif

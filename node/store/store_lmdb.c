@@ -30,7 +30,8 @@
 
 #define RESTED_SLICES 4                     /* of the background check after a clean close */
 #define UNPIN_MIN ((uint64_t)256 << 10)     /* less spare space is not worth a commit */
-#define HEADS_SPACE_MIN ((uint64_t)4 << 20) /* of allowed waste; heads take space, so a full disk adds none (I21) */
+#define HEADS_SPACE_MIN ((uint64_t)4 << 20) /* of allowed waste, which is a share of the free space */
+#define HEADS_SPACE_SHARE 128               /* of the heap, likewise; free space of a quarter of its size remains */
 
 /* ---- sizes ---- */
 
@@ -146,13 +147,18 @@ int store_lmdb_unpin(struct store *base) {
     return finish_write(txn, lmdb_txn_unpin(txn));
 }
 
+/* Heads are optional and permanent, so those of older rows must leave space for new data (I21). */
+static bool heads_fit(const struct lmdb_store *s, uint64_t allowed_bytes) {
+    return allowed_bytes >= HEADS_SPACE_MIN + s->heap.live / HEADS_SPACE_SHARE;
+}
+
 /* While freed pages cannot be returned, a step would only take more space. */
 static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     struct txn *txn = NULL;
     const bool compacts = heap_has_garbage(&s->heap, allowed_bytes);
     const bool unpins = !s->unpinned && lmdb_store_spare_bytes(base) > allowed_bytes + UNPIN_MIN;
-    const bool adds_heads = atomic_load(&s->allows_heads) && !s->has_all_heads && allowed_bytes >= HEADS_SPACE_MIN;
+    const bool adds_heads = atomic_load(&s->allows_heads) && !s->has_all_heads && heads_fit(s, allowed_bytes);
     bool has_all_heads = s->has_all_heads;
     if (!compacts && !unpins && !adds_heads) {
         return 0;

@@ -19,7 +19,6 @@
 #define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
-#define SEEKS_PER_PREFETCH 32            /* a reader with so many seeks is scanning */
 #define ROW_OVERHEAD 12                  /* LMDB's bytes for a row in a leaf */
 /* LMDB writes pages before the commit only if a transaction has modified 2^17 of them, which is 32 times this size. */
 #define UNSPILLED_MAX ((uint64_t)16 << 20)
@@ -235,6 +234,9 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
             return status;
         }
     }
+    if (t->heap.writes_heads && heap_serves(table) && value.size >= HEAP_VALUE_MIN) {
+        t->counted_bytes += 2 * head_of_value(value).size; /* its leaf may stay half empty */
+    }
     TRY(lmdb_env_error(count_write(t, table, to_val(key), ROW_OVERHEAD + key.size + value.size + sum.size)));
     int rc = put_row(t, table, to_val(key), value, sum);
     map_read_end(&t->read); /* a write invalidates the results of earlier reads */
@@ -249,10 +251,7 @@ static int seek_row(struct lmdb_txn *t, enum txn_table table, MDB_val key, struc
     TRY(mdb_cursor_get(cursor, &key, &row, key.mv_size > 0 ? MDB_SET_RANGE : MDB_FIRST));
     *ret_key = to_slice(key);
     t->seeks[table]++;
-    const bool may_scan = !t->base.write || t->base.prefers_heads; /* a listing may run on the writer */
-    if (may_scan && t->seeks[table] % SEEKS_PER_PREFETCH == 0) {
-        leaf_prefetch(&t->read, t->txn, table, *ret_key);
-    }
+    leaf_prefetch(&t->read, t->txn, txn_table_name(table), *ret_key, t->seeks[table]);
     if (!ret_stored) {
         return 0;
     }

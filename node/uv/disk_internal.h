@@ -67,10 +67,11 @@ struct writer {
     atomic_bool lost;            /* files of the store were deleted or replaced */
     bool wake_due;               /* loop */
     /* Used only by the writer thread: */
-    uint64_t refreshed_ns, gave_back_ns, probed_ns;
-    bool gives_more;      /* more spare space is to be returned soon */
-    bool maintains_more;  /* the last step on the chunk files found work */
-    uint64_t maintain_ns; /* when the next one is due */
+    uint64_t refreshed_ns, probed_ns;
+    uint64_t give_back_ns; /* when the next step that returns space is due */
+    bool gives_more;       /* more spare space is to be returned soon */
+    bool maintains_more;   /* the last step on the chunk files found work */
+    uint64_t maintain_ns;  /* when the next one is due */
     uint64_t committed_ns;
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* the open transaction, or NULL */

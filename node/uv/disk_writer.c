@@ -163,6 +163,18 @@ uint64_t disk_used_bytes(const struct disk *d) {
     return used;
 }
 
+/* Writes wait for a step of store_reclaim(), so a slow step is followed by a longer rest, unless space is short. */
+static uint64_t writer_rest_ns(const struct writer *w, uint64_t reclaim_ns) {
+    if (!w->gives_more) {
+        return GIVE_BACK_NS;
+    }
+    if (writer_needs_spare(w)) {
+        return GIVE_MORE_NS;
+    }
+    const uint64_t rest_ns = MAX(MAINTAIN_REST_FACTOR * reclaim_ns, GIVE_MORE_NS);
+    return MIN(rest_ns, GIVE_BACK_NS);
+}
+
 /* Takes one step toward returning the space of removed rows to the file system (I21). */
 static int writer_give_back(struct writer *w) {
     struct disk *d = w->disk;
@@ -173,6 +185,7 @@ static int writer_give_back(struct writer *w) {
     const uint64_t allowed_bytes = disk_budget_waste(&usage);
     const bool is_limited = w->env == DISK_META || writer_needs_spare(w);
     CHECK(!w->txn);
+    const uint64_t began_ns = uv_hrtime();
     int steps = 0;
     if (is_limited) {
         steps = writer_reclaim(w, allowed_bytes);
@@ -180,10 +193,12 @@ static int writer_give_back(struct writer *w) {
     if (steps < 0) {
         return steps;
     }
+    const uint64_t reclaim_ns = uv_hrtime() - began_ns;
+
     usage.spare[use] = store_spare_bytes(store);
     const bool has_more = store_return_space(store, disk_budget_returns_all(&usage, use));
     w->gives_more = has_more || steps > 0;
-    w->gave_back_ns = uv_hrtime();
+    w->give_back_ns = uv_hrtime() + writer_rest_ns(w, reclaim_ns);
     writer_refresh(w);
     return 0;
 }
@@ -414,8 +429,7 @@ static int writer_loop(struct writer *w) {
         if (w->env == DISK_CHUNKS) {
             TRY(writer_maintain(w));
         }
-        const uint64_t interval_ns = w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS;
-        if (!w->txn && uv_hrtime() - w->gave_back_ns >= interval_ns) {
+        if (!w->txn && uv_hrtime() >= w->give_back_ns) {
             TRY(writer_give_back(w));
         }
     }

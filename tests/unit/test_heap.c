@@ -20,6 +20,7 @@
 #include "node/store/lmdb_env_internal.h"
 #include "node/store/pages_internal.h"
 #include "node/store/store.h"
+#include "node/store/store_impl.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
 
@@ -30,6 +31,8 @@
 #define PAGE_HEAD 16
 #define KEY_SIZE 12
 #define VALUE_MAX (200u * 1024)
+#define LABEL_SIZE 1300
+#define LABELLED_SIZE 2800
 
 /* The expected content of the table: the seed and size of each value, or 0. */
 struct model {
@@ -455,6 +458,36 @@ static void rows_of_a_lost_segment_harm_no_other(void **state) {
     check_committed(w, &m);
 }
 
+/* Writes the CBOR array [label, content] to every row. Returns the estimated size of the commit. */
+static uint64_t put_labelled_rows(struct world *w) {
+    uint8_t key[KEY_SIZE], value[LABELLED_SIZE] = {0x82, 0x59, [4 + LABEL_SIZE] = 0x59};
+    put_u16(value + 2, LABEL_SIZE);
+    put_u16(value + 5 + LABEL_SIZE, LABELLED_SIZE - LABEL_SIZE - 7);
+    struct txn *t = begin(w->store, true);
+    for (uint32_t row = KEYS; row > 0; row--) {
+        assert_int_equal(txn_put(t, TABLE_NAMES, key_of(key, row), (struct slice){value, sizeof(value)}), 0);
+    }
+    const uint64_t estimate = t->page_bytes;
+    assert_int_equal(store_commit(t), 0);
+    return estimate;
+}
+
+static void the_estimate_of_a_commit_covers_heads(void **state) {
+    struct world *w = *state;
+    store_allow_heads(w->store);
+    const uint64_t estimate = put_labelled_rows(w);
+    assert_in_range(store_used_bytes(w->store), KEYS * (LABELLED_SIZE + LABEL_SIZE), estimate);
+}
+
+static void a_larger_heap_needs_more_space_to_add_heads(void **state) {
+    struct world *w = *state;
+    const uint64_t enough_if_empty = 4u << 20;
+    (void)put_labelled_rows(w);
+    store_allow_heads(w->store);
+    assert_int_equal(store_reclaim(w->store, enough_if_empty, MAP_SIZE), 0);
+    assert_int_equal(store_reclaim(w->store, 2 * enough_if_empty, MAP_SIZE), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(it_agrees_with_a_reference_map, setup, teardown),
@@ -464,6 +497,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(corruption_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(a_corrupt_count_is_recomputed, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_lost_segment_harm_no_other, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_estimate_of_a_commit_covers_heads, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_larger_heap_needs_more_space_to_add_heads, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
