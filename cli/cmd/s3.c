@@ -4,20 +4,27 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 #include "cli/gateways/s3/gateway.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/options.h"
+#include "crypto/minmax.h"
+#include "node/system/resources.h"
 
 #define CONNECTIONS_MAX 100000
 #define TIMEOUT_MS_MAX 86400000
 #define SPARE_DESCRIPTORS 320 /* for the swarm, and for connections that are closing */
+#define THREAD_DESCRIPTORS 16 /* of each further thread */
+#define DEFAULT_THREADS_MAX 16
+#define MEMORY_PER_THREAD ((uint64_t)256 << 20) /* of the machine; a busy thread uses a fraction of it */
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 
 struct s3_command {
     struct s3_gateway_options gateway;
     const char *access_log;
+    unsigned threads;
     struct s3_master_keys master_keys;
 };
 
@@ -98,8 +105,17 @@ static int read_options(struct cli_args *args, struct s3_command *c) {
     return s3_webhooks_check(args, &c->gateway.webhooks);
 }
 
+static unsigned default_threads(void) {
+    const struct sys_resources machine = sys_resources();
+    const uint64_t affordable = MAX(machine.memory_bytes / MEMORY_PER_THREAD, 1);
+    const unsigned useful = MIN(machine.cores, DEFAULT_THREADS_MAX);
+    return (unsigned)MIN(useful, affordable);
+}
+
 /* Clients must not use up the descriptors that the gateway needs to reach the swarm. */
-static void fit_descriptors(struct http_options *http, unsigned servers) {
+static void fit_descriptors(struct s3_command *c) {
+    struct http_options *http = &c->gateway.http;
+    const unsigned servers = c->gateway.website_listen ? 2 : 1;
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return;
@@ -108,7 +124,9 @@ static void fit_descriptors(struct http_options *http, unsigned servers) {
         limit.rlim_cur = limit.rlim_max;
     }
     rlim_t usable = limit.rlim_cur / 2 > SPARE_DESCRIPTORS ? limit.rlim_cur - SPARE_DESCRIPTORS : limit.rlim_cur / 2;
-    usable /= servers;
+    const rlim_t further_threads = MIN(c->threads - 1, usable / 4 / THREAD_DESCRIPTORS); /* Most are for clients. */
+    c->threads = 1 + (unsigned)further_threads;
+    usable = (usable - further_threads * THREAD_DESCRIPTORS) / servers;
     if (usable < http->connections_max) {
         http->connections_max = (unsigned)usable;
         cli_error("the limit of open files allows only %u connections; raise it with 'ulimit -n'", (unsigned)usable);
@@ -132,6 +150,34 @@ static bool lacks_admin_access(struct shoal *shoal) {
     return lacks;
 }
 
+/* A pipe can be read for only one handle. */
+static bool has_piped_credentials(const struct shoal *shoal) {
+    const char *path = getenv("SHOAL_CREDENTIALS_FILE");
+    struct stat file;
+    return shoal_is_remote(shoal) && path && stat(path, &file) == 0 && !S_ISREG(file.st_mode);
+}
+
+/* Each thread has its own handle. */
+static int run_gateway(const struct cli_args *args, const struct s3_command *c, struct shoal *first) {
+    const struct cli_connect_params params = {.no_thread = true, .lazy = true};
+    struct shoal *handles[S3_THREADS_MAX] = {first};
+    size_t count = c->threads;
+    if (count > 1 && has_piped_credentials(first)) {
+        cli_error("s3: running on one thread, because $SHOAL_CREDENTIALS_FILE is a pipe; use a regular file");
+        count = 1;
+    }
+    for (size_t i = 1; i < count; i++) {
+        const int exit_code = cli_connect(args, &params, -1, &handles[i]);
+        if (exit_code != CLI_DONE) {
+            while (i > 0) {
+                shoal_close(handles[--i]);
+            }
+            return exit_code;
+        }
+    }
+    return s3_gateway_run(handles, count, &c->gateway);
+}
+
 static int serve(const struct cli_args *args, struct s3_command *c) {
     FILE *log = NULL;
     struct shoal *shoal;
@@ -147,13 +193,13 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
 
     c->gateway.http.access_log = log;
     c->gateway.http.log = cli_error;
-    fit_descriptors(&c->gateway.http, c->gateway.website_listen ? 2 : 1);
+    fit_descriptors(c);
     int exit_code = cli_await_swarm(args, &shoal);
     if (shoal && lacks_admin_access(shoal)) {
         shoal_close(shoal);
         exit_code = CLI_FAILED;
     } else if (shoal) {
-        exit_code = s3_gateway_run(shoal, &c->gateway);
+        exit_code = run_gateway(args, c, shoal);
     }
     if (log && log != stdout && fclose(log) != 0) {
         cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));
@@ -162,7 +208,7 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
 }
 
 static int s3_run(struct cli_args *args) {
-    struct s3_command c = {0};
+    struct s3_command c = {.threads = default_threads()};
     c.gateway =
         (struct s3_gateway_options){.http = {.listen = "127.0.0.1:3900", .connections_max = 1024, .timeout_ms = 60000},
                                     .region = "us-east-1",
@@ -206,6 +252,8 @@ static const struct cli_option options[] = {
     {"max-per-address", 0, "N", "Accept at most N connections from one IP address (default: no limit).",
      CLI_COUNT(struct s3_command, gateway.http.address_connections_max, 1, CONNECTIONS_MAX),
      .refusal = "--max-per-address needs a number from 1 to {most}"},
+    {"threads", 0, "N", "Serve requests on at most N threads (default: one for each core, up to 16).",
+     CLI_COUNT(struct s3_command, threads, 1, S3_THREADS_MAX), .refusal = "--threads needs a number from 1 to {most}"},
     {"timeout", 0, "DURATION", "Disconnect a client that is silent for this long (default 60s).",
      CLI_DURATION(struct s3_command, gateway.http.timeout_ms, 1000, TIMEOUT_MS_MAX),
      .refusal = "--timeout needs a duration from 1s to 24h"},

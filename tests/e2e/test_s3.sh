@@ -5,5 +5,8 @@
 # shellcheck source=tests/e2e/s3_lib.sh
 . "$e2e/s3_lib.sh"
 
+if [ $# -eq 0 ] && [ "${SANITIZE:-}" = thread ]; then # these reach the state that the gateway's threads share
+    set -- -m 'not slow' test_server.py test_bodies.py test_notifications.py
+fi
 [ $# -gt 0 ] || set -- -m 'not slow'
 run_s3_tests "$@"

@@ -111,7 +111,8 @@ class Process:
 class Gateway(Process):
     def __init__(self, stem, data, key, certificate, options):
         tls = ["--cert", certificate, "--key", certificate.with_suffix(".key")] if certificate else []
-        super().__init__(stem, "s3", "-d", data, "--listen", "127.0.0.1:0", *tls, *options)
+        threads = [] if "--threads" in options else ["--threads", 2]  # the same on every machine
+        super().__init__(stem, "s3", "-d", data, "--listen", "127.0.0.1:0", *tls, *threads, *options)
         self.key, self.certificate = key, certificate and str(certificate)
         self.host = f"127.0.0.1:{self.port}"
         self.url = f"{'https' if certificate else 'http'}://{self.host}"

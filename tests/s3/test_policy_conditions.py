@@ -245,5 +245,5 @@ def test_only_a_trusted_proxy_describes_the_client(swarm: Swarm, gateway: Gatewa
     for scheme, version in (None, "1.3"), ("http", "1.3"), ("https,http", "1.3"), ("https", None), ("https", "TLSv1"):
         assert status(proxied, "192.0.2.7", scheme, version) == 403, (scheme, version)
     proxied.stop()
-    assert log.read_text().split()[1] == "192.0.2.7"
+    assert {line.split()[1] for line in log.read_text().splitlines() if " 200 " in line} == {"192.0.2.7", "2001:db8::1"}
     assert swarm.run("s3", "--trusted-proxy", "proxy.test").returncode == 2

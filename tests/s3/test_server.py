@@ -108,14 +108,51 @@ def test_the_log_and_the_metrics_record_requests(swarm, bucket, tmp_path):
     assert gateway.raw("GET", f"/{bucket}?X-Secret=hidden").status == 200
     response = gateway.raw("GET", "/%0A<b>/\x1b%1B", key=None)
     assert response.status in (400, 404) and response.text_of("Key") == "??"
+    await_active(gateway, 0)
     assert gateway.metric('shoal_s3_requests_total{operation="ListObjects",status="2xx"}') == 1
     assert gateway.metric(f'shoal_s3_errors_total{{code="{response.error[1]}"}}') == 1
     gateway.stop()
-    first, second = [line.split(" ") for line in (tmp_path / "log").read_text().splitlines()[:2]]
+    lines = [line.split(" ") for line in (tmp_path / "log").read_text().splitlines() if "/_shoal/" not in line]
+    first, second = sorted(lines, key=lambda fields: fields[8])  # request IDs rise
     assert first[1:5] == ["127.0.0.1", "GET", f"/{bucket}", "200"]
     assert first[9:] == ["ListObjects", bucket, gateway.key.access_key, "-"]
     assert second[3] == "/%0A<b>/%1B%1B"
     assert second[8:] == [response.headers["x-amz-request-id"], "GetObject", "%0A%3Cb%3E", "-", response.error[1]]
+
+
+def test_all_threads_see_a_change_at_once_and_share_their_metrics(swarm, s3, bucket):
+    gateway = swarm.start_gateway("--threads", "8")
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{bucket}"}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(gateway.connect()) for _ in range(8)]
+
+        def statuses(target, key):
+            for connection in connections:
+                connection.sendall(gateway.head("HEAD", target, key=key))
+            return {read_response(connection, "HEAD").status for connection in connections}
+
+        for _ in range(10):
+            assert gateway.raw("PUT", f"/{bucket}?policy", body=policy).status == 204
+            assert statuses(f"/{bucket}", None) == {200}
+            assert gateway.raw("DELETE", f"/{bucket}?policy").status == 204
+            assert statuses(f"/{bucket}", None) == {403}
+
+        # A bucket of the commands has no rows, so no watch reports its removal.
+        key = swarm.new_key("threads")
+        swarm.shoal("bucket", "create", "rowless")
+        swarm.shoal("key", "allow", "threads", "rowless", "--read", "--owner")
+        assert statuses("/rowless", key) == {200}
+        assert gateway.raw("DELETE", "/rowless", key=key).status == 204
+        assert statuses("/rowless", key) == {404}
+
+        swarm.shoal("key", "rm", "threads")
+        wait_for("one thread refuses the key", lambda: gateway.raw("GET", "/", key=key).status == 403)
+        assert statuses("/rowless", key) == {403}
+        await_active(gateway, 0)
+        assert gateway.metric('shoal_s3_requests_total{operation="HeadBucket",status="2xx"}') == 88
+        wait_for("all connections are counted", lambda: gateway.metric("shoal_s3_connections") == 9)
+    gateway.stop()
 
 
 def test_a_stop_lets_an_upload_finish(swarm, s3, bucket):
@@ -125,6 +162,7 @@ def test_a_stop_lets_an_upload_finish(swarm, s3, bucket):
         await_active(gateway, 1)
         gateway.process.terminate()
         assert read_to_end(idle) == 0
+        swarm.start_gateway("--listen", gateway.host).stop()  # The port is free for a successor.
         upload.sendall(b" second")
         assert read_response(upload).status == 200
     assert gateway.process.wait() == 0
@@ -238,6 +276,7 @@ def test_a_failed_start_names_its_cause(swarm, gateway):
         (["--listen", gateway.host], 1, "already in use"),
         (["--listen", "127.0.0.1:99999"], 1, "HOST:PORT"),
         ([*free, "--max-per-address", "0"], 2, "a number from 1"),
+        ([*free, "--threads", "0"], 2, "a number from 1"),
         ([*free, "--cert", certificate], 2, "both --cert and --key"),
         ([*free, "--cert", certificate, "--key", certificate.with_suffix(".missing")], 1, "No such file"),
         ([*free, "--cert", certificate, "--key", certificate], 1, "unencrypted key"),

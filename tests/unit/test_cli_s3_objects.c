@@ -134,7 +134,8 @@ static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
         {"x-amz-server-side-encryption-customer-key", "YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE="},
         {"x-amz-server-side-encryption-customer-key-md5", "Xsqb0+sHwAbNQ65I395/0w=="}};
     const size_t none = 5 + S3_SEGMENT_OVERHEAD;
-    struct s3_service service = {0};
+    struct s3_shared shared = {.options = &(const struct s3_gateway_options){.region = ""}};
+    struct s3_service service = {.shared = &shared};
     struct s3_call *call = s3_call_new(&service, &(struct http_request){0});
     struct s3_object o = {.summary.encrypted = true};
     struct s3_cipher *cipher = NULL;

@@ -33,10 +33,12 @@ void http_log_request(FILE *log, const struct http_request *request) {
     char date[32];
     (void)clock_gettime(CLOCK_REALTIME, &now);
     (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &t));
+    flockfile(log);
     fprintf(log, "%s.%03ldZ %s", date, now.tv_nsec / 1000000, request->client_address);
     put_word(log, request->method, strlen(request->method));
     put_word(log, request->target, strcspn(request->target, "?"));
     uint64_t elapsed_us = (uv_hrtime() - request->started_ns) / 1000;
     fprintf(log, " %u %" PRIu64 " %" PRIu64 " %" PRIu64 ".%03" PRIu64 " %s\n", request->status, request->received_bytes,
             request->sent_bytes, elapsed_us / 1000, elapsed_us % 1000, request->note ? request->note : "-");
+    funlockfile(log);
 }

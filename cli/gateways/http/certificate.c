@@ -50,8 +50,7 @@ void http_certificate_unref(const struct http_server *s, struct http_certificate
     if (!c) {
         return;
     }
-    c->references--;
-    if (c->references > 0) {
+    if (atomic_fetch_sub(&c->references, 1) > 1) {
         return;
     }
     if (c->credentials) {
@@ -112,8 +111,6 @@ void http_certificate_attach(struct http_connection *connection) {
     const struct http_library *mhd = &connection->server->mhd;
     gnutls_session_t session =
         mhd->get_connection_info(connection->mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
-    connection->certificate = connection->server->certificate;
-    connection->certificate->references++;
     (void)mhd->credentials_set(session, GNUTLS_CRD_CERTIFICATE,
                                connection->certificate->credentials); /* only replaces an entry */
 }

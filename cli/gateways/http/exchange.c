@@ -55,7 +55,7 @@ static const struct http_handlers *handlers_of(const struct http_exchange *x) {
 }
 
 static void restart_timeout(struct http_exchange *x) {
-    x->progress_ms = uv_now(x->connection->server->loop);
+    x->progress_ms = uv_now(x->connection->worker->loop);
     x->progress_bytes = x->request.received_bytes;
 }
 
@@ -65,7 +65,7 @@ static void wake(struct http_exchange *x) {
         x->suspended = false;
         restart_timeout(x);
         x->connection->idle_since_ms = x->progress_ms;
-        x->connection->server->resumed = true;
+        x->connection->worker->resumed = true;
         library_of(x)->resume_connection(x->connection->mhd);
     }
 }
@@ -225,7 +225,7 @@ static enum MHD_Result queue_response(struct http_exchange *x) {
         (void)mhd->add_response_header(response, name, value);
         at += (size_t)(value - name) + strlen(value) + 1;
     }
-    const bool yields_place = server->crowded && !x->request.admitted;
+    const bool yields_place = x->connection->worker->crowded && !x->request.admitted;
     if (x->last || server->draining || yields_place) {
         (void)mhd->add_response_header(response, "Connection", "close");
     }
@@ -291,7 +291,7 @@ static struct http_exchange *exchange_new(struct http_connection *connection, co
     }
 
     x->connection = connection;
-    connection->idle_since_ms = uv_now(connection->server->loop);
+    connection->idle_since_ms = uv_now(connection->worker->loop);
     (void)snprintf(x->method, sizeof(x->method), "%s", method);
     buf_init(&x->response_headers, RESPONSE_HEAD_MAX);
     x->request = (struct http_request){.method = x->method,
@@ -324,7 +324,7 @@ static enum MHD_Result step_at_head(struct http_exchange *x) {
     const struct http_request *request = &x->request;
     if (!x->announced && request->status == 0) {
         x->announced = true;
-        handlers_of(x)->head(&x->request, x->connection->server->options.ctx);
+        handlers_of(x)->head(&x->request, x->connection->worker->ctx);
     }
     const bool refuses_body = request->body_size > 0 && request->status != 0;
     const bool can_skip_body = !x->expects_continue && request->body_size <= SKIP_SIZE_MAX;
@@ -420,7 +420,7 @@ void http_exchange_check(struct http_connection *connection) {
     struct http_exchange *x = connection->exchange;
     struct pollfd p = {.fd = connection->fd, .events = x->queued ? 0 : POLLRDHUP};
     bool trickles = x->phase == IN_BODY && !x->suspended &&
-                    uv_now(connection->server->loop) - x->progress_ms > connection->server->options.timeout_ms;
+                    uv_now(connection->worker->loop) - x->progress_ms > connection->server->options.timeout_ms;
     if (trickles || poll(&p, 1, 0) > 0) {
         http_abort(&x->request);
     }

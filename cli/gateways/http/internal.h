@@ -5,15 +5,19 @@
 #include <bsd/sys/queue.h>
 #include <gnutls/gnutls.h>
 #include <microhttpd.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <sys/stat.h>
 #include <uv.h>
 
 #include "cli/gateways/http/server.h"
 #include "node/text/text.h"
 
+#define HTTP_SWEEP_INTERVAL_MS 1000
+
 #define HTTP_LIBRARY_FUNCTIONS(X)    \
     X(start_daemon)                  \
-    X(quiesce_daemon)                \
+    X(add_connection)                \
     X(stop_daemon)                   \
     X(run)                           \
     X(get_timeout)                   \
@@ -47,16 +51,31 @@ struct http_library {
 struct http_certificate {
     struct text chain, key;
     gnutls_certificate_credentials_t credentials;
-    unsigned references;
+    atomic_uint references;
 };
 
 struct http_connection {
-    LIST_ENTRY(http_connection) link;
+    /* Constant: */
     struct http_server *server;
-    struct MHD_Connection *mhd;
+    struct http_worker *worker;
     struct http_certificate *certificate; /* NULL without TLS */
     int fd;
+    struct sockaddr_storage peer;
+    socklen_t peer_size;
     char address[HTTP_ADDRESS_SIZE];
+
+    /* Under the server's mutex: */
+    LIST_ENTRY(http_connection) server_link;
+    STAILQ_ENTRY(http_connection) arrival_link;
+    struct http_host *host;
+    struct {
+        bool is_busy;
+        uint64_t idle_since_ms;
+    } swept; /* its state at the last sweep */
+
+    /* Of the worker's thread: */
+    LIST_ENTRY(http_connection) link;
+    struct MHD_Connection *mhd;
     char *target;                   /* of the request whose head is arriving */
     struct http_exchange *exchange; /* NULL between requests */
     uint64_t idle_since_ms;         /* when the server last began to wait for the client */
@@ -65,31 +84,72 @@ struct http_connection {
 
 struct http_lingering {
     LIST_HEAD(, http_lingerer) list;
-    size_t count;
+    atomic_size_t *count; /* of all workers */
 };
 
-struct http_server {
-    struct http_library mhd;
-    struct http_options options;
+struct http_worker {
+    struct http_server *server;
+    uv_async_t wake; /* A connection has arrived, or the server drains. */
+
+    /* Under the server's mutex: */
+    STAILQ_HEAD(, http_connection) arrivals;
+    size_t connection_count; /* includes the arrivals */
+
+    /* Of its own thread: */
+    void *ctx;
     struct MHD_Daemon *daemon;
-    struct http_certificate *certificate; /* for new connections; NULL without TLS */
-    struct stat chain_seen, key_seen;
-    int listen_fd; /* belongs to the library, and is closed by draining */
-    char address[HTTP_ADDRESS_SIZE];
     uv_loop_t *loop;
     uv_poll_t poll;
     uv_prepare_t prepare;
     uv_idle_t idle; /* active while the library has work that no socket announces */
     uv_timer_t timer;
-    uv_signal_t hangup;
-    int open_handles;
+    int closing_handles;
     LIST_HEAD(, http_connection) connections;
-    size_t connection_count;
+    struct http_connection *adopting; /* while it is being added to the daemon */
     struct http_lingering lingering;
-    bool resumed; /* a connection or the listening socket has been resumed since the library last began to run */
+    bool resumed; /* a connection has been resumed since the library last began to run */
     bool crowded; /* at the last sweep, the server was full and clients were waiting */
-    bool draining;
 };
+
+struct http_server {
+    /* Constant while the loops run: */
+    struct http_library mhd;
+    struct http_options options;
+    int listen_fd;
+    char address[HTTP_ADDRESS_SIZE];
+    struct http_worker *workers[HTTP_LOOPS_MAX];
+    size_t worker_count;
+
+    /* Of the first loop: */
+    struct http_certificate *certificate; /* for new connections; NULL without TLS */
+    struct stat chain_seen, key_seen;
+    uv_poll_t poll;
+    uv_timer_t timer;
+    uv_signal_t hangup;
+    int closing_handles;
+
+    /* Of all threads: */
+    uv_async_t vacancy; /* A connection has closed. */
+    atomic_bool draining;
+    atomic_size_t lingerer_count;
+    pthread_mutex_t mutex; /* guards the rest, but the count may be read without it */
+    LIST_HEAD(, http_connection) connections;
+    atomic_size_t connection_count;
+    struct http_host *hosts;
+};
+
+/* worker.c. The loop must not be running on another thread. A failure returns NULL and sets errno. */
+struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop, void *ctx);
+void http_worker_close(struct http_worker *w);
+
+/* connections.c. Hands an accepted socket to a worker, or closes it. */
+void http_connections_add(struct http_server *s, int fd, const struct sockaddr_storage *peer, socklen_t peer_size);
+/* Returns the next connection that was handed to the worker, or NULL. */
+struct http_connection *http_connections_take_arrival(struct http_worker *worker);
+/* Closes idle connections of the worker if clients wait for a slot, and sets `crowded`. */
+void http_connections_evict(struct http_worker *worker);
+/* It does not close the socket, which belongs to the library. */
+void http_connection_free(struct http_connection *c);
 
 /* exchange.c: one request and its response. */
 enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *bytes,
@@ -107,7 +167,7 @@ bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]);
 void http_certificate_reload(struct http_server *s);
 /* Whether either file has changed since the last call or load. */
 bool http_certificate_changed(struct http_server *s);
-/* Gives a new connection a reference to the current certificate. */
+/* Makes the handshake of a new connection use its certificate. */
 void http_certificate_attach(struct http_connection *connection);
 void http_certificate_unref(const struct http_server *s, struct http_certificate *c); /* NULL is fine */
 

@@ -26,7 +26,7 @@ static void lingerer_closed(uv_handle_t *handle) {
 
 static void lingerer_close(struct http_lingerer *lingerer) {
     LIST_REMOVE(lingerer, link);
-    lingerer->owner->count--;
+    atomic_fetch_sub(lingerer->owner->count, 1);
     uv_close((uv_handle_t *)&lingerer->poll, lingerer_closed);
     close(lingerer->fd);
 }
@@ -45,7 +45,7 @@ static void input_arrived(uv_poll_t *poll, int status, int events) {
 }
 
 void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
-    if (l->count >= LINGERERS_MAX) {
+    if (atomic_load(l->count) >= LINGERERS_MAX) {
         return;
     }
     struct http_lingerer *lingerer = malloc(sizeof(*lingerer));
@@ -63,7 +63,7 @@ void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
     lingerer->poll.data = lingerer;
     (void)uv_poll_start(&lingerer->poll, UV_READABLE, input_arrived);
     LIST_INSERT_HEAD(&l->list, lingerer, link);
-    l->count++;
+    atomic_fetch_add(l->count, 1);
 }
 
 void http_linger_expire(struct http_lingering *l, uint64_t now_ms) {

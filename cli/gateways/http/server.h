@@ -1,5 +1,5 @@
-/* An HTTP/1.1 server on a libuv loop, with TLS and streamed bodies. All functions run on the loop's thread. They only
- * record what the application wants, and never call a handler before they return. */
+/* An HTTP/1.1 server on one or more libuv loops, with TLS and streamed bodies. A request and its handlers stay on one
+ * loop. The functions only record what the application wants, and never call a handler before they return. */
 #ifndef SHOAL_HTTP_SERVER_H
 #define SHOAL_HTTP_SERVER_H
 
@@ -14,6 +14,7 @@
 #define HTTP_HEADERS_MAX 256
 #define HTTP_ADDRESS_SIZE 64
 #define HTTP_ERROR_SIZE 512
+#define HTTP_LOOPS_MAX 64
 
 struct uv_loop_s;
 
@@ -69,9 +70,13 @@ struct http_options {
 /* Returns NULL and a message on failure. Run the loop once more after a failure, and after http_server_close. */
 struct http_server *http_server_open(struct uv_loop_s *loop, const struct http_options *options,
                                      char error[HTTP_ERROR_SIZE]);
-/* Stops accepting connections, and closes each one after its current request. */
+/* Also serves connections on this loop, and passes `ctx` to their handler `head`. Call it before any of the loops runs.
+ * The limits apply to all loops together. */
+bool http_server_add_loop(struct http_server *server, struct uv_loop_s *loop, void *ctx, char error[HTTP_ERROR_SIZE]);
+/* Stops accepting connections, and closes each one after its current request. Call it on the first loop. */
 void http_server_drain(struct http_server *server);
-/* Closes all connections, finishes their requests and frees the server. Do not call it from a handler. */
+/* Closes all connections, finishes their requests and frees the server. Do not call it from a handler, or while
+ * another thread runs one of its loops. */
 void http_server_close(struct http_server *server);
 /* The numeric HOST:PORT of the listening socket. */
 const char *http_server_address(const struct http_server *server);

@@ -9,30 +9,38 @@
 #include "cli/gateways/s3/metrics.h"
 #include "cli/gateways/s3/request.h"
 #include "cli/gateways/s3/auth/signature.h"
-#include "cli/gateways/s3/body/digester.h"
+#include "cli/gateways/s3/body/md5_pool.h"
+#include "cli/gateways/s3/buckets/config.h"
+#include "cli/gateways/s3/gateway.h"
 #include "node/base/container.h"
 
-/* What all requests of a gateway share. */
+/* The state of all threads. Each member is constant while they run, atomic, or has a mutex of its own. */
+struct s3_shared {
+    const struct s3_gateway_options *options;
+    struct http_server *server, *website_server; /* the second may be NULL */
+    struct s3_delivery *delivery;                /* runs on the first thread; the others only read its metrics */
+    struct s3_md5_pool *md5_pool;
+    size_t thread_count;
+    struct s3_config *configs[S3_THREADS_MAX];
+    struct s3_config_progress config_progress;
+    struct s3_keyring keyring;
+    struct s3_metrics metrics;
+    _Atomic uint64_t next_id, warned_ms;
+    atomic_size_t buffered_bytes; /* see s3_reserve */
+};
+
+/* The state of the requests of one thread. */
 struct s3_service {
+    struct s3_shared *shared;
     uv_loop_t *loop;
     struct shoal *shoal;
     struct s3_config *config;
-    const struct s3_webhooks *webhooks;
-    struct s3_delivery *delivery;
-    struct http_server *server, *website_server; /* the second may be NULL */
-    const char *region;
-    struct s3_master_keys *master_keys;
-    const struct s3_hosts *hosts;
-    const struct s3_proxies *proxies;
     struct s3_signing_cache signing_keys;
-    struct s3_digesters digesters;
-    struct s3_metrics metrics;
-    uint64_t next_id;
-    size_t buffered_bytes;  /* see s3_reserve */
     unsigned large_windows; /* see s3_read_window */
-    uint64_t warned_ms;
-    bool logs_access;
 };
+
+/* Their context is a struct s3_service. */
+extern const struct http_handlers s3_api_handlers, s3_website_handlers;
 
 struct s3_call {
     struct s3_request request;

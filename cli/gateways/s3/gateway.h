@@ -9,6 +9,8 @@
 #include "cli/gateways/s3/proxy.h"
 #include "cli/lib/shoal.h"
 
+#define S3_THREADS_MAX HTTP_LOOPS_MAX
+
 struct s3_gateway_options {
     struct http_options http;   /* without handlers */
     const char *website_listen; /* of a second server with the same options, or NULL */
@@ -20,8 +22,8 @@ struct s3_gateway_options {
     const char *master_keys_path;       /* from which SIGHUP reloads them, or NULL */
 };
 
-/* Takes over `s`, which has no thread. Prints the ready line, and serves until SIGINT or SIGTERM. Returns an exit
- * code. */
-int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options);
+/* Takes over the handles, which have no threads of their own, and runs a loop for each. Prints the ready line, and
+ * serves until SIGINT or SIGTERM. Returns an exit code. */
+int s3_gateway_run(struct shoal *const *handles, size_t count, const struct s3_gateway_options *options);
 
 #endif

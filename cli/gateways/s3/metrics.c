@@ -14,6 +14,7 @@ void s3_metrics_count(struct s3_metrics *m, const struct s3_route *route, enum s
     while (bound < S3_LATENCY_BOUNDS && latency_us > latency_bounds_us[bound]) {
         bound++;
     }
+    pthread_mutex_lock(&m->mutex);
     o->responses[http->status / 100 % S3_STATUS_CLASSES]++;
     o->latencies[bound]++;
     o->count++;
@@ -21,6 +22,7 @@ void s3_metrics_count(struct s3_metrics *m, const struct s3_route *route, enum s
     m->errors[error]++;
     m->received_bytes += http->received_bytes;
     m->sent_bytes += http->sent_bytes;
+    pthread_mutex_unlock(&m->mutex);
 }
 
 static const char *operation_name(size_t operation) {
@@ -36,8 +38,9 @@ static void write_single(struct prometheus *prometheus, const char *name, const 
     prometheus_sample(prometheus, NULL, value);
 }
 
-void s3_metrics_write(const struct s3_metrics *m, size_t connections, bool healthy, struct buf *out) {
+void s3_metrics_write(struct s3_metrics *m, size_t connections, bool healthy, struct buf *out) {
     struct prometheus p = {.out = out, .short_bounds = true};
+    pthread_mutex_lock(&m->mutex);
     write_single(&p, "shoal_s3_healthy", "gauge", "Whether the gateway reaches the swarm.", healthy);
     write_single(&p, "shoal_s3_connections", "gauge", "Open client connections.", connections);
     write_single(&p, "shoal_s3_active_requests", "gauge", "Requests in progress.", m->active_requests);
@@ -67,4 +70,5 @@ void s3_metrics_write(const struct s3_metrics *m, size_t connections, bool healt
                                  S3_LATENCY_BOUNDS, o->latencies, o->latency_us_sum);
         }
     }
+    pthread_mutex_unlock(&m->mutex);
 }

@@ -2,6 +2,8 @@
 #ifndef SHOAL_S3_METRICS_H
 #define SHOAL_S3_METRICS_H
 
+#include <pthread.h>
+
 #include "cli/gateways/http/server.h"
 #include "cli/gateways/s3/routes.h"
 #include "node/base/buf.h"
@@ -16,16 +18,17 @@ struct s3_operation_metrics {
 };
 
 struct s3_metrics {
+    _Atomic uint64_t active_requests;
+    pthread_mutex_t mutex;                                     /* guards the rest */
     struct s3_operation_metrics operations[S3_OPERATIONS + 1]; /* the last one is for requests without a route */
     uint64_t errors[S3_ERROR_COUNT];
     uint64_t received_bytes, sent_bytes;
-    uint64_t active_requests;
 };
 
 /* Counts a finished request. `route` may be NULL. */
 void s3_metrics_count(struct s3_metrics *m, const struct s3_route *route, enum s3_error error,
                       const struct http_request *http, uint64_t latency_us);
 /* Writes the Prometheus text format. */
-void s3_metrics_write(const struct s3_metrics *m, size_t connections, bool healthy, struct buf *out);
+void s3_metrics_write(struct s3_metrics *m, size_t connections, bool healthy, struct buf *out);
 
 #endif

@@ -11,8 +11,8 @@
 #define FULL_WINDOW ((uint32_t)4 << 20)
 #define LARGE_WINDOW ((uint32_t)2 << 20) /* the least with which whole chunks follow each other without a pause */
 #define SMALL_WINDOW ((uint32_t)256 << 10)
-#define FULL_WINDOWS_MAX 2
-#define LARGE_WINDOWS_MAX 8 /* including the full ones */
+#define FULL_WINDOWS_MAX 1
+#define LARGE_WINDOWS_MAX 4 /* of each thread, including the full ones */
 #define BUFFERED_BYTES_MAX ((size_t)32 << 20)
 
 struct s3_waiter {
@@ -32,7 +32,7 @@ struct s3_cleanup {
 struct s3_call *s3_call_new(struct s3_service *service, struct http_request *http) {
     struct http_arena arena = {0};
     struct s3_call *c = http_arena_alloc(&arena, sizeof(*c));
-    (void)snprintf(c->id, sizeof(c->id), "%016" PRIX64, service->next_id++);
+    (void)snprintf(c->id, sizeof(c->id), "%016" PRIX64, service->shared->next_id++);
     c->service = service;
     c->http = http;
     c->request = (struct s3_request){.shoal = service->shoal,
@@ -40,8 +40,8 @@ struct s3_call *s3_call_new(struct s3_service *service, struct http_request *htt
                                      .arena = arena,
                                      .id = c->id,
                                      .time_ms = sys_wall_ms(),
-                                     .region = service->region,
-                                     .master_keys = service->master_keys,
+                                     .region = service->shared->options->region,
+                                     .keyring = &service->shared->keyring,
                                      .method = http->method,
                                      .client_address = http->client_address,
                                      .tls_version = http->tls_version,
@@ -72,7 +72,7 @@ void s3_call_free(struct s3_call *c) {
         uv_close((uv_handle_t *)c->timer, timer_closed);
     }
     s3_xml_release(&c->xml);
-    c->service->buffered_bytes -= c->reserved_bytes;
+    c->service->shared->buffered_bytes -= c->reserved_bytes;
     if (c->has_large_window) {
         c->service->large_windows--;
     }
@@ -83,11 +83,15 @@ void s3_call_free(struct s3_call *c) {
 bool s3_reserve(struct s3_call *c, size_t size) {
     size_t wanted = size - MIN(size, S3_SMALL_BODY_MAX);
     size_t more = wanted - MIN(wanted, c->reserved_bytes);
-    if (more > BUFFERED_BYTES_MAX - c->service->buffered_bytes) {
+    if (more == 0) {
+        return true;
+    }
+    atomic_size_t *total = &c->service->shared->buffered_bytes;
+    if (atomic_fetch_add(total, more) + more > BUFFERED_BYTES_MAX) {
+        atomic_fetch_sub(total, more);
         return false;
     }
     c->reserved_bytes += more;
-    c->service->buffered_bytes += more;
     return true;
 }
 

@@ -41,7 +41,7 @@ struct s3_request {
     uint64_t time_ms;             /* of its arrival, since 1970 */
     const char *region;           /* that the gateway reports */
 
-    const struct s3_master_keys *master_keys; /* master_keys.h; they may be reloaded between two steps */
+    struct s3_keyring *keyring; /* master_keys.h */
 
     const char *method;
     const char *bucket; /* NULL for the service; decoded, and not validated */

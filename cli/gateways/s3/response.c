@@ -17,7 +17,7 @@ struct s3_detail {
 
 void s3_annotate(struct s3_call *c) {
     struct s3_request *r = &c->request;
-    if (!c->service->logs_access) {
+    if (!c->service->shared->options->http.access_log) {
         return;
     }
     const char *operation = "-", *bucket = "-", *access_key = "-", *code = "-";
@@ -146,8 +146,11 @@ static void put_readable(struct s3_call *c, const char *name, const char *text) 
 /* An outage fails many requests alike, so most of them are only counted. */
 static void warn(struct s3_call *c, const char *message) {
     uint64_t now_ms = uv_now(c->service->loop);
-    if (now_ms - c->service->warned_ms >= WARNING_INTERVAL_MS) {
-        c->service->warned_ms = now_ms;
+    uint64_t warned_ms = c->service->shared->warned_ms;
+    if (now_ms < warned_ms + WARNING_INTERVAL_MS) {
+        return;
+    }
+    if (atomic_compare_exchange_strong(&c->service->shared->warned_ms, &warned_ms, now_ms)) {
         cli_error("request %s (%s) failed: %s", c->id, c->request.route ? c->request.route->name : "-", message);
     }
 }

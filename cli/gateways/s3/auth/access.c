@@ -56,7 +56,7 @@ void s3_load_key(struct s3_request *r, const char *access_key, s3_step *next) {
     a->next = next;
     if (!s3_access_key_is_valid(access_key)) {
         s3_fail(r, S3_InvalidAccessKeyId);
-    } else if (s3_config_is_current(r->config) && take_key(r)) {
+    } else if (s3_config_is_latest(r->config) && take_key(r)) {
         next(r);
     } else {
         s3_refresh_config(r, keys_refreshed);

@@ -1,17 +1,23 @@
-/* The way of a body:  HTTP server -> form or aws-chunked decoder -> the handler's sink and the digester.
+/* The way of a body:  HTTP server -> form or aws-chunked decoder -> the handler's sink and the hashes.
  * Each stage may take fewer bytes than it is offered. The rest stays in the connection's read buffer. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "cli/gateways/s3/auth/access.h"
 #include "cli/gateways/s3/body/body_internal.h"
-#include "cli/gateways/s3/body/digester.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
+static void close_md5(struct s3_body *b) {
+    if (b->md5) {
+        s3_md5_stream_close(b->md5);
+        b->md5 = NULL;
+    }
+}
+
 static void body_release(void *ctx) {
     struct s3_body *b = ctx;
-    s3_digester_free(b->digester);
+    close_md5(b);
     buf_release(&b->collected);
 }
 
@@ -72,11 +78,13 @@ static void complete_if_hashed(struct s3_call *c) {
     struct s3_request *r = &c->request;
     struct s3_body *b = c->body;
     uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX] = {{0}};
-    if (!s3_digester_finish(b->digester, digests)) {
+    if (b->md5 && !s3_md5_stream_finish(b->md5, digests[S3_MD5])) {
         return;
     }
-    s3_digester_free(b->digester);
-    b->digester = NULL;
+    close_md5(b);
+    for (size_t i = 0; i < b->hash_count; i++) {
+        s3_hash_finish(&b->hashes[i], digests[b->hashes[i].algorithm]);
+    }
     if (s3_rejected(r, verify_digests(c, digests))) {
         return;
     }
@@ -92,7 +100,7 @@ static void complete_if_hashed(struct s3_call *c) {
     s3_authorize_again(r, b->complete);
 }
 
-static void digester_progressed(void *ctx) {
+static void md5_progressed(void *ctx) {
     struct s3_call *c = ctx;
     if (c->body->ended && !c->over) {
         complete_if_hashed(c);
@@ -113,6 +121,15 @@ void s3_body_ended(struct s3_call *c) {
 
 /* ---- the flow --------------------------------------------------------------------------------------------------- */
 
+static void hash_data(struct s3_body *b, const uint8_t *bytes, size_t size) {
+    for (size_t i = 0; i < b->hash_count; i++) {
+        s3_hash_add(&b->hashes[i], bytes, size);
+    }
+    if (b->md5) {
+        s3_md5_stream_add(b->md5, bytes, size);
+    }
+}
+
 static size_t data_decoded(void *ctx, const uint8_t *bytes, size_t size) {
     struct s3_call *c = ctx;
     struct s3_body *b = c->body;
@@ -124,14 +141,17 @@ static size_t data_decoded(void *ctx, const uint8_t *bytes, size_t size) {
     }
 
     while (used < size && !c->over) {
-        size_t space = s3_digester_space(b->digester);
-        size_t offered = MIN(size - used, space);
+        size_t offered = size - used;
+        if (b->md5) {
+            const size_t space = s3_md5_stream_space(b->md5);
+            offered = MIN(offered, space);
+        }
         size_t taken = 0;
         if (offered > 0) {
             taken = b->sink(&c->request, bytes + used, offered);
         }
         CHECK(taken <= offered);
-        s3_digester_add(b->digester, bytes + used, taken);
+        hash_data(b, bytes + used, taken);
         used += taken;
         b->starved = offered == 0;
         if (b->starved || taken < offered) {
@@ -179,6 +199,23 @@ void s3_read_form_fields(struct s3_call *c, s3_step *next) {
     }
 }
 
+/* Only MD5 gains from sharing a pass with other bodies. The other hashes read the bytes while they are in the cache. */
+static void start_hashes(struct s3_call *c) {
+    struct s3_body *b = c->body;
+    const enum s3_algorithm checksum = b->digests.checksum.algorithm;
+    if (b->payload.size > S3_MD5_POOL_BLOCK_SIZE) {
+        b->md5 = s3_md5_stream_open(c->service->shared->md5_pool, c->service->loop, md5_progressed, c);
+    } else {
+        s3_hash_init(&b->hashes[b->hash_count++], S3_MD5);
+    }
+    if (checksum != S3_NO_CHECKSUM && checksum != S3_MD5) {
+        s3_hash_init(&b->hashes[b->hash_count++], checksum);
+    }
+    if (b->payload.has_sha256 && checksum != S3_SHA256) {
+        s3_hash_init(&b->hashes[b->hash_count++], S3_SHA256);
+    }
+}
+
 void s3_stream_body(struct s3_request *r, const struct s3_body_options *options, s3_sink *sink) {
     struct s3_call *c = s3_call_of(r);
     struct s3_body *b = c->body;
@@ -198,11 +235,7 @@ void s3_stream_body(struct s3_request *r, const struct s3_body_options *options,
         b->digests.checksum.algorithm = options->checksum;
     }
 
-    unsigned algorithms = 1U << S3_MD5 | 1U << b->digests.checksum.algorithm;
-    if (p->has_sha256) {
-        algorithms |= 1U << S3_SHA256;
-    }
-    b->digester = s3_digester_new(&c->service->digesters, algorithms, p->size, digester_progressed, c);
+    start_hashes(c);
 
     if (p->chunked) {
         b->chunked = s3_alloc(r, sizeof(*b->chunked));
@@ -239,6 +272,6 @@ enum s3_algorithm s3_sent_checksum(const struct s3_request *r) {
 
 const struct s3_body_digests *s3_body_digests(const struct s3_request *r) {
     const struct s3_body *b = s3_const_call_of(r)->body;
-    CHECK(b && b->ended && !b->digester);
+    CHECK(b && b->ended && !b->md5);
     return &b->digests;
 }

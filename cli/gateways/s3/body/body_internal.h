@@ -7,6 +7,8 @@
 #include "cli/gateways/s3/body/form.h"
 #include "cli/gateways/s3/body/payload.h"
 
+#define S3_BODY_HASHES_MAX 3 /* MD5, the checksum, and the SHA-256 of the signature */
+
 struct s3_body {
     struct s3_payload payload;
     struct s3_chunked *chunked;
@@ -15,11 +17,13 @@ struct s3_body {
     uint64_t size_min, size_max;
     s3_sink *sink; /* NULL until the handler reads the body */
     s3_step *complete;
-    struct s3_digester *digester;
+    struct s3_hash hashes[S3_BODY_HASHES_MAX]; /* those that the loop computes */
+    size_t hash_count;
+    struct s3_md5_stream *md5; /* of a long body, or NULL */
     struct s3_body_digests digests;
     struct buf collected;
     uint64_t size; /* that the sink has taken */
-    bool starved;  /* the digester has had no space */
+    bool starved;  /* the MD5 stream has had no space */
     bool ended;
 };
 

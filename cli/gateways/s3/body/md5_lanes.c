@@ -74,6 +74,11 @@ void s3_md5_add_lanes(struct s3_hash *const *hashes, const uint8_t *const *bytes
     const uint8_t *inputs[S3_MD5_LANES];
     md5_words state[4] = {0};
     CHECK(count > 0 && count <= S3_MD5_LANES && size % S3_MD5_BLOCK_SIZE == 0);
+    if (count == 1) { /* libcrypto's scalar code is faster than one lane */
+        s3_hash_add(hashes[0], bytes[0], size);
+        return;
+    }
+
     for (size_t lane = 0; lane < S3_MD5_LANES; lane++) {
         const size_t source = lane < count ? lane : 0; /* an idle lane repeats the first */
         MD5_CTX *c = memcpy(&contexts[lane], hashes[source]->state, sizeof(*c));

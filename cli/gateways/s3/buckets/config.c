@@ -25,6 +25,7 @@ struct setting_row {
     char *key, *document;
     char bucket[SHOAL_BUCKET_MAX + 1];
     enum s3_setting setting;
+    uint64_t revision;
     bool flaw_reported;
     UT_hash_handle hh;
 };
@@ -40,7 +41,11 @@ struct s3_config {
     struct shoal_op *watch;
     uv_timer_t retry;
     int failure; /* the latest one that was reported */
-    uint64_t revision, trusted_until_ms;
+    bool logs;
+    uint64_t revision;
+    _Atomic uint64_t trusted_until_ms;
+    struct s3_config_progress *progress;
+    uint64_t published_revision, seen_record_changes;
     uint64_t changes, changes_of[S3_SETTINGS];
     struct cached_key *keys_by_name, *keys_by_access_key;
     struct setting_row *rows;
@@ -105,7 +110,9 @@ static void key_changed(struct s3_config *c, const char *name, const struct shoa
     CHECK(cached);
     cached->references = 1;
     if (!s3_key_decode(row->value, row->value_size, &cached->key) || strcmp(cached->key.name, name) != 0) {
-        cli_error("s3: the key %s is corrupt or from a later release, and is ignored; upgrade this gateway", name);
+        if (c->logs) {
+            cli_error("s3: the key %s is corrupt or from a later release, and is ignored; upgrade this gateway", name);
+        }
         s3_key_unref(&cached->key);
         return;
     }
@@ -127,6 +134,18 @@ void s3_config_forget_bucket(struct s3_config *c, const char *name) {
     if (entry) {
         evict(c, entry);
     }
+}
+
+/* The count also keeps the records that are being read out of the cache. */
+static void forget_buckets(struct s3_config *c) {
+    while (c->buckets) {
+        evict(c, c->buckets);
+    }
+    c->changes++;
+}
+
+void s3_config_record_changed(struct s3_config *c) {
+    c->progress->record_changes++;
 }
 
 static void remove_row(struct s3_config *c, struct setting_row *row) {
@@ -155,7 +174,10 @@ static void bucket_changed(struct s3_config *c, const char *path, const struct s
         if (strcmp(strrchr(changed->key, '/') + 1, s3_setting_name(i)) == 0) {
             row = malloc(sizeof(*row));
             CHECK(row);
-            *row = (struct setting_row){.key = strdup(changed->key), .document = strdup(changed->value), .setting = i};
+            *row = (struct setting_row){.key = strdup(changed->key),
+                                        .document = strdup(changed->value),
+                                        .setting = i,
+                                        .revision = changed->revision};
             CHECK(row->key && row->document);
             memcpy(row->bucket, name, sizeof(name));
             HASH_ADD_KEYPTR(hh, c->rows, row->key, strlen(row->key), row);
@@ -165,10 +187,19 @@ static void bucket_changed(struct s3_config *c, const char *path, const struct s
 }
 
 struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
+    const uint64_t record_changes = c->progress->record_changes;
+    if (record_changes != c->seen_record_changes) {
+        c->seen_record_changes = record_changes;
+        forget_buckets(c);
+    }
+    if (!s3_config_is_latest(c)) {
+        return NULL;
+    }
+
     struct cached_bucket *entry;
     uint64_t now_ms = shoal_now_ms();
     HASH_FIND_STR(c->buckets, name, entry);
-    if (!entry || now_ms >= c->trusted_until_ms || now_ms >= entry->expires_at_ms) {
+    if (!entry || now_ms >= entry->expires_at_ms) {
         return NULL;
     }
     if (now_ms >= entry->refresh_at_ms) {
@@ -177,6 +208,15 @@ struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
     }
     entry->bucket->references++;
     return entry->bucket;
+}
+
+static void report_flaw(const struct s3_config *c, struct setting_row *row, const char *flaw) {
+    const uint64_t id = row->revision << 32 | row->hh.hashv;
+    row->flaw_reported = true;
+    if (atomic_exchange(&c->progress->reported_flaws[id % S3_REPORTED_FLAWS], id) != id) {
+        cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s", row->bucket,
+                  flaw);
+    }
 }
 
 static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
@@ -195,9 +235,7 @@ static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
                       s3_setting_name(i), why.message);
             bucket->unreadable = bucket->unreadable || i <= S3_SETTING_OWNERSHIP;
         } else if (i == S3_SETTING_POLICY && s3_policy_flaw(bucket->policy) && !row->flaw_reported) {
-            cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s",
-                      bucket->name, s3_policy_flaw(bucket->policy));
-            row->flaw_reported = true;
+            report_flaw(c, row, s3_policy_flaw(bucket->policy));
         }
     }
 }
@@ -253,14 +291,24 @@ static void clear(struct s3_config *c) {
     while (c->keys_by_name) {
         remove_key(c, c->keys_by_name);
     }
-    while (c->buckets) {
-        evict(c, c->buckets);
-    }
+    forget_buckets(c);
     while (c->rows) {
         remove_row(c, c->rows);
     }
-    c->changes++;
-    c->revision = c->trusted_until_ms = 0;
+    c->revision = 0;
+    c->trusted_until_ms = 0;
+}
+
+/* A revision falls only if the space has been replaced, as by a rescue. No copy would reach the old one then. */
+static void publish_revision(struct s3_config *c) {
+    const bool has_fallen = c->revision < c->published_revision;
+    uint64_t highest = c->progress->revision;
+    c->published_revision = c->revision;
+    while (has_fallen || highest < c->revision) {
+        if (atomic_compare_exchange_weak(&c->progress->revision, &highest, c->revision)) {
+            return;
+        }
+    }
 }
 
 static void take_event(struct s3_config *c, const struct shoal_watch_event *event) {
@@ -272,6 +320,7 @@ static void take_event(struct s3_config *c, const struct shoal_watch_event *even
         bucket_changed(c, event->key->key + strlen(S3_BUCKET_ROW), event->key);
     } else if (event->kind == SHOAL_WATCH_PROGRESS && !event->listing) {
         c->revision = event->revision;
+        publish_revision(c);
         c->failure = 0;
         if (event->age_ms < S3_CONFIG_TRUST_MS) {
             c->trusted_until_ms = shoal_now_ms() + S3_CONFIG_TRUST_MS - event->age_ms;
@@ -292,7 +341,7 @@ static void watch_ready(struct shoal_op *op, void *ctx) {
         return;
     }
 
-    if (rc != c->failure) {
+    if (c->logs && rc != c->failure) {
         cli_error("s3: cannot read the access keys, and will retry: %s", shoal_op_error(op));
     }
     c->failure = rc;
@@ -316,10 +365,16 @@ bool s3_config_includes(const struct s3_config *c, uint64_t revision) {
     return c->revision >= revision && s3_config_is_current(c);
 }
 
-struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop) {
+bool s3_config_is_latest(const struct s3_config *c) {
+    return s3_config_includes(c, c->progress->revision);
+}
+
+struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop, struct s3_config_progress *progress, bool logs) {
     struct s3_config *c = calloc(1, sizeof(*c));
     CHECK(c);
     c->shoal = shoal;
+    c->progress = progress;
+    c->logs = logs;
     (void)uv_timer_init(loop, &c->retry);
     c->retry.data = c;
     start_watch(&c->retry);

@@ -1,4 +1,4 @@
-/* The gateway's cache of access keys and buckets.
+/* One thread's cache of access keys and buckets.
  *
  * A watch keeps a copy of the space S3_CONFIG_SPACE, which has these rows:
  *
@@ -13,18 +13,31 @@
 #define SHOAL_S3_CONFIG_H
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <uv.h>
 
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 
 #define S3_CONFIG_TRUST_MS 12000 /* an idle watch is confirmed every 5 seconds */
+#define S3_REPORTED_FLAWS 64
 
-struct s3_config;
-struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop);
+/* The caches of one gateway share this, so that no request sees an older state than an earlier one on another thread.
+ */
+struct s3_config_progress {
+    _Atomic uint64_t revision;                          /* the highest that a copy has reached */
+    _Atomic uint64_t record_changes;                    /* counts the calls of s3_config_record_changed */
+    _Atomic uint64_t reported_flaws[S3_REPORTED_FLAWS]; /* a lossy set of the policies that a thread has logged */
+};
+
+/* All watches meet the same problems, so only one cache of a gateway `logs` them. */
+struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop, struct s3_config_progress *progress, bool logs);
 /* Call it before shoal_close. The loop must run once more. */
 void s3_config_close(struct s3_config *c);
+/* Whether the leader has confirmed the copy recently. Any thread may call this function. */
 bool s3_config_is_current(const struct s3_config *c);
+/* Whether it is current, and no other thread's copy is ahead. Otherwise a request must refresh it first. */
+bool s3_config_is_latest(const struct s3_config *c);
 /* Whether it is current, and includes this revision of the space. */
 bool s3_config_includes(const struct s3_config *c, uint64_t revision);
 
@@ -43,6 +56,8 @@ struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct s
 /* Caches such a bucket. `changes` is the count from before its record was requested. */
 void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes);
 void s3_config_forget_bucket(struct s3_config *c, const char *name);
+/* Makes all threads read the records of buckets again, after a request has changed one. */
+void s3_config_record_changed(struct s3_config *c);
 
 /* Finds the first bucket after `name`, which may be empty, that has a row for the setting. Overwrites `name`. */
 bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]);

@@ -59,7 +59,7 @@ struct destination {
     const struct s3_webhook *webhook; /* NULL for the lanes of all webhooks that this gateway lacks */
     TAILQ_HEAD(, event_lane) waiting;
     struct sender senders[SENDERS];
-    uint64_t delivered, failures;
+    _Atomic uint64_t delivered, failures;
     uint64_t next_log_ms;
     bool is_logged_as_failing;
 };
@@ -69,7 +69,8 @@ struct s3_delivery {
     const struct s3_webhooks *webhooks;
     const char *region;
     uv_timer_t tick;
-    uint64_t next_log_ms; /* for failures of the swarm */
+    uint64_t next_log_ms;     /* for failures of the swarm */
+    _Atomic uint64_t backlog; /* at the last tick; any thread may write the metrics */
     struct subscription *subscriptions;
     struct destination destinations[S3_WEBHOOKS_MAX + 1]; /* as in `webhooks`, and then the one without a webhook */
 };
@@ -317,6 +318,17 @@ static void maintain(struct subscription *subscription) {
     }
 }
 
+static uint64_t count_backlog(const struct s3_delivery *d) {
+    uint64_t backlog = 0;
+    for (const struct subscription *subscription = d->subscriptions; subscription;
+         subscription = subscription->hh.next) {
+        for (size_t i = 0; i < SHOAL_FEED_PARTITIONS; i++) {
+            backlog += subscription->counts[i];
+        }
+    }
+    return backlog;
+}
+
 static void tick(uv_timer_t *timer) {
     struct s3_delivery *d = timer->data;
     const uint64_t now_ms = shoal_now_ms();
@@ -328,6 +340,7 @@ static void tick(uv_timer_t *timer) {
     for (size_t i = 0; i <= d->webhooks->count; i++) {
         assign_senders(&d->destinations[i], now_ms);
     }
+    d->backlog = count_backlog(d);
     if (!d->subscriptions) {
         (void)uv_timer_stop(timer);
     }
@@ -449,15 +462,8 @@ void s3_delivery_clear(struct s3_delivery *d) {
 /* ---- the whole -------------------------------------------------------------------------------------------------- */
 
 void s3_delivery_write_metrics(const struct s3_delivery *d, struct prometheus *prometheus) {
-    uint64_t backlog = 0;
-    for (const struct subscription *subscription = d->subscriptions; subscription;
-         subscription = subscription->hh.next) {
-        for (size_t i = 0; i < SHOAL_FEED_PARTITIONS; i++) {
-            backlog += subscription->counts[i];
-        }
-    }
     prometheus_family(prometheus, "shoal_s3_event_backlog", "gauge", "Changes that wait for delivery by this gateway.");
-    prometheus_sample(prometheus, NULL, backlog);
+    prometheus_sample(prometheus, NULL, d->backlog);
     prometheus_family(prometheus, "shoal_s3_events_delivered_total", "counter", "Events that a webhook has accepted.");
     for (size_t i = 0; i < d->webhooks->count; i++) {
         prometheus_sample(prometheus, PROMETHEUS_LABELS("webhook", d->webhooks->list[i].name),

@@ -113,7 +113,7 @@ static bool check_rules(struct s3_request *r, const struct s3_event_rules *rules
         if (r->settings->is_encrypted && (s3_has_plain_name(rule->prefix) || s3_has_plain_name(rule->suffix))) {
             return s3_refuse(why, S3_InvalidArgument, S3_ENCRYPTED_NAMES "; remove the filter.");
         }
-        if (!s3_webhook_find(s3_call_of(r)->service->webhooks, rule->webhook)) {
+        if (!s3_webhook_find(&s3_call_of(r)->service->shared->options->webhooks, rule->webhook)) {
             return s3_refuse(why, S3_InvalidArgument,
                              "The gateway has no webhook '%.64s'; start it with 'shoal s3 --webhook NAME=URL'.",
                              rule->webhook);

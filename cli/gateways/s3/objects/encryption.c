@@ -80,12 +80,13 @@ void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *obj
 /* ---- the gateway's keys ----------------------------------------------------------------------------------------- */
 
 bool s3_require_master_key(struct s3_request *r) {
-    if (r->master_keys->count == 0) {
+    if (s3_keyring_is_empty(r->keyring)) {
         s3_failf(r, S3_NotImplemented,
                  "The gateway has no key for server-side encryption; make one with 'shoal sse-key add FILE NAME', and "
                  "start all gateways with --sse-keys-file FILE.");
+        return false;
     }
-    return r->master_keys->count > 0;
+    return true;
 }
 
 static bool check_requested_encryption(struct s3_request *r) {
@@ -113,16 +114,18 @@ static bool check_requested_encryption(struct s3_request *r) {
 /* Another gateway may have a key that this one lacks, so the client should retry. */
 static bool unwrap_key(struct s3_request *r, const struct s3_object *object, const char *subject, bool is_upload,
                        uint8_t out[S3_KEY_SIZE]) {
-    const struct s3_master_key *master = s3_master_key_find(r->master_keys, object->encryption.master);
+    struct s3_master_key master;
     const char *name = http_url_encode(&r->arena, object->encryption.master, false);
-    if (!master) {
+    if (!s3_keyring_find(r->keyring, object->encryption.master, &master)) {
         s3_failf(r, S3_ServiceUnavailable,
                  "The %s is encrypted with the master key '%s', which this gateway lacks; give it the other gateways' "
                  "--sse-keys-file.",
                  subject, name);
         return false;
     }
-    if (!s3_unwrap_key(master, object, is_upload, out)) {
+    const bool unwrapped = s3_unwrap_key(&master, object, is_upload, out);
+    sodium_memzero(&master, sizeof(master));
+    if (!unwrapped) {
         s3_failf(r, S3_InternalError, "The %s is corrupt, or was encrypted with another master key named '%s'.",
                  subject, name);
         return false;
@@ -133,7 +136,7 @@ static bool unwrap_key(struct s3_request *r, const struct s3_object *object, con
 void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional,
                     struct s3_object *object) {
     if (s3_has_master_key(object)) {
-        s3_wrap_key(r->master_keys, c->key, is_provisional, object);
+        s3_keyring_wrap(r->keyring, c->key, is_provisional, object);
     }
 }
 
@@ -167,7 +170,7 @@ static bool choose_key(struct s3_request *r, struct s3_object *object, uint8_t o
     }
     if (s3_require_master_key(r)) {
         randombytes_buf(out, S3_KEY_SIZE);
-        s3_wrap_key(r->master_keys, out, true, object);
+        s3_keyring_wrap(r->keyring, out, true, object);
     }
     return s3_has_master_key(object);
 }

@@ -37,3 +37,33 @@ bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o
                    uint8_t out[S3_KEY_SIZE]) {
     return sse_unwrap(master, &object->encryption, s3_layout_of(object), is_provisional, out);
 }
+
+void s3_keyring_replace(struct s3_keyring *ring, const struct s3_master_keys *keys) {
+    pthread_mutex_lock(&ring->mutex);
+    *ring->keys = *keys;
+    pthread_mutex_unlock(&ring->mutex);
+}
+
+bool s3_keyring_is_empty(struct s3_keyring *ring) {
+    pthread_mutex_lock(&ring->mutex);
+    const bool is_empty = ring->keys->count == 0;
+    pthread_mutex_unlock(&ring->mutex);
+    return is_empty;
+}
+
+bool s3_keyring_find(struct s3_keyring *ring, const char *name, struct s3_master_key *out) {
+    pthread_mutex_lock(&ring->mutex);
+    const struct s3_master_key *found = s3_master_key_find(ring->keys, name);
+    if (found) {
+        *out = *found;
+    }
+    pthread_mutex_unlock(&ring->mutex);
+    return found != NULL;
+}
+
+void s3_keyring_wrap(struct s3_keyring *ring, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
+                     struct s3_object *object) {
+    pthread_mutex_lock(&ring->mutex);
+    s3_wrap_key(ring->keys, key, is_provisional, object);
+    pthread_mutex_unlock(&ring->mutex);
+}

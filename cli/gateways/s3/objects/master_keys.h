@@ -2,6 +2,8 @@
 #ifndef SHOAL_S3_MASTER_KEYS_H
 #define SHOAL_S3_MASTER_KEYS_H
 
+#include <pthread.h>
+
 #include "cli/gateways/s3/objects/object_record.h"
 
 /* As s3_master_keys_parse, for a file. */
@@ -13,5 +15,18 @@ void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZ
                  struct s3_object *object);
 bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *object, bool is_provisional,
                    uint8_t out[S3_KEY_SIZE]);
+
+/* The keys of a running gateway, which one thread may replace while others use them. */
+struct s3_keyring {
+    pthread_mutex_t mutex;
+    struct s3_master_keys *keys;
+};
+void s3_keyring_replace(struct s3_keyring *ring, const struct s3_master_keys *keys);
+bool s3_keyring_is_empty(struct s3_keyring *ring);
+/* Copies the key with this name, if there is one. The caller wipes the copy. */
+bool s3_keyring_find(struct s3_keyring *ring, const char *name, struct s3_master_key *out);
+/* As s3_wrap_key. */
+void s3_keyring_wrap(struct s3_keyring *ring, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
+                     struct s3_object *object);
 
 #endif

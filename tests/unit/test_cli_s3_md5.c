@@ -8,21 +8,22 @@
 
 #include <cmocka.h>
 
-#include "cli/gateways/s3/body/digester.h"
+#include "cli/gateways/s3/body/md5_pool.h"
 #include "cli/gateways/s3/body/md5_lanes.h"
+#include "crypto/minmax.h"
 
 #define MIB ((size_t)1 << 20)
-#define BODIES (S3_LONG_BODIES_MAX + 3)
-#define ALGORITHMS (1U << S3_MD5 | 1U << S3_CRC64NVME)
+#define BODIES (2 * S3_MD5_LANES + 3)
+#define LOOPS 2
 
 struct test_body {
-    struct s3_digester *digester; /* NULL: ended */
+    struct s3_md5_stream *stream; /* NULL: ended */
     const uint8_t *bytes;
     size_t size, sent, step;
     size_t stops_at; /* it sends no more from here on */
 };
 
-static uint8_t content[4 * MIB];
+static uint8_t content[8 * MIB];
 
 static int fill_content(void **state) {
     (void)state;
@@ -63,67 +64,86 @@ static void ignore_progress(void *ctx) {
     (void)ctx;
 }
 
+static void close_body(struct test_body *b) {
+    if (b->stream) {
+        s3_md5_stream_close(b->stream);
+    }
+    b->stream = NULL;
+}
+
 /* Returns whether the body has changed. */
 static bool send_step(struct test_body *b) {
-    uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX];
-    if (b->digester && b->sent == b->size && s3_digester_finish(b->digester, digests)) {
-        expect_digest(S3_MD5, digests[S3_MD5], b->bytes, b->size);
-        expect_digest(S3_CRC64NVME, digests[S3_CRC64NVME], b->bytes, b->size);
-        s3_digester_free(b->digester);
-        b->digester = NULL;
+    uint8_t digest[S3_MD5_SIZE];
+    if (b->sent == b->size) {
+        if (!s3_md5_stream_finish(b->stream, digest)) {
+            return false;
+        }
+        expect_digest(S3_MD5, digest, b->bytes, b->size);
+        close_body(b);
+        return true;
     }
-    size_t size = b->digester ? s3_digester_space(b->digester) : 0;
-    size = size < b->step ? size : b->step;
-    size = size < b->stops_at - b->sent ? size : b->stops_at - b->sent;
-    if (size > 0) {
-        s3_digester_add(b->digester, b->bytes + b->sent, size);
-        b->sent += size;
-    }
+    size_t size = s3_md5_stream_space(b->stream);
+    size = MIN(size, b->step);
+    size = MIN(size, b->stops_at - b->sent);
+    s3_md5_stream_add(b->stream, b->bytes + b->sent, size);
+    b->sent += size;
     return size > 0;
 }
 
-/* Every third body stalls. Every sixth is freed at that point, whatever its blocks are doing. */
-static void send_bodies(size_t count) {
-    uv_loop_t loop;
-    struct s3_digesters all = {.loop = &loop};
+/* Every third body stalls. Every sixth is closed at that point, whatever its blocks are doing. A body that waited for a
+ * stalled one, or missed its callback, would never end. */
+static void send_bodies(struct s3_md5_pool *pool, uv_loop_t *loop, size_t count) {
     struct test_body bodies[BODIES];
-    assert_int_equal(uv_loop_init(&loop), 0);
     for (size_t i = 0; i < count; i++) {
-        const size_t size = 2 * MIB + i * i * 9001;
-        bodies[i] = (struct test_body){.digester = s3_digester_new(&all, ALGORITHMS, size, ignore_progress, NULL),
+        const size_t size = i == 0 ? sizeof(content) : 2 * MIB + i * i * 9001;
+        bodies[i] = (struct test_body){.stream = s3_md5_stream_open(pool, loop, ignore_progress, NULL),
                                        .bytes = content + i,
                                        .size = size,
                                        .step = 30000 + i * 7919,
                                        .stops_at = i % 3 == 2 ? i * MIB / 8 + MIB / 3 : size};
     }
     for (bool goes_on = true; goes_on;) {
+        bool changed = false;
         goes_on = false;
         for (size_t i = 0; i < count; i++) {
-            goes_on = send_step(&bodies[i]) || goes_on;
-            if (i % 6 == 5 && bodies[i].sent == bodies[i].stops_at) {
-                s3_digester_free(bodies[i].digester);
-                bodies[i].digester = NULL;
+            const bool stalls = i % 3 == 2 && bodies[i].sent == bodies[i].stops_at;
+            if (stalls && i % 6 == 5) {
+                close_body(&bodies[i]);
+            } else if (!stalls && bodies[i].stream) {
+                goes_on = true;
+                changed |= send_step(&bodies[i]);
             }
         }
-        if (!goes_on && uv_loop_alive(&loop)) {
-            (void)uv_run(&loop, UV_RUN_ONCE);
-            goes_on = true;
+        if (goes_on && !changed) {
+            (void)uv_run(loop, UV_RUN_ONCE);
         }
     }
     for (size_t i = 0; i < count; i++) {
-        assert_int_equal(bodies[i].sent, bodies[i].stops_at);
-        assert_true(i % 3 == 2 || !bodies[i].digester);
-        s3_digester_free(bodies[i].digester);
+        close_body(&bodies[i]);
     }
-    assert_memory_equal(all.long_bodies, (struct s3_digesters){0}.long_bodies, sizeof(all.long_bodies));
+}
+
+static void send_all(void *pool) {
+    uv_loop_t loop;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    for (size_t count = 1; count <= BODIES; count += 2) {
+        send_bodies(pool, &loop, count);
+    }
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
 static void bodies_get_their_digests_beside_stalled_and_abandoned_ones(void **state) {
+    struct s3_md5_pool *pool = s3_md5_pool_open(LOOPS);
+    uv_thread_t threads[LOOPS];
     (void)state;
-    for (size_t count = 1; count <= BODIES; count++) {
-        send_bodies(count);
+    for (size_t i = 0; i < LOOPS; i++) {
+        assert_int_equal(uv_thread_create(&threads[i], send_all, pool), 0);
     }
+    for (size_t i = 0; i < LOOPS; i++) {
+        assert_int_equal(uv_thread_join(&threads[i]), 0);
+    }
+    s3_md5_pool_close(pool);
 }
 
 int main(void) {

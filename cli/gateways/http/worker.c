@@ -1,0 +1,223 @@
+/* The connections of one loop. libuv polls the epoll descriptor of a libmicrohttpd daemon, which has neither a thread
+ * nor a listening socket. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/gateways/http/internal.h"
+#include "crypto/check.h"
+
+/* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
+ * once for each request, which is the largest cost of a small one. */
+#define CONNECTION_MEMORY ((size_t)64 * 1024)
+#define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
+
+/* ---- callbacks of the library ----------------------------------------------------------------------------------- */
+
+static struct http_connection *connection_of(struct http_worker *w, struct MHD_Connection *mhd) {
+    return w->server->mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **data,
+                               enum MHD_ConnectionNotificationCode code) {
+    struct http_worker *w = ctx;
+    struct http_connection *c = *data;
+    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+        CHECK(w->adopting);
+        c = *data = w->adopting;
+        w->adopting = NULL;
+        c->mhd = mhd;
+        c->idle_since_ms = uv_now(w->loop);
+        LIST_INSERT_HEAD(&w->connections, c, link);
+        if (c->certificate) {
+            http_certificate_attach(c);
+        }
+    } else if (c) {
+        http_exchange_finish(c);
+        if (c->unread_input) {
+            http_linger(&w->lingering, w->loop, c->fd);
+        }
+        LIST_REMOVE(c, link);
+        http_connection_free(c);
+    }
+}
+
+/* Only this callback sees the target before the library decodes it in place. */
+static void *target_arrived(void *ctx, const char *target, struct MHD_Connection *mhd) {
+    struct http_connection *c = connection_of(ctx, mhd);
+    if (c) {
+        free(c->target);
+        c->target = strdup(target ? target : "");
+        c->unread_input = true; /* until the head is complete, because the library may refuse it */
+    }
+    return c;
+}
+
+static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path, const char *method,
+                                        const char *version, const char *bytes, size_t *size, void **data) {
+    struct http_connection *c = *data;
+    (void)ctx, (void)mhd, (void)path, (void)version;
+    if (!c) {
+        return MHD_NO;
+    }
+    c->unread_input = false;
+    return http_exchange_step(c, method, bytes, size);
+}
+
+static void request_ended(void *ctx, struct MHD_Connection *mhd, void **data, enum MHD_RequestTerminationCode code) {
+    struct http_connection *c = *data;
+    (void)ctx, (void)mhd, (void)code;
+    if (c) {
+        http_exchange_finish(c);
+        c->idle_since_ms = uv_now(c->worker->loop);
+    }
+}
+
+/* ---- driving the library ---------------------------------------------------------------------------------------- */
+
+static void work_pending(uv_idle_t *idle) {
+    struct http_worker *w = idle->data;
+    MHD_UNSIGNED_LONG_LONG timeout_ms;
+    w->resumed = false;
+    (void)w->server->mhd.run(w->daemon);
+    if (w->server->mhd.get_timeout(w->daemon, &timeout_ms) == MHD_YES && timeout_ms == 0) {
+        (void)uv_idle_start(idle, work_pending);
+    } else {
+        (void)uv_idle_stop(idle);
+    }
+}
+
+/* Without a thread of its own, the library reports a resumed connection neither on its descriptor nor in its timeout.
+ */
+static void before_poll(uv_prepare_t *prepare) {
+    struct http_worker *w = prepare->data;
+    if (w->resumed) {
+        (void)uv_idle_start(&w->idle, work_pending);
+    }
+}
+
+static void sockets_ready(uv_poll_t *poll, int status, int events) {
+    (void)status, (void)events;
+    work_pending(&((struct http_worker *)poll->data)->idle);
+}
+
+/* The library's timeout restarts with every byte, so it does not end a head that arrives slowly. */
+static void sweep_due(uv_timer_t *timer) {
+    struct http_worker *w = timer->data;
+    struct http_connection *c;
+    uint64_t now_ms = uv_now(w->loop);
+    LIST_FOREACH(c, &w->connections, link) {
+        if (c->exchange) {
+            http_exchange_check(c);
+        } else if (w->server->draining || now_ms - c->idle_since_ms >= w->server->options.timeout_ms) {
+            (void)shutdown(c->fd, SHUT_RDWR);
+        }
+    }
+    http_linger_expire(&w->lingering, now_ms);
+    work_pending(&w->idle);
+    http_connections_evict(w); /* after the library has read the requests that have arrived */
+}
+
+/* The library reports the start of the connection during the call, and closes the socket after a failure. */
+static void adopt(struct http_worker *w, struct http_connection *c) {
+    w->adopting = c;
+    (void)w->server->mhd.add_connection(w->daemon, c->fd, (const struct sockaddr *)&c->peer, c->peer_size);
+    if (w->adopting) {
+        w->adopting = NULL;
+        http_connection_free(c);
+    }
+}
+
+static void adopt_arrivals(struct http_worker *w) {
+    for (struct http_connection *c; (c = http_connections_take_arrival(w)) != NULL;) {
+        adopt(w, c);
+    }
+}
+
+static void worker_woken(uv_async_t *wake) {
+    struct http_worker *w = wake->data;
+    adopt_arrivals(w);
+    work_pending(&w->idle);
+    if (w->server->draining) {
+        sweep_due(&w->timer);
+    }
+}
+
+/* ---- opening and closing ----------------------------------------------------------------------------------------- */
+
+static struct MHD_Daemon *start_daemon(struct http_worker *w) {
+    const struct http_options *o = &w->server->options;
+    const struct http_certificate *tls = w->server->certificate;
+    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME;
+    const char *chain = NULL, *key = NULL;
+    if (tls) {
+        flags |= MHD_USE_TLS;
+        chain = tls->chain.bytes;
+        key = tls->key.bytes;
+    }
+    /* Without TLS, the list ends before the last three options. */
+    return w->server->mhd.start_daemon(
+        flags, 0, NULL, NULL, request_advanced, w, MHD_OPTION_CONNECTION_LIMIT, o->connections_max,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY, MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned)((o->timeout_ms + 999) / 1000), MHD_OPTION_NOTIFY_CONNECTION, connection_changed, w,
+        MHD_OPTION_URI_LOG_CALLBACK, target_arrived, w, MHD_OPTION_NOTIFY_COMPLETED, request_ended, w,
+        tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, chain, MHD_OPTION_HTTPS_MEM_KEY, key,
+        MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
+}
+
+struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop, void *ctx) {
+    struct http_worker *w = malloc(sizeof(*w));
+    if (!w) {
+        return NULL;
+    }
+    *w = (struct http_worker){.server = server, .loop = loop, .ctx = ctx, .lingering.count = &server->lingerer_count};
+    STAILQ_INIT(&w->arrivals);
+    w->daemon = start_daemon(w);
+    if (!w->daemon) {
+        free(w);
+        return NULL;
+    }
+
+    const int epoll_fd = server->mhd.get_daemon_info(w->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    CHECK(uv_poll_init(loop, &w->poll, epoll_fd) == 0);
+    CHECK(uv_async_init(loop, &w->wake, worker_woken) == 0);
+    (void)uv_idle_init(loop, &w->idle); /* these cannot fail */
+    (void)uv_timer_init(loop, &w->timer);
+    (void)uv_prepare_init(loop, &w->prepare);
+    w->poll.data = w->wake.data = w->idle.data = w->timer.data = w->prepare.data = w;
+
+    (void)uv_prepare_start(&w->prepare, before_poll);
+    (void)uv_poll_start(&w->poll, UV_READABLE, sockets_ready);
+    (void)uv_timer_start(&w->timer, sweep_due, 0, HTTP_SWEEP_INTERVAL_MS);
+    return w;
+}
+
+static void handle_closed(uv_handle_t *handle) {
+    struct http_worker *w = handle->data;
+    if (--w->closing_handles == 0) {
+        free(w);
+    }
+}
+
+static void close_handle(struct http_worker *w, void *handle) {
+    w->closing_handles++;
+    uv_close(handle, handle_closed);
+}
+
+void http_worker_close(struct http_worker *w) {
+    struct http_connection *c;
+    adopt_arrivals(w);
+    LIST_FOREACH(c, &w->connections, link) {
+        if (c->exchange) {
+            http_exchange_abort(c); /* the library must not be stopped with suspended connections */
+        }
+    }
+    close_handle(w, &w->poll);
+    close_handle(w, &w->wake);
+    close_handle(w, &w->idle);
+    close_handle(w, &w->timer);
+    close_handle(w, &w->prepare);
+    w->server->mhd.stop_daemon(w->daemon);
+    http_linger_expire(&w->lingering, UINT64_MAX);
+}

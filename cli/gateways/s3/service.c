@@ -1,0 +1,115 @@
+/* The handlers of the HTTP servers, and the gateway's own routes. They run on every thread. */
+#include <string.h>
+
+#include "cli/gateways/s3/body/body_internal.h"
+#include "cli/gateways/s3/dispatch_internal.h"
+#include "cli/gateways/s3/events/delivery.h"
+#include "cli/gateways/s3/head.h"
+
+#define METRICS_SIZE_MAX ((size_t)4 << 20)
+/* No bucket name has an underscore. */
+#define HEALTH_PATH "/_shoal/health"
+#define METRICS_PATH "/_shoal/metrics"
+
+static bool is_healthy(const struct s3_service *service) {
+    for (size_t i = 0; i < service->shared->thread_count; i++) {
+        if (!s3_config_is_current(service->shared->configs[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void send_health(struct s3_call *c) {
+    bool healthy = is_healthy(c->service);
+    const char *text = healthy ? "ok\n" : "the swarm is unreachable\n";
+    s3_add_header(&c->request, "Content-Type", "text/plain");
+    s3_send_bytes(&c->request, healthy ? 200 : 503, text, strlen(text));
+}
+
+static void send_metrics(struct s3_call *c) {
+    struct buf text;
+    buf_init(&text, METRICS_SIZE_MAX);
+    size_t connections = http_server_connections(c->service->shared->server);
+    if (c->service->shared->website_server) {
+        connections += http_server_connections(c->service->shared->website_server);
+    }
+    s3_metrics_write(&c->service->shared->metrics, connections, is_healthy(c->service), &text);
+    s3_delivery_write_metrics(c->service->shared->delivery, &(struct prometheus){.out = &text});
+    if (text.error) {
+        s3_fail(&c->request, S3_InternalError);
+    } else {
+        s3_add_header(&c->request, "Content-Type", "text/plain; version=0.0.4");
+        s3_send_bytes(&c->request, 200, text.bytes, text.size);
+    }
+    buf_release(&text);
+}
+
+static void begin_request(struct http_request *http, struct s3_service *service, bool on_website) {
+    struct s3_call *c = http->data = s3_call_new(service, http);
+    struct s3_request *r = &c->request;
+    r->on_website = on_website;
+    service->shared->metrics.active_requests++;
+    http->note = "- - - - -";
+    s3_add_header(r, "x-amz-request-id", r->id);
+
+    const struct s3_verdict parsed = s3_parse_head(r, http, &service->shared->options->hosts, &c->raw_path);
+    const struct s3_verdict forwarded = s3_take_forwarded(r, &service->shared->options->proxies);
+    http->client_address = r->client_address; /* for the access log */
+    if (s3_rejected(r, parsed)) {
+        return;
+    }
+    if (s3_rejected(r, forwarded)) {
+        return;
+    }
+
+    bool reads = !r->virtual_host && (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0);
+    if (reads && strcmp(c->raw_path, HEALTH_PATH) == 0) {
+        send_health(c);
+    } else if (reads && strcmp(c->raw_path, METRICS_PATH) == 0) {
+        send_metrics(c);
+    } else {
+        s3_dispatch(c);
+    }
+}
+
+static void head_arrived(struct http_request *http, void *ctx) {
+    begin_request(http, ctx, false);
+}
+
+static void website_head_arrived(struct http_request *http, void *ctx) {
+    begin_request(http, ctx, true);
+}
+
+static size_t body_arrived(struct http_request *http, const uint8_t *bytes, size_t size) {
+    return s3_body_arrived(http->data, bytes, size);
+}
+
+static void body_ended(struct http_request *http) {
+    s3_body_ended(http->data);
+}
+
+static ssize_t response_wanted(struct http_request *http, uint8_t *out, size_t size) {
+    struct s3_call *c = http->data;
+    if (c->over || !c->source) {
+        return -1;
+    }
+    return c->source(&c->request, out, size);
+}
+
+static void request_finished(struct http_request *http) {
+    struct s3_call *c = http->data;
+    struct s3_metrics *metrics = &c->service->shared->metrics;
+    s3_metrics_count(metrics, c->request.route, c->error, http, (uv_hrtime() - http->started_ns) / 1000);
+    s3_call_free(c);
+    metrics->active_requests--;
+}
+
+const struct http_handlers s3_api_handlers = {.head = head_arrived,
+                                              .body = body_arrived,
+                                              .body_end = body_ended,
+                                              .fill = response_wanted,
+                                              .finished = request_finished};
+/* A website reads no body. */
+const struct http_handlers s3_website_handlers = {
+    .head = website_head_arrived, .fill = response_wanted, .finished = request_finished};
