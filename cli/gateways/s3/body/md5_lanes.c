@@ -11,7 +11,12 @@
 #define BLOCK_WORDS 16
 #define STEPS 64
 
+/* These are two registers of SSE2 or NEON, whose steps overlap. One register of AVX2 was no faster. */
 typedef uint32_t md5_words __attribute__((vector_size(4 * S3_MD5_LANES)));
+
+struct md5_state {
+    md5_words a, b, c, d;
+};
 
 static const uint32_t sines[STEPS] = {
     0xd76aa478, 0xe8c7b756, 0x242070db, 0xc1bdceee, 0xf57c0faf, 0x4787c62a, 0xa8304613, 0xfd469501,
@@ -33,46 +38,47 @@ static uint32_t word_at(const uint8_t *bytes) {
 }
 
 /* Each function is written so that the fewest operations wait for b, the result of the previous step. */
-static inline md5_words add_function(unsigned round, md5_words sum, md5_words b, md5_words c, md5_words d) {
+static inline void add_function(unsigned round, md5_words *sum, const struct md5_state *s) {
     if (round == 0) {
-        return sum + (d ^ (b & (c ^ d)));
+        *sum += s->d ^ (s->b & (s->c ^ s->d));
+    } else if (round == 1) {
+        *sum = *sum + (s->c & ~s->d) + (s->b & s->d);
+    } else if (round == 2) {
+        *sum += s->b ^ (s->c ^ s->d);
+    } else {
+        *sum += s->c ^ (s->b | ~s->d);
     }
-    if (round == 1) {
-        return sum + (c & ~d) + (b & d);
-    }
-    if (round == 2) {
-        return sum + (b ^ (c ^ d));
-    }
-    return sum + (c ^ (b | ~d));
 }
 
-static void compress(md5_words state[4], const uint8_t *const bytes[S3_MD5_LANES], size_t at) {
-    md5_words words[BLOCK_WORDS], a = state[0], b = state[1], c = state[2], d = state[3];
+static void compress(struct md5_state *state, const uint8_t *const bytes[S3_MD5_LANES], size_t at) {
+    md5_words words[BLOCK_WORDS];
+    struct md5_state s = *state;
 #pragma GCC unroll 16
     for (size_t w = 0; w < BLOCK_WORDS; w++, at += sizeof(uint32_t)) {
         words[w] =
-            (md5_words){word_at(bytes[0] + at), word_at(bytes[1] + at), word_at(bytes[2] + at), word_at(bytes[3] + at)};
+            (md5_words){word_at(bytes[0] + at), word_at(bytes[1] + at), word_at(bytes[2] + at), word_at(bytes[3] + at),
+                        word_at(bytes[4] + at), word_at(bytes[5] + at), word_at(bytes[6] + at), word_at(bytes[7] + at)};
     }
 #pragma GCC unroll 64
     for (unsigned step = 0; step < STEPS; step++) {
         const unsigned round = step / BLOCK_WORDS, shift = shifts[round][step % 4];
-        const md5_words word = words[(orders[round].first + step * orders[round].stride) % BLOCK_WORDS];
-        const md5_words sum = add_function(round, a + word + sines[step], b, c, d);
-        a = d;
-        d = c;
-        c = b;
-        b += sum << shift | sum >> (32 - shift);
+        md5_words sum = s.a + words[(orders[round].first + step * orders[round].stride) % BLOCK_WORDS] + sines[step];
+        add_function(round, &sum, &s);
+        s.a = s.d;
+        s.d = s.c;
+        s.c = s.b;
+        s.b += sum << shift | sum >> (32 - shift);
     }
-    state[0] += a;
-    state[1] += b;
-    state[2] += c;
-    state[3] += d;
+    state->a += s.a;
+    state->b += s.b;
+    state->c += s.c;
+    state->d += s.d;
 }
 
 void s3_md5_add_lanes(struct s3_hash *const *hashes, const uint8_t *const *bytes, size_t count, size_t size) {
     MD5_CTX contexts[S3_MD5_LANES];
     const uint8_t *inputs[S3_MD5_LANES];
-    md5_words state[4] = {0};
+    struct md5_state state = {0};
     CHECK(count > 0 && count <= S3_MD5_LANES && size % S3_MD5_BLOCK_SIZE == 0);
     if (count == 1) { /* libcrypto's scalar code is faster than one lane */
         s3_hash_add(hashes[0], bytes[0], size);
@@ -84,20 +90,20 @@ void s3_md5_add_lanes(struct s3_hash *const *hashes, const uint8_t *const *bytes
         MD5_CTX *c = memcpy(&contexts[lane], hashes[source]->state, sizeof(*c));
         CHECK(hashes[source]->algorithm == S3_MD5 && c->num == 0);
         inputs[lane] = bytes[source];
-        state[0][lane] = c->A;
-        state[1][lane] = c->B;
-        state[2][lane] = c->C;
-        state[3][lane] = c->D;
+        state.a[lane] = c->A;
+        state.b[lane] = c->B;
+        state.c[lane] = c->C;
+        state.d[lane] = c->D;
     }
     for (size_t at = 0; at < size; at += S3_MD5_BLOCK_SIZE) {
-        compress(state, inputs, at);
+        compress(&state, inputs, at);
     }
     for (size_t lane = 0; lane < count; lane++) {
         const uint64_t bits = ((uint64_t)contexts[lane].Nh << 32 | contexts[lane].Nl) + 8 * (uint64_t)size;
-        const MD5_CTX c = {.A = state[0][lane],
-                           .B = state[1][lane],
-                           .C = state[2][lane],
-                           .D = state[3][lane],
+        const MD5_CTX c = {.A = state.a[lane],
+                           .B = state.b[lane],
+                           .C = state.c[lane],
+                           .D = state.d[lane],
                            .Nl = (uint32_t)bits,
                            .Nh = (uint32_t)(bits >> 32)};
         memcpy(hashes[lane]->state, &c, sizeof(c));
