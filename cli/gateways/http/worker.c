@@ -11,6 +11,7 @@
 /* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
  * once for each request, which is the largest cost of a small one. */
 #define CONNECTION_MEMORY ((size_t)64 * 1024)
+#define RUNS_MAX 4
 #define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
 
 /* ---- callbacks of the library ----------------------------------------------------------------------------------- */
@@ -76,16 +77,20 @@ static void request_ended(void *ctx, struct MHD_Connection *mhd, void **data, en
 
 /* ---- driving the library ---------------------------------------------------------------------------------------- */
 
+/* A run reads at most 32 KiB of each connection. With several in one turn of the loop, the application passes the bytes
+ * on in fewer and larger writes. */
 static void work_pending(uv_idle_t *idle) {
     struct http_worker *w = idle->data;
     MHD_UNSIGNED_LONG_LONG timeout_ms;
-    w->resumed = false;
-    (void)w->server->mhd.run(w->daemon);
-    if (w->server->mhd.get_timeout(w->daemon, &timeout_ms) == MHD_YES && timeout_ms == 0) {
-        (void)uv_idle_start(idle, work_pending);
-    } else {
-        (void)uv_idle_stop(idle);
+    for (int i = 0; i < RUNS_MAX; i++) {
+        w->resumed = false;
+        (void)w->server->mhd.run(w->daemon);
+        if (w->server->mhd.get_timeout(w->daemon, &timeout_ms) != MHD_YES || timeout_ms > 0) {
+            (void)uv_idle_stop(idle);
+            return;
+        }
     }
+    (void)uv_idle_start(idle, work_pending);
 }
 
 /* Without a thread of its own, the library reports a resumed connection neither on its descriptor nor in its timeout.
