@@ -1,19 +1,24 @@
-/* A light load generator for an S3 server on the loopback address; s3.sh and versus.sh use it. Each client has one
+/* A light load generator for an S3 server on the loopback address; versus uses it. Each client has one
  * connection, and a thread unless it gets small objects. Requests have Signature Version 4 and an unsigned payload. Any
- * status but 200 or 206 ends the run.
+ * status but 2xx ends the run.
  *
  *     bench_s3 PORT create BUCKET
  *     bench_s3 PORT put BUCKET CLIENTS SECONDS COUNT SIZE    objects with distinct content, in 1,000 folders
  *     bench_s3 PORT get BUCKET CLIENTS SECONDS COUNT SIZE    the first COUNT of those, in rounds
+ *     bench_s3 PORT thin BUCKET CLIENTS COUNT                removes every fourth of the first COUNT
+ *     bench_s3 PORT churn BUCKET CLIENTS COUNT TURNS         COUNT objects of mixed sizes, replaced TURNS times over
  *     bench_s3 PORT list BUCKET QUERY COUNT                  the query is in canonical form
  *     bench_s3 PORT upload BUCKET CLIENTS FILE               a multipart upload
- *     bench_s3 PORT download BUCKET CLIENTS FILE             in ranges, or whole for one client; uses only the file's
- * size bench_s3 PORT compare BUCKET FILE                      a download that must equal the file
+ *     bench_s3 PORT download BUCKET CLIENTS FILE             that object in ranges, or whole for one client
+ *     bench_s3 PORT ranges BUCKET CLIENTS COUNT SIZE FILE    random ranges of it
+ *     bench_s3 PORT compare BUCKET FILE                      a download that must equal the file
  *
- * The keys are in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY. It prints one line of JSON. */
+ * The keys are in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY. With $BENCH_S3_TLS it uses TLS, and accepts any
+ * certificate. It prints one line of JSON. */
 #include <bsd/stdlib.h>
 #include <err.h>
 #include <fcntl.h>
+#include <gnutls/gnutls.h>
 #include <inttypes.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -30,6 +35,7 @@
 
 #include "cli/gateways/s3/body/hash.h"
 #include "cli/gateways/http/encoding.h"
+#include "tests/bench/measure.h"
 
 #define CLIENTS_MAX 256
 #define FOLDERS 1000
@@ -38,6 +44,11 @@
 #define SAMPLES_MAX 1000000
 #define BUFFER_SIZE ((size_t)256 * 1024)
 #define SMALL_SIZE_MAX 8192
+#define STAMP_STEP 4096
+#define MIXED_SIZE_MIN 40000 /* mixed sizes are spread over seven doublings, and average 1.09 MB */
+#define MIXED_DOUBLINGS 7
+#define DATE_LIFETIME_S 60
+#define TLS_PRIORITIES "NORMAL:-CIPHER-ALL:+AES-128-GCM" /* the same for all servers */
 #define LINE_SIZE 2048
 #define ETAG_SIZE 80
 #define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
@@ -45,12 +56,11 @@
 struct client;
 struct load {
     unsigned port;
-    const char *access_key, *bucket, *query;
-    char date[17], scope[64];
-    uint8_t signing_key[S3_SHA256_SIZE];
+    const char *access_key, *secret_key, *bucket, *query;
+    gnutls_certificate_credentials_t tls; /* or NULL */
     void (*step)(struct client *c, uint64_t index);
     uint64_t requests_max, objects, until_us;
-    size_t size;
+    size_t size, range_size;
     uint8_t *content;
     atomic_uint_fast64_t next, done;
     uint32_t latencies_us[SAMPLES_MAX];
@@ -60,7 +70,12 @@ struct load {
 struct client {
     struct load *load;
     pthread_t thread;
+    int fd;
+    gnutls_session_t session; /* NULL without TLS */
     FILE *in;
+    time_t dated;
+    char date[17], scope[64];
+    uint8_t signing_key[S3_SHA256_SIZE];
     uint64_t index, start_us; /* of the request in progress */
     bool was_sent;
     uint8_t *content;
@@ -78,31 +93,72 @@ static uint64_t now_us(void) {
 
 /* ---- HTTP ------------------------------------------------------------------------------------------------------- */
 
-static void derive_key(struct load *l, const char *secret) {
+static void refresh_key(struct client *c) {
     char first[LINE_SIZE];
     struct tm t;
-    time_t now = time(NULL);
-    strftime(l->date, sizeof(l->date), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &t));
-    snprintf(l->scope, sizeof(l->scope), "%.8s/us-east-1/s3/aws4_request", l->date);
-    snprintf(first, sizeof(first), "AWS4%s", secret);
-    s3_hmac(S3_SHA256, first, strlen(first), l->date, 8, l->signing_key);
-    for (const char *at = l->scope; (at = strchr(at, '/')) != NULL; at++) {
-        s3_hmac(S3_SHA256, l->signing_key, S3_SHA256_SIZE, at + 1, strcspn(at + 1, "/"), l->signing_key);
+    if (time(NULL) < c->dated + DATE_LIFETIME_S) {
+        return;
+    }
+    c->dated = time(NULL);
+    strftime(c->date, sizeof(c->date), "%Y%m%dT%H%M%SZ", gmtime_r(&c->dated, &t));
+    snprintf(c->scope, sizeof(c->scope), "%.8s/us-east-1/s3/aws4_request", c->date);
+    snprintf(first, sizeof(first), "AWS4%s", c->load->secret_key);
+    s3_hmac(S3_SHA256, first, strlen(first), c->date, 8, c->signing_key);
+    for (const char *at = c->scope; (at = strchr(at, '/')) != NULL; at++) {
+        s3_hmac(S3_SHA256, c->signing_key, S3_SHA256_SIZE, at + 1, strcspn(at + 1, "/"), c->signing_key);
     }
 }
 
-static void sign(const struct load *l, const char *method, const char *key, const char *query, char out[65]) {
+static void sign(const struct client *c, const char *method, const char *key, const char *query, char out[65]) {
+    const struct load *l = c->load;
     char text[LINE_SIZE];
     uint8_t digest[S3_SHA256_SIZE];
     snprintf(text, sizeof(text),
              "%s\n/%s%s\n%s\nhost:127.0.0.1:%u\nx-amz-content-sha256:UNSIGNED-PAYLOAD\nx-amz-date:%s\n\n" SIGNED_HEADERS
              "\nUNSIGNED-PAYLOAD",
-             method, l->bucket, key, query, l->port, l->date);
+             method, l->bucket, key, query, l->port, c->date);
     s3_hash_bytes(S3_SHA256, text, strlen(text), digest);
     http_hex(digest, sizeof(digest), out);
-    snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s\n%s", l->date, l->scope, out);
-    s3_hmac(S3_SHA256, l->signing_key, S3_SHA256_SIZE, text, strlen(text), digest);
+    snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s\n%s", c->date, c->scope, out);
+    s3_hmac(S3_SHA256, c->signing_key, S3_SHA256_SIZE, text, strlen(text), digest);
     http_hex(digest, sizeof(digest), out);
+}
+
+static ssize_t read_tls(void *session, char *out, size_t size) {
+    ssize_t got;
+    do {
+        got = gnutls_record_recv(session, out, size);
+    } while (got == GNUTLS_E_AGAIN); /* after a session ticket */
+    return got < 0 ? -1 : got;
+}
+
+static bool write_tls(gnutls_session_t session, const char *bytes, size_t size) {
+    for (size_t at = 0; at < size;) {
+        const ssize_t sent = gnutls_record_send(session, bytes + at, size - at);
+        if (sent < 0) {
+            return false;
+        }
+        at += (size_t)sent;
+    }
+    return true;
+}
+
+static void expect_tls(int rc) {
+    if (rc < 0) {
+        errx(1, "TLS: %s", gnutls_strerror(rc));
+    }
+}
+
+static FILE *open_input(struct client *c) {
+    if (!c->load->tls) {
+        return fdopen(c->fd, "r");
+    }
+    expect_tls(gnutls_init(&c->session, GNUTLS_CLIENT | GNUTLS_NO_SIGNAL));
+    expect_tls(gnutls_priority_set_direct(c->session, TLS_PRIORITIES, NULL));
+    expect_tls(gnutls_credentials_set(c->session, GNUTLS_CRD_CERTIFICATE, c->load->tls));
+    gnutls_transport_set_int(c->session, c->fd);
+    expect_tls(gnutls_handshake(c->session));
+    return fopencookie(c->session, "r", (cookie_io_functions_t){.read = read_tls});
 }
 
 static struct client *client_new(struct load *l) {
@@ -110,11 +166,16 @@ static struct client *client_new(struct load *l) {
     struct client *c = calloc(1, sizeof(*c));
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     if (!c || fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0 ||
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0 || !(c->in = fdopen(fd, "r"))) {
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0) {
         err(1, "cannot connect to port %u", l->port);
     }
-    setvbuf(c->in, malloc(16384), _IOFBF, 16384);
     c->load = l;
+    c->fd = fd;
+    c->in = open_input(c);
+    if (!c->in) {
+        err(1, "cannot read from port %u", l->port);
+    }
+    setvbuf(c->in, malloc(16384), _IOFBF, 16384);
     return c;
 }
 
@@ -173,24 +234,29 @@ static void send_request(struct client *c, const char *method, const char *key, 
                          void *body, size_t size) {
     const struct load *l = c->load;
     char head[LINE_SIZE], signature[65];
-    sign(l, method, key, query, signature);
+    refresh_key(c);
+    sign(c, method, key, query, signature);
     snprintf(
         head, sizeof(head),
         "%s /%s%s%s%s HTTP/1.1\r\nHost: 127.0.0.1:%u\r\nx-amz-content-sha256: UNSIGNED-PAYLOAD\r\nx-amz-date: %s\r\n"
         "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=" SIGNED_HEADERS ", Signature=%s\r\n"
         "Content-Length: %zu\r\n%s\r\n",
-        method, l->bucket, key, query[0] ? "?" : "", query, l->port, l->date, l->access_key, l->scope, signature, size,
+        method, l->bucket, key, query[0] ? "?" : "", query, l->port, c->date, l->access_key, c->scope, signature, size,
         header);
-    struct iovec parts[] = {{head, strlen(head)}, {body, size}};
-    ssize_t sent = sendmsg(fileno(c->in), &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_NOSIGNAL);
+    if (c->session) {
+        c->was_sent = write_tls(c->session, head, strlen(head)) && write_tls(c->session, body, size);
+    } else {
+        struct iovec parts[] = {{head, strlen(head)}, {body, size}};
+        ssize_t sent = sendmsg(c->fd, &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_NOSIGNAL);
+        c->was_sent = sent == (ssize_t)(strlen(head) + size);
+    }
     /* A delayed acknowledgement would cost a server that uses Nagle's algorithm 40 ms. */
-    (void)setsockopt(fileno(c->in), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
-    c->was_sent = sent == (ssize_t)(strlen(head) + size);
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
 static void expect_success(struct client *c, const char *method, const char *key) {
     unsigned long status = read_response(c);
-    if ((status != 200 && status != 206) || !c->was_sent) {
+    if (status / 100 != 2 || !c->was_sent) {
         errx(1, "%s /%s%s: status %lu: %.500s", method, c->load->bucket, key, status, c->body);
     }
 }
@@ -203,20 +269,50 @@ static void request(struct client *c, const char *method, const char *key, const
 
 /* ---- workloads -------------------------------------------------------------------------------------------------- */
 
+/* The system's generator would take a noticeable part of a short run. */
+static void fill_random(uint8_t *out, size_t size) {
+    const uint64_t seed = (uint64_t)arc4random() << 32;
+    for (size_t at = 0; at < size; at += sizeof(seed)) {
+        const uint64_t word = measure_scatter(measure_scatter(seed + at));
+        memcpy(out + at, &word, sizeof(word));
+    }
+}
+
 static void object_key(uint64_t index, char out[64]) {
     snprintf(out, 64, "/%03u/%09" PRIu64, (unsigned)(index % FOLDERS), index);
 }
 
-static void put_object(struct client *c, uint64_t index) {
-    size_t size = c->load->size;
+/* Each page gets the number of the request, so that no server can deduplicate a chunk. */
+static void put_content(struct client *c, uint64_t index, uint64_t object, size_t size) {
     char key[64];
     if (!c->content) {
-        c->content = malloc(size + sizeof(index));
-        arc4random_buf(c->content, size);
+        c->content = malloc(c->load->size + sizeof(index));
+        fill_random(c->content, c->load->size);
     }
-    memcpy(c->content, &index, sizeof(index));
-    object_key(index, key);
+    for (size_t at = 0; at < size; at += STAMP_STEP) {
+        memcpy(c->content + at, &index, sizeof(index));
+    }
+    object_key(object, key);
     request(c, "PUT", key, "", "", c->content, size);
+}
+
+static void put_object(struct client *c, uint64_t index) {
+    put_content(c, index, index, c->load->size);
+}
+
+static void put_mixed_object(struct client *c, uint64_t index) {
+    const uint32_t least = MIXED_SIZE_MIN << arc4random_uniform(MIXED_DOUBLINGS);
+    uint64_t object = index;
+    if (index >= c->load->objects) {
+        object = arc4random_uniform((uint32_t)c->load->objects);
+    }
+    put_content(c, index, object, least + arc4random_uniform(least));
+}
+
+static void remove_object(struct client *c, uint64_t index) {
+    char key[64];
+    object_key(4 * index, key);
+    request(c, "DELETE", key, "", "", NULL, 0);
 }
 
 static void send_get(struct client *c, uint64_t index) {
@@ -258,14 +354,22 @@ static void upload_part(struct client *c, uint64_t index) {
     memcpy(l->etags[index], c->etag, ETAG_SIZE);
 }
 
-static void download_part(struct client *c, uint64_t index) {
+static void download_range(struct client *c, size_t offset, size_t size) {
     char range[96];
-    size_t offset = index * PART_SIZE, size = part_size(c->load, index);
     snprintf(range, sizeof(range), "Range: bytes=%zu-%zu\r\n", offset, offset + size - 1);
     request(c, "GET", "/large", "", range, NULL, 0);
     if (c->received != size) {
         errx(1, "a range has %zu bytes, not %zu", c->received, size);
     }
+}
+
+static void download_part(struct client *c, uint64_t index) {
+    download_range(c, index * PART_SIZE, part_size(c->load, index));
+}
+
+static void download_random_range(struct client *c, uint64_t index) {
+    const size_t size = c->load->range_size;
+    download_range(c, measure_scatter(index) % (c->load->size / size) * size, size);
 }
 
 static void download_whole(struct load *l, bool compares) {
@@ -326,7 +430,7 @@ static void run_small_gets(struct load *l, size_t count) {
     for (size_t i = 0; i < count; i++) {
         struct client *c = client_new(l);
         struct epoll_event readable = {.events = EPOLLIN, .data.ptr = c};
-        if (epoll_ctl(epoll, EPOLL_CTL_ADD, fileno(c->in), &readable) != 0) {
+        if (epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &readable) != 0) {
             err(1, "cannot watch a connection");
         }
         waiting += send_next_get(c);
@@ -392,12 +496,31 @@ static void run_mode(struct load *l, const char *mode, int count, char **args) {
         request(client_new(l), "PUT", "", "", "", NULL, 0);
     } else if ((strcmp(mode, "put") == 0 || strcmp(mode, "get") == 0) && count == 4) {
         l->step = mode[0] == 'p' ? put_object : get_object;
-        l->until_us = now_us() + number(args[1], 1, 900) * 1000000; /* the signatures expire then */
+        l->until_us = now_us() + number(args[1], 1, INT32_MAX) * 1000000;
         l->objects = number(args[2], 1, INT64_MAX);
         l->requests_max = mode[0] == 'p' ? l->objects : UINT64_MAX;
         l->size = number(args[3], 0, INT32_MAX / 2);
-        (mode[0] == 'g' && l->size <= SMALL_SIZE_MAX ? run_small_gets : run_clients)(l,
-                                                                                     number(args[0], 1, CLIENTS_MAX));
+        if (mode[0] == 'g' && l->size <= SMALL_SIZE_MAX) {
+            run_small_gets(l, number(args[0], 1, CLIENTS_MAX));
+        } else {
+            run_clients(l, number(args[0], 1, CLIENTS_MAX));
+        }
+    } else if (strcmp(mode, "thin") == 0 && count == 2) {
+        l->step = remove_object;
+        l->requests_max = number(args[1], 1, INT32_MAX) / 4;
+        run_clients(l, number(args[0], 1, CLIENTS_MAX));
+    } else if (strcmp(mode, "churn") == 0 && count == 3) {
+        l->step = put_mixed_object;
+        l->size = MIXED_SIZE_MIN << MIXED_DOUBLINGS;
+        l->objects = number(args[1], 1, INT32_MAX);
+        l->requests_max = l->objects * (1 + number(args[2], 0, INT32_MAX));
+        run_clients(l, number(args[0], 1, CLIENTS_MAX));
+    } else if (strcmp(mode, "ranges") == 0 && count == 4) {
+        l->step = download_random_range;
+        map_file(l, args[3]);
+        l->requests_max = number(args[1], 1, INT64_MAX);
+        l->range_size = number(args[2], 1, l->size);
+        run_clients(l, number(args[0], 1, CLIENTS_MAX));
     } else if (strcmp(mode, "list") == 0 && count == 2) {
         l->step = list_page;
         l->query = args[0];
@@ -428,21 +551,23 @@ static int compare_latencies(const void *a, const void *b) {
 
 int main(int argc, char **argv) {
     static struct load l = {.until_us = UINT64_MAX};
-    const char *secret = getenv("AWS_SECRET_ACCESS_KEY");
+    l.secret_key = getenv("AWS_SECRET_ACCESS_KEY");
     l.access_key = getenv("AWS_ACCESS_KEY_ID");
-    if (argc < 4 || !secret || !l.access_key) {
+    if (argc < 4 || !l.secret_key || !l.access_key) {
         errx(2, "usage: bench_s3 PORT MODE BUCKET ...; see the top of tests/bench/bench_s3.c");
     }
     l.port = (unsigned)number(argv[1], 1, UINT16_MAX);
     l.bucket = argv[3];
-    derive_key(&l, secret);
+    if (getenv("BENCH_S3_TLS")) {
+        expect_tls(gnutls_certificate_allocate_credentials(&l.tls));
+    }
     uint64_t start_us = now_us();
     run_mode(&l, argv[2], argc - 4, argv + 4);
     double seconds = (double)(now_us() - start_us) / 1e6;
     uint64_t done = l.done;
     size_t samples = done < SAMPLES_MAX ? done : SAMPLES_MAX, median = samples / 2, p99 = samples * 99 / 100;
     qsort(l.latencies_us, samples, sizeof(l.latencies_us[0]), compare_latencies);
-    printf("{\"requests\":%" PRIu64 ",\"seconds\":%.3f,\"per_second\":%.0f,\"p50_ms\":%.2f,\"p99_ms\":%.2f}\n", done,
+    printf("{\"requests\":%" PRIu64 ",\"seconds\":%.3f,\"per_second\":%.2f,\"p50_ms\":%.2f,\"p99_ms\":%.2f}\n", done,
            seconds, (double)done / seconds, l.latencies_us[median] / 1e3, l.latencies_us[p99] / 1e3);
     return 0;
 }

@@ -2,9 +2,10 @@
 # dropping_link.sh [MIB [EVERY_MIB]]: a put of MIB (100) through a login with a prefix, over a link that breaks after every
 # EVERY_MIB (10). Prints the command's report, and the bytes that have crossed the link. It runs in a network namespace of its own.
 set -eu
-# shellcheck source=tests/bench/minio.sh
-. "$(dirname "$0")/minio.sh"
-isolate "$@"
+if [ -z "${SHOAL_BENCH_ISOLATED:-}" ]; then
+    SHOAL_BENCH_ISOLATED=1 exec unshare --map-root-user --net sh "$0" "$@"
+fi
+ip link set lo up
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
 scratch ""

@@ -1,7 +1,7 @@
 // etcd_client drives etcd over its gRPC API, with etcd's own Go client, as "shoal bench write" drives Shoal: a closed
 // loop of clients, each of which writes one random value after the other, under keys drawn uniformly; or does what the
 // recipes of that client are for: adds to a number, moves from one number to another, takes a lock and gives it back,
-// renews leases, tells many of each change. It prints the same JSON. etcd.sh builds and runs it.
+// renews leases, tells many of each change. It prints the same JSON. versus builds and runs it.
 //
 //	etcd_client --endpoints A,B,C --wait 30                           until each of them answers a linearizable read
 //	etcd_client --endpoints A,B,C --clients 64 --size 4KiB --seconds 10 --keys 10000

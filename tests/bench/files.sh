@@ -7,7 +7,7 @@
 #          copies. Of processors it counts what all processes of the system used that is measured, except for the command
 #          that reads or writes.
 #   small  a tree of FILES files (default 6000) with the sizes of source code, by one command. Beside it: a command for
-#          each file, GlusterFS, and one copy on the same disk. Then 4 KiB puts, a file each; etcd.sh has more on those.
+#          each file, GlusterFS, and one copy on the same disk. Then 4 KiB puts, a file each; versus has more on those.
 #
 # A ratio says how many times as fast Shoal is. When a clock stops, everything written is synced, of Shoal's three copies
 # two at least; what is read was dropped from the page cache before.

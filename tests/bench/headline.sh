@@ -1,7 +1,7 @@
 #!/bin/sh
 # headline.sh [DIR]: measures "Idle nodes, trees and failover" of cli/manual/performance.md, and prints the figures as
 # Markdown. Three nodes run on loopback, with their data in DIR (default build/). With the defaults it takes about two
-# minutes. versus.sh measures large files and small operations.
+# minutes. versus measures large files and small operations.
 #
 #   SHOAL         the program (default build/release/shoal)
 #   RUN_SECONDS   the length of the idle measurement (default 10)

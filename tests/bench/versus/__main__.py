@@ -1,0 +1,157 @@
+"""Measures Shoal beside its peers on this machine, and prints the medians and the project's targets as Markdown.
+
+    cmake --build build/release --target shoal bench_s3 hang_disk
+    micromamba create -y -p build/peers -c conda-forge minio-server etcd    # optional: garage seaweedfs
+    apt-get install golang-go golang-etcd-server-dev iproute2               # for etcd's client
+    python3 -B tests/bench/versus --peers build/peers/bin
+
+The systems take turns, each from empty directories, and the order is reversed in every round. They run in a network
+namespace that has only the loopback interface. That and the cold caches need root. The full scale needs 60 GiB of disk.
+"""
+
+import argparse
+import ctypes
+import math
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+import meter
+import report
+from cases import CASES, Plan
+from systems import ALIAS, SYSTEMS, Failure
+
+TOP = Path(__file__).resolve().parents[3]
+CLONE_NEWNET = 0x40000000
+
+
+def absolute(text: str) -> Path:
+    return Path(text).resolve()
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        "versus", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("--cases", default=",".join(CASES), help=f"run only some of: {', '.join(CASES)}")
+    add("--systems", default="shoal,coded,minio,etcd", help=f"choose from {', '.join(SYSTEMS)} (default %(default)s)")
+    add("--rounds", type=int, default=5, help="take the median of this many turns (default 5)")
+    add("--scale", type=float, default=1, help="multiply the amounts of data, such as the large file's 1 GiB")
+    add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
+    add("--build", type=absolute, default=TOP / "build/release", help="use this build (default build/release)")
+    add("--baseline", type=absolute, help="use this shoal program for old and old-coded; adds old to the backup case")
+    add("--peers", type=absolute, help="find the peers' programs in this directory instead of PATH")
+    add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
+    add("--write-manual", action="store_true", help="replace the tables of cli/manual/performance.md")
+    options = parser.parse_args()
+
+    def choose(text: str, known: Collection[str]) -> list[str]:
+        names = text.lower().replace(",", " ").split()
+        for name in names:
+            if name not in known:
+                parser.error(f"'{name}' is not one of {', '.join(known)}")
+        return [name for name in known if name in names]
+
+    options.cases, options.systems = choose(options.cases, CASES), choose(options.systems, SYSTEMS)
+    if not all(0 < value < math.inf for value in (options.rounds, options.scale, options.seconds)):
+        parser.error("--rounds, --scale and --seconds must be positive")
+    if not any(list_turns(options, 0)):
+        parser.error("none of these cases applies to these systems")
+    return options
+
+
+def list_turns(options: argparse.Namespace, round_index: int) -> Iterator[tuple[str, list[str]]]:
+    """Yields a system and the cases that share one start of it. Figures that are compared are taken close together."""
+    cases = [case for case in options.cases if round_index == 0 or not CASES[case].repeats_itself]
+    for setup in dict.fromkeys(CASES[case].setup for case in cases):
+        for name in reversed(SYSTEMS) if round_index % 2 else SYSTEMS:
+            own = [case for case in cases if CASES[case].setup == setup and name in CASES[case].systems]
+            is_reference = name == "old" and options.baseline and own == ["backup"]
+            if own and (name in options.systems or is_reference):
+                yield name, own
+
+
+def find_program(options: argparse.Namespace, name: str) -> Path:
+    program = SYSTEMS[name].program
+    if program == "baseline" and not options.baseline:
+        raise Failure(f"the system {name} needs --baseline")
+    wanted = {"shoal": options.build / "shoal", "baseline": options.baseline}.get(program, program)
+    found = shutil.which(str(wanted), path=options.peers)
+    if not found:
+        raise Failure(f"cannot find the program {wanted}; see --help, or leave {name} out of --systems")
+    return Path(found).absolute()
+
+
+def isolate() -> None:
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        raise Failure(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}; run as root")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["ip", "address", "add", ALIAS, "dev", "lo"], check=True)
+
+
+def run_turn(options: argparse.Namespace, name: str, cases: list[str], samples: report.Samples) -> bool:
+    """Returns false after a failure, which costs only the rest of this turn."""
+    with tempfile.TemporaryDirectory(prefix="shoal-bench.", dir=options.dir) as folder:
+        subprocess.run(["sync", "-f", folder], check=True)  # the removal of the previous turn's files
+        system = SYSTEMS[name].kind(find_program(options, name), options.build, Path(folder), CASES[cases[0]].setup)
+        try:
+            system.start()
+            meter.settle(system.pids)
+            for case in cases:
+                for row, value in CASES[case].run(system, Plan(options.scale, options.seconds, options.rounds)):
+                    print(f"{name}: {case}: {row}: {report.number(value)}", file=sys.stderr)
+                    samples.setdefault(case, {}).setdefault(row, {}).setdefault(name, []).append(value)
+        except (Failure, OSError) as error:
+            print(f"versus: {name}: {error}", file=sys.stderr)
+            for log in sorted(system.folder.glob("*.log")):
+                print(f"{log.name}:", *log.read_text().splitlines()[-5:], sep="\n    ", file=sys.stderr)
+            return False
+        finally:
+            system.stop()
+    return True
+
+
+def main() -> None:
+    options = parse_options()
+    for name, _ in list_turns(options, 0):
+        find_program(options, name)
+    for tool in ("bench_s3", "libhang_disk.so"):
+        if not (options.build / tool).exists():
+            raise Failure(f"{options.build / tool} does not exist; build the targets bench_s3 and hang_disk")
+    file_system = subprocess.check_output(["df", "--output=fstype", options.dir], text=True).split()[-1]
+    if file_system in ("tmpfs", "ramfs"):
+        raise Failure(f"{options.dir} is in memory, where nothing is durable; choose a disk with --dir")
+    isolate()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    samples: report.Samples = {}
+    turns = [turn for index in range(options.rounds) for turn in list_turns(options, index)]
+    failures = 0
+    for index, (name, cases) in enumerate(turns, 1):
+        print(f"turn {index} of {len(turns)}", file=sys.stderr)
+        if not run_turn(options, name, cases, samples):
+            failures += 1
+
+    flags = f"--rounds {options.rounds} --scale {options.scale:g} --seconds {options.seconds}"
+    conditions = f"Medians of `versus {flags}`, on {len(os.sched_getaffinity(0))} cores and {file_system}:"
+    tables = [report.case_table(samples, case) for case in samples]
+    print(conditions + "\n", *tables, report.target_table(samples), sep="\n", end="")
+    if failures:
+        raise Failure(f"{failures} of {len(turns)} turns failed, so the tables are incomplete")
+    if options.write_manual:
+        report.write_manual(TOP / "cli/manual/performance.md", samples, conditions)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except (Failure, OSError, subprocess.CalledProcessError) as failure:
+        sys.exit(f"versus: {failure}")
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)

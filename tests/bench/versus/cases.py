@@ -1,0 +1,270 @@
+"""The workloads. Each one yields the rows of its table for one system; a row may recur."""
+
+import concurrent.futures
+import dataclasses
+import functools
+import json
+import os
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import meter
+from systems import Failure, Setup, Shoal, System
+
+KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
+UNLIMITED = 10**9  # seconds or requests
+MIXED_MEAN_SIZE = 1_090_000  # of 'bench_s3 churn'
+Rows = Iterator[tuple[str, float]]
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    scale: float
+    seconds: int
+    rounds: int
+
+    def scaled(self, amount: int, least: int = 1) -> int:
+        return max(round(amount * self.scale), least)
+
+
+def random_file(system: System, plan: Plan) -> tuple[Path, float]:
+    """Returns new content, which no system can deduplicate, and its size in GiB."""
+    path = system.folder / "file"
+    with path.open("wb", buffering=0) as file:
+        for _ in range(plan.scaled(GIB // MIB)):
+            file.write(os.urandom(MIB))
+        os.fsync(file.fileno())
+    return path, path.stat().st_size / GIB
+
+
+def timed(work: Callable[[], object]) -> float:
+    began = time.monotonic()
+    work()
+    return time.monotonic() - began
+
+
+def transfer(system: System, row: str, gib: float, work: Callable[[], object]) -> Rows:
+    with meter.measure(system.pids) as cost:
+        seconds = timed(work)
+    yield f"{row}, s/GiB", seconds / gib
+    yield f"{row}, CPU s/GiB", cost.cpu_s / gib
+    yield f"{row}, busiest thread s/GiB", cost.busiest_thread_s / gib
+
+
+def requests(system: System, row: str, *arguments: object) -> tuple[int, dict[str, float]]:
+    """Returns the number of requests, and their rows."""
+    with meter.measure(system.pids) as cost:
+        result = system.s3(*arguments)
+    return result["requests"], {
+        f"{row}s/s": result["per_second"],
+        f"{row}, p99 in ms": result["p99_ms"],
+        f"{row}, CPU ms": cost.cpu_s * 1000 / result["requests"],
+    }
+
+
+def stream(system: System, plan: Plan, streams: int) -> Rows:
+    bucket = f"streams-{streams}"
+    file, gib = random_file(system, plan)
+    system.create_bucket(bucket)
+    before = meter.disk_bytes(system.data)
+    yield from transfer(system, "Put", gib, lambda: system.s3("upload", bucket, streams, file))
+    yield "Disk use for each byte", (meter.disk_bytes(system.data) - before) / GIB / gib
+    system.s3("compare", bucket, file)
+    meter.warm(system.data)
+    yield from transfer(system, "Warm get", gib, lambda: system.s3("download", bucket, streams, file))
+
+
+def large(system: System, plan: Plan) -> Rows:
+    yield from stream(system, plan, 4)
+    bucket, file = "streams-4", system.folder / "file"
+    size = file.stat().st_size
+    yield from requests(system, "64 KiB range", "ranges", bucket, 16, 500 * plan.seconds, 64 * KIB, file)[1].items()
+
+    meter.evict(system.pids, system.data)
+    yield from transfer(system, "Cold get", size / GIB, lambda: system.s3("download", bucket, 4, file))
+
+    count = max(size // (8 * MIB), 1)  # so few that they seldom share a chunk
+    meter.evict(system.pids, system.data)
+    with meter.measure(system.pids) as cost:
+        system.s3("ranges", bucket, 1, count, 4 * KIB, file)
+    yield "Cold 4 KiB range, KiB read", cost.read_bytes / count / KIB
+
+
+def native(system: Shoal, plan: Plan) -> Rows:
+    file, gib = random_file(system, plan)
+    copy = system.folder / "copy"
+    plain_s = timed(lambda: system.run("dd", f"if={file}", f"of={copy}", "bs=1M", "conv=fsync"))
+    yield "Plain synced write of one copy, s/GiB", plain_s / gib
+    copy.unlink()
+    system.create_bucket("native")
+    yield from transfer(system, "Put", gib, lambda: system.command("put", file, "native/f"))
+    meter.warm(system.data)
+    get = functools.partial(system.command, "get", "native/f", "-", stdout=subprocess.DEVNULL)
+    yield from transfer(system, "Warm get", gib, get)
+
+
+def objects(system: System, plan: Plan) -> Rows:
+    sizes = (("4 KiB", 4 * KIB, 64), ("64 KiB", 64 * KIB, 64), ("1 MiB", MIB, 16), ("10 MiB", 10 * MIB, 8))
+    for name, size, clients in sizes:
+        bucket = f"objects-{size}"
+        system.create_bucket(bucket)
+        most = plan.scaled(4 * GIB // size)
+        count, rows = requests(system, f"{name} put", "put", bucket, clients, plan.seconds, most, size)
+        yield from rows.items()
+        meter.warm(system.data)
+        yield from requests(system, f"{name} get", "get", bucket, clients, plan.seconds, count, size)[1].items()
+
+
+def writes(system: System, plan: Plan) -> Rows:
+    options = {"clients": 64, "size": 4 * KIB, "keys": 10_000}
+    system.bench("write", seconds=1, **options)  # warms up
+    with meter.measure(system.pids) as cost:
+        result = system.bench("write", seconds=plan.seconds, **options)
+    count = result["ops_per_second"] * result["seconds"]
+    if result["errors"] or count == 0:
+        raise Failure(f"{result['errors']} writes failed, and {count:.0f} succeeded")
+    yield "Writes/s", result["ops_per_second"]
+    yield "p50 in ms", result["latency_ms"]["p50"]
+    yield "p99 in ms", result["latency_ms"]["p99"]
+    yield "CPU µs for a write", cost.cpu_s * 1e6 / count
+    yield "Busiest thread, µs for a write", cost.busiest_thread_s * 1e6 / count
+    yield "KiB on the disks for a write", cost.written_bytes / KIB / count
+
+
+def recipes(system: System, plan: Plan) -> Rows:
+    """Shoal adds at the leader, and takes a lease for each lock. etcd's client compares and retries, in one session."""
+    for row, workload, options in (
+        ("64 counters", "counter", {"keys": 64}),
+        ("One counter", "counter", {}),
+        ("64 locks", "lock", {"keys": 64}),
+        ("One lock", "lock", {}),
+        ("Lock hand-over", "handover", {"clients": 8}),
+        ("Transactions in a space", "txn", {"keys": 2, "spaces": 1, "conflicts": 10}),
+        ("Transactions over two spaces", "txn", {"keys": 2, "conflicts": 10}),
+        ("Events for 100 watchers", "watch", {"clients": 101}),
+        ("Renewals of 1,000 leases", "lease", {"keys": 1000}),
+    ):
+        result = system.bench(workload, **{"clients": 64, "keys": 1, "size": 16, "seconds": plan.seconds} | options)
+        yield f"{row}, operations/s", result["ops_per_second"]
+        yield f"{row}, p99 in ms", result["latency_ms"]["p99"]
+        if result["errors"]:
+            yield f"{row}, errors", result["errors"]
+
+
+def idle(system: Shoal, plan: Plan) -> Rows:
+    time.sleep(plan.scaled(70))  # Nodes close unused connections after a minute.
+    yield "Resident MB", max(meter.field(pid, "status", "VmRSS") for pid in system.node_pids) * KIB / 1e6
+
+
+def depth(system: Shoal, plan: Plan) -> Rows:
+    """Stops the node's disk under many gets, and counts the threads that then wait for it."""
+
+    def count_waiting() -> int:
+        time.sleep(1)
+        return sum("nanosleep" in place for place in meter.thread_files(system.node_pids, "wchan").values())
+
+    clients, hang = 128, system.folder / "hang"
+    system.create_bucket("depth")
+    system.s3("put", "depth", 16, UNLIMITED, clients, 64 * KIB)
+    meter.evict(system.pids, system.data)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        hang.write_text(".mdb")
+        writers = count_waiting()
+        gets = pool.submit(system.s3, "get", "depth", clients, 1, clients, 64 * KIB)
+        readers = count_waiting() - writers
+        hang.unlink()
+        gets.result()
+    yield "Reads in flight", readers
+
+
+def listing(system: Shoal, plan: Plan) -> Rows:
+    count = plan.scaled(20_000)
+    system.create_bucket("names")
+    system.s3("put", "names", 64, UNLIMITED, count, 30_000)
+    meter.evict(system.pids, system.data)
+    with meter.measure(system.pids) as cost:
+        system.command("ls", "-r", "names/")
+    yield "Cold listing, kB read for a name", cost.read_bytes / 1000 / count
+    yield "Warm S3 page, ms", system.s3("list", "names", "list-type=2", 20)["p50_ms"]
+
+
+def backup(system: Shoal, plan: Plan) -> Rows:
+    count = plan.scaled(100_000)
+    system.create_bucket("tiny")
+    system.s3("put", "tiny", 128, UNLIMITED, count, 100)
+    meter.settle(system.pids)
+    yield "Files/s", count / timed(lambda: system.command("backup", system.folder / "backup"))
+
+
+def probe_puts(system: Shoal, plan: Plan, age: str) -> Rows:
+    count = plan.scaled(400, least=50)
+    for n in range(plan.rounds):
+        bucket = f"{age.lower()}-{n}"
+        system.create_bucket(bucket)
+        with meter.measure(system.node_pids) as cost:
+            system.s3("put", bucket, 1, UNLIMITED, count, 100_000)
+        yield f"{age}, CPU ms for a put", cost.cpu_s * 1000 / count
+        yield f"{age}, kB written for a put", cost.written_bytes / 1000 / count
+
+
+def aging(system: Shoal, plan: Plan, *steps: tuple[object, ...]) -> Rows:
+    yield from probe_puts(system, plan, "Fresh")
+    system.command("bucket", "create", "aging", "versions=0")
+    for mode, *arguments in steps:
+        system.s3(mode, "aging", *arguments)
+
+    # The node frees chunks and compacts its files in the background.
+    used = meter.disk_bytes(system.data)
+    while True:
+        time.sleep(plan.scaled(60, least=10))
+        before, used = used, meter.disk_bytes(system.data)
+        if abs(used - before) < 0.01 * before:
+            break
+    live = sum(bucket["size"] for bucket in json.loads(system.command("bucket", "ls", "--json")))
+    yield "Disk use for each live byte", used / live
+    yield from probe_puts(system, plan, "Aged")
+
+
+def removals(system: Shoal, plan: Plan) -> Rows:
+    count = plan.scaled(102_000)
+    return aging(system, plan, ("put", 64, UNLIMITED, count, 40_000), ("thin", 64, count))
+
+
+def turnover(system: Shoal, plan: Plan) -> Rows:
+    return aging(system, plan, ("churn", 16, plan.scaled(20 * GIB // MIXED_MEAN_SIZE), 2))
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    title: str
+    run: Callable[[Any, Plan], Rows]
+    systems: tuple[str, ...]
+    setup: Setup
+    repeats_itself: bool = False  # Its preparation is long, so it takes the samples of all rounds in the first.
+
+
+COPIES = ("shoal", "old")
+SHOALS = (*COPIES, "coded", "old-coded", "zstd")
+STORES = (*SHOALS, "minio", "garage", "seaweedfs")
+SMALL, LARGE = Setup("small"), Setup("large")
+
+CASES = {
+    "idle": Case("A node of an empty swarm", idle, COPIES, SMALL),
+    "writes": Case("4 KiB writes, 64 clients", writes, (*COPIES, "etcd"), SMALL),
+    "recipes": Case("Coordination", recipes, (*COPIES, "etcd"), SMALL),
+    "objects": Case("Objects through S3", objects, STORES, SMALL),
+    "large": Case("S3, four streams", large, STORES, LARGE),
+    "single": Case("S3, one stream", functools.partial(stream, streams=1), STORES, LARGE),
+    "native": Case("`shoal put` and `get`", native, SHOALS, LARGE),
+    "tls": Case(
+        "S3 with TLS, four streams", functools.partial(stream, streams=4), (*SHOALS, "minio"), Setup("tls", tls=True)
+    ),
+    "depth": Case("One node with a slow disk", depth, COPIES, Setup("depth", nodes=1, can_hang_disk=True)),
+    "listing": Case("Listing files of 30 kB", listing, COPIES, Setup("listing", nodes=1)),
+    "backup": Case("Backup of files of 100 bytes", backup, COPIES, Setup("backup", nodes=1)),
+    "removals": Case("After removals", removals, COPIES, Setup("removals", nodes=1), repeats_itself=True),
+    "turnover": Case("After two turnovers", turnover, COPIES, Setup("turnover", nodes=1), repeats_itself=True),
+}

@@ -1,0 +1,300 @@
+"""Starts and drives Shoal and its peers. One system runs at a time, in a private network, so all use fixed ports."""
+
+import dataclasses
+import functools
+import json
+import os
+import secrets
+import ssl
+import subprocess
+import time
+import urllib.request
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+S3_PORT = 19001
+ALIAS = "192.0.2.1"  # of the loopback interface; in a container, MinIO refuses peers at 127.0.0.1
+START_LIMIT_S = 120
+NODES = (1, 2, 3)
+
+
+class Failure(Exception):
+    pass
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    """Cases with equal setups run on the same servers."""
+
+    name: str
+    nodes: int = 3
+    tls: bool = False
+    can_hang_disk: bool = False
+
+
+def wait_for(what: str, condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + START_LIMIT_S
+    cause = ""
+    while time.monotonic() < deadline:
+        try:
+            if condition():
+                return
+        except (Failure, OSError) as error:
+            cause = f": {error}"
+        time.sleep(0.2)
+    raise Failure(f"timeout while waiting for {what}{cause}")
+
+
+class System:
+    def __init__(self, program: Path, build: Path, folder: Path, setup: Setup) -> None:
+        self.program, self.build, self.folder, self.setup = program, build, folder, setup
+        self.data = folder / "data"
+        self.data.mkdir()
+        self.servers: list[subprocess.Popen[bytes]] = []
+        self.env = {"PATH": os.environ["PATH"], "HOME": str(folder), "AWS_EC2_METADATA_DISABLED": "true"}
+        self.use_key("GK" + secrets.token_hex(12), secrets.token_hex(32))  # the format that Garage requires
+        self.certificate, self.private_key = folder / "public.crt", folder / "private.key"
+        if setup.tls:
+            self.env.update(BENCH_S3_TLS="1", SSL_CERT_FILE=str(self.certificate))
+            request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench"
+            request += f" -addext subjectAltName=IP:127.0.0.1,IP:{ALIAS}"
+            self.run(*request.split(), "-out", self.certificate, "-keyout", self.private_key)
+
+    @property
+    def pids(self) -> list[int]:
+        return [server.pid for server in self.servers]
+
+    def use_key(self, access_key: str, secret_key: str) -> None:
+        self.access_key, self.secret_key = access_key, secret_key
+        self.env.update(AWS_ACCESS_KEY_ID=access_key, AWS_SECRET_ACCESS_KEY=secret_key)
+
+    def run(self, *command: object, stdin: str = "", stdout: int = subprocess.PIPE) -> str:
+        words = list(map(str, command))
+        result = subprocess.run(words, env=self.env, input=stdin, stdout=stdout, stderr=subprocess.PIPE, text=True)
+        if result.returncode != 0:
+            raise Failure(f"{' '.join(words)}: exit code {result.returncode}: {result.stderr.strip()[-1000:]}")
+        return result.stdout
+
+    def spawn(self, *arguments: object, **env: str) -> Path:
+        """Starts a server, and returns its log."""
+        log = self.folder / f"{len(self.servers) + 1}.log"
+        words = list(map(str, [self.program, *arguments]))
+        with log.open("w") as out:
+            server = subprocess.Popen(words, env=self.env | env, cwd=self.folder, stdout=out, stderr=out)
+        self.servers.append(server)
+        return log
+
+    def stop(self) -> None:
+        for server in self.servers:
+            server.kill()
+            server.wait()
+
+    def s3(self, *arguments: object) -> Any:
+        return json.loads(self.run(self.build / "bench_s3", S3_PORT, *arguments))
+
+    def create_bucket(self, name: str) -> None:
+        wait_for("a bucket", lambda: self.s3("create", name))
+        wait_for("a first put", lambda: self.s3("put", name, 1, 1, 1, 4096))  # some systems allocate space now
+
+    def start(self) -> None:
+        raise NotImplementedError
+
+    def bench(self, workload: str, **options: int) -> Any:
+        """Runs a workload of 'shoal bench' through the system's own protocol."""
+        raise NotImplementedError
+
+
+class Shoal(System):
+    bucket_settings: tuple[str, ...] = ()
+
+    def command(self, *arguments: object, stdout: int = subprocess.PIPE) -> str:
+        return self.run(self.program, "-d", self.data / "1", *arguments, stdout=stdout)
+
+    def serve(self, *arguments: object, **env: str) -> None:
+        log = self.spawn(*arguments, **env)
+        wait_for(f"shoal {arguments[0]}", lambda: "ready:" in log.read_text())
+
+    def is_balanced(self) -> bool:
+        command: list[str | Path] = [self.program, "-d", self.data / "1", "status", "--json"]
+        output = subprocess.run(command, env=self.env, capture_output=True).stdout  # A warning sets the exit code.
+        if not output:
+            return False
+        status = json.loads(output)
+        leaders = [member["leaders"] for member in status["members"]]
+        return bool(status["arcs"]["healthy"] == status["arcs"]["total"] and min(leaders) > max(leaders) / 2)
+
+    def start(self) -> None:
+        env = {}
+        if self.setup.can_hang_disk:
+            env = {"LD_PRELOAD": str(self.build / "libhang_disk.so"), "HANG_DISK": str(self.folder / "hang")}
+        self.command("init")
+        for n in NODES[: self.setup.nodes]:
+            join = ["--join", self.command("invite").strip()] if n > 1 else []
+            self.serve("node", "-d", self.data / str(n), "--listen", "127.0.0.1:0", *join, **env)
+        wait_for("a balanced swarm", self.is_balanced)
+
+        key = json.loads(self.command("key", "new", "bench", "--json"))
+        self.command("key", "allow", "bench", "*")
+        self.use_key(key["access_key"], key["secret_key"])
+        tls = ["--cert", self.certificate, "--key", self.private_key] if self.setup.tls else []
+        self.serve("s3", "-d", self.data / "1", "--listen", f"127.0.0.1:{S3_PORT}", *tls)
+
+    @property
+    def node_pids(self) -> list[int]:
+        return self.pids[: self.setup.nodes]
+
+    def create_bucket(self, name: str) -> None:
+        self.command("bucket", "create", name, *self.bucket_settings)
+
+    def bench(self, workload: str, **options: int) -> Any:
+        flags = [f"--{name}={value}" for name, value in options.items()]
+        nodes = [f"--node={self.data}/{n}" for n in NODES[1:]]
+        return json.loads(self.command("bench", workload, "--json", "--timeout=60s", *nodes, *flags))
+
+
+class CodedShoal(Shoal):
+    bucket_settings = ("class=coded", "after=0")
+
+
+class CompressedShoal(Shoal):
+    bucket_settings = ("compress=zstd",)
+
+
+class Minio(System):
+    """Two data shards and one of parity."""
+
+    def start(self) -> None:
+        self.env.update(MINIO_ROOT_USER=self.access_key, MINIO_ROOT_PASSWORD=self.secret_key, MINIO_CI_CD="1")
+        self.env.update(MINIO_UPDATE="off", MINIO_CALLHOME_ENABLE="off", MINIO_BROWSER="off")
+        scheme = "https" if self.setup.tls else "http"
+        hosts = {n: f"{scheme}://{ALIAS}:{S3_PORT + n - 1}" for n in NODES}
+        drives = [f"{host}{self.data}/{n}" for n, host in hosts.items()]
+        for n in NODES:
+            self.spawn("server", "--quiet", "--certs-dir", self.folder, "--address", f":{S3_PORT + n - 1}", *drives)
+
+        # A put that began before all servers were connected would write only two shards.
+        context = ssl.create_default_context(cafile=self.certificate if self.setup.tls else None)
+        opener = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+        )
+        for host in hosts.values():
+            url = f"{host}/minio/health/cluster?maintenance=true"
+            wait_for("all drives", functools.partial(opener.open, url, timeout=10))
+
+
+class Garage(System):
+    def admin(self, n: int, command: str) -> str:
+        return self.run(self.program, "-c", self.folder / f"{n}.toml", *command.split())
+
+    def start(self) -> None:
+        self.env["RUST_LOG"] = "error"
+        for n in NODES:
+            (self.folder / f"{n}.toml").write_text(f"""
+                metadata_dir = "{self.data}/{n}/meta"
+                data_dir = "{self.data}/{n}/data"
+                db_engine = "lmdb"
+                replication_factor = 3
+                metadata_fsync = true
+                data_fsync = true
+                compression_level = "none"
+                rpc_bind_addr = "127.0.0.1:1911{n}"
+                rpc_public_addr = "127.0.0.1:1911{n}"
+                rpc_secret = "{self.secret_key}"
+                [s3_api]
+                s3_region = "us-east-1"
+                api_bind_addr = "127.0.0.1:{S3_PORT + n - 1}"
+                """)
+            self.spawn("-c", self.folder / f"{n}.toml", "server")
+
+        def configure(command: str, n: int = 1) -> None:
+            wait_for("Garage", lambda: self.admin(n, command) is not None)
+
+        for n in NODES:
+            configure("status", n)
+            node = self.admin(n, "node id -q")
+            if n > 1:
+                configure(f"node connect {node}")
+            configure(f"layout assign -z zone{n} -c 100G {node.split('@')[0]}")
+        configure("layout apply --version 1")
+        configure(f"key import --yes -n bench {self.access_key} {self.secret_key}")
+        configure("key allow --create-bucket bench")
+
+
+class Seaweed(System):
+    """Three copies. The filer is one process, and does not sync its names."""
+
+    def start(self) -> None:
+        def serve(options: str, folder_option: str) -> None:
+            folder = self.data / str(len(self.servers))
+            folder.mkdir()
+            self.spawn(*options.split(), "-ip=127.0.0.1", f"-{folder_option}={folder}")
+
+        master = "-master=127.0.0.1:19300"
+        serve("master -port=19300 -peers=none -defaultReplication=002 -volumeSizeLimitMB=1024 -telemetry=false", "mdir")
+        for n in NODES:
+            serve(f"volume -port=1931{n} -max=100 {master}", "dir")
+        serve(f"filer -port=19320 {master}", "defaultStoreDir")
+        syncs = "fs.configure -locationPrefix=/buckets/ -fsync -apply\n"
+        shell = ["timeout", 20, self.program, "shell", master]
+        wait_for("the filer", lambda: '"fsync":true' in self.run(*shell, stdin=syncs).replace(" ", ""))
+
+        key = {"accessKey": self.access_key, "secretKey": self.secret_key}
+        user = {"name": "bench", "actions": ["Admin", "Read", "Write", "List"], "credentials": [key]}
+        (self.folder / "s3.json").write_text(json.dumps({"identities": [user]}))
+        options = f"-ip.bind=127.0.0.1 -port={S3_PORT} -port.iceberg=0 -filer=127.0.0.1:19320 -config=s3.json"
+        self.spawn("s3", *options.split())
+
+
+class Etcd(System):
+    # Few connections make large batches, and the leader saves a hop. The first run tries each way, and keeps the best.
+    WAYS = ((64, False), (3, False), (4, True), (16, True))
+    best_way: tuple[int, bool] | None = None
+
+    def client(self, *arguments: object) -> str:
+        endpoints = ",".join(f"127.0.0.1:2379{n}" for n in NODES)
+        return self.run(self.build / "etcd_client", "--endpoints", endpoints, *arguments)
+
+    def start(self) -> None:
+        # With modules off, Go uses only Debian's golang-etcd-server-dev.
+        self.env.update(GO111MODULE="off", GOPATH="/usr/share/gocode", CGO_ENABLED="0", GOCACHE=f"{self.build}/gocache")
+        self.run("/usr/bin/go", "build", "-o", self.build / "etcd_client", Path(__file__).parents[1] / "etcd_client.go")
+
+        cluster = ",".join(f"{n}=http://127.0.0.1:2380{n}" for n in NODES)
+        for n in NODES:
+            peer, client = f"http://127.0.0.1:2380{n}", f"http://127.0.0.1:2379{n}"
+            options = f"""--name {n} --initial-cluster {cluster} --quota-backend-bytes {8 << 30}
+                --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}
+                --listen-client-urls {client} --advertise-client-urls {client}"""
+            self.spawn("--data-dir", self.data / str(n), *options.split())
+        self.client("--wait", START_LIMIT_S)
+
+    def bench(self, workload: str, **options: int) -> Any:
+        def drive(way: tuple[int, bool], **changes: int) -> Any:
+            settings = options | changes | {"connections": min(way[0], options["clients"]), "leader": way[1]}
+            flags = [f"--{name}={value}" for name, value in settings.items() if name != "spaces"]
+            return json.loads(self.client("--what", workload, *flags))
+
+        if not Etcd.best_way:
+            Etcd.best_way = max(self.WAYS, key=lambda way: drive(way, seconds=1)["ops_per_second"])
+        return drive(Etcd.best_way)
+
+
+@dataclasses.dataclass(frozen=True)
+class Contender:
+    title: str
+    kind: type[System]
+    program: str  # in PATH, or else "shoal" for this build, or "baseline"
+
+
+SYSTEMS = {
+    "shoal": Contender("Shoal", Shoal, "shoal"),
+    "minio": Contender("MinIO", Minio, "minio"),
+    "coded": Contender("Shoal, coded", CodedShoal, "shoal"),
+    "etcd": Contender("etcd", Etcd, "etcd"),
+    "zstd": Contender("Shoal, compressed", CompressedShoal, "shoal"),
+    "old": Contender("Baseline", Shoal, "baseline"),
+    "old-coded": Contender("Baseline, coded", CodedShoal, "baseline"),
+    "garage": Contender("Garage", Garage, "garage"),
+    "seaweedfs": Contender("SeaweedFS", Seaweed, "weed"),
+}
