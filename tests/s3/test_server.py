@@ -146,6 +146,16 @@ def test_all_threads_see_a_change_at_once_and_share_their_metrics(swarm, s3, buc
         assert gateway.raw("DELETE", "/rowless", key=key).status == 204
         assert statuses("/rowless", key) == {404}
 
+        # Only the first thread caches this bucket, and the second finds that a command has removed it.
+        swarm.shoal("bucket", "create", "removed")
+        swarm.shoal("key", "allow", "threads", "removed")
+        connections[0].sendall(gateway.head("GET", "/removed", key=key))
+        assert read_response(connections[0]).status == 200
+        swarm.shoal("bucket", "rm", "removed")
+        for connection in connections[1], connections[0]:
+            connection.sendall(gateway.head("GET", "/removed", key=key))
+            assert read_response(connection).status == 404
+
         swarm.shoal("key", "rm", "threads")
         wait_for("one thread refuses the key", lambda: gateway.raw("GET", "/", key=key).status == 403)
         assert statuses("/rowless", key) == {403}

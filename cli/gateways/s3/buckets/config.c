@@ -128,7 +128,7 @@ static void evict(struct s3_config *c, struct cached_bucket *entry) {
     free(entry);
 }
 
-void s3_config_forget_bucket(struct s3_config *c, const char *name) {
+static void forget_bucket(struct s3_config *c, const char *name) {
     struct cached_bucket *entry;
     HASH_FIND_STR(c->buckets, name, entry);
     if (entry) {
@@ -160,7 +160,7 @@ static void bucket_changed(struct s3_config *c, const char *path, const struct s
     char name[SHOAL_BUCKET_MAX + 1];
     struct setting_row *row;
     (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(path, "/"), path);
-    s3_config_forget_bucket(c, name);
+    forget_bucket(c, name);
     c->changes++;
     HASH_FIND_STR(c->rows, changed->key, row);
     if (row) {
@@ -246,8 +246,40 @@ struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct s
     return b;
 }
 
+static unsigned hash_text(const char *text) {
+    unsigned hash;
+    HASH_VALUE(text, strlen(text), hash);
+    return hash;
+}
+
+static unsigned hash_record(const struct s3_bucket *bucket) {
+    const struct shoal_bucket_record *record = &bucket->record;
+    char text[SHOAL_KEY_MAX];
+    (void)snprintf(text, sizeof(text), "%" PRIu64 " %d %d %d %" PRIu32 " %" PRIu32 " %d %s", record->created_ms,
+                   record->versioning, record->object_lock, record->default_retention, record->default_days,
+                   record->default_years, bucket->encrypts, record->owner);
+    return hash_text(text);
+}
+
+/* Commands change a record without a row. The first thread that reads such a change reports it to the others. If two
+ * names share a slot, those may have to wait for their own refresh. */
+static void note_record(struct s3_config *c, const char *name, unsigned record_hash) {
+    const uint64_t name_hash = hash_text(name);
+    const uint64_t entry = name_hash << 32 | record_hash;
+    const uint64_t before = atomic_exchange(&c->progress->records[name_hash % S3_KNOWN_RECORDS], entry);
+    if (before >> 32 == name_hash && before != entry) {
+        s3_config_record_changed(c);
+    }
+}
+
+void s3_config_note_missing(struct s3_config *c, const char *name) {
+    note_record(c, name, 0);
+    forget_bucket(c, name);
+}
+
 void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes) {
-    s3_config_forget_bucket(c, bucket->name);
+    note_record(c, bucket->name, hash_record(bucket));
+    forget_bucket(c, bucket->name);
     if (changes != c->changes) { /* the record may be older than one of those changes */
         return;
     }

@@ -21,12 +21,14 @@
 
 #define S3_CONFIG_TRUST_MS 12000 /* an idle watch is confirmed every 5 seconds */
 #define S3_REPORTED_FLAWS 64
+#define S3_KNOWN_RECORDS 8192
 
 /* The caches of one gateway share this, so that no request sees an older state than an earlier one on another thread.
  */
 struct s3_config_progress {
     _Atomic uint64_t revision;                          /* the highest that a copy has reached */
     _Atomic uint64_t record_changes;                    /* counts the calls of s3_config_record_changed */
+    _Atomic uint64_t records[S3_KNOWN_RECORDS];         /* hashes of a name and of the record that was read last */
     _Atomic uint64_t reported_flaws[S3_REPORTED_FLAWS]; /* a lossy set of the policies that a thread has logged */
 };
 
@@ -55,7 +57,8 @@ uint64_t s3_config_changes(const struct s3_config *c);
 struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
 /* Caches such a bucket. `changes` is the count from before its record was requested. */
 void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes);
-void s3_config_forget_bucket(struct s3_config *c, const char *name);
+/* Reports that the bucket has no record. */
+void s3_config_note_missing(struct s3_config *c, const char *name);
 /* Makes all threads read the records of buckets again, after a request has changed one. */
 void s3_config_record_changed(struct s3_config *c);
 

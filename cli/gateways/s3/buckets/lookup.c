@@ -196,7 +196,7 @@ static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
     } else if (l->adopted) {
         deliver(r, NULL, l->ret_bucket, l->after_load);
     } else {
-        s3_config_forget_bucket(r->config, l->name);
+        s3_config_note_missing(r->config, l->name);
         s3_follow(r, shoal_bucket_list(r->shoal, l->name), files_counted);
     }
 }
