@@ -118,16 +118,22 @@ int rescue_empty_directory(const char *path) {
 
 /* ---- the source -------------------------------------------------------------------------------------------------- */
 
-static bool has_store(const char *path, enum disk_env env) {
+static bool has_file(const char *path, enum disk_env env, const char *name) {
     char store[PATH_MAX], data[PATH_MAX];
     if (join_path(store, path, parts_env_name(env)) != 0) {
         return false;
     }
-    if (join_path(data, store, STORE_DATA_NAME) != 0) {
+    if (join_path(data, store, name) != 0) {
         return false;
     }
     /* A store that cannot be examined counts as present, so that its error is reported. */
     return access(data, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+/* A store of chunks may have lost only its first file. */
+static bool has_store(const char *path, enum disk_env env) {
+    return has_file(path, env, STORE_DATA_NAME) || has_file(path, env, "index/" STORE_DATA_NAME) ||
+           has_file(path, env, "1/" STORE_DATA_NAME);
 }
 
 static int check_source(struct rescue_source *s) {

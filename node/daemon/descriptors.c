@@ -29,6 +29,7 @@
 #define OWN (OF_LOOP + OF_DIRECTORY + OF_STORES + OF_JOURNAL + OF_LISTENERS + OF_RESOLVER + OF_OTHERS)
 /* The further files of chunks get a share of the rest: the index, two for writing, and those being read or idle. */
 #define CHUNK_FILES_SHARE 8
+#define CHUNK_FILES_MIN 28
 #define CHUNK_FILES_MAX 288
 /* Two lanes to each of three peers, doubled while sessions are replaced. */
 #define MEMBERS_MIN 12
@@ -60,7 +61,8 @@ int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *ou
         return ERR_NO_FILES;
     }
     uint64_t left = limit - inherited - OWN;
-    left -= MIN((left - CONNS_MIN) / CHUNK_FILES_SHARE, CHUNK_FILES_MAX);
+    const uint32_t surplus = (uint32_t)MIN(left - CONNS_MIN, UINT32_MAX);
+    left -= clamp(surplus / CHUNK_FILES_SHARE, MIN(surplus, CHUNK_FILES_MIN), CHUNK_FILES_MAX);
     out->conns = (uint32_t)MIN(left, NET_CONNS_MAX);
     out->clients = clamp(CLIENTS_MIN + (out->conns - CONNS_MIN) / CLIENTS_SHARE, CLIENTS_MIN, LOCAL_CONNS_MAX);
     out->remote = clamp((out->conns - CONNS_MIN) / REMOTE_SHARE, 1, REMOTE_CONNS_MAX);

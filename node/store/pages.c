@@ -809,6 +809,9 @@ static int check_file(struct page_walk *w) {
         if (errno == ENOENT) {
             return ERR_NOT_FOUND;
         }
+        if (errno == EMFILE || errno == ENFILE) {
+            return ERR_NO_FILES;
+        }
         if (errno == ENOMEM) {
             return ERR_NOMEM;
         }

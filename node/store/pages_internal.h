@@ -73,7 +73,7 @@ struct pages_options {
 /*
  * Checks an LMDB file. Returns ERR_CORRUPT if the structure is corrupt or a sector is unreadable, and describes the
  * first fault in *report, which may be NULL. A repaired overflow header is described there too, without an error. Other
- * results: ERR_NOT_FOUND (no such file), ERR_IO, ERR_NOMEM, or the error of a callback.
+ * results: ERR_NOT_FOUND (no such file), ERR_IO, ERR_NOMEM, ERR_NO_FILES, or the error of a callback.
  */
 int pages_check(const char *file, const struct pages_options *options, struct store_report *report);
 

@@ -16,7 +16,6 @@
 #define STAT_BLOCK 512
 #define MAP_STEP 65536                 /* a multiple of every page size */
 #define MAP_SLACK ((uint64_t)64 << 20) /* for the transaction that fills a file, and for deletions */
-#define INDEX_MAP_SHARE 16             /* of the store's map size */
 
 void span_path(const struct span_store *s, uint32_t number, const char *suffix, char out[PATH_SIZE]) {
     int size;
@@ -50,7 +49,7 @@ static uint64_t map_bytes_of(const struct span_store *s, uint32_t number) {
         return s->options.map_size;
     }
     (void)stat_file(s, number, &st);
-    const uint64_t planned = number == SPAN_INDEX ? s->options.map_size / INDEX_MAP_SHARE : s->options.file_bytes;
+    const uint64_t planned = number == SPAN_INDEX ? s->options.map_size / STORE_INDEX_MAP_SHARE : s->options.file_bytes;
     return MAX(planned, (uint64_t)st.st_size) + MAP_SLACK;
 }
 
@@ -127,6 +126,14 @@ static int attach(struct span_store *s, uint32_t number, enum span_access access
     return store_lmdb_attach(&options, ret_store); /* LMDB widens the map to the file */
 }
 
+static void close_idle_files(struct span_store *s) {
+    lock(s);
+    while (!TAILQ_EMPTY(&s->idle)) {
+        close_file(s, TAILQ_FIRST(&s->idle));
+    }
+    unlock(s);
+}
+
 /* Releases the mutex while it reads the disk. */
 static int open_file(struct span_store *s, struct span_file *f, enum span_access access) {
     struct store *store = NULL;
@@ -135,6 +142,10 @@ static int open_file(struct span_store *s, struct span_file *f, enum span_access
 
     unlock(s);
     int rc = attach(s, f->number, access, &store);
+    if (rc == ERR_NOMEM || rc == ERR_NO_FILES) {
+        close_idle_files(s);
+        rc = attach(s, f->number, access, &store);
+    }
     lock(s);
 
     f->store = store;

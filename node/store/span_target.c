@@ -103,8 +103,13 @@ static int set_target(struct span_store *s, struct span_file *f) {
     if (f == s->target) {
         return 0;
     }
-    TRY(record_target(s, f));
     TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &f));
+    int rc = record_target(s, f);
+    if (rc != 0) {
+        span_file_release(s, f);
+        return rc;
+    }
+
     span_file_release(s, s->target);
     span_file_measure(s, f);
     f->drain = SPAN_DRAIN_NONE;

@@ -87,6 +87,10 @@ int span_first_chunk(struct span_store *s, const struct span_visit *visit, const
 /* The chunk's first row from `from` on. */
 static int seek_row(struct txn *txn, const struct digest *digest, struct slice from, struct slice *ret_key) {
     TRY(txn_seek_stored(txn, TABLE_CHUNKS, from, ret_key, NULL));
+    if (ret_key->size == 0 || ret_key->size > TXN_KEY_MAX) {
+        txn->error = ERR_CORRUPT; /* span_visit_end() then blames this file */
+        return ERR_CORRUPT;
+    }
     if (!belongs_to(*ret_key, digest)) {
         return ERR_NOT_FOUND;
     }
@@ -102,7 +106,7 @@ static int delete_rows(struct txn *txn, const struct digest *digest) {
     int rc;
     while ((rc = seek_row(txn, digest, lowest_key(digest), &key)) == 0) {
         rc = txn_del(txn, TABLE_CHUNKS, key);
-        if (rc == ERR_NOT_FOUND || rc == ERR_INVALID) {
+        if (rc == ERR_NOT_FOUND) {
             return ERR_CORRUPT; /* the page has a key that cannot be there */
         }
         TRY(rc);

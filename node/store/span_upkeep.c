@@ -266,15 +266,34 @@ static struct span_file *plan_drains(struct span_store *s) {
     return best;
 }
 
+static int stop_at_chunk(void *ctx, const struct pages_row *row) {
+    (void)ctx;
+    return row->key.size > DIGEST_SIZE ? ERR_EXISTS : 0;
+}
+
+/* Reads every table, because a corrupt name or header makes that of the chunks look empty. ERR_EXISTS. */
+static int check_empty(struct span_store *s, const struct span_file *f) {
+    const struct pages_visit visit = {.row = stop_at_chunk};
+    char path[PATH_SIZE];
+    span_path(s, f->number, "/" STORE_DATA_NAME, path);
+    return span_blame(s, f->number, pages_check(path, &(const struct pages_options){.visit = &visit}, NULL));
+}
+
 /* The record goes first, or the next start would report the file as lost. */
 static int remove_if_empty(struct span_store *s, struct span_file *f) {
     char path[PATH_SIZE];
     struct entry_batch left;
     TRY(list_chunks(s, f, (struct digest){{0}}, 1, &left));
-    if (left.count > 0) {
+    int rc = ERR_EXISTS;
+    if (left.count == 0) {
+        rc = check_empty(s, f);
+    }
+    if (rc == ERR_EXISTS) {
         f->drain = SPAN_DRAIN_BLOCKED;
         return 0;
     }
+    TRY(rc);
+
     TRY(span_index_forget_file(s, f->number));
     span_path(s, f->number, "", path);
     span_file_forget(s, f);

@@ -16,6 +16,7 @@
 #define STORE_LOST_NAME "lost"       /* marker: rows are missing; store_settle() removes it */
 #define STORE_SUSPECT_NAME "suspect" /* marker created by store_suspect() */
 #define STORE_FILES_MAX 16           /* LMDB files of a chunk store without an index */
+#define STORE_INDEX_MAP_SHARE 16     /* the index maps this share of the store's map size */
 
 struct store;
 

@@ -484,7 +484,9 @@ int lmdb_txn_unpin(struct txn *base) {
     char format[sizeof(FORMAT_VALUE_FORMS)];
     MDB_val key = lmdb_text(STORE_FORMAT_KEY), value;
     int rc = mdb_get(t->txn, t->store->format_table, &key, &value);
-    if (rc != 0 || value.mv_size > sizeof(format)) {
+    if (rc == MDB_NOTFOUND && t->store->attached) {
+        value = lmdb_text(FORMAT_VALUE); /* nothing else would restore the row */
+    } else if (rc != 0 || value.mv_size > sizeof(format)) {
         return MDB_CORRUPTED;
     }
     value.mv_data = memcpy(format, value.mv_data, value.mv_size);

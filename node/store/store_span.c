@@ -188,12 +188,24 @@ static uint64_t now_ms(void) {
     return (uint64_t)now.tv_sec * MS_PER_S + (uint64_t)now.tv_nsec / NS_PER_MS;
 }
 
-static void report_missing(const struct span_store *s, uint32_t number, struct store_report *report) {
+static void report_loss(const struct span_store *s, uint32_t number, const char *reason, struct store_report *report) {
     const struct slice none = {0};
     char path[PATH_SIZE];
     span_path(s, number, "/" STORE_DATA_NAME, path);
-    store_report_set(report, path, 0, "the file is missing, and was replaced by an empty one");
+    store_report_set(report, path, 0, reason);
     store_report_lost(report, TABLE_CHUNKS, none, none);
+}
+
+/* The page check accepts any name of a table. A file that lacks one opens only for a writer, which creates it. */
+static int restore_tables(struct span_store *s, struct span_file *f, struct store_report *report) {
+    int rc = span_file_remeasure(s, f);
+    if (rc != ERR_IO) {
+        return rc;
+    }
+    report_loss(s, f->number, "a table is missing, and was replaced by an empty one", report);
+    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &f));
+    span_file_release(s, f);
+    return 0;
 }
 
 /* A repaired or restored file may have other chunks than the index lists. It stays suspect until that is recorded. */
@@ -206,10 +218,7 @@ static int check_and_repair(struct span_store *s, struct span_file *f, const str
         return 0;
     }
 
-    /* Only a writer can recreate a table whose name was corrupt. */
-    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &f));
-    span_file_release(s, f);
-
+    TRY(restore_tables(s, f, report));
     if (f->indexed) {
         span_file_set_indexed(s, f, false);
         int rc = span_index_begin_epoch(s);
@@ -229,7 +238,7 @@ static int check_file(struct span_store *s, struct span_file *f, uint64_t deadli
     options.timeout_ms = 0;
 
     if (!file_exists(s, f->number)) {
-        report_missing(s, f->number, report);
+        report_loss(s, f->number, "the file is missing, and was replaced by an empty one", report);
         if (options.read_only) {
             return 0;
         }

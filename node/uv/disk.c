@@ -20,6 +20,7 @@
 #define CHECK_STATE_READS 2048
 #define CHECK_RETRY_MS 20
 #define CHUNK_FILE_BYTES ((uint64_t)4 << 30)
+#define MAPPED_FILES_MIN 16
 #define CUT_FILE_SHARE 16            /* of a limited address space, for one chunk file */
 #define IDLE_FILES_MAX 128           /* chunk files that stay open */
 #define IDLE_FILES_SHARE 64          /* of the descriptors; node/daemon/descriptors.c reserves them */
@@ -123,7 +124,7 @@ void disk_allow_chunk_files(struct disk *d) {
 
 /* If address space is short, the map of the first file has taken all of it. */
 void disk_allow_chunk_index(struct disk *d) {
-    if (!d->maps.cut) {
+    if (d->maps_more_files) {
         store_span_allow(d->stores[DISK_CHUNKS], SPAN_INDEXED);
     }
 }
@@ -392,7 +393,7 @@ static void set_chunk_options(const struct disk *d, struct store_options *option
     options->bulk = true;
     options->timeout_ms = CHECK_CHUNKS_MS;
     options->reserve_bytes = disk_budget_reserve(d->capacity);
-    options->file_bytes = CHUNK_FILE_BYTES;
+    options->file_bytes = MIN(options->map_size, CHUNK_FILE_BYTES);
     options->idle_files_max = (unsigned)MIN(descriptors / IDLE_FILES_SHARE, IDLE_FILES_MAX);
     if (d->maps.cut) {
         options->file_bytes = MIN(options->map_size / CUT_FILE_SHARE, CHUNK_FILE_BYTES);
@@ -522,6 +523,12 @@ void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) 
     directory_fingerprint(log, out);
 }
 
+static bool can_map_more_files(const struct disk *d) {
+    const uint64_t map_bytes = d->maps.bytes[DISK_USE_CHUNKS];
+    const uint64_t wanted = map_bytes / STORE_INDEX_MAP_SHARE + MAPPED_FILES_MIN * MIN(map_bytes, CHUNK_FILE_BYTES);
+    return !d->maps.cut && address_space(wanted) == wanted;
+}
+
 /* After an error, the caller runs shut_down(). */
 static int start_up(struct disk *d, const struct uv_disk_options *options, uint64_t total_bytes) {
     int rc = locate_stores(d);
@@ -535,6 +542,7 @@ static int start_up(struct disk *d, const struct uv_disk_options *options, uint6
     }
     TRY(share_address_space(d, grown));
     TRY(open_stores(d));
+    d->maps_more_files = can_map_more_files(d);
     return start_threads(d, options);
 }
 

@@ -73,6 +73,13 @@ check_fixture 5
 stop_node 5
 ok "a rescue reads through the index"
 
+rm "$work/4/chunks/data.mdb"
+run shoal 7 rescue --from "$work/4" --yes
+SHOAL=$program start 7
+must_be_same 7 f/7 "$work/file"
+stop_node 7
+ok "a rescue without the first file reads the others"
+
 rm -r "$work/6/chunks/index"
 start 6
 check_fixture 6
@@ -172,16 +179,23 @@ while [ "$cuts" -lt "${POWER_CUTS:-6}" ]; do
     ok "cut at $where: $(files_of 2) files hold all $(echo "$acknowledged" | wc -w) acknowledged puts"
 done
 
-# Stores objects of one chunk until a new file has begun. The last one, $kept, is in that file.
+store_small() {
+    next=$((next + 1))
+    kept=small/$next
+    head -c 400000 /dev/urandom >"$work/$kept"
+    put 2 "$work/$kept" "$kept" || fail "$kept cannot be stored"
+}
+
+# Fills the newest file with $fillers, and stores $kept in the next one. Any write may begin that file, so the object at
+# the boundary may be in either, and is removed.
 fill_file() {
     source=$(last_file 2) fillers=
     while [ "$(last_file 2)" -eq "$source" ]; do
         fillers="$fillers $kept"
-        next=$((next + 1))
-        kept=small/$next
-        head -c 400000 /dev/urandom >"$work/$kept"
-        put 2 "$work/$kept" "$kept" || fail "$kept cannot be stored"
+        store_small
     done
+    remove_each "$kept"
+    store_small
 }
 
 remove_each() { # NAME...
@@ -209,7 +223,7 @@ for moment in copy deletion; do
     launch_recorded "$where"
     until_true 60 ready_or_gone 2
     remove_each "$@"
-    wait_for 120 "the node dies at $where" gone "$(pid_of 2)"
+    until_true 120 gone "$(pid_of 2)" || fail "the node does not die at $where: $(du -k "$work/2/chunks")"
     cut_and_restart
     remove_each "$@"
     wait_for 120 "the sparse file is deleted" test ! -e "$work/2/chunks/$source"

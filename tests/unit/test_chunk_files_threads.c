@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -187,8 +188,8 @@ static void expect_chunks(struct files *f) {
     assert_int_equal(listed, expected);
 }
 
-/* Flips a bit at the start of each occurrence of `pattern` in a file. */
-static void flip(struct files *f, const char *name, struct slice pattern) {
+/* Flips a bit at `offset` in each occurrence of `pattern` in a file. */
+static void flip(struct files *f, const char *name, struct slice pattern, size_t offset) {
     int fd = open(path_of(f, name), O_RDWR | O_CLOEXEC);
     assert_true(fd >= 0);
     const size_t size = (size_t)lseek(fd, 0, SEEK_END);
@@ -196,7 +197,7 @@ static void flip(struct files *f, const char *name, struct slice pattern) {
     uint8_t *at = memmem(map, size, pattern.bytes, pattern.size);
     assert_non_null(at);
     for (; at; at = memmem(at, size - (size_t)(at - map), pattern.bytes, pattern.size)) {
-        *at ^= 0x40;
+        at[offset] ^= 0x40;
     }
     munmap(map, size);
     close(fd);
@@ -282,7 +283,7 @@ static void a_compaction_may_stop_at_any_sync(void **state) {
 static void a_corrupt_chunk_keeps_its_file_until_it_is_replaced(void **state) {
     struct files *f = *state;
     fill_files(f, 3);
-    flip(f, "1/data.mdb", text("chunk 16."));
+    flip(f, "1/data.mdb", text("chunk 16."), 0);
     set_chunks(f, PER_FILE + 1, PER_FILE - 1, false);
     assert_int_equal(settle(f), 0);
     assert_true(exists(f, "1"));
@@ -322,7 +323,7 @@ static void a_corrupt_key_in_the_index_hides_no_chunk(void **state) {
     fill_files(f, 8);
     for (uint32_t number = PER_FILE; number < 2 * PER_FILE; number++) {
         const struct digest name = name_of(number);
-        flip(f, "index/data.mdb", (struct slice){name.bytes, DIGEST_SIZE});
+        flip(f, "index/data.mdb", (struct slice){name.bytes, DIGEST_SIZE}, 0);
         assert_int_equal(read_chunk(f->store, number), 0);
         assert_int_equal(settle(f), ERR_CORRUPT);
         store_suspect(f->store);
@@ -358,6 +359,34 @@ static void a_missing_or_corrupt_file_loses_only_its_chunks(void **state) {
     assert_int_equal(settle(f), 0);
     expect_chunks(f);
     assert_true(exists(f, "2/damaged-1.mdb"));
+}
+
+static void a_file_with_a_corrupt_name_is_reported_and_kept(void **state) {
+    struct files *f = *state;
+    fill_files(f, 4);
+    reopen(f);
+    flip(f, "1/data.mdb", text("chunks"), 5);
+    flip(f, "1/data.mdb", text("format"), 5);
+    assert_int_equal(settle(f), ERR_IO);
+    store_suspect(f->store);
+
+    reopen(f);
+    assert_non_null(strstr(f->report.text, "a table is missing"));
+    assert_int_equal(settle(f), 0);
+    assert_true(exists(f, "1/data.mdb"));
+}
+
+static void idle_files_give_way_when_descriptors_run_out(void **state) {
+    struct files *f = *state;
+    struct rlimit usual;
+    fill_files(f, 12);
+    f->options.idle_files_max = 12;
+    reopen(f);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){matches("/proc/self/fd/*") + 4, usual.rlim_max}), 0);
+    expect_chunks(f);
+    set_chunks(f, PER_FILE, 1, false);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
 }
 
 static void a_full_disk_gets_space_without_a_copy(void **state) {
@@ -433,6 +462,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_missing_or_outdated_index_is_rebuilt, setup, teardown),
         cmocka_unit_test_setup_teardown(a_corrupt_key_in_the_index_hides_no_chunk, setup, teardown),
         cmocka_unit_test_setup_teardown(a_missing_or_corrupt_file_loses_only_its_chunks, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_file_with_a_corrupt_name_is_reported_and_kept, setup, teardown),
+        cmocka_unit_test_setup_teardown(idle_files_give_way_when_descriptors_run_out, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_disk_gets_space_without_a_copy, setup, teardown),
         cmocka_unit_test_setup_teardown(without_holes_free_pages_are_reused_or_compacted, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_find_a_chunk_while_it_moves, setup, teardown),
