@@ -122,13 +122,16 @@ bool health_check_validate(const char *check, char reason[HEALTH_REASON_SIZE]) {
     if (starts_with(check, TCP_SCHEME)) {
         return health_split_address(check + strlen(TCP_SCHEME), host, port);
     }
-    /* No command starts with SCHEME: or HOST:PORT, and the shell would report success for one that contains '&'. */
+    /* Anything else runs as a shell command, but it may be a mistyped URL. No command starts with SCHEME: or HOST:PORT,
+     * so those are refused; the shell's command ':' is not. So is a first word such as host/path?a&b, which the shell
+     * would split at the '&', and might report as a success. */
     const size_t size = strspn(check, HOST_CHARACTERS);
     const bool has_query = strcspn(check, "?") < strcspn(check, "&") && strcspn(check, "&") < strcspn(check, " \t");
     return check[0] != '\0' && !has_query && (size < 2 || !memchr(check, ':', size));
 }
 
-/* Runs in the child process, because resolving a name has no timeout. It prints the reason. */
+/* Resolving a name has no timeout, so a network check runs in a child process that can be killed. This is its main
+ * function, which prints the reason for its result. */
 static int check_network(void *ctx) {
     const struct health_check_params *params = ctx;
     char reason[HEALTH_REASON_SIZE];

@@ -3,7 +3,8 @@
 
 #include <stdio.h>
 
-/* Only the status matters, and a body may never end. */
+/* Only the status matters, and a body may never end. Taking no bytes makes libcurl end the transfer with
+ * CURLE_WRITE_ERROR, which is therefore no failure of the check. */
 static size_t refuse_body(const char *bytes, size_t size, size_t count, void *ctx) {
     (void)bytes;
     (void)size;

@@ -19,7 +19,9 @@ static int run_step(struct shoal *s, const char *space, struct shoal_step step, 
     return rc;
 }
 
-/* Tokens are revisions. An unused lock has no space, so a brief lease reveals the revision of its group. */
+/* Reads an upper bound for the tokens that the lock has issued. Tokens are revisions of the lock's space, but a lock
+ * that is not in use has no space. In that case a lease is granted to learn the revision of its group, and the lease
+ * and the space are removed again. */
 static int read_revision(struct shoal *s, const char *space, uint64_t *ret_revision) {
     uint64_t ignored;
     TRY(run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GET, .prefix = true, .number = 1}, ret_revision));

@@ -179,6 +179,7 @@ static bool follow_lease(struct lock_runner *r) {
     const struct supervisor_deadline before = deadline_of(r);
     const int rc = read_lease(r);
     if (rc != 0 || sys_boot_ms() >= before.term_ms) {
+        /* A time of 0 means now. SIGTERM is due in both cases, and SIGKILL too if the lease is already lost. */
         supervisor_set_deadline(&r->supervisor, (struct supervisor_deadline){.kill_ms = rc ? 0 : before.kill_ms});
         return false;
     }
@@ -268,7 +269,9 @@ int lock_run_command(const struct lock_run_params *p) {
     }
 
     const int exit_code = supervise(&r);
-    const bool was_certain = sys_boot_ms() < r.lease.expires_at_ms; /* else it ran out after the command ended */
+    /* The release may find that the lease has ended. If its time was not up yet, it was revoked, perhaps while the
+     * command ran. Otherwise it ran out after the command had ended, which does no harm. */
+    const bool was_certain = sys_boot_ms() < r.lease.expires_at_ms;
     const int rc = release(&r, exit_code);
     if (r.supervisor.result.cut_short || (rc == SHOAL_ERR_EXPIRED && was_certain)) {
         return report_loss(&r);

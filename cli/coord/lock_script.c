@@ -19,8 +19,8 @@ static void print_json(uint64_t token, bool holds) {
     JSON_LINE(stdout, json_big_uint("token", token), json_bool("holds", holds));
 }
 
-/* The lease may outlast a long election, so only its end, or a node that is gone, is a reason to give up. After a
- * signal the owner may still count on the rest of the lease. */
+/* Adopts the lock's lease and renews it until the owner exits. A lease may outlast a long election, so after a failure
+ * it is adopted again, until it has expired or the node has been unreachable for a whole TTL. */
 static void keep_lease(const struct lock_command *c, const struct lock_events *events, uint64_t token) {
     const struct shoal_lock_options *options =
         SHOAL_OPTIONS(shoal_lock_options, .ttl_ms = c->options.ttl_ms, .shared = c->options.shared, .token = token);
@@ -34,6 +34,8 @@ static void keep_lease(const struct lock_command *c, const struct lock_events *e
             rc = shoal_wait(lock);
         }
         if (rc == SHOAL_ERR_ABORTED) {
+            /* If a signal ends the keeper while the owner still runs, the owner may count on the rest of the lease. The
+             * lock is then left to expire. */
             if (lock_events_owner_exited(events)) {
                 (void)lock_events_unlock(events, lock);
             } else {
@@ -63,7 +65,7 @@ static _Noreturn void run_keeper(const struct lock_command *c, uint64_t token) {
 }
 
 static int hand_over(const struct lock_command *c, struct shoal *s, uint64_t token, int owner_fd) {
-    /* Waiting has used up part of the lease. */
+    /* Without an owner, no keeper renews the lease. Waiting has used up part of it, so it is renewed once here. */
     if (owner_fd < 0 && cli_finish(shoal_lock_renew(s, c->name, token)) != CLI_DONE) {
         return LOCK_EXIT_FAILED;
     }

@@ -156,7 +156,7 @@ static bool is_local(const struct registration *r) {
     return r->params->dir[0] != '\0';
 }
 
-static bool node_drains(struct registration *r) {
+static bool poll_node_drains(struct registration *r) {
     struct own_node node;
     r->polled_ms = sys_boot_ms();
     if (!is_local(r)) {
@@ -181,7 +181,7 @@ static void print_changes(struct registration *r, const struct shoal_registratio
 }
 
 /* Does what is due. Returns the reason for which the registration ends, or NULL. */
-static const char *keep(struct registration *r) {
+static const char *keeper_step(struct registration *r) {
     const struct registration_params *params = r->params;
     const struct shoal_registration *state;
     const int rc = shoal_service_state(r->op, &state);
@@ -202,7 +202,7 @@ static const char *keep(struct registration *r) {
     if (sys_boot_ms() < r->polled_ms + DRAIN_POLL_MS) {
         return NULL;
     }
-    if (node_drains(r)) {
+    if (poll_node_drains(r)) {
         return "deregistered because its node is draining";
     }
     if (is_local(r) && access(params->dir, F_OK) != 0 && errno == ENOENT) {
@@ -226,7 +226,7 @@ static int keep_until_end(struct registration *r) {
         if (!pause_for_check(r)) {
             break;
         }
-        why = keep(r);
+        why = keeper_step(r);
     }
 
     health_check_cancel(&r->check);
@@ -313,7 +313,7 @@ static int remove_any_record(const struct registration *r) {
 static int check_and_register(struct registration *r) {
     const struct registration_params *params = r->params;
     bool restorable = true;
-    if (node_drains(r)) {
+    if (poll_node_drains(r)) {
         return fail(params, "the node is draining; register on another node");
     }
     run_first_check(r);

@@ -19,7 +19,7 @@
 
 #define CHECKS "checks" /* in the data directory */
 #define PATH_SIZE (CLI_DIR_MAX + 64)
-#define RECORD_FORMAT "{s:s,s:s,s:s,s:s,s:s,s:b,s:b,s:O,s:[IIIIIII]}"
+#define RETRY_SECONDS 1
 
 _Static_assert(SHOAL_SPACE_NAME_MAX + HEALTH_ADDRESS_MAX <= SHOAL_KEY_MAX, "a key holds a name and an address");
 
@@ -61,15 +61,23 @@ static bool is_nodes_user(const char *dir) {
     return dir[0] != '\0' && stat(path, &st) == 0 && st.st_uid == geteuid();
 }
 
-/* A check with its own certificate authorities is private where that is possible, so that it keeps them. */
+/* A URL can carry a password before an '@', or an access token in the query after a '?'. */
+static bool may_hold_secret(const char *url) {
+    return strchr(url, '@') || strchr(url, '?');
+}
+
+/* Whether the check belongs in a local file instead of the record, which other clients can read and write. */
 static bool is_private_check(const struct registration_params *params) {
-    const bool has_authorities = getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR");
     if (!params->check) {
         return false;
     }
-    if (health_check_is_command(params->check) || strpbrk(params->check, "@?")) {
+    if (health_check_is_command(params->check) || may_hold_secret(params->check)) {
         return true;
     }
+
+    /* An HTTPS check may depend on certificate authorities that the environment names. Only the file preserves those
+     * variables, so the check goes there if this user can save it. */
+    const bool has_authorities = getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR");
     const bool is_https = strncasecmp(params->check, "https:", strlen("https:")) == 0;
     return has_authorities && is_https && is_nodes_user(params->dir);
 }
@@ -165,6 +173,55 @@ void service_record_forget(const char *dir, const struct service_record *record)
     }
 }
 
+/* ---- encoding ---------------------------------------------------------------------------------------------------- */
+
+/* The members of a record, in the order in which the next two functions list them. */
+#define RECORD_FORMAT                                                                    \
+    "{s:s,s:s,"    /* node, token */                                                     \
+    "s:s,s:s,s:s," /* name, address, check ("" if there is none, or if it is private) */ \
+    "s:b,s:b,s:O," /* private, insecure, tags */                                         \
+    "s:[IIIIIII]}" /* settings: weight, every_ms, fall, rise, ttl_ms, critical_ms, timeout_ms */
+
+/* Returns the record as JSON text, which the caller frees, or NULL if it cannot be encoded. */
+static char *pack_record(const struct registration_params *params, const char *node, const char *token,
+                         bool is_private) {
+    const char *check = params->check && !is_private ? params->check : "";
+    json_t *record = json_pack(
+        RECORD_FORMAT, "node", node, "token", token, "name", params->name, "address", params->address, "check", check,
+        "private", is_private, "insecure", params->insecure, "tags", params->tags, "settings",
+        (json_int_t)params->weight, (json_int_t)params->every_ms, (json_int_t)params->fall, (json_int_t)params->rise,
+        (json_int_t)params->ttl_ms, (json_int_t)params->critical_ms, (json_int_t)params->timeout_ms);
+    char *text = json_dumps(record, JSON_COMPACT);
+    json_decref(record);
+    return text;
+}
+
+/* The strings point into `json`. The caller releases `params->tags`, also after a failure. */
+static bool unpack_record(json_t *json, struct registration_params *params, const char **ret_node,
+                          const char **ret_token, int *ret_private) {
+    json_int_t weight, every_ms, fall, rise, ttl_ms, critical_ms, timeout_ms;
+    int insecure;
+    if (json_unpack(json, RECORD_FORMAT, "node", ret_node, "token", ret_token, "name", &params->name, "address",
+                    &params->address, "check", &params->check, "private", ret_private, "insecure", &insecure, "tags",
+                    &params->tags, "settings", &weight, &every_ms, &fall, &rise, &ttl_ms, &critical_ms,
+                    &timeout_ms) != 0) {
+        return false;
+    }
+
+    params->weight = (uint64_t)weight;
+    params->every_ms = (uint64_t)every_ms;
+    params->fall = (uint64_t)fall;
+    params->rise = (uint64_t)rise;
+    params->ttl_ms = (uint64_t)ttl_ms;
+    params->critical_ms = (uint64_t)critical_ms;
+    params->timeout_ms = (uint64_t)timeout_ms;
+    params->insecure = insecure;
+    if (params->check[0] == '\0') {
+        params->check = NULL;
+    }
+    return true;
+}
+
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
 int service_record_save(struct shoal *s, const struct registration_params *params, struct service_record *out,
@@ -183,14 +240,7 @@ int service_record_save(struct shoal *s, const struct registration_params *param
 
     arc4random_buf(random_bytes, sizeof(random_bytes));
     hex_encode(random_bytes, sizeof(random_bytes), out->token);
-    json_t *record =
-        json_pack(RECORD_FORMAT, "node", node.id, "token", out->token, "name", params->name, "address", params->address,
-                  "check", params->check && !is_private ? params->check : "", "private", is_private, "insecure",
-                  params->insecure, "tags", params->tags, "settings", (json_int_t)params->weight,
-                  (json_int_t)params->every_ms, (json_int_t)params->fall, (json_int_t)params->rise,
-                  (json_int_t)params->ttl_ms, (json_int_t)params->critical_ms, (json_int_t)params->timeout_ms);
-    char *text = json_dumps(record, JSON_COMPACT);
-    json_decref(record);
+    char *text = pack_record(params, node.id, out->token, is_private);
     if (!text) {
         cli_error("service %s: the address or check is not valid UTF-8", params->name);
         return CLI_FAILED;
@@ -211,31 +261,56 @@ int service_record_save(struct shoal *s, const struct registration_params *param
     return cli_report_last(rc);
 }
 
-int service_record_remove(struct shoal *s, const struct registration_params *params,
-                          const struct service_record *record, uint64_t timeout_ms, bool *ret_removed) {
-    char key[SHOAL_KEY_MAX + 1];
-    const struct shoal_step steps[] = {{.kind = SHOAL_STEP_REMOVE, .key = key_of(params, key)},
-                                       {.kind = SHOAL_IF_REVISION, .key = key, .number = record ? record->revision : 0},
-                                       {.kind = SHOAL_STEP_GET, .key = key, .otherwise = true}};
+static int remove_any(struct shoal *s, const char *key, uint64_t timeout_ms, bool *ret_removed) {
+    const struct shoal_step step = {.kind = SHOAL_STEP_REMOVE, .key = key};
     const struct shoal_txn_result *result;
-    const struct shoal_key *current;
-    struct shoal_op *op =
-        shoal_op_set_timeout(shoal_txn(s, SHOAL_SERVICE_RECORDS, steps, record ? 3 : 1, NULL), timeout_ms);
-    *ret_removed = false;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_txn(s, SHOAL_SERVICE_RECORDS, &step, 1, NULL), timeout_ms);
     if (shoal_txn_result(op, &result) != 0) {
         return shoal_finish(op);
     }
-
-    if (record) {
-        *ret_removed = shoal_key_next(op, &current) != 0 || !strstr(current->value, record->token);
-    } else {
-        *ret_removed = result->changes > 0;
-    }
+    *ret_removed = result->changes > 0;
     shoal_op_free(op);
     return 0;
 }
 
-/* An abstract socket needs no writable directory, and the kernel frees its name when the process dies. */
+/* Removes the key if it still has the record's revision, and otherwise reads it to learn what became of the record. */
+static int remove_own(struct shoal *s, const char *key, const struct service_record *record, uint64_t timeout_ms,
+                      bool *ret_removed) {
+    const struct shoal_step steps[] = {{.kind = SHOAL_STEP_REMOVE, .key = key},
+                                       {.kind = SHOAL_IF_REVISION, .key = key, .number = record->revision},
+                                       {.kind = SHOAL_STEP_GET, .key = key, .otherwise = true}};
+    const size_t count = sizeof(steps) / sizeof(steps[0]);
+    const struct shoal_txn_result *result;
+    const struct shoal_key *current;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_txn(s, SHOAL_SERVICE_RECORDS, steps, count, NULL), timeout_ms);
+    if (shoal_txn_result(op, &result) != 0) {
+        return shoal_finish(op);
+    }
+
+    /* A new registration rewrites the key with a new token, so this record is gone. A keeper that takes the record over
+     * keeps the token, and still needs the check's file. Tokens are random, so a search of the text tells the two
+     * apart. */
+    const bool was_rewritten = shoal_key_next(op, &current) == 0;
+    const bool was_taken_over = was_rewritten && strstr(current->value, record->token);
+    *ret_removed = !was_taken_over;
+    shoal_op_free(op);
+    return 0;
+}
+
+int service_record_remove(struct shoal *s, const struct registration_params *params,
+                          const struct service_record *record, uint64_t timeout_ms, bool *ret_removed) {
+    char key[SHOAL_KEY_MAX + 1];
+    *ret_removed = false;
+    if (!record) {
+        return remove_any(s, key_of(params, key), timeout_ms, ret_removed);
+    }
+    return remove_own(s, key_of(params, key), record, timeout_ms, ret_removed);
+}
+
+/* The claim is an abstract socket that is named after the token and never closed. It needs no writable directory, and
+ * the kernel frees the name when the process dies. Only EADDRINUSE proves that another keeper exists. Any other failure
+ * counts as success, because giving up could leave the instance without a keeper, whereas take_over() resolves a
+ * duplicate. */
 bool service_record_claim(const struct service_record *record) {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     (void)snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "shoal-service-%s", record->token);
@@ -262,25 +337,8 @@ static bool decode(const struct record_restorer *restorer, json_t *json, struct 
                    struct service_record *record, int *ret_private) {
     const char *node, *token;
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
-    json_int_t weight, every_ms, fall, rise, ttl_ms, critical_ms, timeout_ms;
-    int insecure;
-    if (json_unpack(json, RECORD_FORMAT, "node", &node, "token", &token, "name", &params->name, "address",
-                    &params->address, "check", &params->check, "private", ret_private, "insecure", &insecure, "tags",
-                    &params->tags, "settings", &weight, &every_ms, &fall, &rise, &ttl_ms, &critical_ms,
-                    &timeout_ms) != 0) {
+    if (!unpack_record(json, params, &node, &token, ret_private)) {
         return false;
-    }
-
-    params->weight = (uint64_t)weight;
-    params->every_ms = (uint64_t)every_ms;
-    params->fall = (uint64_t)fall;
-    params->rise = (uint64_t)rise;
-    params->ttl_ms = (uint64_t)ttl_ms;
-    params->critical_ms = (uint64_t)critical_ms;
-    params->timeout_ms = (uint64_t)timeout_ms;
-    params->insecure = insecure;
-    if (params->check[0] == '\0') {
-        params->check = NULL;
     }
 
     (void)snprintf(record->token, sizeof(record->token), "%s", token);
@@ -297,17 +355,24 @@ static bool decode(const struct record_restorer *restorer, json_t *json, struct 
     return !params->check || !health_check_is_command(params->check);
 }
 
-/* The new revision makes a keeper in another network namespace, which the claim cannot see, give way. */
+/* The record may still have a keeper that the claim cannot see, such as one in another network namespace. Writing the
+ * record again gives it a new revision, which makes that keeper give way. */
 static int take_over(const struct registration_params *params, const struct shoal_key *key,
                      struct service_record *record) {
     const struct shoal_write_options *options =
         SHOAL_OPTIONS(shoal_write_options, .id = record->token, .if_revision = key->revision);
     struct shoal *s = service_record_connect(params);
-    int rc = SHOAL_ERR_BUSY;
-    for (unsigned pause = 0; shoal_status_is_transient(rc) && rc != SHOAL_ERR_UNREACHABLE; pause = 1) {
-        (void)sleep(pause);
+    int rc;
+
+    /* The node has just started and may have no quorum yet, so transient errors are retried; the id makes that safe. If
+     * the node itself is gone, its next start restores the record. */
+    for (;;) {
         rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key->key, key->value, key->value_size, options),
                           &record->revision);
+        if (!shoal_status_is_transient(rc) || rc == SHOAL_ERR_UNREACHABLE) {
+            break;
+        }
+        (void)sleep(RETRY_SECONDS);
     }
     shoal_close(s);
     return rc;

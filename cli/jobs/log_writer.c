@@ -1,4 +1,8 @@
-/* Stores an attempt's output in a ring of segments, without blocking the runner. */
+/* Stores an attempt's output in a ring of segments, without blocking the runner.
+ *
+ * A segment's file is stored again as it grows. A put that has timed out may still be applied later, and must not
+ * replace a longer segment then. Every put therefore names the version that it replaces. When that version is unknown,
+ * after a failure or when the ring reuses a name, a stat looks it up first. */
 #include "cli/jobs/log_writer.h"
 
 #include <string.h>
@@ -21,7 +25,7 @@ static void begin_segment(struct job_log *w, uint64_t number) {
     w->number = number;
     w->stored_size = sizeof(header);
     /* In the first round of the ring the name is unused. Later, the version to replace must be looked up first. */
-    w->knows_version = number < LOG_RING_SEGMENTS;
+    w->request = number < LOG_RING_SEGMENTS ? JOB_LOG_PUT : JOB_LOG_STAT;
     w->version = (struct shoal_version){0};
 }
 
@@ -75,12 +79,11 @@ bool job_log_is_busy(const struct job_log *w) {
     return log_spool_is_full(&w->spool) && shoal_now_ms() < w->progress_ms + STALL_MS;
 }
 
-/* Every put is conditional, so one that has timed out cannot later replace a longer segment. */
 static void start_request(struct job_log *w) {
     static const struct shoal_version none;
     char name[LOG_FILE_NAME_SIZE];
     log_segment_name(w->params.folder, w->number, name);
-    if (!w->knows_version) {
+    if (w->request == JOB_LOG_STAT) {
         w->op = polled(shoal_stat(w->params.shoal, name, NULL));
         return;
     }
@@ -91,29 +94,35 @@ static void start_request(struct job_log *w) {
                                                  .if_absent = memcmp(&w->version, &none, sizeof(none)) == 0)));
 }
 
+static void segment_stored(struct job_log *w) {
+    w->progress_ms = shoal_now_ms();
+    w->due_ms = w->progress_ms + w->params.delay_ms;
+    w->stored_size = w->sent_size;
+    if (w->segment.bytes[LOG_AT_CLOSED]) {
+        begin_segment(w, w->number + 1);
+    }
+}
+
 static void poll_request(struct job_log *w) {
     const struct shoal_file *file;
-    const bool is_put = w->knows_version;
     const int rc = shoal_file_info(w->op, &file);
     if (rc == SHOAL_PENDING) {
         return;
     }
 
     w->version = rc == 0 ? file->version : (struct shoal_version){0};
-    const bool is_unused_name = !is_put && rc == SHOAL_ERR_NOT_FOUND;
+    const bool is_unused_name = w->request == JOB_LOG_STAT && rc == SHOAL_ERR_NOT_FOUND;
     w->status = is_unused_name ? 0 : rc;
-    w->knows_version = w->status == 0;
     shoal_op_free(w->op);
     w->op = NULL;
+
     if (w->status != 0) {
+        w->request = JOB_LOG_STAT; /* a put that seemed to fail may have changed the version */
         w->due_ms = shoal_now_ms() + RETRY_MS;
-    } else if (is_put) {
-        w->progress_ms = shoal_now_ms();
-        w->due_ms = w->progress_ms + w->params.delay_ms;
-        w->stored_size = w->sent_size;
-        if (w->segment.bytes[LOG_AT_CLOSED]) {
-            begin_segment(w, w->number + 1);
-        }
+    } else if (w->request == JOB_LOG_STAT) {
+        w->request = JOB_LOG_PUT;
+    } else {
+        segment_stored(w);
     }
 }
 
@@ -130,7 +139,8 @@ uint64_t job_log_step(struct job_log *w) {
 
     const bool is_urgent = w->status == 0 && !segment_has_space(w);
     if (!w->op && (shoal_now_ms() >= w->due_ms || is_urgent)) {
-        w->due_ms = shoal_now_ms() + (w->knows_version ? RETRY_MS : 0);
+        /* A put that cannot be started is retried after a pause. The put that follows a stat is due at once. */
+        w->due_ms = shoal_now_ms() + (w->request == JOB_LOG_PUT ? RETRY_MS : 0);
         start_request(w);
     }
     const uint64_t due_ms = w->op ? SHOAL_FOREVER : w->due_ms;

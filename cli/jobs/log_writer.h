@@ -16,6 +16,8 @@ struct job_log_params {
     uint64_t delay_ms;    /* output waits for this long, so that more can join it */
 };
 
+enum job_log_request { JOB_LOG_STAT, JOB_LOG_PUT };
+
 struct job_log {
     struct job_log_params params;
     struct log_spool spool;
@@ -24,9 +26,9 @@ struct job_log {
     uint64_t number;
     struct buf segment;
     size_t sent_size, stored_size;
-    bool knows_version;
-    struct shoal_version version; /* of its file */
-    struct shoal_op *op;          /* a put if the version is known, otherwise a stat */
+    struct shoal_version version; /* of its file, for a put; zeros if there is no file */
+    enum job_log_request request; /* the one in progress, or else the next */
+    struct shoal_op *op;          /* NULL between requests */
     uint64_t due_ms, progress_ms;
     int status; /* of the last request */
 };

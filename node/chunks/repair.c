@@ -47,7 +47,8 @@ static void pause_fire(struct timer *t) {
 
 /* ---- interface --------------------------------------------------------------------------------------------------- */
 
-/* Writers send chunks only to voters, so a learner that waited for one would only delay its promotion. */
+/* Whether a newly referenced chunk may still be on its way from the writer, so that repair should wait before it pulls.
+ * Writers send chunks only to voters. A learner would wait in vain, and delay its own promotion. */
 static bool receives_writes(const struct chunks *c, uint32_t group) {
     const struct route *route = groups_route(c->params.groups, group);
     for (uint8_t i = 0; i < route->count; i++) {
@@ -73,7 +74,7 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
         it->received_at_first = repair_bulk_received(r);
         repair_item_grace(it);
     } else {
-        repair_audit_request(r, g);
+        repair_audit_request(r, g); /* the table is full, so an audit must find the reference later */
     }
 }
 
@@ -112,6 +113,7 @@ static void log_corrupt(const struct repair_item *it) {
 bool repair_report_corrupt(struct chunks *c, const struct digest *digest) {
     struct repair_item *it = suspect(c, digest);
     if (!it) {
+        /* Either there is nothing to repair here, or the table is full. Only a full table calls for another report. */
         return c->stopped || !repair_group_of(c->repair, chunks_group_of(c, digest))->here;
     }
     if (!it->corrupt) {
@@ -130,7 +132,9 @@ bool repair_is_corrupt(const struct chunks *c, const struct digest *digest) {
 }
 
 void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged) {
-    /* Replicas that forget lost chunks would remind each other of them for ever, and never become complete. */
+    /* When a group has more lost chunks than the table holds, its replicas forget the excess. A pull of such a chunk by
+     * one replica is a failed read on another. If that read started a repair, the replicas would remind each other of
+     * the chunk for ever, and never become complete. So only a client's read counts then. */
     if (status != 0 && !acknowledged && repair_group_of(c->repair, chunks_group_of(c, digest))->lost_untracked) {
         return;
     }
@@ -168,13 +172,18 @@ void chunks_installed(struct chunks *c, uint32_t group) {
     }
     struct repair_group *g = repair_group_of(r, group);
     struct repair_item *it;
-    swap_restart(c, NULL); /* The new state may lack a mark whose removal was never reported. */
+
+    /* A snapshot replaces the group's state without reporting the individual changes. A mark may be gone, so running
+     * swaps start over. A lost chunk may have been written again, so its verdict is revoked. References of an earlier
+     * state may be gone, so a sweep looks for unused chunks. */
+    swap_restart(c, NULL);
     TAILQ_FOREACH(it, &g->items, group_link) {
-        repair_lost_revoke(it); /* It may also have references that were never reported. */
+        repair_lost_revoke(it);
     }
     if (g->here) {
-        sweep_soon(c); /* A snapshot does not report the references that it drops. */
+        sweep_soon(c);
     }
+
     g->here = true;
     repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);
@@ -231,7 +240,8 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
         return false;
     }
     TAILQ_FOREACH(it, &r->groups[group].items, group_link) {
-        /* A lost chunk does not hold up the group, provided that it was declared lost in the current configuration. */
+        /* No replica can supply a lost chunk, so waiting for it would hold up the group for ever. But a new replica may
+         * have the chunk, so the verdict counts only if it was reached in the current configuration. */
         const bool has_verdict = it->presence == PRESENCE_LOST && it->lost_in == r->groups[group].reviewed_in;
         if (it->index <= index && !has_verdict) {
             return false;
@@ -281,7 +291,8 @@ int repair_new(struct chunks *c) {
     return 0;
 }
 
-/* Frees an item whose group left during a check or pull. It is no longer in the table, so it would leak. */
+/* If a group leaves while a check or pull holds one of its items, the item leaves the table, and the callback frees it.
+ * At shutdown that callback never comes, so the item is freed here. */
 static void free_held(struct repair_item *it) {
     if (it && it->pending == PENDING_FREE) {
         free(it);

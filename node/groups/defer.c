@@ -18,8 +18,10 @@ void defer_balance(struct groups *g) {
 }
 
 void defer_balance_soon(struct groups *g) {
+    /* This is also called when replicas are freed at shutdown. The clock may be gone by then, so it is not read before
+     * this test. */
     if (!g->running || g->stopped) {
-        return; /* Freeing a replica also gets here, and the clock may be gone by then. */
+        return;
     }
     uint64_t soon = clock_now_ms(g->params.clock) + GROUPS_BALANCE_MS;
     if (g->balance.timer.at_ms > soon) {
@@ -65,8 +67,8 @@ bool replica_can_apply(const struct replica *r) {
     return replica_applicable_index(r) > r->applied;
 }
 
-/* Only its proposer waits for a deferrable entry, and can be answered at commit. Other entries have effects that are
- * awaited on every replica. */
+/* Whether a committed entry may be applied later, in a larger batch. That is so if only its proposer waits for it,
+ * because the proposer can get its response at commit. Other entries have effects that are awaited on every replica. */
 static bool is_deferrable(const struct raft_entry *entry) {
     if (entry->kind != RAFT_ENTRY_COMMAND || entry->size < STAMP_SIZE) {
         return entry->kind == RAFT_ENTRY_NOOP;
@@ -79,12 +81,14 @@ static bool may_wait(struct replica *r) {
     uint64_t upto = replica_applicable_index(r);
     const struct pending *pending;
     if (!TAILQ_EMPTY(&r->reads)) {
-        return false;
+        return false; /* A waiting read may need these entries. */
     }
     if (upto - r->applied >= r->groups->params.tuning.apply_max / 2) {
         return false; /* The batch is large enough. */
     }
 
+    /* A proposer that got no response at commit waits until its entry is applied, so that entry must not be delayed.
+     * Earlier calls have examined the entries up to `peeked`. */
     TAILQ_FOREACH_REVERSE(pending, &r->pending, pending_list, link) {
         if (pending->index <= r->peeked) {
             break;
@@ -121,7 +125,9 @@ void defer_apply(struct replica *r) {
     if (r->apply_list == &g->apply.now || r->role == REPLICA_REMOVED || !replica_can_apply(r)) {
         return;
     }
-    if (!r->apply_list || r->peeked < r->applied) { /* A snapshot may have advanced `applied`. */
+    /* While the replica waits in a list, may_wait() continues after `peeked`. It starts again after `applied` if the
+     * wait is new, or if a snapshot has moved `applied` past the examined entries. */
+    if (!r->apply_list || r->peeked < r->applied) {
         r->peeked = r->applied;
     }
     if (!may_wait(r)) {

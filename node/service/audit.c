@@ -10,7 +10,7 @@
 
 #define UTF8_CHARACTER_MAX 4
 
-/* These are also in cli/gateways/s3/auth/access_key.h. */
+/* The prefixes of the rows for S3 keys and their changes. They must match cli/gateways/s3/auth/access_key.h. */
 #define S3_KEY_ROW "key/"
 #define S3_KEY_CHANGE_ROW "change/"
 
@@ -30,8 +30,10 @@ static void describe(const struct operation *op, const struct client_message *me
 void audit_change(struct service_request *r, const char *change) {
     char event[LOG_MESSAGE_SIZE];
     size_t size = strlen(change);
+    /* A description that fills its buffer may have been cut within a UTF-8 character. Invalid UTF-8 makes grep treat
+     * the whole log as binary, so the partial character is dropped. */
     while (size > AUDIT_CHANGE_SIZE - UTF8_CHARACTER_MAX && !cbor_is_text((const uint8_t *)change, size)) {
-        size--; /* it was truncated within a character, and grep would treat the log as binary */
+        size--;
     }
     (void)snprintf(event, sizeof(event), "%s: %.*s", r->channel->caller, (int)size, change);
     log_event(r->node->log, LOG_AUDIT, NULL, "%s", event);
@@ -42,6 +44,8 @@ void audit_change(struct service_request *r, const char *change) {
 void audit_begin(struct service_request *r, const struct client_message *message) {
     char change[AUDIT_CHANGE_SIZE] = "";
     const struct operation *op = r->operation;
+    /* A request is logged if it needs admin access. An operation with an audit text, whose class does not depend on the
+     * message, is logged whatever its class. An empty description exempts a request. */
     if (rights_class_of(&op->rule, message) == ACCESS_ADMIN || (op->audit && !op->rule.needs_admin)) {
         describe(op, message, change);
     }
@@ -66,6 +70,8 @@ bool audit_covers_space(struct space_text name) {
     return name.size == strlen(S3_CONFIG_SPACE) && has_prefix(name, S3_CONFIG_SPACE);
 }
 
+/* Whether the transaction requires that the row does not exist, which it expresses as a revision of 0. A write under
+ * that condition creates an S3 key. */
 static bool requires_absence(const struct space_step *steps, uint32_t count, struct space_text key) {
     for (const struct space_step *step = steps; step < steps + count; step++) {
         const bool compares_revision =
@@ -78,7 +84,8 @@ static bool requires_absence(const struct space_step *steps, uint32_t count, str
     return false;
 }
 
-/* The record of a key holds its secret, so only the summary that the client stores with it is logged. */
+/* The row of an S3 key holds its secret, and must not be logged. The client writes a summary of the change to a second
+ * row in the same transaction. Returns that summary, or an empty one. */
 static struct space_bytes find_summary(const struct space_step *steps, uint32_t count) {
     for (const struct space_step *step = steps; step < steps + count; step++) {
         if (step->when == SPACE_THEN && step->kind == SPACE_PUT && has_prefix(step->keys.key, S3_KEY_CHANGE_ROW)) {
@@ -117,7 +124,7 @@ void audit_steps(struct service_request *r, struct space_bytes body) {
     char change[AUDIT_CHANGE_SIZE];
     uint32_t count = 0;
     if (space_steps_decode(body, steps, &count) != 0) {
-        return; /* the operation refuses it */
+        return; /* the operation refuses a malformed body, so there is no change to log */
     }
     for (const struct space_step *step = steps; step < steps + count; step++) {
         const bool writes = step->kind != SPACE_GET && step->kind != SPACE_GRANT && step->kind != SPACE_RELEASE;

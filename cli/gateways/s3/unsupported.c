@@ -1,4 +1,6 @@
-/* Refuses the parameters and headers whose meaning the gateway would otherwise ignore (I20). */
+/* A request may carry a parameter or header that the gateway does not implement, such as a condition on a write. If the
+ * gateway ignored it, it would report success for something other than the client requested. This file refuses such
+ * requests (I20). */
 #include "cli/gateways/s3/unsupported.h"
 
 #include <string.h>
@@ -6,7 +8,8 @@
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/routes.h"
 
-/* Presigners repeat these headers in the URL, or add these parameters to it. */
+/* A presigned URL carries its signature in the query, and some SDKs copy headers there too. These are their names. In
+ * all lists of this file, a name that ends with a hyphen is a prefix. */
 #define PRESIGNED_PARAMETERS                                                                                      \
     "x-amz- AWSAccessKeyId Signature Expires response- content-type content-md5 content-length content-encoding " \
     "content-language content-disposition cache-control"
@@ -28,12 +31,13 @@ static const struct restricted_header {
     {"x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-object-lock-legal-hold",
      "PutObject PostObject CopyObject CreateMultipartUpload UploadPart UploadPartCopy CompleteMultipartUpload"},
     {"x-amz-object-lock-", ""},
-    /* These operations refuse SSE-KMS with a message of their own. */
+    /* SSE-KMS is not supported. These operations have a message of their own for it, so its headers pass here. */
     {"x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context",
      "PutObject PostObject CopyObject CreateMultipartUpload"},
 };
 
-/* S3 leaves names that begin with "x-" to clients, and SDKs add x-id. Only a presigned URL can hold headers. */
+/* Whether a parameter can be ignored, with or without a value. The names of a presigned URL are expected only if the
+ * request is signed in its query. S3 leaves other names that begin with "x-" to clients, and SDKs add x-id. */
 static bool is_harmless(const struct s3_request *r, const char *name) {
     if (s3_is_listed(PRESIGNED_PARAMETERS, name)) {
         return r->signed_in == S3_IN_QUERY;
@@ -46,8 +50,9 @@ static struct s3_verdict unknown_parameter(struct s3_request *r, const char *nam
                                                http_url_encode(&r->arena, name, false), r->method));
 }
 
-/* Applications add pairs such as trace=1, which S3 ignores. A subresource that is still unknown here has no value. A
- * header, or a known parameter in another case, is meant to have an effect. */
+/* Whether this is a pair such as trace=1, which applications add for their own use and S3 ignores. A name without a
+ * value is not, because it may select a subresource that the gateway does not know. Nor is the name of a header, or of
+ * a known parameter in another letter case: the client expects those to have an effect. */
 static bool is_application_pair(const struct http_pair *pair) {
     if (pair->name[0] == '\0' || pair->value[0] == '\0') {
         return false;
@@ -84,8 +89,9 @@ static struct s3_verdict check_header(struct s3_request *r, const char *name) {
     return S3_ACCEPT;
 }
 
-/* A client would take a listing for an empty configuration. Other reads ignore unknown parameters, which links to
- * objects carry to bypass caches. */
+/* A GET of a bucket with an unknown subresource (a name without a value) is routed to ListObjects. The client would
+ * parse the listing as an empty configuration, so the request is refused. Other reads ignore unknown parameters, which
+ * links to objects often carry to bypass caches. */
 static struct s3_verdict check_read(struct s3_request *r) {
     for (size_t i = 0; i < r->query_count && r->route->operation == S3_OP_ListObjects; i++) {
         const struct http_pair *p = &r->query[i];

@@ -297,6 +297,8 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
     if (is_periodic) {
         return admit_run(a, job, task->record.tick_ms);
     }
+    /* A job has one mark, which cannot record the start of each item or instance. Only for a single command does it
+     * record the start, as a serial of 1. */
     if (spec->kind != JOBS_BATCH || (spec->has_items && spec->count > 1)) {
         return NULL;
     }

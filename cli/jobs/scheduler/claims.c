@@ -26,6 +26,8 @@ static void begin_record(const struct jobs_agent *a, const struct jobs_spec *spe
     }
 
     record->attempts++;
+    /* The files of old attempts are removed once every JOBS_ATTEMPTS_KEPT attempts (attempt.c). The first claim of each
+     * round notes the token below which they go. */
     if (record->attempts % JOBS_ATTEMPTS_KEPT == 1) {
         record->kept_token = record->token;
     }
@@ -137,7 +139,8 @@ static const struct jobs_task *find_next(const struct jobs_agent *a, const struc
     return NULL;
 }
 
-/* A lost race fails the whole transaction, and the result is then sent alone. */
+/* If another agent claims the next task first, the whole transaction fails, including the result. `has_next` is still
+ * set at the retry, which therefore sends the result alone. */
 void jobs_claim_next(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                      struct jobs_txn *txn) {
     const bool continues =

@@ -66,7 +66,7 @@ static const char *move_refusal(const struct jobs_control *c, const struct jobs_
     if (to) {
         return jobs_fits(job, to, reason) ? NULL : reason;
     }
-    if (!jobs_has_destination(&c->pool, job, task, false)) {
+    if (!jobs_has_destination(&c->pool, job, task, /*may_stay=*/false)) {
         return "no other agent fits; see 'shoal job show'";
     }
     return NULL;
@@ -121,7 +121,8 @@ static bool has_trusted_signer(const struct jobs_control *c, const struct jobs_j
     return is_known;
 }
 
-/* Without a key or the job's consent, the node decides by the client's rights. */
+/* Agents act on a request if a trusted key has signed it, or if the job allows any request. Otherwise it is written as
+ * an approval, which the node accepts only from an admin. */
 static void put_request(const struct jobs_control *c, const struct jobs_job *job, struct jobs_txn *txn) {
     struct jobs_request_record record = {.restarts = c->action == JOBS_RESTART};
     const char *leaf = JOBS_REQUEST_LEAF;
@@ -175,7 +176,8 @@ static void request_run(struct jobs_control *c, const struct jobs_job *job) {
     send_txn(c, &txn);
 }
 
-/* Agents replace outdated instances one at a time, so a restart only has to mark them. */
+/* Agents replace outdated instances one at a time. A restart therefore only gives each instance generation 0, which no
+ * specification has. A large service takes several transactions. */
 static void request_restart(struct jobs_control *c, const struct jobs_job *job) {
     struct jobs_txn txn;
     uint32_t count = 0;

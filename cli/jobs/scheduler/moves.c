@@ -8,23 +8,35 @@ static bool is_mobile(const struct jobs_spec *spec) {
     return spec->kind == JOBS_SERVICE || spec->movable;
 }
 
-/* A surplus instance serves until the remaining ones have been updated. */
+/* Whether the service was scaled down, and no longer wants this instance. */
+static bool is_surplus(const struct jobs_job *job, const struct jobs_task *task) {
+    return job->job.spec.kind == JOBS_SERVICE && task->number >= job->job.spec.count;
+}
+
+static bool is_outdated(const struct jobs_job *job, const struct jobs_task *task) {
+    return task->record.generation != job->job.spec.generation;
+}
+
+static bool fits_elsewhere(const struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    return jobs_has_destination(&a->pool, job, task, /*may_stay=*/false);
+}
+
 enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const bool is_service = spec->kind == JOBS_SERVICE;
-    const bool is_surplus = is_service && task->number >= spec->count;
     if (job->stopped) {
         return JOBS_STOP_REQUESTED;
     }
-    if (is_surplus) {
+    if (is_surplus(job, task)) {
+        /* A surplus instance serves until the remaining ones have been updated. */
         const bool can_serve = task->record.ready && !a->record.leaving;
-        if (!can_serve || jobs_others_are_ready(a, job, task, true)) {
+        if (!can_serve || jobs_others_are_ready(a, job, task, /*updated=*/true)) {
             return JOBS_STOP_REQUESTED;
         }
     }
 
     if (task->record.move == JOBS_MOVE_STOPPING) {
-        if (task->record.generation != spec->generation) {
+        if (is_outdated(job, task)) {
             return JOBS_STOP_UPDATE;
         }
         return JOBS_STOP_MOVE;
@@ -32,7 +44,7 @@ enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job
     if (!is_service && a->self->drain == JOBS_DRAIN_EVICT) {
         return JOBS_STOP_EVICT;
     }
-    if (a->record.leaving && is_mobile(spec) && !jobs_has_destination(&a->pool, job, task, false)) {
+    if (a->record.leaving && is_mobile(spec) && !fits_elsewhere(a, job, task)) {
         return JOBS_STOP_EVICT;
     }
     return JOBS_STOP_NONE;
@@ -71,71 +83,128 @@ static const struct jobs_member *balance_target(struct jobs_agent *a, const stru
     return pool_is_settled(&a->pool) ? to : NULL;
 }
 
-/* Returns the `move` that the record should have, and may set the preferred agent. */
+/* Whether a successor can start on another agent while this instance still runs. */
+static bool can_hand_over(const struct jobs_agent *a, const struct jobs_attempt *attempt, const struct jobs_job *job,
+                          const struct jobs_task *task) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const bool must_run_alone = spec->movable || spec->exclusive || attempt->start.fenced;
+    return spec->kind == JOBS_SERVICE && !must_run_alone && fits_elsewhere(a, job, task);
+}
+
+/* The instances of a service stop one at a time, each when all others are ready. Other tasks need not wait. */
+static bool may_stop_now(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    if (job->job.spec.kind != JOBS_SERVICE) {
+        return true;
+    }
+    return jobs_others_are_ready(a, job, task, /*updated=*/false);
+}
+
+/* Returns the `move` of a task that has to stop, which stays unchanged while the task waits for its turn. */
+static enum jobs_move stop_in_turn(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    if (!task->record.ready) {
+        return JOBS_MOVE_STOPPING; /* it serves no clients, so its stop costs nothing */
+    }
+    if (may_stop_now(a, job, task)) {
+        return JOBS_MOVE_STOPPING;
+    }
+    return task->record.move;
+}
+
+/* Returns the `move` of a task that has to leave this agent. */
+static enum jobs_move move_away(struct jobs_agent *a, const struct jobs_attempt *attempt, const struct jobs_job *job,
+                                const struct jobs_task *task) {
+    if (can_hand_over(a, attempt, job, task)) {
+        return JOBS_MOVE_HANDOVER;
+    }
+    if (!fits_elsewhere(a, job, task)) {
+        return JOBS_MOVE_NONE; /* it keeps running here, and a pending move is cancelled */
+    }
+    return stop_in_turn(a, job, task);
+}
+
+/* Returns the `move` that the task should have. A move for load balancing also sets `record->preferred`. */
 static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt *attempt, const struct jobs_job *job,
                                 const struct jobs_task *task, struct jobs_task_record *record) {
     const struct jobs_spec *spec = &job->job.spec;
-    const bool is_service = spec->kind == JOBS_SERVICE;
-    const bool must_leave = record->move != JOBS_MOVE_NONE || (is_mobile(spec) && jobs_is_draining(a->self));
-    const bool is_outdated = record->generation != spec->generation;
-    const struct jobs_member *to = NULL;
-    if ((is_service && task->number >= spec->count) || (!is_service && is_outdated)) {
+    const bool is_old_run = spec->kind != JOBS_SERVICE && is_outdated(job, task);
+    if (is_surplus(job, task) || is_old_run) {
         return record->move; /* a surplus instance, or a run of an earlier schedule, would not start again */
     }
 
-    /* Stopping the only instance for an update would interrupt the service, so a handover is tried for that too. */
-    const bool has_gap = is_outdated && spec->count == 1 && record->ready;
-    const bool can_leave = (must_leave || has_gap) && jobs_has_destination(&a->pool, job, task, false);
-    if (must_leave && !can_leave) {
-        return JOBS_MOVE_NONE;
-    }
-    if (can_leave && is_service && !spec->movable && !spec->exclusive && !attempt->start.fenced) {
-        return JOBS_MOVE_HANDOVER;
+    /* A pending move or a drain comes first. */
+    if (record->move != JOBS_MOVE_NONE || (is_mobile(spec) && jobs_is_draining(a->self))) {
+        return move_away(a, attempt, job, task);
     }
 
-    const bool must_stop = must_leave || (is_outdated && jobs_has_destination(&a->pool, job, task, true));
-    if (!must_stop) {
-        to = balance_target(a, attempt, job, task);
-        if (!to) {
-            return record->move;
+    /* An update comes next. Stopping the only instance would interrupt the service, so a handover is preferred. */
+    if (is_outdated(job, task)) {
+        if (spec->count == 1 && record->ready && can_hand_over(a, attempt, job, task)) {
+            return JOBS_MOVE_HANDOVER;
+        }
+        if (jobs_has_destination(&a->pool, job, task, /*may_stay=*/true)) {
+            return stop_in_turn(a, job, task);
         }
     }
-    if (is_service && (record->ready || to) && !jobs_others_are_ready(a, job, task, false)) {
-        return record->move;
+
+    /* Load balancing is optional, so even an instance that is not ready waits for the others. */
+    const struct jobs_member *to = balance_target(a, attempt, job, task);
+    if (!to) {
+        return JOBS_MOVE_NONE;
+    }
+    if (!may_stop_now(a, job, task)) {
+        return JOBS_MOVE_NONE;
+    }
+    memcpy(record->preferred, to->name, sizeof(record->preferred));
+    return JOBS_MOVE_STOPPING;
+}
+
+/* Whether an instance of another generation already runs the present specification, and need not be replaced. That
+ * happens after a rollback, and after an unauthorized restart. */
+static bool only_seems_outdated(const struct jobs_agent *a, const struct jobs_attempt *attempt,
+                                const struct jobs_job *job, const struct jobs_task *task) {
+    if (job->job.spec.kind != JOBS_SERVICE || !is_outdated(job, task)) {
+        return false;
     }
 
-    if (to) {
-        memcpy(record->preferred, to->name, sizeof(record->preferred));
+    /* A restart marks each instance with generation 0, which no specification has (control.c). Any client of the pool
+     * can write that, so it counts only with an authorized request that is newer than the attempt's claim. */
+    const bool is_marked = task->record.generation == 0;
+    const bool restarts = is_marked && jobs_requested_at(a, job) > attempt->start.token;
+    return !restarts && jobs_is_current(attempt, job);
+}
+
+/* Records how an attempt makes way for its successor. Usually it stops first. If the successor may run beside it on
+ * this agent, it only gives up its claim, and keeps serving until the successor is ready. */
+static void record_replacement(const struct jobs_agent *a, const struct jobs_attempt *attempt,
+                               const struct jobs_job *job, struct jobs_task_record *record) {
+    const bool overlaps = record->ready && jobs_may_overlap(attempt, job) && jobs_fits(job, a->self, NULL);
+    if (!overlaps) {
+        record->move = JOBS_MOVE_STOPPING;
+        return;
     }
-    return JOBS_MOVE_STOPPING;
+    record->phase = JOBS_WAITING;
+    record->move = JOBS_MOVE_NONE;
+    record->ready = false;
+    memcpy(record->previous, a->name, sizeof(record->previous));
 }
 
 void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                         const struct jobs_task *task) {
     struct jobs_task_record record = task->record;
     struct jobs_txn txn;
-    const bool restarts = record.generation == 0 && jobs_requested_at(a, job) > attempt->start.token;
-
-    /* After a rollback or an unauthorized restart, an instance that was never replaced is up to date again. */
-    const bool is_restored = job->job.spec.kind == JOBS_SERVICE && !restarts &&
-                             record.generation != job->job.spec.generation && jobs_is_current(attempt, job);
-    if (is_restored) {
+    if (only_seems_outdated(a, attempt, job, task)) {
         record.move = JOBS_MOVE_NONE;
         record.generation = job->job.spec.generation;
     } else {
-        record.move = (uint8_t)next_move(a, attempt, job, task, &record);
-        if (record.move == task->record.move) {
+        const enum jobs_move move = next_move(a, attempt, job, task, &record);
+        if (move == task->record.move) {
             return;
         }
-    }
-
-    /* Without its claim, the instance runs until its successor is ready, which this agent may now start. */
-    if (record.move == JOBS_MOVE_STOPPING && record.ready && jobs_may_overlap(attempt, job) &&
-        jobs_fits(job, a->self, NULL)) {
-        record.phase = JOBS_WAITING;
-        record.move = JOBS_MOVE_NONE;
-        record.ready = false;
-        memcpy(record.previous, a->name, sizeof(record.previous));
+        if (move == JOBS_MOVE_STOPPING) {
+            record_replacement(a, attempt, job, &record);
+        } else {
+            record.move = (uint8_t)move;
+        }
     }
     if (record.move == JOBS_MOVE_NONE) {
         record.preferred[0] = '\0';

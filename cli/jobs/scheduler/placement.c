@@ -282,7 +282,8 @@ uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *ta
     return task->seen_ms + (record->generation == job->job.spec.generation ? record->delay_ms : 0);
 }
 
-/* An instance that has to wait keeps capacity on one agent, or a list would refill each slot that becomes free. */
+/* An instance fits nowhere at present. A list would refill each slot that becomes free, and the instance might wait for
+ * ever. So capacity is withheld from lists on the agent that has the least long-lived load. */
 static void hold_back(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_resources needed = job->job.spec.reserves;
     struct jobs_member *best = NULL;

@@ -260,10 +260,10 @@ int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_
         return 0;
     }
     if (strcmp(kind, "agent") == 0) {
-        return apply_member(pool, name, false, row, now_ms);
+        return apply_member(pool, name, /*is_drain=*/false, row, now_ms);
     }
     if (strcmp(kind, "drain") == 0) {
-        return apply_member(pool, name, true, row, now_ms);
+        return apply_member(pool, name, /*is_drain=*/true, row, now_ms);
     }
 
     if (strcmp(kind, "fault") == 0) {

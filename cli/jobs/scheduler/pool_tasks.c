@@ -59,6 +59,7 @@ static bool has_come(struct jobs_agent *a, uint64_t at_ms) {
 
 /* The clock may have been wrong at the last reading, so each change of a schedule's progress waits for a new one. */
 bool jobs_has_read_clock_since(struct jobs_agent *a, uint64_t since_ms) {
+    /* The two times differ while a reading is in progress or has failed. Otherwise, start the next one at once. */
     if (a->clock_read_ms < since_ms && a->clock_read_ms == a->clock_sent_ms) {
         a->clock_at_ms = 0;
     }
@@ -175,7 +176,8 @@ static bool is_older(const struct jobs_job *job, const struct jobs_job *other) {
     return job->revision < other->revision;
 }
 
-/* A job without a specification is the rest of an interrupted removal. An unreadable one may be of a later release. */
+/* Removes the oldest finished batch if the pool has too many. A job without a specification (revision 0) was left by an
+ * interrupted removal, and goes first. An unreadable job stays, because it may be of a later release. */
 static void remove_history(struct jobs_agent *a) {
     struct jobs_job *oldest = NULL;
     size_t count = 0;
@@ -207,7 +209,7 @@ static void remove_history(struct jobs_agent *a) {
 
 void jobs_step_pool_tasks(struct jobs_agent *a) {
     bool needs_clock = false;
-    read_clock(a, false);
+    read_clock(a, /*is_needed=*/false);
     if (!a->self) {
         return;
     }

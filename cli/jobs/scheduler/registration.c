@@ -37,7 +37,7 @@ static void keep_lease(struct jobs_agent *a) {
 }
 
 /* Starts or continues the request for the swarm's id, and returns whether the id is known. */
-static bool knows_swarm(struct jobs_agent *a) {
+static bool poll_swarm_id(struct jobs_agent *a) {
     if (a->knows_swarm) {
         return true;
     }
@@ -141,14 +141,14 @@ void jobs_step_registration(struct jobs_agent *a) {
             a->keys_unpublished = false;
         }
     }
-    if (a->resumed_revision == JOBS_RESUMING && is_free && knows_swarm(a)) {
+    if (a->resumed_revision == JOBS_RESUMING && is_free && poll_swarm_id(a)) {
         write_record(a);
     }
     if (a->record.leaving) {
         leave(a, is_free);
     } else if (a->self && is_free && (a->keys_unpublished || strcmp(a->self->fault, a->fault) != 0)) {
         write_record(a);
-    } else if (a->lease == 0 && is_free && knows_swarm(a) && a->pool.complete) {
+    } else if (a->lease == 0 && is_free && poll_swarm_id(a) && a->pool.complete) {
         if (member) {
             jobs_notice(a, "the name %s is in use in pool %s; waiting until that agent's lease ends", a->name,
                         a->pool.name);

@@ -165,6 +165,7 @@ static bool is_permanent(int status) {
 
 static void output_moved(struct jobs_agent *a, struct jobs_attempt *attempt) {
     const int status = attempt->move->status;
+    /* A move removes its source. If an earlier move may have been applied, a missing source counts as success. */
     if (status == 0 || (status == ERR_NOT_FOUND && attempt->may_have_moved)) {
         attempt->published++;
     } else if (is_permanent(status)) {

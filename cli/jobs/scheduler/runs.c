@@ -16,7 +16,9 @@ static bool is_for_job(const struct jobs_request *request, const struct jobs_job
     return request->revision > job->revision && request->record.restarts == (job->job.spec.kind == JOBS_SERVICE);
 }
 
-/* Any client of the pool can store a signed request again, so its own revision counts, and not that of its key. */
+/* Returns the revision of the job's request, or 0 if it is not authorized. Any client of the pool can store an old
+ * signed request again, which gives its key a new revision. For a signed request, the revision under the signature
+ * therefore counts. */
 static uint64_t revision_of_request(const struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_request *request = &job->request;
     if (!is_for_job(request, job)) {

@@ -13,7 +13,8 @@ void jobs_txn_init(struct jobs_txn *txn) {
     buf_init(&txn->data, SPACE_TXN_MAX);
 }
 
-/* The buffer may move, so jobs_txn_send sets the pointers. */
+/* The keys and values of all steps are appended to one buffer, which may move as it grows. A step therefore records
+ * only their sizes, and jobs_txn_send sets the pointers. */
 static struct space_step *add_step(struct jobs_txn *txn, enum space_when when, unsigned kind, const char *key) {
     CHECK(txn->count < SPACE_STEPS_MAX);
     buf_append(&txn->data, key, strlen(key));

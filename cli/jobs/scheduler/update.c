@@ -28,7 +28,7 @@ bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, con
         if (other == task || other->number >= job->job.spec.count) {
             continue;
         }
-        if (needs_start && !jobs_has_destination(&a->pool, job, other, true)) {
+        if (needs_start && !jobs_has_destination(&a->pool, job, other, /*may_stay=*/true)) {
             continue;
         }
         if (needs_start || !record->ready || record->move == JOBS_MOVE_STOPPING ||
@@ -50,7 +50,7 @@ bool jobs_may_overlap(const struct jobs_attempt *attempt, const struct jobs_job 
     const struct jobs_spec *spec = &job->job.spec;
     for (const char *port = NULL; (port = jobs_setting(spec, "port", port)) != NULL;) {
         if (strchr(port, ':')) {
-            return false;
+            return false; /* NAME:N is a fixed port, which two instances cannot share */
         }
     }
     if (attempt->state != ATTEMPT_RUNNING || attempt->stop != JOBS_STOP_NONE) {
@@ -80,7 +80,7 @@ bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *
 
 /* ---- the end of an update --------------------------------------------------------------------------------------- */
 
-static void begin(struct jobs_txn *txn, const struct jobs_job *job) {
+static void init_final_txn(struct jobs_txn *txn, const struct jobs_job *job) {
     jobs_txn_init(txn);
     jobs_txn_if(txn, jobs_key(job->name, "spec"), job->revision);
     jobs_txn_if(txn, jobs_key(job->name, "update"), job->update_revision);
@@ -103,7 +103,7 @@ static void fail_update(struct jobs_agent *a, const struct jobs_job *job, const 
     struct jobs_txn txn;
     jobs_copy_text(update.failure, sizeof(update.failure),
                    jobs_path("instance %" PRIu64 " ended on %s: %.150s", task->number, record->agent, cause.text).text);
-    begin(&txn, job);
+    init_final_txn(&txn, job);
     jobs_txn_put(&txn, jobs_key(job->name, "update"), &jobs_update_schema, &update, 0);
     if (job->fallback_size > 0 && !a->may_not_roll_back) {
         jobs_txn_put(&txn, jobs_key(job->name, "spec"), NULL,
@@ -123,15 +123,16 @@ static void follow_update(struct jobs_agent *a, const struct jobs_job *job) {
         has_new_instance |= task->holder && task->record.generation == job->job.spec.generation;
     }
 
-    if (has_new_instance && !jobs_has_unopened(job) && jobs_others_are_ready(a, job, NULL, true)) {
-        begin(&txn, job);
+    if (has_new_instance && !jobs_has_unopened(job) && jobs_others_are_ready(a, job, NULL, /*updated=*/true)) {
+        init_final_txn(&txn, job);
         jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "update"), NULL);
         jobs_slot_send(a, &a->update, &txn);
     }
 }
 
-/* The node refuses a specification that exceeds the prefixes of the agent's login. */
 void jobs_step_updates(struct jobs_agent *a) {
+    /* A rollback writes a specification, which the node refuses if it exceeds the prefixes of the agent's login. A
+     * denial usually ends the agent. After this one it continues, and records failed updates without a rollback. */
     if (a->update.op && a->update.op->status == ERR_DENIED && !a->may_not_roll_back) {
         jobs_notice(a, "this agent cannot roll back updates: %s", client_op_error(a->update.op));
         a->may_not_roll_back = true;
