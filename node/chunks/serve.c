@@ -34,10 +34,8 @@ struct incoming {
     size_t frame_size;
 };
 
-static int verify_frame(struct txn *t, struct disk_op *op) {
-    const struct incoming *in = (const struct incoming *)op;
+static int verify_frame(const struct incoming *in) {
     size_t size;
-    (void)t;
     uint8_t *chunk = malloc(CHUNK_STORED_MAX);
     if (!chunk) {
         return ERR_NOMEM;
@@ -48,6 +46,15 @@ static int verify_frame(struct txn *t, struct disk_op *op) {
     }
     free(chunk);
     return rc;
+}
+
+static int incoming_run(struct txn *t, struct disk_op *op) {
+    struct incoming *in = (struct incoming *)op;
+    (void)t;
+    if (in->form == CHUNK_ZSTD) {
+        return verify_frame(in);
+    }
+    return held_check(&in->digest, in->form, in->bytes->bytes, in->size);
 }
 
 static void incoming_free(struct incoming *in) {
@@ -118,15 +125,11 @@ static void incoming_hash(struct incoming *in) {
     }
 }
 
-/* The checksum of a shard would prove nothing here: the sender has just computed it, and the link is authenticated. */
 static void incoming_verify(struct incoming *in) {
     if (in->form == CHUNK_WHOLE) {
         incoming_hash(in);
-    } else if (in->form == CHUNK_SHARD) {
-        struct shard_info info;
-        incoming_done(&in->op, shard_parse(in->bytes->bytes, in->size, &info));
     } else {
-        in->op = (struct disk_op){.run = verify_frame, .done = incoming_done};
+        in->op = (struct disk_op){.run = incoming_run, .done = incoming_done};
         disk_work(in->chunks->params.disk, &in->op);
     }
 }
