@@ -413,6 +413,16 @@ void conn_write(struct net_conn *c, size_t most) {
     }
 }
 
+/* Returns the bytes in as many segments as one job or one write takes. */
+static size_t conn_batch_size(const struct net_conn *c) {
+    unsigned left = c->unfilled > 0 ? NET_JOB_PIECES : SEND_IOVS;
+    size_t size = 0;
+    for (const struct net_segment *s = STAILQ_FIRST(&c->out); s && left > 0; s = STAILQ_NEXT(s, link), left--) {
+        size += s->end - s->start;
+    }
+    return size;
+}
+
 /* Returns the bytes that the connection may send now, and charges them. After 0 it waits for its deadline. */
 static size_t conn_take_allowance(struct net_conn *c) {
     struct throttle *t = &c->net->throttle;
@@ -428,6 +438,8 @@ static size_t conn_take_allowance(struct net_conn *c) {
         return 0;
     }
     c->has_waited = false;
+    const size_t batch_size = conn_batch_size(c);
+    size = MIN(size, batch_size);
     if (c->bulk) {
         const uint64_t step = throttle_step(t);
         size = (size_t)MIN(size, step);

@@ -221,6 +221,32 @@ static void only_bulk_connections_wait_for_the_send_rate(void **state) {
     RUN(f, servers[0]->received == MIB);
 }
 
+static void fill_zero(struct net_filler *filler, uint8_t *out) {
+    (void)filler;
+    *out = 0;
+}
+
+static void keep_filler(struct net_filler *filler) {
+    (void)filler;
+}
+
+/* A job takes only a few segments. If each job paid for a full step of the rate, this would never end in time. */
+static void only_sent_bytes_count_against_the_send_rate(void **state) {
+    static struct net_filler filler = {fill_zero, keep_filler};
+    const size_t count = 40000;
+    struct fixture *f = *state;
+    struct end *client, *server;
+    listen_peer(f, STAY_QUIET);
+    pair(f, &client, &server);
+    server->may_be_wrong = true; /* zeros are not the pattern */
+    net_set_send_rate(f->w.net, 100000);
+    net_set_bulk(client->conn);
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(net_send_later(client->conn, &filler, 1), 0);
+    }
+    RUN(f, server->received == count);
+}
+
 /* --- closing ---------------------------------------------------------------------------------------------------- */
 
 static void a_long_turn_leaves_closing_its_time(void **state) {
@@ -377,6 +403,7 @@ int main(void) {
         TEST(a_socket_path_that_does_not_fit_is_refused),
         TEST(a_long_turn_leaves_closing_its_time),
         TEST(only_bulk_connections_wait_for_the_send_rate),
+        TEST(only_sent_bytes_count_against_the_send_rate),
         TEST(closing_goes_on_while_the_peer_reads),
         TEST(closing_before_the_name_is_resolved_is_just_closed),
         TEST(a_peer_that_resets_is_closed_with_an_error),
