@@ -12,6 +12,10 @@ check() { # DESCRIPTION CHECK
     await_healthy 1 3
 }
 
+# A node's buffers grow with its cores, and the memory bounds are those for two.
+cores=$(/usr/bin/python3 -c 'import os; print(*sorted(os.sched_getaffinity(0))[:2], sep=",")')
+expect 0 'the nodes get at most two cores' taskset -cp "$cores" $$
+
 swarm 3
 check '10,000 watches on one connection see every change' watches
 check 'connections that read nothing delay nobody, and lose nothing' unread_responses
