@@ -401,12 +401,19 @@ static void host_warn_if_remote(struct host *h, enum disk_env env) {
 #define CHUNKS_AT_ONCE_MIN 16 /* a disk needs a queue, however few cores there are */
 #define CHUNKS_PER_CORE 8
 #define MEMORY_PER_CHUNK ((uint64_t)64 << 20)
-#define WORK_THREADS_MIN 2 /* short work does not wait for long work */
+#define READ_THREADS_SHARE 8 /* reads get this fraction of a thread limit */
+#define WORK_THREADS_MIN 2   /* short work does not wait for long work */
 
 /* The number of chunks that the node reads at once, and that it buffers for uploads and for downloads. */
 static uint32_t chunks_at_once(const struct sys_resources *r) {
     const uint64_t affordable = MIN((uint64_t)r->cores * CHUNKS_PER_CORE, r->memory_bytes / MEMORY_PER_CHUNK);
     return (uint32_t)MIN(MAX(affordable, CHUNKS_AT_ONCE_MIN), UV_DISK_READ_THREADS_MAX);
+}
+
+static unsigned count_read_threads(const struct sys_resources *r) {
+    const unsigned wanted = chunks_at_once(r);
+    const unsigned allowed = MAX(r->threads / READ_THREADS_SHARE, 1);
+    return MIN(wanted, allowed);
 }
 
 static int host_open_disk(struct host *h) {
@@ -416,7 +423,7 @@ static int host_open_disk(struct host *h) {
     enum disk_env failed = DISK_LOG;
     const struct uv_disk_options options = {.dir = h->dir.path,
                                             .capacity = h->allowed,
-                                            .read_threads = chunks_at_once(&h->resources),
+                                            .read_threads = count_read_threads(&h->resources),
                                             .work_threads = MIN(work_threads, UV_DISK_WORK_THREADS_MAX),
                                             .may_grow = true,
                                             .reason = reason,
@@ -434,7 +441,9 @@ static int host_open_disk(struct host *h) {
     }
     if (rc != 0) {
         cli_error("%s: cannot open the store: %s%s%s%s", h->dir.path, err_text(rc),
-                  rc == ERR_NOMEM ? " or address space (see ulimit -v)" : "", reason[0] != '\0' ? ": " : "", reason);
+                  rc == ERR_NOMEM ? " or address space (see ulimit -v), or of threads (see ulimit -u and pids.max)"
+                                  : "",
+                  reason[0] != '\0' ? ": " : "", reason);
         return rc;
     }
 

@@ -7,12 +7,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define SETTING_SIZE 64
+/* Several pools have a thread for each core, and together they must leave most of a thread limit to others. */
+#define THREADS_PER_CORE 16
+/* Under `ulimit -v`, a node's maps leave only a fixed margin for stacks, however high the limit is. */
+#define THREADS_IN_LIMITED_SPACE 64
 
 /* Returns the number at `index` in a file of numbers. The result is not positive if there is no such limit. */
 static long long read_setting(const char *cgroup, const char *name, unsigned index) {
@@ -42,10 +47,19 @@ static void limit_memory(struct sys_resources *r, long long bytes) {
     }
 }
 
+static void limit_threads(struct sys_resources *r, long long threads) {
+    if (threads > 0) {
+        r->threads = (unsigned)MIN(r->threads, threads);
+        const unsigned cores = MAX(r->threads / THREADS_PER_CORE, 1);
+        r->cores = MIN(r->cores, cores);
+    }
+}
+
 static void apply_cgroup(struct sys_resources *r, const char *cgroup) {
     limit_cores(r, read_setting(cgroup, "cpu.max", 0), read_setting(cgroup, "cpu.max", 1));
     limit_memory(r, read_setting(cgroup, "memory.max", 0));
     limit_memory(r, read_setting(cgroup, "memory.high", 0));
+    limit_threads(r, read_setting(cgroup, "pids.max", 0));
 
     /* Version 1 has other names. */
     limit_cores(r, read_setting(cgroup, "cpu.cfs_quota_us", 0), read_setting(cgroup, "cpu.cfs_period_us", 0));
@@ -83,6 +97,16 @@ void sys_resources_apply_cgroups(struct sys_resources *r, const char *list_path,
     (void)fclose(list);
 }
 
+static void apply_rlimits(struct sys_resources *r) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NPROC, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) {
+        limit_threads(r, (long long)limit.rlim_cur);
+    }
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) {
+        limit_threads(r, THREADS_IN_LIMITED_SPACE);
+    }
+}
+
 static unsigned count_cores(void) {
     cpu_set_t allowed;
     if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0) {
@@ -94,7 +118,9 @@ static unsigned count_cores(void) {
 
 struct sys_resources sys_resources(void) {
     struct sys_resources r = {.cores = count_cores(),
-                              .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE)};
+                              .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE),
+                              .threads = UINT_MAX};
+    apply_rlimits(&r);
     sys_resources_apply_cgroups(&r, "/proc/self/cgroup", "/sys/fs/cgroup");
     return r;
 }

@@ -7,9 +7,10 @@
 struct sys_resources {
     unsigned cores; /* at least 1; a quota of a part of a core counts as a whole one */
     uint64_t memory_bytes;
+    unsigned threads; /* a limit that other processes may share; a low one also lowers `cores` */
 };
 
-/* Considers the processor affinity, the physical memory, and the limits of the process's cgroups. */
+/* Considers the processor affinity, the physical memory, and the limits of the process and its cgroups. */
 struct sys_resources sys_resources(void);
 /* Lowers `r` to the limits of some cgroups and their ancestors. `list_path` is a file like /proc/self/cgroup, and
  * `root` a directory like /sys/fs/cgroup. A limit that cannot be read is ignored. */

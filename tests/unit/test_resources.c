@@ -6,14 +6,17 @@
 #include <cmocka.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
 #include "node/system/resources.h"
 #include "node/system/system.h"
 #include "tests/unit/scratch.h"
 
 #define CORES 64
 #define MEMORY 1000000
+#define THREADS 10000
 
 static int set_up(void **state) {
     static char dir[SCRATCH_SIZE];
@@ -34,7 +37,7 @@ static void put(const char *path, const char *text) {
 }
 
 static void expect(unsigned cores, uint64_t memory_bytes) {
-    struct sys_resources r = {CORES, MEMORY};
+    struct sys_resources r = {CORES, MEMORY, THREADS};
     sys_resources_apply_cgroups(&r, "list", "root");
     assert_int_equal(r.cores, cores);
     assert_int_equal(r.memory_bytes, memory_bytes);
@@ -66,6 +69,33 @@ static void a_container_of_version_1_has_its_limits_at_the_top(void **state) {
     expect(4, 7000);
 }
 
+static void a_thread_limit_lowers_the_cores(void **state) {
+    (void)state;
+    put("list", "0::/unit\n");
+    put("root/unit/pids.max", "max\n");
+    expect(CORES, MEMORY);
+    put("root/pids.max", "100\n");
+    expect(6, MEMORY);
+    put("root/unit/pids.max", "15\n");
+    expect(1, MEMORY);
+}
+
+static unsigned threads_under(int resource, rlim_t most) {
+    struct rlimit before;
+    assert_int_equal(getrlimit(resource, &before), 0);
+    const struct rlimit lowered = {MIN(most, before.rlim_cur), before.rlim_max};
+    assert_int_equal(setrlimit(resource, &lowered), 0);
+    const unsigned threads = sys_resources().threads;
+    assert_int_equal(setrlimit(resource, &before), 0);
+    return threads;
+}
+
+static void the_limits_of_the_process_lower_the_threads(void **state) {
+    (void)state;
+    assert_int_equal(threads_under(RLIMIT_NPROC, 20), 20);
+    assert_in_range(threads_under(RLIMIT_AS, RLIM_INFINITY / 2), 1, 64);
+}
+
 static void missing_and_malformed_files_limit_nothing(void **state) {
     (void)state;
     expect(CORES, MEMORY);
@@ -78,6 +108,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_lowest_limit_of_all_ancestors_counts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_container_of_version_1_has_its_limits_at_the_top, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_thread_limit_lowers_the_cores, set_up, tear_down),
+        cmocka_unit_test(the_limits_of_the_process_lower_the_threads),
         cmocka_unit_test_setup_teardown(missing_and_malformed_files_limit_nothing, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
