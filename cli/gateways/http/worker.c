@@ -13,6 +13,9 @@
 #define CONNECTION_MEMORY ((size_t)64 * 1024)
 #define RUNS_MAX 4
 #define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
+/* MHD_USE_NO_THREAD_SAFETY, which older headers lack and older libraries ignore. Without it, version 1.0 queues an
+ * added connection for a later run; see adopt. */
+#define USE_NO_THREAD_SAFETY (1U << 19)
 
 /* ---- callbacks of the library ----------------------------------------------------------------------------------- */
 
@@ -154,7 +157,7 @@ static void worker_woken(uv_async_t *wake) {
 static struct MHD_Daemon *start_daemon(struct http_worker *w) {
     const struct http_options *o = &w->server->options;
     const struct http_certificate *tls = w->server->certificate;
-    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME;
+    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | USE_NO_THREAD_SAFETY;
     const char *chain = NULL, *key = NULL;
     if (tls) {
         flags |= MHD_USE_TLS;
