@@ -134,7 +134,7 @@ static void bucket_created(struct s3_request *r, struct shoal_op *op, int status
         s3_fail_op(r, op, status);
         return;
     }
-    s3_config_record_changed(r->config);
+    s3_config_record_changed(r->config, r->bucket);
     s3_load_bucket(r, r->bucket, &r->settings, status == 0 ? store_first_settings : report_existing);
 }
 
@@ -246,7 +246,7 @@ static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, in
 
 static void bucket_deleted(struct s3_request *r, struct shoal_op *op, int status) {
     struct upload_sweep *sweep = r->state = s3_alloc(r, sizeof(*sweep));
-    s3_config_record_changed(r->config);
+    s3_config_record_changed(r->config, r->bucket);
     if (status == SHOAL_ERR_IN_USE) {
         s3_fail(r, S3_BucketNotEmpty);
     } else if (status < 0) {
@@ -282,7 +282,7 @@ static void send_updated(struct s3_request *r) {
 
 static void record_updated(struct s3_request *r, struct shoal_op *op, int status) {
     const struct shoal_step step = s3_bucket_row_step(r, r->settings->record.created_ms, "record", "");
-    s3_config_record_changed(r->config);
+    s3_config_record_changed(r->config, r->bucket);
     if (status == SHOAL_ERR_LOCKED || status == SHOAL_ERR_PRECONDITION) {
         s3_failf(r, S3_InvalidBucketState, "A bucket with object lock must have versioning enabled.");
     } else if (status < 0) {

@@ -32,6 +32,7 @@ struct setting_row {
 
 struct cached_bucket {
     struct s3_bucket *bucket;
+    uint64_t generation;
     uint64_t refresh_at_ms, expires_at_ms;
     UT_hash_handle hh;
 };
@@ -45,7 +46,7 @@ struct s3_config {
     uint64_t revision;
     _Atomic uint64_t trusted_until_ms;
     struct s3_config_progress *progress;
-    uint64_t published_revision, seen_record_changes;
+    uint64_t published_revision;
     uint64_t changes, changes_of[S3_SETTINGS];
     struct cached_key *keys_by_name, *keys_by_access_key;
     struct setting_row *rows;
@@ -144,8 +145,18 @@ static void forget_buckets(struct s3_config *c) {
     c->changes++;
 }
 
-void s3_config_record_changed(struct s3_config *c) {
-    c->progress->record_changes++;
+static unsigned hash_text(const char *text) {
+    unsigned hash;
+    HASH_VALUE(text, strlen(text), hash);
+    return hash;
+}
+
+static struct s3_record_slot *slot_of(const struct s3_config *c, const char *name) {
+    return &c->progress->records[hash_text(name) % S3_KNOWN_RECORDS];
+}
+
+void s3_config_record_changed(struct s3_config *c, const char *name) {
+    slot_of(c, name)->generation++;
 }
 
 static void remove_row(struct s3_config *c, struct setting_row *row) {
@@ -187,11 +198,6 @@ static void bucket_changed(struct s3_config *c, const char *path, const struct s
 }
 
 struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
-    const uint64_t record_changes = c->progress->record_changes;
-    if (record_changes != c->seen_record_changes) {
-        c->seen_record_changes = record_changes;
-        forget_buckets(c);
-    }
     if (!s3_config_is_latest(c)) {
         return NULL;
     }
@@ -199,7 +205,7 @@ struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
     struct cached_bucket *entry;
     uint64_t now_ms = shoal_now_ms();
     HASH_FIND_STR(c->buckets, name, entry);
-    if (!entry || now_ms >= entry->expires_at_ms) {
+    if (!entry || now_ms >= entry->expires_at_ms || entry->generation != slot_of(c, name)->generation) {
         return NULL;
     }
     if (now_ms >= entry->refresh_at_ms) {
@@ -246,18 +252,12 @@ struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct s
     return b;
 }
 
-static unsigned hash_text(const char *text) {
-    unsigned hash;
-    HASH_VALUE(text, strlen(text), hash);
-    return hash;
-}
-
 static unsigned hash_record(const struct s3_bucket *bucket) {
     const struct shoal_bucket_record *record = &bucket->record;
     char text[SHOAL_KEY_MAX];
-    (void)snprintf(text, sizeof(text), "%" PRIu64 " %d %d %d %" PRIu32 " %" PRIu32 " %d %s", record->created_ms,
+    (void)snprintf(text, sizeof(text), "%" PRIu64 " %d %d %d %" PRIu32 " %" PRIu32 " %d %d %s", record->created_ms,
                    record->versioning, record->object_lock, record->default_retention, record->default_days,
-                   record->default_years, bucket->encrypts, record->owner);
+                   record->default_years, bucket->encrypts, bucket->is_encrypted, record->owner);
     return hash_text(text);
 }
 
@@ -266,9 +266,9 @@ static unsigned hash_record(const struct s3_bucket *bucket) {
 static void note_record(struct s3_config *c, const char *name, unsigned record_hash) {
     const uint64_t name_hash = hash_text(name);
     const uint64_t entry = name_hash << 32 | record_hash;
-    const uint64_t before = atomic_exchange(&c->progress->records[name_hash % S3_KNOWN_RECORDS], entry);
+    const uint64_t before = atomic_exchange(&slot_of(c, name)->last_read, entry);
     if (before >> 32 == name_hash && before != entry) {
-        s3_config_record_changed(c);
+        s3_config_record_changed(c, name);
     }
 }
 
@@ -280,7 +280,8 @@ void s3_config_note_missing(struct s3_config *c, const char *name) {
 void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes) {
     note_record(c, bucket->name, hash_record(bucket));
     forget_bucket(c, bucket->name);
-    if (changes != c->changes) { /* the record may be older than one of those changes */
+    const uint64_t generation = slot_of(c, bucket->name)->generation;
+    if (changes != s3_config_changes(c, bucket->name)) { /* the record may be older than one of those changes */
         return;
     }
     if (HASH_COUNT(c->buckets) >= CACHED_BUCKETS_MAX) {
@@ -289,6 +290,7 @@ void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_
     struct cached_bucket *entry = malloc(sizeof(*entry));
     CHECK(entry);
     *entry = (struct cached_bucket){.bucket = bucket,
+                                    .generation = generation,
                                     .refresh_at_ms = shoal_now_ms() + RECORD_REFRESH_MS,
                                     .expires_at_ms = shoal_now_ms() + RECORD_TRUST_MS};
     HASH_ADD_KEYPTR(hh, c->buckets, bucket->name, strlen(bucket->name), entry);
@@ -309,8 +311,8 @@ bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, cha
     return first != NULL;
 }
 
-uint64_t s3_config_changes(const struct s3_config *c) {
-    return c->changes;
+uint64_t s3_config_changes(const struct s3_config *c, const char *name) {
+    return c->changes + slot_of(c, name)->generation;
 }
 
 uint64_t s3_config_changes_of(const struct s3_config *c, enum s3_setting setting) {

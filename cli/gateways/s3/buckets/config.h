@@ -23,13 +23,18 @@
 #define S3_REPORTED_FLAWS 64
 #define S3_KNOWN_RECORDS 8192
 
+/* The hash of a bucket's name selects its slot. */
+struct s3_record_slot {
+    _Atomic uint64_t generation; /* counts the calls of s3_config_record_changed */
+    _Atomic uint64_t last_read;  /* hashes of a name and of its record */
+};
+
 /* The caches of one gateway share this, so that no request sees an older state than an earlier one on another thread.
  */
 struct s3_config_progress {
     _Atomic uint64_t revision;                          /* the highest that a copy has reached */
-    _Atomic uint64_t record_changes;                    /* counts the calls of s3_config_record_changed */
-    _Atomic uint64_t records[S3_KNOWN_RECORDS];         /* hashes of a name and of the record that was read last */
     _Atomic uint64_t reported_flaws[S3_REPORTED_FLAWS]; /* a lossy set of the policies that a thread has logged */
+    struct s3_record_slot records[S3_KNOWN_RECORDS];
 };
 
 /* All watches meet the same problems, so only one cache of a gateway `logs` them. */
@@ -51,16 +56,16 @@ void s3_key_unref(const struct s3_key *key); /* NULL is fine */
 
 /* Returns a reference, or NULL if the caller must read the record and add the bucket. */
 struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name);
-/* Counts the changes of buckets' rows. */
-uint64_t s3_config_changes(const struct s3_config *c);
+/* Counts the changes of all buckets' rows, and of this bucket's record. */
+uint64_t s3_config_changes(const struct s3_config *c, const char *name);
 /* Returns a reference to the bucket with the settings of its rows. */
 struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
 /* Caches such a bucket. `changes` is the count from before its record was requested. */
 void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes);
 /* Reports that the bucket has no record. */
 void s3_config_note_missing(struct s3_config *c, const char *name);
-/* Makes all threads read the records of buckets again, after a request has changed one. */
-void s3_config_record_changed(struct s3_config *c);
+/* Makes all threads read the bucket's record again, after a request may have changed it. */
+void s3_config_record_changed(struct s3_config *c, const char *name);
 
 /* Finds the first bucket after `name`, which may be empty, that has a row for the setting. Overwrites `name`. */
 bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]);

@@ -21,7 +21,7 @@ static struct shoal_op *set_mode(struct shoal *shoal, const char *bucket, uint64
 /* ---- requests. Their state is the document. ---------------------------------------------------------------------- */
 
 static void store_row(struct s3_request *r) {
-    s3_config_record_changed(r->config);
+    s3_config_record_changed(r->config, r->bucket);
     s3_store_setting(r, S3_SETTING_ENCRYPTION, r->state, r->state ? 200 : 204);
 }
 

@@ -202,7 +202,7 @@ static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
 }
 
 static void request_record(struct s3_request *r) {
-    r->lookup->changes = s3_config_changes(r->config);
+    r->lookup->changes = s3_config_changes(r->config, r->lookup->name);
     s3_follow(r, shoal_bucket_head(r->shoal, r->lookup->name), record_read);
 }
 
