@@ -332,7 +332,7 @@ def assert_memory_is_bounded(gateway):
 def test_64_stalled_downloads_need_less_than_100_mb(swarm, s3, bucket):
     data = random.Random(2).randbytes(12 * MIB)
     s3.put_object(Bucket=bucket, Key="k", Body=data)
-    gateway = swarm.start_gateway()
+    gateway = swarm.start_gateway("--threads", "16")
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(gateway.connect()) for _ in range(64)]
         for connection in connections:
@@ -347,7 +347,7 @@ def test_64_stalled_downloads_need_less_than_100_mb(swarm, s3, bucket):
 @pytest.mark.slow
 def test_64_uploads_need_less_than_100_mb(swarm, bucket):
     data = random.Random(2).randbytes(6 * MIB)
-    gateway = swarm.start_gateway()
+    gateway = swarm.start_gateway("--threads", "16")
 
     def upload(n):
         return gateway.raw("PUT", f"/{bucket}/{n}", UNSIGNED, data).headers["etag"]

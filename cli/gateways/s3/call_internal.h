@@ -27,6 +27,7 @@ struct s3_shared {
     struct s3_metrics metrics;
     _Atomic uint64_t next_id, warned_ms;
     atomic_size_t buffered_bytes; /* see s3_reserve */
+    atomic_uint large_windows;    /* see s3_read_window */
 };
 
 /* The state of the requests of one thread. */
@@ -36,7 +37,6 @@ struct s3_service {
     struct shoal *shoal;
     struct s3_config *config;
     struct s3_signing_cache signing_keys;
-    unsigned large_windows; /* see s3_read_window */
 };
 
 /* Their context is a struct s3_service. */

@@ -11,8 +11,8 @@
 #define FULL_WINDOW ((uint32_t)4 << 20)
 #define LARGE_WINDOW ((uint32_t)2 << 20) /* the least with which whole chunks follow each other without a pause */
 #define SMALL_WINDOW ((uint32_t)256 << 10)
-#define FULL_WINDOWS_MAX 1
-#define LARGE_WINDOWS_MAX 4 /* of each thread, including the full ones */
+#define FULL_WINDOWS_MAX 2
+#define LARGE_WINDOWS_MAX 8 /* of all threads, including the full ones */
 #define BUFFERED_BYTES_MAX ((size_t)32 << 20)
 
 struct s3_waiter {
@@ -74,7 +74,7 @@ void s3_call_free(struct s3_call *c) {
     s3_xml_release(&c->xml);
     c->service->shared->buffered_bytes -= c->reserved_bytes;
     if (c->has_large_window) {
-        c->service->large_windows--;
+        c->service->shared->large_windows--;
     }
     struct http_arena arena = c->request.arena;
     http_arena_release(&arena);
@@ -97,14 +97,15 @@ bool s3_reserve(struct s3_call *c, size_t size) {
 
 uint32_t s3_read_window(struct s3_request *r) {
     struct s3_call *c = s3_call_of(r);
-    if (!c->has_large_window && c->service->large_windows < LARGE_WINDOWS_MAX) {
-        c->has_large_window = true;
-        c->service->large_windows++;
+    atomic_uint *total = &c->service->shared->large_windows;
+    unsigned seen = *total;
+    while (!c->has_large_window && seen < LARGE_WINDOWS_MAX) {
+        c->has_large_window = atomic_compare_exchange_weak(total, &seen, seen + 1);
     }
     if (!c->has_large_window) {
         return SMALL_WINDOW;
     }
-    return c->service->large_windows <= FULL_WINDOWS_MAX ? FULL_WINDOW : LARGE_WINDOW;
+    return *total <= FULL_WINDOWS_MAX ? FULL_WINDOW : LARGE_WINDOW;
 }
 
 const char *s3_header(const struct s3_request *r, const char *name) {

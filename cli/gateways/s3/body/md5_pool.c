@@ -17,7 +17,7 @@
 #define STREAM_BLOCKS_MIN 2 /* A stream may queue these even if the pool is at its limit. */
 #define STREAM_BLOCKS_URGENT 28
 #define STREAM_BLOCKS_MAX 32
-#define BLOCKS_PER_THREAD 64
+#define POOL_BLOCKS_MAX 128
 
 struct md5_block {
     STAILQ_ENTRY(md5_block) link;
@@ -245,7 +245,7 @@ size_t s3_md5_stream_space(struct s3_md5_stream *stream) {
     }
 
     pthread_mutex_lock(&pool->mutex);
-    const bool pool_is_full = pool->block_count >= BLOCKS_PER_THREAD * pool->thread_count;
+    const bool pool_is_full = pool->block_count >= POOL_BLOCKS_MAX;
     const size_t blocks_max = pool_is_full ? STREAM_BLOCKS_MIN : STREAM_BLOCKS_MAX;
     if (stream->block_count >= blocks_max) {
         stream->wake_below = stream->block_count;
