@@ -73,6 +73,16 @@ bool file_system_accepts_writes(const char *dir) {
     return error != ENOSPC && error != EDQUOT;
 }
 
+bool file_system_punches_holes(const char *dir) {
+    int fd = open_probe(dir);
+    if (fd < 0) {
+        return false;
+    }
+    int rc = fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, PROBE_BYTES);
+    (void)close(fd);
+    return rc == 0;
+}
+
 /* lseek() refuses an offset above the file system's limit. pathconf() only guesses that limit. */
 static uint64_t largest_offset(int fd) {
     uint64_t fits = 0, fails = (uint64_t)INT64_MAX + 1;

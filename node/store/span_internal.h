@@ -69,6 +69,7 @@ struct span_store {
     struct span_file *home; /* always open, never indexed */
 
     /* Any thread: */
+    enum span_layout layout_max; /* constant once the store is open */
     _Atomic enum span_layout allowed;
     struct store *_Atomic index; /* NULL: none yet, so no file is indexed */
     atomic_bool index_failed;

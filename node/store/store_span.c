@@ -101,6 +101,7 @@ static const struct store_ops read_only_ops = {
 void store_span_allow(struct store *base, enum span_layout layout) {
     struct span_store *s = (struct span_store *)base;
     CHECK(base->ops == &span_ops || base->ops == &read_only_ops);
+    layout = MIN(layout, s->layout_max);
     if (layout > atomic_load(&s->allowed)) {
         atomic_store(&s->allowed, layout);
     }
@@ -168,8 +169,20 @@ static int by_number(const struct span_file *a, const struct span_file *b) {
     return (a->number > b->number) - (a->number < b->number);
 }
 
+/*
+ * A deletion needs new pages in its own file. Without holes, a full disk cannot give it the free pages of another file,
+ * so the chunks stay in as few files as possible (I21).
+ */
+static enum span_layout probe_layout_max(const struct span_store *s) {
+    if (s->is_indexed || s->options.read_only || file_system_punches_holes(s->path)) {
+        return SPAN_INDEXED;
+    }
+    return SPAN_FEW_FILES;
+}
+
 static int find_files(struct span_store *s, struct store_report *report) {
     TRY(add_present_files(s));
+    s->layout_max = probe_layout_max(s);
     if (s->is_indexed) {
         store_span_allow(&s->base, SPAN_INDEXED);
         TRY(span_index_open(s, report));

@@ -401,10 +401,30 @@ static void a_full_disk_gets_space_without_a_copy(void **state) {
     expect_chunks(f);
 }
 
+static void without_holes_one_file_serves_deletions_from_its_free_pages(void **state) {
+    struct files *f = *state;
+    struct stat before, after;
+    has_holes = false;
+    reopen(f);
+    store_span_allow(f->store, SPAN_INDEXED);
+    fill_files(f, 4);
+    assert_false(exists(f, "*/data.mdb"));
+    assert_int_equal(format_of(f), STORE_FORMAT);
+
+    set_chunks(f, 0, PER_FILE - 1, false);
+    set_chunks(f, PER_FILE - 1, 1, false);
+    assert_int_equal(stat(path_of(f, "data.mdb"), &before), 0);
+    set_chunks(f, PER_FILE, 2 * PER_FILE, false);
+    assert_int_equal(stat(path_of(f, "data.mdb"), &after), 0);
+    assert_int_equal(after.st_size, before.st_size);
+    expect_chunks(f);
+}
+
+/* The store is moved to such a file system when it has many files. */
 static void without_holes_free_pages_are_reused_or_compacted(void **state) {
     struct files *f = *state;
-    has_holes = false;
     fill_files(f, 4);
+    has_holes = false;
     f->options.reserve_bytes = UINT64_MAX;
     reopen(f);
     set_chunks(f, PER_FILE, 12, false);
@@ -465,6 +485,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_file_with_a_corrupt_name_is_reported_and_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(idle_files_give_way_when_descriptors_run_out, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_disk_gets_space_without_a_copy, setup, teardown),
+        cmocka_unit_test_setup_teardown(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardown),
         cmocka_unit_test_setup_teardown(without_holes_free_pages_are_reused_or_compacted, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_find_a_chunk_while_it_moves, setup, teardown),
     };

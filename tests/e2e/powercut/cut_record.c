@@ -289,9 +289,10 @@ static void log_hole(struct file *f, int fd, uint64_t offset, uint64_t size) {
     log_old(&r, f->reader, offset, r.size);
 }
 
+/* A hole beyond the end of a file changes nothing, so it does not count. */
 static int punch(const struct file *f, int fd, int mode, off_t offset, off_t size) {
     int rc = REAL(fallocate)(fd, mode, offset, size);
-    if (f) {
+    if (f && (uint64_t)offset < size_of(fd)) {
         tick(f->path, '-');
     }
     return rc;
