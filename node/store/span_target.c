@@ -7,6 +7,8 @@
 
 /* LMDB may merge, search and rewrite the whole free list in each commit. For this many bytes it has 32 KiB. */
 #define FREE_BYTES_MAX ((uint64_t)16 << 20)
+#define SPARE_MARGIN 8
+#define AMPLE_BYTES ((uint64_t)1 << 30)
 #define REUSE_SHARE 8     /* a file that refused a write is used again when this share of its rows is deleted */
 #define OVERHEAD_SHARE 64 /* the free list, which counts as spare, takes less of a file than this */
 
@@ -183,12 +185,21 @@ static int choose_for_reuse(struct span_store *s) {
     return set_target(s, best);
 }
 
+/*
+ * The free pages of a former target serve no put until they are returned to the file system, which takes a moment. Puts
+ * would be refused meanwhile, unless the disk has far more free space than that.
+ */
+static bool is_space_short(const struct span_store *s) {
+    const uint64_t needed_bytes = MIN(SPARE_MARGIN * s->target->spare_bytes, AMPLE_BYTES);
+    return span_free_bytes(s) <= needed_bytes;
+}
+
 /* If no better file can be had, the present target may still take the write, or refuses it. */
 int span_choose_target(struct span_store *s) {
     int rc;
     if (atomic_load(&s->allowed) != SPAN_INDEXED) {
         rc = choose_first_with_space(s);
-    } else if (span_free_bytes(s) == 0) {
+    } else if (is_space_short(s)) {
         rc = choose_for_reuse(s);
     } else {
         rc = choose_fresh(s);
