@@ -568,7 +568,13 @@ static void lock_stop(struct client_op *op) {
 static void lock_release(struct client_op *op) {
     struct client_lock *l = (struct client_lock *)op;
     if (l->slot.token != 0) {
-        client_op_detach(lock_slot_release(op->client, NULL, &l->slot, now_of(l) + LOCK_RESPONSE_MS));
+        struct client_op *freeing = lock_slot_release(op->client, NULL, &l->slot, now_of(l) + LOCK_RESPONSE_MS);
+        if (freeing && freeing->status == CLIENT_PENDING) {
+            /* A closing handle waits for it, because a node may drop the unread requests of a closed connection. */
+            (void)client_op_begin_undo(freeing, NULL);
+        } else {
+            client_op_free(freeing);
+        }
     }
     buf_release(&l->guards);
     free(l->reason);
