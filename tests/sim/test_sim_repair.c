@@ -10,7 +10,7 @@
 #define CALM_MS 10000 /* longer than a replica waits for a chunk before fetching it */
 #define FILES 6
 #define FILE_SIZE (2 * CHUNK_PLAIN_MAX + 12345) /* three chunks */
-#define READS_MAX 20
+#define READS_MAX 120                           /* a reader takes the slower of two holders only one time in four */
 #define HOUR_MS ((uint64_t)3600 * 1000)
 #define EARLY_US (180 * (uint64_t)SIM_SECOND)
 
