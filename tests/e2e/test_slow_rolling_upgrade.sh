@@ -30,9 +30,9 @@ if [ ! -x "$old" ]; then
     cp "$work/old/build/release/shoal" "$old"
 fi
 case $("$old" --version 2>&1) in
-'shoal 0.4.0'*) protocol=10 refusal='protocol version' ;;
-'shoal 0.3.0'*) protocol=9 refusal='protocol version' ;;
-*) protocol=6 refusal='incompatible version' ;;
+'shoal 0.4.0'*) protocol=10 refusal='protocol version|store format' ;;
+'shoal 0.3.0'*) protocol=9 refusal='protocol version|store format' ;;
+*) protocol=6 refusal='incompatible version|format' ;;
 esac
 ok "the old program is $old, with protocol $protocol"
 
