@@ -63,12 +63,12 @@ struct tree_entries {
 };
 
 /* Appends a zeroed entry to a listing that started as all zeros. */
-struct tree_entry *entries_add(struct tree_entries *l, const char *path, bool is_directory);
+struct tree_entry *entries_add(struct tree_entries *entries, const char *path, bool is_directory);
 /* Sorts the listing, adds implied directories and sets `parent`. Each directory then directly precedes everything below
  * it, and follows a file of the same path. Several stored names can have one path; the shortest name comes first. */
-void entries_finish(struct tree_entries *l);
+void entries_finish(struct tree_entries *entries);
 /* Searches a finished listing. Returns NULL if there is no such entry. */
-struct tree_entry *entries_find(const struct tree_entries *l, const char *path, bool is_directory);
-void entries_release(struct tree_entries *l);
+struct tree_entry *entries_find(const struct tree_entries *entries, const char *path, bool is_directory);
+void entries_release(struct tree_entries *entries);
 
 #endif
