@@ -643,7 +643,10 @@ static void data_crosses_the_rekeying(void **state) {
 }
 
 static void records_that_are_encrypted_later_keep_their_place_across_a_rekeying(void **state) {
-    static const uint8_t plain[2 * SESSION_PLAIN_MAX + 1] = {1, [SESSION_PLAIN_MAX] = 2, [2 * SESSION_PLAIN_MAX] = 3};
+    uint8_t plain[2 * SESSION_PLAIN_MAX + 1];
+    for (size_t i = 0; i < sizeof(plain); i++) {
+        plain[i] = (uint8_t)(i % 251);
+    }
     struct link l;
     link_open(&l, *state, WIRE_MAX);
     burn_records(&l, SESSION_REKEY_RECORDS - 1);
