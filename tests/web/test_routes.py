@@ -943,7 +943,8 @@ class Coordination(Case):
         shoal("queue", "nack", "work", str(receipt))
         for _ in range(2):
             shoal("queue", "take", "work", "--tries", "1", "--ttl", "1h")
-        self.assertIn({"name": "work", "waiting": 3, "taken": 2, "failed": 1}, reader.ok("GET /api/queues")["queues"])
+        depth = {"name": "work", "waiting": 3, "taken": 2, "failed": 1}
+        wait_for(lambda: depth in reader.ok("GET /api/queues")["queues"])
 
         (failed,) = reader.ok("GET /api/keys", space="queue/work", prefix="failed/")["keys"]
         retry = {"name": "work", "key": failed["key"]}
@@ -951,6 +952,20 @@ class Coordination(Case):
         writer.ok("POST /api/queues/retry", **retry)
         self.expect(404, writer.send("POST /api/queues/retry", retry))
         self.assertEqual([shoal("queue", "pop", "work") for _ in range(4)], list("defa"))
+
+    def test_the_counts_of_a_busy_queue_add_up(self):
+        def total():
+            queues = reader.ok("GET /api/queues")["queues"]
+            return sum(q["waiting"] + q["taken"] + q["failed"] for q in queues if q["name"] == "busy")
+
+        for value in range(20):
+            shoal("queue", "push", "busy", str(value))
+        wait_for(lambda: total() == 20)
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            takes = [pool.submit(shoal, "queue", "take", "busy", "--ttl", "1h") for _ in range(20)]
+            while not takes[-1].done():
+                self.assertEqual(total(), 20)
+        self.assertEqual(total(), 20)
 
     def test_an_edit_keeps_the_lease_and_loses_no_other_change(self):
         def key():

@@ -182,7 +182,8 @@ void web_route_locks(struct web_request *r) {
 /* ---- queues ----------------------------------------------------------------------------------------------------- */
 
 /* The keys of a queue begin with "failed/", "item/", "reserve", "taken/" or "tried/", and a taken value keeps its item.
- * There may be very many items, so their number comes from that of all keys. */
+ * There may be very many items, so their number comes from that of all keys. The list of spaces has that number, so
+ * the other keys are counted as of its revision. */
 enum { QUEUE_FAILED, QUEUE_TAKEN, QUEUE_BOOKKEEPING };
 
 static void claims_arrived(struct web_request *r) {
@@ -217,16 +218,20 @@ static void failures_arrived(struct web_request *r) {
         walk->counts[QUEUE_FAILED]++;
     }
     if (visit_has_ended(r, rc)) {
+        const struct shoal_space *space = &walk->current->space;
         web_follow(r,
-                   shoal_kv_list(r->shoal, walk->current->space.name, AFTER_ITEMS,
-                                 SHOAL_OPTIONS(shoal_read_options, .end = LAST_KEY)),
+                   shoal_kv_list(r->shoal, space->name, AFTER_ITEMS,
+                                 SHOAL_OPTIONS(shoal_read_options, .end = LAST_KEY, .revision = space->revision)),
                    claims_arrived);
     }
 }
 
 static bool visit_queue(struct web_request *r, const struct web_walked_space *walked) {
-    web_follow(r, shoal_queue_list(r->shoal, walked->name, SHOAL_OPTIONS(shoal_queue_options, .failed = true)),
-               failures_arrived);
+    const struct shoal_space *space = &walked->space;
+    web_follow(
+        r,
+        shoal_kv_list(r->shoal, space->name, "failed/", SHOAL_OPTIONS(shoal_read_options, .revision = space->revision)),
+        failures_arrived);
     return true;
 }
 
