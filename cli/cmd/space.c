@@ -166,7 +166,8 @@ const struct cli_command command_space = {
     .options = options,
     .description =
         "A space is an ordered map of keys, created by its first write; 'shoal kv' reads and writes it.\n"
-        "Locks, counters, queues and services are stored in spaces named lock/NAME, counter/NAME and so on.\n\n"
+        "Locks, counters, queues and services are stored in spaces named lock/NAME, counter/NAME and so on.\n"
+        "'ls' and 'stat' read this node's replicas without a quorum, and can miss the newest changes.\n\n"
         "'set' changes the quota of a space (default 64MiB). Each key counts 64 bytes plus its own size and\n"
         "the size of its value.\n",
     .run = space_run,

@@ -270,6 +270,7 @@ wait $arrivals
 shoal 1 space ls | grep -q " barrier/start$" || fail "spaces are not listed: $(shoal 1 space ls)"
 refused 4 "still has keys" "a space with keys" shoal 1 space rm bank/accounts
 shoal 2 space rm --all bank/accounts || fail "a space is not removed"
+wait_for 10 "the removal reaches node 3" sh -c '! "$0" space ls -d 3 | grep -q bank/accounts' "$SHOAL"
 refused 3 "no such space" "a removed space" shoal 3 space stat bank/accounts
 ok "a barrier, and a space that goes"
 
