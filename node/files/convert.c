@@ -101,9 +101,9 @@ static bool has_wrong_k(const struct conversion *c) {
     return c->ref.k > k || chunks_can_mark(p->chunks, c->group);
 }
 
-/* A group that has lost its parity decodes only if the full copies fit, because nobody has checked the space, as an
- * operator's request would. If decoding filled the disks, the replacement of the lost node would need full copies too,
- * and no chunk could be coded again before it has them all. */
+/* A group that has lost its parity decodes only if the full copies fit, because only an operator's request
+ * checks the space in advance. If decoding filled the disks, the replacement of the lost node would need full copies
+ * too, and no chunk could be coded again before it has them all. */
 static bool may_decode(const struct conversion *c) {
     const struct groups *g = c->convert->files->params.groups;
     return groups_has_parity(g, c->group, c->ref.k) || groups_decoding_fits(g, c->group);

@@ -117,7 +117,7 @@ void client_channel_send(struct client_channel *channel, const struct client_mes
 }
 
 /* Downloads share a connection in proportion to their windows. While the caller of one waits for content, the others
- * therefore use no larger window than it has. A slow caller always has content queued, and so limits nobody. */
+ * therefore use no larger window than it has. A slow caller always has content queued, and so sets no limit. */
 static uint64_t fair_window(struct client_channel *channel, const struct client_frame *taken) {
     struct client_conn *conn = channel->conn;
     const uint64_t now_ms = conn->client->now_ms;

@@ -92,7 +92,7 @@ static void fail_expired(struct claim_end *e) {
                    e->claim.receipt);
 }
 
-/* Adds the steps that end the claim. To delay a retry, the claim's key moves to a new lease that nobody renews, so the
+/* Adds the steps that end the claim. To delay a retry, the claim's key moves to a new lease that is not renewed, so the
  * value returns when that expires. A delay below the shortest lease is left to pause_or_end(). */
 static void add_steps(struct claim_end *e, struct queue_steps *steps) {
     const struct queue_claim *claim = &e->claim;
