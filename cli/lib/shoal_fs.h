@@ -49,12 +49,13 @@ enum shoal_fs_kind {
     SHOAL_FS_RMDIR,    /* inode, name */
     SHOAL_FS_RENAME,   /* inode, name, to_inode, to_name, SHOAL_FS_NO_REPLACE, SHOAL_FS_EXCHANGE */
     /* inode, thread, SHOAL_FS_WRITES -> stat, handle. ESTALE: the inode has lost a name since a result allowed that
-     * name to be cached, so the thread must look it up again. EACCES: an S3 gateway has encrypted the file;
+     * name to be cached, so the thread must look it up again. With SHOAL_FS_CACHED_SIZE, the same holds if another
+     * client has resized the file since its last lookup. EACCES: an S3 gateway has encrypted the file;
      * SHOAL_FS_RAW opens its stored bytes, except in a flat bucket. */
     SHOAL_FS_OPEN,
     SHOAL_FS_READ, /* handle, offset, length -> data */
     /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_APPEND it goes to the end that the
-     * mount knows, and sets is_changed if `offset` was another. */
+     * mount knows, and sets is_changed if `offset` was another. With SHOAL_FS_DURABLE it ends when it is committed. */
     SHOAL_FS_WRITE,
     SHOAL_FS_FSYNC,    /* handle: commits the file's writes, and reports their failure once for each handle */
     SHOAL_FS_CLOSE,    /* handle, lock: owner. Also releases its locks of fcntl(2), but keeps the failure. */
@@ -93,7 +94,9 @@ enum shoal_fs_flag {
     SHOAL_FS_EXCHANGE = 16,
     SHOAL_FS_MUST_EXIST = 32,
     SHOAL_FS_APPEND = 64,
-    SHOAL_FS_RAW = 128
+    SHOAL_FS_RAW = 128,
+    SHOAL_FS_CACHED_SIZE = 256,
+    SHOAL_FS_DURABLE = 512
 };
 
 enum shoal_fs_part {

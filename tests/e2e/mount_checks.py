@@ -133,6 +133,23 @@ def shortened(a, b, _rounds):
         os.close(fd)
 
 
+def lengthened(a, b, rounds):
+    """The kernel limits these calls to its cached size, and does not refresh that size first."""
+    copies = (lambda source, target: os.sendfile(target, source, None, MIB), lambda source, target: os.copy_file_range(source, target, MIB))
+    for turn in range(rounds):
+        (a / "file").write_bytes(b"four")
+        assert (b / "file").read_bytes() == b"four"
+        content = os.urandom(5000 + turn)
+        (a / "file").write_bytes(content)
+        target = os.open(b / f"copy{turn}", os.O_WRONLY | os.O_CREAT)
+        source = os.open(b / "file", os.O_RDONLY)
+        while copies[turn % 2](source, target):
+            pass
+        os.close(source)
+        os.close(target)
+        assert (b / f"copy{turn}").read_bytes() == content, f"a short copy in turn {turn}"
+
+
 def create_all(top, _number, barrier, rounds):
     won = set()
     for turn in range(rounds):

@@ -37,7 +37,7 @@ shoal 1 bucket create home layout=fs || fail 'no bucket'
 mount_at a 1 home
 mount_at b 2 home
 
-for check in names content shortened fresh_reads exclusive_creation sqlite crossing_renames locks appends reopened_lock lost_lock; do
+for check in names content shortened lengthened fresh_reads exclusive_creation sqlite crossing_renames locks appends reopened_lock lost_lock; do
     MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
     ok "$check"
 done
@@ -57,6 +57,14 @@ os.kill(int(sys.argv[2]), 9)' "$work/a/log" "$(pid_of a)" <"$work/piece" || fail
     cmp "$work/a/log" "$work/expected" || fail 'a synced append is lost'
 done
 ok "$((rounds / 10)) synced appends survive the death of their mount, whose mount point is cleared"
+
+# The kernel sends no fsync for these writes. The file stays open, because a close would commit them.
+truncate -s 64K "$work/a/direct"
+python3 "$e2e/direct_write.py" "$work/a/direct" "$(pid_of a)" || fail 'a direct write fails'
+wait "$(pid_of a)" 2>/dev/null
+mount_at a 1 home
+[ "$(head -c 7 "$work/a/direct")" = durable ] || fail 'an asynchronous write with O_DSYNC is lost'
+ok 'an asynchronous write with O_DSYNC survives the death of its mount'
 
 shoal 1 snapshot create home before || fail 'no snapshot'
 echo more >>"$work/a/log"

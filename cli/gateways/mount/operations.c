@@ -216,7 +216,12 @@ static void on_removexattr(fuse_req_t req, fuse_ino_t inode, const char *name) {
 /* ---- content ---- */
 
 static void on_open(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
-    const uint32_t flags = (file->flags & O_ACCMODE) != O_RDONLY ? SHOAL_FS_WRITES : 0;
+    const int access = file->flags & O_ACCMODE;
+    uint32_t flags = access != O_RDONLY ? SHOAL_FS_WRITES : 0;
+    /* All threads outside this PID namespace have the number 0, so their repeated opens cannot be recognized. */
+    if (access != O_WRONLY && adapter->fuse.req_ctx(req)->pid != 0) {
+        flags |= SHOAL_FS_CACHED_SIZE;
+    }
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode, .flags = flags});
 }
@@ -231,10 +236,17 @@ static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset,
 static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *file) {
     (void)inode;
-    const bool appends = (file->flags & O_APPEND) && !file->writepage;
+    uint32_t flags = 0;
+    if ((file->flags & O_APPEND) && !file->writepage) {
+        flags |= SHOAL_FS_APPEND;
+    }
+    /* The kernel sends no fsync after an asynchronous direct write. O_SYNC includes the bit of O_DSYNC. */
+    if ((file->flags & O_DSYNC) && (file->flags & O_DIRECT)) {
+        flags |= SHOAL_FS_DURABLE;
+    }
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_write, .size = size},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_WRITE,
-                                          .flags = appends ? SHOAL_FS_APPEND : 0,
+                                          .flags = flags,
                                           .handle = handle_of(file),
                                           .offset = (uint64_t)offset,
                                           .data = bytes,

@@ -154,6 +154,8 @@ struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, u
 
     if (slot->inode.number != learned.number) {
         *slot = (struct mount_slot){0};
+    } else if (newest->content > slot->inode.content + own && newest->size != slot->inode.size) {
+        slot->is_resized = true;
     }
     if (newest->change >= slot->inode.change) {
         slot->inode = *newest;

@@ -235,15 +235,34 @@ void mount_end_retry(struct mount *mount, uint32_t thread) {
     }
 }
 
-/* Returns true if the caller may have reached the inode by a name that it has lost, and then remembers the thread. The
- * kernel repeats an open only once, but looks up all names for that, so the repetition always passes. */
+void mount_expect_create_retry(struct mount *mount, uint32_t thread) {
+    mount->retries[thread % MOUNT_RETRIES].create_until_ms = mount_now_ms(mount) + RETRY_MS;
+}
+
+/* The kernel limits reads, sendfile and copy_file_range by its cached size, and the reply to an open cannot correct
+ * that size. A lookup can. A second ESTALE would reach the program, so no other retry may be using this thread's entry.
+ */
+static bool must_look_up_size(const struct mount_call *call) {
+    const struct mount *mount = call->mount;
+    const struct mount_slot *slot = slot_find(mount, call->in.inode);
+    if (!(call->in.flags & SHOAL_FS_CACHED_SIZE) || !slot || !slot->is_resized) {
+        return false;
+    }
+    const uint32_t at = call->in.thread % MOUNT_RETRIES;
+    return MAX(mount->retries[at].until_ms, mount->retries[at].create_until_ms) <= call->sent_ms;
+}
+
+/* Returns true if the caller may have an old size, or may have reached the inode by a name that it has lost, and then
+ * remembers the thread. The kernel repeats an open only once, but looks up all names for that, so the repetition always
+ * passes. */
 static bool refuse_stale_open(struct mount_call *call, const struct fs_inode *inode) {
     struct mount *mount = call->mount;
     const uint32_t at = call->in.thread % MOUNT_RETRIES;
     const bool repeats = mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms;
     mount_end_retry(mount, call->in.thread);
     /* `done` is the inode's count of moves when the caller learned its name; see open_step. */
-    if (repeats || call->done >= inode->moves) {
+    const bool has_lost_name = call->done < inode->moves;
+    if (repeats || !(has_lost_name || must_look_up_size(call))) {
         return false;
     }
     mount->retries[at].thread = call->in.thread;

@@ -21,6 +21,7 @@ struct mount_slot {
     uint64_t named_until_ms; /* the caller may have a name of it until then */
     uint64_t named_moves;    /* `moves` when it learned that name */
     uint64_t paged;          /* `content` of the pages that it may have */
+    bool is_resized;         /* by another client, since the last lookup */
 };
 
 /* The buffered writes to one block. */
@@ -130,6 +131,7 @@ struct mount {
     struct {
         uint32_t thread;
         uint64_t until_ms;
+        uint64_t create_until_ms;     /* a thread may be repeating a create whose name existed */
     } retries[MOUNT_RETRIES];         /* the opens that have failed with ESTALE */
     char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
 
@@ -252,6 +254,7 @@ void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */
 /* After a lookup has failed, the thread's next open is another system call. */
+void mount_expect_create_retry(struct mount *mount, uint32_t thread);
 void mount_end_retry(struct mount *mount, uint32_t thread);
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 

@@ -20,6 +20,10 @@ void lookup_step(struct mount_call *call) {
     const struct fs_request request = call_request(call, FS_LOOKUP);
     if (call_get(call, &request)) {
         const struct fs_inode inode = learn_all(call);
+        struct mount_slot *slot = slot_find(call->mount, inode.number);
+        if (slot) {
+            slot->is_resized = false;
+        }
         finish_named(call, &inode);
     } else if (call->result.error != 0) {
         mount_end_retry(call->mount, call->in.thread);
@@ -56,6 +60,9 @@ void make_step(struct mount_call *call) {
     request.offset = call->in.to.device;
     request.data = (struct space_bytes){call->in.data, call->in.data_size};
     if (!call_get(call, &request)) {
+        if (opens && call->result.error == EEXIST) {
+            mount_expect_create_retry(call->mount, call->in.thread);
+        }
         return;
     }
 

@@ -37,7 +37,14 @@ void write_step(struct mount_call *call) {
     }
     if (call->in.offset > FS_SIZE_MAX || call->in.data_size > FS_SIZE_MAX - call->in.offset) {
         call_finish(call, EFBIG);
-    } else if (buffer(call, call->in.offset, call->in.data, call->in.data_size)) {
+        return;
+    }
+    if (!buffer(call, call->in.offset, call->in.data, call->in.data_size)) {
+        return;
+    }
+    if (call->in.flags & SHOAL_FS_DURABLE) {
+        fsync_step(call);
+    } else {
         call_finish(call, 0);
     }
 }
