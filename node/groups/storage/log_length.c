@@ -104,7 +104,10 @@ static bool follower_needs_snapshot(struct replica *r) {
         return false;
     }
     const enum disk_level level = admission_level_of(r->groups, progress->node);
-    if (level == DISK_LEVEL_NORMAL || level >= DISK_LEVEL_NO_ENTRIES) {
+    /* Before FEATURE_DISK_LEVELS, only the state of the disk shows that it is full. */
+    const struct peer_ping *ping = peers_last_ping(r->groups->params.peers, progress->node);
+    const bool is_full = level != DISK_LEVEL_NORMAL || (ping && ping->disk == DISK_FULL);
+    if (!is_full || level >= DISK_LEVEL_NO_ENTRIES) {
         return false;
     }
     return !makes_progress(r, progress, GROUPS_KEEP_MS);
