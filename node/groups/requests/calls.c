@@ -16,6 +16,7 @@
 #include "node/groups/requests/idempotency.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
+#define PURGE_WAIT_MS 5000      /* The space of earlier removals returns in this time, and a ping reports it. */
 #define PROMPT_REDIRECTS_MAX 4  /* Later redirects are followed after a pause, because they may form a cycle. */
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
 #define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
@@ -35,7 +36,8 @@ struct group_call {
     enum peer_op op;
     struct buf body;
     uint64_t deadline_ms;
-    uint64_t seq; /* From groups_sequence, and released when the call ends; 0 if none. */
+    uint64_t full_until_ms; /* A purge that full disks have refused is retried until then. */
+    uint64_t seq;           /* From groups_sequence, and released when the call ends; 0 if none. */
     uint32_t backoff_ms;
     uint32_t attempts;
     uint32_t tried;      /* Node of the last attempt. */
@@ -209,9 +211,31 @@ static void call_withdraw(struct group_call *c) {
     timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
 }
 
+/* A burst of removals copies pages before it frees them, and can thus use up the reserve for a moment (I21). Returns
+ * whether the refused call is a purge that may still wait for that to pass. */
+static bool purge_may_wait(struct group_call *c) {
+    const uint64_t now = clock_now_ms(c->groups->params.clock);
+    struct group_request req;
+    if (c->op != OP_PROPOSE || group_request_decode(c->body.bytes, c->body.size, &req) != 0) {
+        return false;
+    }
+    if (command_traits(req.bytes, req.size) & (COMMAND_ADDS_BYTES | COMMAND_KEEPS_BYTES)) {
+        return false;
+    }
+    if (c->full_until_ms == 0) {
+        c->full_until_ms = MIN(now + PURGE_WAIT_MS, c->deadline_ms);
+    }
+    /* The next attempt must precede the deadline, which would report a missing quorum. */
+    return now + 2 * (uint64_t)c->backoff_ms < c->full_until_ms;
+}
+
 /* Handles a refusal. If an earlier attempt of a command may have been applied, the refusal does not prove that the
  * command failed, so the caller gets ERR_UNAVAILABLE. See enum when_full for the exceptions. */
 static void call_refused(struct group_call *c, int status) {
+    if (status == ERR_NO_SPACE && purge_may_wait(c)) {
+        call_pause(c);
+        return;
+    }
     if (!c->unsure || c->op != OP_PROPOSE) {
         call_finish(c, status, NULL, NULL, 0);
         return;
