@@ -679,6 +679,7 @@ peers_reply_cb ignore_response; /* Ignores the response. */
 uint64_t dates_estimate_ms(const struct groups *g); /* The earliest possible date, by this node's logs. */
 void dates_loaded(struct groups *g, uint64_t wall_ms);
 void dates_appended(struct groups *g, uint64_t wall_ms);
+void dates_proposed(struct groups *g, const uint8_t *command, size_t size);
 void dates_report(struct groups *g); /* Logs the beginning of distrust. */
 
 /* time_entries.c */
@@ -932,6 +933,8 @@ uint32_t substitute_choose(const struct groups *g, const struct raft_config *con
 /* shard_guard.c. All functions except the first are for a leader. */
 void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects);
 bool shard_guard_ready(struct replica *r); /* Whether the marks were read in the current configuration. */
+/* The widest code with which the group may leave its configuration. */
+unsigned shard_guard_k_max(const struct replica *r);
 /* Whether the voter may leave without a replacement. */
 bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving);
 /* Returns whether the joint configuration may be left. Requires shard_guard_ready. */

@@ -118,15 +118,33 @@ static const struct raft_replica *dropped_voter(const struct raft_config *joint)
     return leaving;
 }
 
-static bool needs_decoding(const struct replica *r, const struct raft_config *config,
-                           const struct raft_replica *leaving) {
+/* Returns the widest code with which the voter may leave. */
+static unsigned k_without(const struct replica *r, const struct raft_config *config,
+                          const struct raft_replica *leaving) {
     uint32_t voters = 0;
+    if (is_destroyed(r, leaving)) {
+        return SHARD_K_MAX;
+    }
     for (uint32_t i = 0; i < config->count; i++) {
         if ((config->replicas[i].flags & RAFT_VOTER) && config->replicas[i].id != leaving->id) {
             voters++;
         }
     }
-    return r->move.marks_k > shard_k(voters) && !is_destroyed(r, leaving);
+    return shard_k(voters);
+}
+
+static bool needs_decoding(const struct replica *r, const struct raft_config *config,
+                           const struct raft_replica *leaving) {
+    return r->move.marks_k > k_without(r, config, leaving);
+}
+
+unsigned shard_guard_k_max(const struct replica *r) {
+    const struct raft_config *config = raft_config(r->raft);
+    const struct raft_replica *dropped = dropped_voter(config);
+    if (!dropped) {
+        return SHARD_K_MAX;
+    }
+    return k_without(r, config, dropped);
 }
 
 static void request_decoding(struct replica *r) {

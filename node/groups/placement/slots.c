@@ -2,6 +2,7 @@
 #include "node/groups/placement/slots.h"
 
 #include "node/base/shard.h"
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 _Static_assert(RAFT_REPLICAS_MAX < RAFT_SLOTS, "a slot is always free");
@@ -51,7 +52,12 @@ uint8_t groups_code_k(const struct raft_config *config) {
 
 uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
-    return (uint8_t)shard_k(groups_placed(g, group, &nodes));
+    const unsigned k = shard_k(groups_placed(g, group, &nodes));
+    if (!replica_is_leader(g->replicas[group])) {
+        return (uint8_t)k;
+    }
+    const unsigned k_max = shard_guard_k_max(g->replicas[group]);
+    return (uint8_t)MIN(k, k_max);
 }
 
 bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k) {
