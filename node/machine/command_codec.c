@@ -110,6 +110,21 @@ static const struct command_row *row_of(const uint8_t *bytes, size_t size) {
     return command_row(kind);
 }
 
+uint64_t command_since_ms(const uint8_t *bytes, size_t size) {
+    struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
+    struct command command;
+    const struct command_row *row = row_of(bytes, size);
+    if (row && row->carries && command_decode(bytes, size, chunks, &command) == 0) {
+        bytes = command.u.txn.command.bytes;
+        size = command.u.txn.command.size;
+        row = row_of(bytes, size);
+    }
+    if (!row || !row->since_ms || command_decode(bytes, size, chunks, &command) != 0) {
+        return 0;
+    }
+    return row->since_ms(&command);
+}
+
 unsigned command_traits(const uint8_t *bytes, size_t size) {
     struct chunk_ref none[1]; /* The commands that are decoded here have no chunks. */
     struct command command;

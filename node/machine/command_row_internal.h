@@ -41,10 +41,11 @@ struct command_row {
     /* Whether the command is for this arc; a pure function of the two. NULL for a command of the root group. */
     bool (*belongs)(const struct machine_arc *arc, const struct command *command);
     machine_handler *apply;
-    unsigned traits;                                    /* See command.h. */
-    bool (*adds_bytes)(const struct command *command);  /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
-    bool (*keeps_bytes)(const struct command *command); /* The same for COMMAND_KEEPS_BYTES. */
-    bool carries;                                       /* It embeds a command, and adds bytes if that one does. */
+    unsigned traits;                                     /* See command.h. */
+    bool (*adds_bytes)(const struct command *command);   /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
+    bool (*keeps_bytes)(const struct command *command);  /* The same for COMMAND_KEEPS_BYTES. */
+    uint64_t (*since_ms)(const struct command *command); /* See command_since_ms; may be NULL. */
+    bool carries;                                        /* It embeds a command, and adds bytes if that one does. */
     /* Whether the command has a likeness, and the version in its result. NULL means never. */
     bool (*likeness)(const struct command *command, struct machine_likeness *ret_likeness, struct version *ret_version);
     /* A command with claims may be part of a cross-group transaction, and is blocked by conflicting ones. May be

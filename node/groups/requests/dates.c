@@ -34,6 +34,20 @@ void dates_appended(struct groups *g, uint64_t wall_ms) {
     }
 }
 
+/* Another leader has dated the references of a put. If it follows the clocks, so must this node, or the put would seem
+ * to be late. The two may share no log. An old date proves nothing, because it may be from before the restart. */
+void dates_proposed(struct groups *g, const uint8_t *command, size_t size) {
+    const uint64_t behind_ms = groups_clocks_behind_ms(g);
+    if (behind_ms == 0) {
+        return;
+    }
+    const uint64_t clocks_ms = dates_estimate_ms(g) - behind_ms;
+    const uint64_t since_ms = command_since_ms(command, size);
+    if (since_ms <= clocks_ms + CLOCKS_NEAR_MS && clocks_ms <= since_ms + DATES_BEHIND_MS) {
+        dates_appended(g, since_ms);
+    }
+}
+
 uint64_t dates_estimate_ms(const struct groups *g) {
     return MAX(g->dates.logged_ms, DATE_EARLIEST_MS) + uptime_ms(g);
 }

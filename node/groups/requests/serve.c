@@ -70,6 +70,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         return;
     }
 
+    dates_proposed(g, req->bytes, req->size);
     struct pending *pending = calloc(1, sizeof(*pending));
     struct buf data;
     uint8_t head[STAMP_SIZE];

@@ -340,6 +340,10 @@ static const struct command_optional put_later_fields[] = {
     {F_BOOL(struct command, u.put.needs_key), NULL},
     COMMAND_LATER_END};
 
+static uint64_t put_since_ms(const struct command *command) {
+    return command->u.put.since_ms;
+}
+
 const struct command_row command_name_put = {
     .items = FIELDS_NAME + 5 + FIELDS_CONTENT,
     .put = put_name_put,
@@ -349,6 +353,7 @@ const struct command_row command_name_put = {
     .belongs = put_belongs,
     .apply = name_put,
     .traits = COMMAND_ADDS_BYTES | COMMAND_DEFERRABLE,
+    .since_ms = put_since_ms,
     .likeness = put_likeness,
     .claims = claim_put,
 };

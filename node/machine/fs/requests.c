@@ -307,12 +307,34 @@ static bool keeps_bytes(const struct command *command) {
     return operations[request->op].keeps_bytes;
 }
 
+static uint64_t since_ms(const struct command *command) {
+    const struct fs_request *request = &command->u.fs.request;
+    if (request->op != FS_WRITE) {
+        return 0;
+    }
+    struct rows_reader rows = fs_rows(&fs_extent_schema, request->data, FS_PAGE_MAX);
+    struct fs_extent extent;
+    uint64_t oldest_ms = 0;
+    while (rows.offset < rows.size && rows_next(&rows, &extent) == 0) {
+        if (extent.since_ms != 0 && (oldest_ms == 0 || extent.since_ms < oldest_ms)) {
+            oldest_ms = extent.since_ms;
+        }
+    }
+    return oldest_ms;
+}
+
 /* The tree must not change while the deletion of its bucket is prepared. */
 static void claim(const struct command *command, struct claims *out) {
     claims_bucket(&command->u.fs.name, name_partition(&command->u.fs.name), false, out);
 }
 
-const struct command_row command_fs = {
-    COMMAND_FIELDS(fields),     .later = later_fields, .valid = valid,
-    .belongs = belongs,         .apply = fs_apply,     .adds_bytes = adds_bytes,
-    .keeps_bytes = keeps_bytes, .claims = claim,       .traits = COMMAND_KEEPS_PRECEDENTS};
+const struct command_row command_fs = {COMMAND_FIELDS(fields),
+                                       .later = later_fields,
+                                       .valid = valid,
+                                       .belongs = belongs,
+                                       .apply = fs_apply,
+                                       .adds_bytes = adds_bytes,
+                                       .keeps_bytes = keeps_bytes,
+                                       .since_ms = since_ms,
+                                       .claims = claim,
+                                       .traits = COMMAND_KEEPS_PRECEDENTS};
