@@ -15,6 +15,9 @@
 #define BATCH_HANG_MS 8000      /* Too short to make the node stop its pings. */
 #define DECODING_STARTS_MS 5000 /* Half of the time between two walks. */
 #define RACING_PUTS 12
+#define RACE_STEP_MS 100 /* Half of the links' latency. */
+#define RACE_MS_MAX 4000
+#define HELD_MS 4000 /* A move without marks ends sooner. */
 #define LARGE_FILE_SIZE ((uint64_t)15 << 20)
 #define SMALL_CAPACITY ((uint64_t)16 << 20) /* Enough for half of the large file, but not for all of it. */
 
@@ -129,6 +132,40 @@ void scenario_coded_replicas(struct script *s) {
     }
     set_replicas(&f, 2, (struct coded_count){.copies = 2});
     set_replicas(&f, 5, (struct coded_count){.shards = 5});
+    fixture_end(d);
+}
+
+/* Lowers the replica count `delay_ms` after the start of a coded put, and raises it again once the group is joint.
+ * Returns whether the mark came after the leader's check, and so keeps the group joint. */
+static bool mark_races_with_drop(struct sim_fixture *d, uint64_t delay_ms) {
+    const struct coded_file f = {.sim_fixture = d};
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, CODED_BUCKET "/a", CODED_FILE_SIZE, CLIENT_ANY);
+    fixture_run_for(d, delay_ms);
+    script_expect(d->script, fixture_replicas(d, 1, 3) == 0, "the replica count cannot be lowered");
+    (void)fixture_run_until(d, CHANGE_MS, is_joint, &f);
+    const uint64_t joint = fixture_info(d, fixture_leader(d, CODED_GROUP), CODED_GROUP).config.index;
+    script_expect(d->script, fixture_replicas(d, 1, 4) == 0, "the replica count cannot be raised");
+    fixture_run_for(d, HELD_MS);
+    const bool is_held =
+        is_joint(&f) && fixture_info(d, fixture_leader(d, CODED_GROUP), CODED_GROUP).config.index == joint;
+    (void)fixture_wait_response(d, put, CHANGE_MS);
+    fixture_wait_healthy(d);
+    (void)fixture_wait_response(d, fixture_send(d, 1, USER_REMOVE, CODED_BUCKET "/a", 0, CLIENT_ANY), CHANGE_MS);
+    fixture_run_for(d, CHANGE_MS);
+    return is_held;
+}
+
+void scenario_coded_shrink_undone(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 4, 4);
+    bool was_held = false;
+    coded_set_class(d, STORAGE_CODED, 0);
+    for (uint32_t node = 1; node <= 4; node++) {
+        fixture_add_latency(d, node, true);
+    }
+    for (uint64_t delay_ms = 0; delay_ms < RACE_MS_MAX && !was_held && !s->failed; delay_ms += RACE_STEP_MS) {
+        was_held = mark_races_with_drop(d, delay_ms);
+    }
+    script_require(s, was_held, "a late mark keeps the group joint");
     fixture_end(d);
 }
 

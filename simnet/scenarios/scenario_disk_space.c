@@ -21,6 +21,7 @@
 #define NO_NAMES (56 * MIB)
 #define NO_LOGS (24 * MIB)
 #define NO_PURGES (16 * MIB)
+#define PROTOCOL_WITHOUT_LEVELS 10
 #define SOON_MS 10000
 #define FILES_MAX 60
 #define OVERFLOW_FILES 700
@@ -390,6 +391,24 @@ void scenario_small_majority(struct script *s) {
     overflow_small_disks(s, 2);
 }
 
+/* The log is too short to be compacted for its length, so only the full disk can cause a snapshot. */
+void scenario_full_upgrading(struct script *s) {
+    const struct fixture_options options = {.nodes = 3, .bits = 2, .protocol_cap = PROTOCOL_WITHOUT_LEVELS};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails while there is free space");
+    fixture_run_for(d, SOON_MS);
+    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group), full = leader % 3 + 1;
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 40 * MIB);
+    script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails although a majority has space");
+    script_expect(s, remove_one(d, leader, "a") == 0, "a removal fails although a majority has space");
+    const uint64_t removal = fixture_info(d, leader, group).commit;
+    fixture_run_for(d, 6 * SOON_MS);
+    script_expect(s, fixture_info(d, full, group).applied >= removal, "the removal does not reach the full follower");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 /* The leader accepts a put before the followers' pings report their full disks. */
 void scenario_full_unnoticed(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
@@ -638,6 +657,19 @@ void scenario_last_reserve(struct script *s) {
     fill_all(d, NO_LOGS);
     script_expect(s, remove_one(d, 2, "a") == 0, "a purge is refused");
     script_expect(s, stage_check_invite(&d->stage, d->response), "no ticket can be created");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+void scenario_purge_waits(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "a", SMALL) == 0, "a put fails while there is free space");
+    fill_all(d, NO_LOGS / 2);
+    const struct fixture_call *purge = fixture_send(d, 2, USER_REMOVE, "a", 0, CLIENT_ANY);
+    script_expect(s, !fixture_wait_response(d, purge, 1000), "a purge does not wait for space");
+    fill_all(d, NO_LOGS);
+    script_expect(s, fixture_wait_response(d, purge, SOON_MS) && purge->result.status == 0,
+                  "a purge fails although the space has returned");
     fill_all(d, SIM_DISK_EMPTY);
     fixture_end(d);
 }

@@ -5,6 +5,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "node/base/s3_record.h"
+#include "node/groups/requests/dates.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"
@@ -254,5 +255,26 @@ void scenario_clock_recovers(struct script *s) {
     }
     expect_old_versions(d, 0);
     script_expect(s, put(d, 1, 0, NULL) < SIM_WALL_START_MS + DAY_MS, "dates stay ahead of the corrected clock");
+    fixture_end(d);
+}
+
+/* With one replica, the restarted node sees no entry of the leaders that date the references of a put. */
+void scenario_clock_doubts_alone(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3, .replicas = 1});
+    const uint32_t doubter = fixture_leader(d, fixture_group(d, "a"));
+    set_clocks(d, YEAR_MS);
+    fixture_run_for(d, BOOT_MS);
+    script_expect(s, fixture_put(d, 1, "a", INLINE_SIZE) == 0, "a put fails while the clocks are ahead");
+    fixture_crash(d, doubter, SIM_CRASH_POWER);
+    set_clocks(d, 0);
+    fixture_run_for(d, BOOT_MS);
+    fixture_start(d, doubter);
+    fixture_run_for(d, BOOT_MS);
+    script_require(s, s->failed || groups_clocks_behind_ms(node_groups(swarm_node(&d->stage.swarm, doubter)->node)) > 0,
+                   "the node distrusts the clocks");
+    for (int i = 0; i < 2 * ROUNDS; i++) {
+        const int rc = fixture_put(d, 1, "a", CHUNKED_SIZE);
+        script_expect(s, rc == 0, "a put returns %s", err_name(rc));
+    }
     fixture_end(d);
 }

@@ -41,6 +41,7 @@
     X(clock_before_log, "clock-before-log", "I10, all nodes boot 100 days behind their logs, and are corrected")       \
     X(clock_years_ahead, "clock-years-ahead", "I10, all nodes boot five years ahead, and are corrected")               \
     X(clock_recovers, "clock-recovers", "old versions still expire after a boot five years ahead")                     \
+    X(clock_doubts_alone, "clock-doubts-alone", "one leader distrusts the clocks that the others follow")              \
     X(ticket_lasts, "ticket-lasts", "tickets keep their lifetime while all clocks are stepped")                        \
     X(never_up, "never-up", "a joining node crashes after its admission and never returns")                            \
     X(hung_disk, "hung-disk", "a leader's disk hangs while it keeps sending heartbeats")                               \
@@ -66,6 +67,7 @@
     X(disk_full_follower, "disk-full-follower", "one of three disks is full, and the arcs must not count as healthy")  \
     X(small_follower, "small-follower", "one small disk of three overflows, and recovers after removals (I21)")        \
     X(small_majority, "small-majority", "two small disks of three fill up, and removals still work (I21)")             \
+    X(full_upgrading, "full-upgrading", "a full follower catches up while pings carry no levels (I21)")                \
     X(full_unnoticed, "full-unnoticed", "an entry that full followers refuse blocks no removal (I21)")                 \
     X(heap_garbage, "heap-garbage", "the space of small files returns when a third of them are removed (I21)")         \
     X(full_needed, "full-needed", "a full follower catches up when the quorum needs it (I21)")                         \
@@ -77,6 +79,7 @@
     X(full_lagging, "full-lagging", "no put waits for a follower whose snapshot does not fit (I21)")                   \
     X(full_retry, "full-retry", "the disks fill up between two attempts of a put, which reports its outcome")          \
     X(last_reserve, "last-reserve", "purges and tickets work when other removals no longer fit (I21)")                 \
+    X(purge_waits, "purge-waits", "a purge waits for space that returns within seconds (I21)")                         \
     X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \
     X(capacity_used, "capacity-used", "the nodes reach their capacity, and reuse the space of removed files")          \
@@ -472,6 +475,7 @@
     X(coded_move, "coded-move", "a joint configuration whose new voter lacks its shard")                               \
     X(coded_shrink, "coded-shrink", "five voters become four while one that stays lacks its shard")                    \
     X(coded_replicas, "coded-replicas", "replica counts of 5, 3, 2 and 5 with coded data")                             \
+    X(coded_shrink_undone, "coded-shrink-undone", "the replica count rises again while a late mark holds a move")      \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                 \
     X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")           \
     X(coded_new_leader, "coded-new-leader", "the leader changes while a group decodes in order to shrink")             \
