@@ -77,15 +77,21 @@ static int read_file(const struct cli_value *value) {
 }
 
 static int read_variable(const struct cli_value *option) {
-    char *value = strchrnul(option->text, '=');
-    if (value == option->text) {
+    char *equals = strchr(option->text, '=');
+    if (equals == option->text) {
         return cli_refuse_value(option);
     }
-    if (*value == '\0' && !getenv(option->text)) {
+    if (equals) {
+        submit_list_add(option->field, option->text, NULL);
+        explicit_bzero(equals, strlen(equals)); /* every user can read the command line */
+        return CLI_END;
+    }
+
+    const char *inherited = getenv(option->text);
+    if (!inherited) {
         return cli_refuse_value(option);
     }
-    submit_list_add(option->field, option->text, *value != '\0' ? NULL : getenv(option->text));
-    explicit_bzero(value, strlen(value)); /* every user can read the command line */
+    submit_list_add(option->field, option->text, inherited);
     return CLI_END;
 }
 
@@ -159,9 +165,10 @@ int submit_args_finish(struct submit_args *a, int operand_count) {
     if (a->cli->after_dashes <= 0) {
         return cli_refuse(a->cli, "%s: the command is missing; put it after --", a->cli->command->name);
     }
-    if (a->cli->operand_count - a->cli->after_dashes != operand_count) {
+    const int before_dashes = a->cli->operand_count - a->cli->after_dashes;
+    if (before_dashes != operand_count) {
         return cli_refuse(a->cli, "%s: too %s arguments before --", a->cli->command->name,
-                          a->cli->operand_count - a->cli->after_dashes > operand_count ? "many" : "few");
+                          before_dashes > operand_count ? "many" : "few");
     }
 
     a->spec.command = (shoal_strings)a->cli->operands + operand_count;

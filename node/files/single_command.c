@@ -16,7 +16,7 @@ _Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
 struct single_command {
     struct files *files;
     TAILQ_ENTRY(single_command) link;
-    struct timer timer; /* reports an early failure in a later loop iteration */
+    struct timer timer; /* for refuse_later */
     const char *verb;
     const char *missing; /* error text for ERR_NOT_FOUND; NULL: the default */
     struct name name;
@@ -24,11 +24,14 @@ struct single_command {
     char text[NAME_TEXT_MAX + 1];
     size_t text_size;
     struct files_result result;
-    files_done_cb *done;
-    files_stat_cb *stat_done;
     void *ctx;
-    struct files_change_params change; /* for another attempt in a tree; of a stat only `version` */
+
+    files_done_cb *done;
+    struct files_change_params change; /* for another attempt in a tree */
     struct kept_attributes update;
+
+    files_stat_cb *stat_done;
+    struct version stat_version;
 };
 
 static void single_free(struct single_command *s) {
@@ -38,30 +41,34 @@ static void single_free(struct single_command *s) {
     free(s);
 }
 
-static void single_fire(struct timer *t) {
-    struct single_command *s = CONTAINER(t, struct single_command, timer);
-    struct files_stat stat = {.result = s->result};
-    if (s->done) {
-        s->done(s->ctx, &s->result);
-    } else {
-        s->stat_done(s->ctx, &stat);
-    }
-    single_free(s);
-}
-
-static struct single_command *single_new(struct files *f, const char *verb, const char *name, size_t name_size) {
+static struct single_command *single_new(struct files *f, const char *verb, void *ctx) {
     struct single_command *s = calloc(1, sizeof(*s));
     CHECK(s);
     s->files = f;
     s->verb = verb;
-    s->timer.fire = single_fire;
+    s->ctx = ctx;
     TAILQ_INSERT_TAIL(&f->single_commands, s, link);
-    if (files_name(f, name, name_size, &s->name, &s->result, verb)) {
-        timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
-    } else {
-        s->text_size = name_text(&s->name, s->text);
-    }
     return s;
+}
+
+static void change_refused(struct timer *t) {
+    struct single_command *s = CONTAINER(t, struct single_command, timer);
+    s->done(s->ctx, &s->result);
+    single_free(s);
+}
+
+static void stat_refused(struct timer *t) {
+    struct single_command *s = CONTAINER(t, struct single_command, timer);
+    const struct files_stat stat = {.result = s->result};
+    s->stat_done(s->ctx, &stat);
+    single_free(s);
+}
+
+/* The caller's callback must not run before its call returns. */
+static void refuse_later(struct single_command *s, void (*refused)(struct timer *t)) {
+    CHECK(s->result.status != 0);
+    s->timer.fire = refused;
+    timer_start(s->files->params.timers, &s->timer, clock_now_ms(s->files->params.clock));
 }
 
 static void single_fail(struct single_command *s, int status, struct files_result *result) {
@@ -76,15 +83,20 @@ static void single_fail(struct single_command *s, int status, struct files_resul
     }
 }
 
-static void name_upload(struct single_command *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
+/* This function and the next also describe their error in s->result. */
+static int set_name(struct single_command *s, const char *name, size_t name_size) {
+    TRY(files_name(s->files, name, name_size, &s->name, &s->result, s->verb));
+    s->text_size = name_text(&s->name, s->text);
+    return 0;
+}
+
+static int set_upload(struct single_command *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
     s->missing = part > 0 ? "no such upload, or it has no such part" : FILES_NO_UPLOAD;
-    if (s->result.status) {
-        return;
-    }
     if (name_set_upload(&s->name, id, part) != 0) {
         single_fail(s, ERR_NOT_FOUND, &s->result);
-        timer_start(s->files->params.timers, &s->timer, clock_now_ms(s->files->params.clock));
+        return ERR_NOT_FOUND;
     }
+    return 0;
 }
 
 /* ---- a bucket with the layout fs --------------------------------------------------------------------------------- */
@@ -171,7 +183,7 @@ static void tree_object_read(void *ctx, int status, const struct raft_config *co
 
 static void stat_in_tree(struct single_command *s) {
     struct fs_path_request request = tree_request(FS_PATH_STAT, &s->name);
-    request.version = tree_version(&s->change.version);
+    request.version = tree_version(&s->stat_version);
     request.as_object = s->as_object;
     tree_query(s->files, &s->name, &request, tree_object_read, s);
 }
@@ -253,20 +265,21 @@ void files_change(struct files *f, const struct files_change_params *params) {
     static const char *const verbs[] = {
         [FILES_REMOVE] = "rm",   [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo", [FILES_FORGET] = "rm",
         [FILES_GUARD] = "guard", [FILES_UPDATE] = "update", [FILES_ABORT] = "abort"};
-    struct single_command *s = single_new(f, verbs[params->change], params->name, params->name_size);
+    struct single_command *s = single_new(f, verbs[params->change], params->ctx);
     s->as_object = params->as_object;
     s->change = *params;
     CHECK(attributes_keep(&s->update, &params->update.to) == 0);
     s->done = params->done;
-    s->ctx = params->ctx;
 
     if (params->change == FILES_RESTORE || params->change == FILES_FORGET || !version_is_zero(&params->version)) {
         s->missing = FILES_NO_VERSION;
     }
-    if (params->change == FILES_ABORT) {
-        name_upload(s, params->match.bytes, 0);
+    if (set_name(s, params->name, params->name_size) != 0) {
+        refuse_later(s, change_refused);
+        return;
     }
-    if (s->result.status) {
+    if (params->change == FILES_ABORT && set_upload(s, params->match.bytes, 0) != 0) {
+        refuse_later(s, change_refused);
         return;
     }
 
@@ -355,12 +368,12 @@ struct query files_object_query(const struct name *name, const struct version *v
 void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
                 bool plain_only, files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
-    struct single_command *s = single_new(f, "stat", name, name_size);
+    struct single_command *s = single_new(f, "stat", ctx);
     s->stat_done = done;
     s->as_object = as_object;
-    s->change.version = *version;
-    s->ctx = ctx;
-    if (s->result.status) {
+    s->stat_version = *version;
+    if (set_name(s, name, name_size) != 0) {
+        refuse_later(s, stat_refused);
         return;
     }
 
@@ -378,14 +391,14 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
                        files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
-    struct single_command *s = single_new(f, "stat", name, name_size);
+    struct single_command *s = single_new(f, "stat", ctx);
     s->stat_done = done;
-    s->ctx = ctx;
-    name_upload(s, upload->id, upload->part);
-    if (!s->result.status) {
-        const struct query q = {.kind = QUERY_NAME, .name = s->name};
-        groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, row_read, s);
+    if (set_name(s, name, name_size) != 0 || set_upload(s, upload->id, upload->part) != 0) {
+        refuse_later(s, stat_refused);
+        return;
     }
+    const struct query q = {.kind = QUERY_NAME, .name = s->name};
+    groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, row_read, s);
 }
 
 void single_commands_release(struct files *f) {

@@ -23,27 +23,34 @@ static struct http_connection *connection_of(struct http_worker *w, struct MHD_C
     return w->server->mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 }
 
+static struct http_connection *connection_started(struct http_worker *w, struct MHD_Connection *mhd) {
+    struct http_connection *c = w->adopting;
+    CHECK(c);
+    w->adopting = NULL;
+    c->mhd = mhd;
+    c->idle_since_ms = uv_now(w->loop);
+    LIST_INSERT_HEAD(&w->connections, c, link);
+    if (c->certificate) {
+        http_certificate_attach(c);
+    }
+    return c;
+}
+
+static void connection_closed(struct http_worker *w, struct http_connection *c) {
+    http_exchange_finish(c);
+    if (c->unread_input) {
+        http_linger(&w->lingering, w->loop, c->fd);
+    }
+    LIST_REMOVE(c, link);
+    http_connection_free(c);
+}
+
 static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **data,
                                enum MHD_ConnectionNotificationCode code) {
-    struct http_worker *w = ctx;
-    struct http_connection *c = *data;
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        CHECK(w->adopting);
-        c = *data = w->adopting;
-        w->adopting = NULL;
-        c->mhd = mhd;
-        c->idle_since_ms = uv_now(w->loop);
-        LIST_INSERT_HEAD(&w->connections, c, link);
-        if (c->certificate) {
-            http_certificate_attach(c);
-        }
-    } else if (c) {
-        http_exchange_finish(c);
-        if (c->unread_input) {
-            http_linger(&w->lingering, w->loop, c->fd);
-        }
-        LIST_REMOVE(c, link);
-        http_connection_free(c);
+        *data = connection_started(ctx, mhd);
+    } else if (*data) {
+        connection_closed(ctx, *data);
     }
 }
 

@@ -33,7 +33,7 @@ static void request_stop(struct jobs_control *c, const struct jobs_job *job) {
     struct jobs_txn txn;
     jobs_txn_init(&txn);
     jobs_txn_if(&txn, jobs_key(job->name, "spec"), job->revision);
-    jobs_txn_put(&txn, jobs_key(job->name, "stop"), NULL, NULL, 0);
+    jobs_txn_put_empty(&txn, jobs_key(job->name, "stop"), 0);
     send_txn(c, &txn);
 }
 

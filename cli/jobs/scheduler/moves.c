@@ -213,7 +213,7 @@ void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *attempt, cons
     jobs_txn_task(&txn, a, job, task, &record);
     if (record.move == JOBS_MOVE_STOPPING) {
         jobs_txn_if(&txn, jobs_path("turn"), a->pool.turn_revision);
-        jobs_txn_put(&txn, jobs_path("turn"), NULL, NULL, 0);
+        jobs_txn_put_empty(&txn, jobs_path("turn"), 0);
     }
     jobs_slot_send(a, &attempt->slot, &txn);
 }

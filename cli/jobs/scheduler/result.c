@@ -125,7 +125,7 @@ static void write_task(struct jobs_agent *a, struct jobs_attempt *attempt, const
     if (task->phase == JOBS_RUNNING && (record->phase == JOBS_SUCCEEDED || record->phase == JOBS_PUBLISHING)) {
         jobs_claim_next(a, attempt, job, &txn);
     } else if (job->halts && record->phase == JOBS_FAILED) {
-        jobs_txn_put(&txn, jobs_key(job->name, "stop"), NULL, NULL, 0);
+        jobs_txn_put_empty(&txn, jobs_key(job->name, "stop"), 0);
     }
     jobs_slot_send(a, &attempt->slot, &txn);
 }

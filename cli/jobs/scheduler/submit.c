@@ -78,7 +78,7 @@ static void put_signed(const struct jobs_submit *s, struct jobs_txn *txn, const 
     if (!txn->data.error) {
         txn->data.error = record.error;
     }
-    jobs_txn_put(txn, jobs_key(spec->name, leaf), NULL, &(const struct space_bytes){record.bytes, record.size}, 0);
+    jobs_txn_put_bytes(txn, jobs_key(spec->name, leaf), &(const struct space_bytes){record.bytes, record.size});
     buf_release(&record);
 }
 
@@ -179,7 +179,7 @@ static void write_job(struct jobs_submit *s) {
     }
     if (spec->attached) {
         jobs_txn_lease(&txn, SPACE_GRANT, JOBS_OWNER_TTL_MS);
-        jobs_txn_put(&txn, jobs_key(spec->name, "owner"), NULL, NULL, LEASE_NEW);
+        jobs_txn_put_empty(&txn, jobs_key(spec->name, "owner"), LEASE_NEW);
     }
     send_txn(s, SUBMIT_WRITING, &txn);
 }
@@ -252,7 +252,7 @@ static void reading_ended(struct jobs_submit *s) {
     /* The generation comes from the revision of the pool's space, so a first write must create that space. */
     if (!response || response->revision == 0) {
         jobs_txn_init(&txn);
-        jobs_txn_put(&txn, jobs_path("turn"), NULL, NULL, 0);
+        jobs_txn_put_empty(&txn, jobs_path("turn"), 0);
         send_txn(s, SUBMIT_CREATING, &txn);
         return;
     }

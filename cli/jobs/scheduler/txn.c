@@ -27,6 +27,7 @@ void jobs_txn_if(struct jobs_txn *txn, struct jobs_path key, uint64_t revision) 
     add_step(txn, SPACE_IF, SPACE_IF_CHANGED, key.text)->number = revision;
 }
 
+/* A missing key has revision 0. */
 void jobs_txn_if_exists(struct jobs_txn *txn, struct jobs_path key) {
     add_step(txn, SPACE_IF, SPACE_IF_CHANGED, key.text)->relation = SPACE_UNEQUAL;
 }
@@ -43,14 +44,20 @@ void jobs_txn_if_job(struct jobs_txn *txn, const struct jobs_job *job) {
 void jobs_txn_put(struct jobs_txn *txn, struct jobs_path key, const struct schema *schema, const void *record,
                   uint64_t lease) {
     struct space_step *step = add_step(txn, SPACE_THEN, SPACE_PUT, key.text);
-    const struct space_bytes *bytes = record;
     const size_t start = txn->data.size;
-    if (schema) {
-        jobs_record_encode(schema, record, &txn->data);
-    } else if (bytes) {
-        buf_append(&txn->data, bytes->bytes, bytes->size);
-    }
+    jobs_record_encode(schema, record, &txn->data);
     step->value.size = txn->data.size - start;
+    step->number = lease;
+}
+
+void jobs_txn_put_bytes(struct jobs_txn *txn, struct jobs_path key, const struct space_bytes *value) {
+    struct space_step *step = add_step(txn, SPACE_THEN, SPACE_PUT, key.text);
+    buf_append(&txn->data, value->bytes, value->size);
+    step->value.size = value->size;
+}
+
+void jobs_txn_put_empty(struct jobs_txn *txn, struct jobs_path key, uint64_t lease) {
+    struct space_step *step = add_step(txn, SPACE_THEN, SPACE_PUT, key.text);
     step->number = lease;
 }
 

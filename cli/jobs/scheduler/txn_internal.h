@@ -21,9 +21,10 @@ void jobs_txn_if_exists(struct jobs_txn *txn, struct jobs_path key);
 void jobs_txn_if_agent(struct jobs_txn *txn, const char *agent, uint64_t lease);
 /* Requires that the job has the specification and the progress of the view. */
 void jobs_txn_if_job(struct jobs_txn *txn, const struct jobs_job *job);
-/* A NULL schema takes a struct space_bytes, or NULL for an empty value. */
 void jobs_txn_put(struct jobs_txn *txn, struct jobs_path key, const struct schema *schema, const void *record,
                   uint64_t lease);
+void jobs_txn_put_bytes(struct jobs_txn *txn, struct jobs_path key, const struct space_bytes *value);
+void jobs_txn_put_empty(struct jobs_txn *txn, struct jobs_path key, uint64_t lease);
 /* Adds a step without a value. `last` is NULL unless the span is SPACE_UNTIL. */
 void jobs_txn_keys(struct jobs_txn *txn, enum space_action kind, enum space_span span, struct jobs_path key,
                    const char *last);

@@ -106,8 +106,8 @@ static void fail_update(struct jobs_agent *a, const struct jobs_job *job, const 
     init_final_txn(&txn, job);
     jobs_txn_put(&txn, jobs_key(job->name, "update"), &jobs_update_schema, &update, 0);
     if (job->fallback_size > 0 && !a->may_not_roll_back) {
-        jobs_txn_put(&txn, jobs_key(job->name, "spec"), NULL,
-                     &(const struct space_bytes){job->fallback, job->fallback_size}, 0);
+        jobs_txn_put_bytes(&txn, jobs_key(job->name, "spec"),
+                           &(const struct space_bytes){job->fallback, job->fallback_size});
     }
     jobs_slot_send(a, &a->update, &txn);
 }

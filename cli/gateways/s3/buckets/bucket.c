@@ -198,11 +198,14 @@ static const char *root_name(const struct s3_element *root) {
 static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
                       struct s3_refusal *why) {
     const struct setting_kind *kind = &kinds[setting];
-    const char *cause = "it has another root";
+    const char *cause = NULL;
     const struct s3_element *root = s3_xml_parse(&b->arena, document, size, &cause);
     struct s3_xml x;
-    if (!root || strcmp(root_name(root), kind->root) != 0) {
+    if (!root) {
         return s3_refuse(why, S3_MalformedXML, "The body is not a valid <%s>: %s.", kind->root, cause);
+    }
+    if (strcmp(root_name(root), kind->root) != 0) {
+        return s3_refuse(why, S3_MalformedXML, "The body is not a valid <%s>: it has another root.", kind->root);
     }
     if (!kind->read(b, root, why)) {
         return false;
@@ -221,7 +224,9 @@ static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *
 bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
                      struct s3_refusal *why) {
     CHECK(setting < S3_SETTINGS && b->references == 1);
-    b->encrypts = b->encrypts || setting == S3_SETTING_ENCRYPTION;
+    if (setting == S3_SETTING_ENCRYPTION) {
+        b->encrypts = true; /* An unreadable document must not turn encryption off. */
+    }
     if (kinds[setting].root) {
         return apply_xml(b, setting, document, size, why);
     }

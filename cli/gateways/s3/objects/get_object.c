@@ -194,23 +194,36 @@ static void content_arrived(struct s3_request *r, struct shoal_op *op, int statu
 
 static s3_object_step object_found;
 
+/* The version was replaced between its description and its content. */
+static void start_again(struct s3_request *r, struct s3_get *g, struct shoal_op *op) {
+    g->attempts++;
+    if (g->attempts >= ATTEMPTS_MAX) {
+        s3_failf(r, S3_SlowDown, "The object is replaced faster than it can be read; retry.");
+        return;
+    }
+    s3_drop(r, op);
+    s3_find_object(r, &g->address, object_found);
+}
+
 static void prefix_arrived(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_get *g = r->state;
     int rc = copy_content(&g->reader, g->prefix, g->prefix_size, &g->prefix_filled);
     (void)status;
-    if (rc == SHOAL_ERR_NOT_FOUND) {
-        g->attempts++;
+    if (rc > 0) {
+        return; /* More content must arrive. */
     }
-    if (rc == SHOAL_ERR_NOT_FOUND && g->attempts < ATTEMPTS_MAX) {
-        s3_drop(r, op);
-        s3_find_object(r, &g->address, object_found);
-    } else if (rc == SHOAL_ERR_NOT_FOUND) {
-        s3_failf(r, S3_SlowDown, "The object is replaced faster than it can be read; retry.");
-    } else if (rc < 0) {
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        start_again(r, g, op);
+        return;
+    }
+    if (rc < 0) {
         s3_reader_fail(r, &g->reader, rc);
-    } else if (rc == 0 && g->prefix_size == g->range.length) {
+        return;
+    }
+
+    if (g->prefix_size == g->range.length) {
         s3_send_bytes(r, add_headers(r, g), g->prefix, g->prefix_size);
-    } else if (rc == 0) {
+    } else {
         s3_follow(r, op, content_arrived);
         s3_send_stream(r, add_headers(r, g), g->range.length, produce_content);
     }
@@ -248,10 +261,13 @@ static void description_arrived(struct s3_request *r, struct shoal_op *op, int s
         return;
     }
     struct s3_object *o = s3_take_object(r, &g->address, op);
-    if (o && o->summary.encrypted) { /* its stored range is another one */
+    if (!o) {
+        return;
+    }
+    if (o->summary.encrypted) { /* Encryption changes the stored range, so the read starts again. */
         s3_drop(r, op);
         object_found(r, o);
-    } else if (o && accept_object(r, g, o)) {
+    } else if (accept_object(r, g, o)) {
         s3_reader_adopt(&g->reader, op, g->range.length);
         await_prefix(r, g);
         prefix_arrived(r, op, 0);
@@ -262,8 +278,10 @@ static struct s3_get *parse_request(struct s3_request *r) {
     struct s3_get *g = r->state = s3_alloc(r, sizeof(*g));
     g->status = 200;
     g->has_range = http_parse_range(s3_header(r, "range"), &g->spec);
-    if (!s3_address_of_request(r, S3_GET_OBJECT, S3_GET_OBJECT_VERSION, &g->address) ||
-        (s3_query(r, "partNumber") && !s3_part_number_of_request(r, &g->part_number))) {
+    if (!s3_address_of_request(r, S3_GET_OBJECT, S3_GET_OBJECT_VERSION, &g->address)) {
+        return NULL;
+    }
+    if (s3_query(r, "partNumber") && !s3_part_number_of_request(r, &g->part_number)) {
         return NULL;
     }
     if (g->has_range && g->part_number > 0) {
@@ -282,9 +300,10 @@ static struct s3_get *parse_request(struct s3_request *r) {
 /* Returns whether to read the object's description before its content. With a part number, a suffix range, If-Range or
  * encryption, the stored range depends on the object. A revalidation of a cached copy mostly needs no content. */
 static bool needs_head(const struct s3_request *r, const struct s3_get *g) {
-    return g->part_number > 0 || (g->has_range && (g->spec.is_suffix || s3_header(r, "if-range"))) ||
-           s3_has_customer_key(r) || r->settings->encrypts || s3_header(r, "if-none-match") ||
-           s3_header(r, "if-modified-since");
+    const bool is_relative = g->has_range && (g->spec.is_suffix || s3_header(r, "if-range"));
+    const bool may_be_encrypted = s3_has_customer_key(r) || r->settings->encrypts;
+    const bool is_revalidation = s3_header(r, "if-none-match") || s3_header(r, "if-modified-since");
+    return g->part_number > 0 || is_relative || may_be_encrypted || is_revalidation;
 }
 
 void s3_get_object(struct s3_request *r) {
