@@ -5,6 +5,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/codec.h"
+#include "node/wire/fields.h"
 
 #define ROW_MAX 4096
 #define HARD_ITEMS 8
@@ -15,17 +16,12 @@ static struct slice slice_of(const void *bytes, size_t size) {
 }
 
 static void put_config(struct buf *encoded, const struct raft_config *config) {
-    struct buf inner;
-    buf_init(&inner, ROW_MAX);
     cbor_put_uint(encoded, config->index);
+    const size_t at = encoded->size;
     if (config->count > 0) {
-        raft_config_encode(config, &inner);
+        raft_config_encode(config, encoded);
     }
-    if (inner.error) {
-        encoded->error = inner.error;
-    }
-    cbor_put_bytes(encoded, inner.bytes, inner.size);
-    buf_release(&inner);
+    field_wrap_bytes(encoded, at);
 }
 
 static int get_config(struct cbor_reader *reader, struct raft_config *out) {
