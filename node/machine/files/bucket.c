@@ -60,11 +60,8 @@ static int recount(struct apply_context *context, struct bucket_partition *parti
     return count_rows(context, TABLE_OLD_VERSIONS, &partition->key, count);
 }
 
-int machine_partition_get(struct apply_context *context, const char *bucket, size_t size, unsigned partition,
-                          struct bucket_partition *out) {
-    CHECK(partition < NAME_PARTITIONS);
-    *out = (struct bucket_partition){0};
-    row_key_bucket(bucket, size, partition, &out->key);
+/* Reads the row with the key in `out`. */
+static int partition_read(struct apply_context *context, unsigned partition, struct bucket_partition *out) {
     const int rc = bucket_value_get(context->txn, row_key_slice(&out->key), &out->value);
     if (rc != 0) {
         out->value = (struct bucket_value){.partition = partition, .settings = BUCKET_SETTINGS_DEFAULT};
@@ -77,8 +74,18 @@ int machine_partition_get(struct apply_context *context, const char *bucket, siz
     return machine_layout_get(context->txn, &out->key, &out->value.kind);
 }
 
+int machine_partition_get(struct apply_context *context, const char *bucket, size_t size, unsigned partition,
+                          struct bucket_partition *out) {
+    CHECK(partition < NAME_PARTITIONS);
+    *out = (struct bucket_partition){0};
+    row_key_bucket(bucket, size, partition, &out->key);
+    return partition_read(context, partition, out);
+}
+
 int machine_partition_of(struct apply_context *context, const struct name *name, struct bucket_partition *out) {
-    TRY(machine_partition_get(context, name->bucket, name->bucket_size, name_partition(name), out));
+    *out = (struct bucket_partition){0};
+    row_key_bucket_of(name, &out->key);
+    TRY(partition_read(context, name_partition(name), out));
     return feed_open(context, name, out);
 }
 

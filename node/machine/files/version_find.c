@@ -99,7 +99,7 @@ int machine_object_find(struct txn *txn, const struct name *name, const struct v
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
-    row_key_bucket(name->bucket, name->bucket_size, name_partition(name), &key);
+    row_key_bucket_of(name, &key);
     TRY(ignore_not_found(bucket_value_get(txn, row_key_slice(&key), &bucket)));
     if (bucket.record.created_ms == 0) {
         return ERR_NO_BUCKET;

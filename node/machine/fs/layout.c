@@ -5,7 +5,7 @@
 
 int fs_holds_reference(struct txn *txn, const struct name *name, const struct version *id, bool *ret_holds) {
     struct row_key key;
-    row_key_bucket(name->bucket, name->bucket_size, name_partition(name), &key);
+    row_key_bucket_of(name, &key);
     key.bytes[key.size++] = FS_TAG_HOLD;
     fs_key_add(&key, id->bytes, sizeof(id->bytes));
     return row_exists(txn, TABLE_FS_IN_HARD, &key, ret_holds);

@@ -79,6 +79,10 @@ void row_key_bucket(const char *bucket, size_t bucket_size, unsigned partition, 
     key_bucket(name_partition_position(bucket, bucket_size, partition), bucket, bucket_size, out);
 }
 
+void row_key_bucket_of(const struct name *name, struct row_key *out) {
+    key_bucket(name_position(name), name->bucket, name->bucket_size, out);
+}
+
 void row_key_name_in(struct slice key, struct row_key *out) {
     CHECK(key.size > 0 && key.size <= NAME_KEY_MAX);
     if (key.size <= NAME_INDEX_KEY) {
@@ -93,7 +97,7 @@ void row_key_name_in(struct slice key, struct row_key *out) {
 
 void row_key_name(const struct name *name, struct row_key *out) {
     const struct slice key = {(const uint8_t *)name->key, name->key_size};
-    key_bucket(name_position(name), name->bucket, name->bucket_size, out);
+    row_key_bucket_of(name, out);
     if (!name_is_upload(name)) {
         row_key_name_in(key, out);
     } else if (name->part == 0) {
@@ -150,7 +154,7 @@ void row_key_old_version_in(struct slice key, struct row_key *out) {
 }
 
 void row_key_old_version_name(const struct name *name, struct row_key *out) {
-    key_bucket(name_position(name), name->bucket, name->bucket_size, out);
+    row_key_bucket_of(name, out);
     row_key_old_version_in((struct slice){(const uint8_t *)name->key, name->key_size}, out);
 }
 

@@ -252,25 +252,26 @@ static unsigned bucket_fields(const struct bucket_value *bucket) {
 }
 
 void bucket_value_encode(const struct bucket_value *bucket, struct buf *out) {
-    cbor_put_array(out, bucket_fields(bucket));
+    const unsigned fields = bucket_fields(bucket);
+    cbor_put_array(out, fields);
     cbor_put_uint(out, bucket->partition);
     schema_encode(&bucket_settings_schema, &bucket->settings, out);
     cbor_put_uint(out, bucket->count.names);
     cbor_put_uint(out, bucket->count.bytes);
     cbor_put_uint(out, bucket->count.old_versions);
     cbor_put_uint(out, bucket->count.old_bytes);
-    if (bucket_fields(bucket) >= BUCKET_RECORD_FIELDS) {
+    if (fields >= BUCKET_RECORD_FIELDS) {
         cbor_put_uint(out, bucket->count.retained);
         cbor_put_uint(out, bucket->count.retained_bytes);
         schema_encode(&bucket_record_schema, &bucket->record, out);
     }
-    if (bucket_fields(bucket) >= BUCKET_STORAGE_FIELDS) {
+    if (fields >= BUCKET_STORAGE_FIELDS) {
         schema_encode(&storage_policy_schema, &bucket->storage, out);
     }
-    if (bucket_fields(bucket) >= BUCKET_KEY_FIELDS) {
+    if (fields >= BUCKET_KEY_FIELDS) {
         cbor_put_bytes(out, bucket->kind.key_id, sizeof(bucket->kind.key_id));
     }
-    if (bucket_fields(bucket) >= BUCKET_SSE_FIELDS) {
+    if (fields >= BUCKET_SSE_FIELDS) {
         cbor_put_uint(out, bucket->kind.sse);
     }
 }

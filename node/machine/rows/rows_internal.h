@@ -61,6 +61,7 @@ bool machine_arc_holds(const struct machine_arc *arc, uint64_t position);
 
 /* NAMES. row_key_bucket gives the common prefix of all keys of a bucket partition. */
 void row_key_bucket(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out);
+void row_key_bucket_of(const struct name *name, struct row_key *out); /* The same, without hashing. */
 void row_key_name(const struct name *name, struct row_key *out);
 void row_key_name_in(struct slice key, struct row_key *out); /* Appends `key` to a partition's prefix. */
 /* The rows of uploads follow the files at their position, because the region is added to the bucket's length byte.
