@@ -10,8 +10,15 @@
 
 #define BLOCK_WORDS 16
 #define STEPS 64
+/* GCC would reorder the additions so that more of them wait for the previous step: 10 % slower. */
+#ifdef __clang__
+#define MD5_FUNCTION
+#else
+#define MD5_FUNCTION __attribute__((optimize("no-tree-reassoc")))
+#endif
+#define MD5_INLINE MD5_FUNCTION __attribute__((always_inline)) static inline
 
-/* These are two registers of SSE2 or NEON, whose steps overlap. One register of AVX2 was no faster. */
+/* This is one register of AVX2, or two of SSE2 or NEON, whose steps overlap. */
 typedef uint32_t md5_words __attribute__((vector_size(4 * S3_MD5_LANES)));
 
 struct md5_state {
@@ -31,14 +38,14 @@ static const uint8_t shifts[4][4] = {{7, 12, 17, 22}, {5, 9, 14, 20}, {4, 11, 16
 /* Step i of a round takes the word first + i * stride. */
 static const struct { uint8_t first, stride; } orders[4] = {{0, 1}, {1, 5}, {5, 3}, {0, 7}};
 
-static uint32_t word_at(const uint8_t *bytes) {
+MD5_INLINE uint32_t word_at(const uint8_t *bytes) {
     uint32_t word;
     memcpy(&word, bytes, sizeof(word));
     return le32toh(word);
 }
 
 /* Each function is written so that the fewest operations wait for b, the result of the previous step. */
-static inline void add_function(unsigned round, md5_words *sum, const struct md5_state *s) {
+MD5_INLINE void add_function(unsigned round, md5_words *sum, const struct md5_state *s) {
     if (round == 0) {
         *sum += s->d ^ (s->b & (s->c ^ s->d));
     } else if (round == 1) {
@@ -50,8 +57,8 @@ static inline void add_function(unsigned round, md5_words *sum, const struct md5
     }
 }
 
-static void compress(struct md5_state *state, const uint8_t *const bytes[S3_MD5_LANES], size_t at) {
-    md5_words words[BLOCK_WORDS];
+MD5_INLINE void compress(struct md5_state *state, const uint8_t *const bytes[S3_MD5_LANES], size_t at) {
+    md5_words words[BLOCK_WORDS] = {0}; /* GCC fills a vector lane by lane, and would warn about the other lanes. */
     struct md5_state s = *state;
 #pragma GCC unroll 16
     for (size_t w = 0; w < BLOCK_WORDS; w++, at += sizeof(uint32_t)) {
@@ -75,6 +82,28 @@ static void compress(struct md5_state *state, const uint8_t *const bytes[S3_MD5_
     state->d += s.d;
 }
 
+#ifdef __x86_64__
+/* SSE2 is as fast on an idle machine. It needs twice the instructions, and up to twice the time on a busy one. */
+MD5_FUNCTION __attribute__((target("avx2"))) static void
+compress_all_avx2(struct md5_state *state, const uint8_t *const bytes[S3_MD5_LANES], size_t size) {
+    for (size_t at = 0; at < size; at += S3_MD5_BLOCK_SIZE) {
+        compress(state, bytes, at);
+    }
+}
+#endif
+
+MD5_FUNCTION static void compress_all(struct md5_state *state, const uint8_t *const bytes[S3_MD5_LANES], size_t size) {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx2")) {
+        compress_all_avx2(state, bytes, size);
+        return;
+    }
+#endif
+    for (size_t at = 0; at < size; at += S3_MD5_BLOCK_SIZE) {
+        compress(state, bytes, at);
+    }
+}
+
 void s3_md5_add_lanes(struct s3_hash *const *hashes, const uint8_t *const *bytes, size_t count, size_t size) {
     MD5_CTX contexts[S3_MD5_LANES];
     const uint8_t *inputs[S3_MD5_LANES];
@@ -95,9 +124,7 @@ void s3_md5_add_lanes(struct s3_hash *const *hashes, const uint8_t *const *bytes
         state.c[lane] = c->C;
         state.d[lane] = c->D;
     }
-    for (size_t at = 0; at < size; at += S3_MD5_BLOCK_SIZE) {
-        compress(&state, inputs, at);
-    }
+    compress_all(&state, inputs, size);
     for (size_t lane = 0; lane < count; lane++) {
         const uint64_t bits = ((uint64_t)contexts[lane].Nh << 32 | contexts[lane].Nl) + 8 * (uint64_t)size;
         const MD5_CTX c = {.A = state.a[lane],
