@@ -139,6 +139,8 @@ def lengthened(a, b, rounds):
     for turn in range(rounds):
         (a / "file").write_bytes(b"four")
         assert (b / "file").read_bytes() == b"four"
+        if turn == rounds // 2:
+            os.open(b / "file", os.O_RDONLY)  # The other turns find the file already open.
         content = os.urandom(5000 + turn)
         (a / "file").write_bytes(content)
         target = os.open(b / f"copy{turn}", os.O_WRONLY | os.O_CREAT)

@@ -37,7 +37,8 @@ shoal 1 bucket create home layout=fs || fail 'no bucket'
 mount_at a 1 home
 mount_at b 2 home
 
-for check in names content shortened lengthened fresh_reads exclusive_creation sqlite crossing_renames locks appends reopened_lock lost_lock; do
+for check in names content shortened lengthened fresh_reads exclusive_creation sqlite crossing_renames \
+    locks appends reopened_lock lost_lock; do
     MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
     ok "$check"
 done

@@ -141,9 +141,9 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     }
 }
 
-void call_describe(struct mount_call *call, const struct fs_inode *inode, bool is_named) {
+void call_describe(struct mount_call *call, const struct fs_inode *inode) {
     struct mount_file *file = file_find(call->mount, inode->number);
-    mount_describe(call->mount, inode, is_named, &call->result.stat);
+    mount_describe(call->mount, inode, false, &call->result.stat);
     if (file) {
         call->result.is_changed = file->paged != file->inode.content;
         file->paged = file->inode.content;
@@ -154,11 +154,11 @@ void getattr_step(struct mount_call *call) {
     const struct fs_request request = call_request(call, FS_GETATTR);
     const struct fs_inode *cached = call_cached_inode(call);
     if (cached) {
-        call_describe(call, cached, false);
+        call_describe(call, cached);
         call_finish(call, 0);
     } else if (call_get(call, &request)) {
         const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
-        call_describe(call, &inode, false);
+        call_describe(call, &inode);
         call_finish(call, 0);
     }
 }
@@ -199,7 +199,7 @@ void setattr_step(struct mount_call *call) {
     const bool has_size = request.set.parts & FS_SET_SIZE;
     if (file && !has_size && !call->request && file->dirty->count > 0) {
         set_with_writes(file, &request.set, request.now_ns);
-        call_describe(call, &file->inode, false);
+        call_describe(call, &file->inode);
         call_finish(call, 0);
         return;
     }
@@ -220,7 +220,7 @@ void setattr_step(struct mount_call *call) {
             blocks_drop(file);
         }
         if (!call->response->more) {
-            call_describe(call, &inode, false);
+            call_describe(call, &inode);
             call_finish(call, 0);
             return;
         }
@@ -330,7 +330,7 @@ static int open_responded(struct mount_call *call) {
 
     TRY(call_open(call, &inode));
     keep_content(call->result.handle->file, call->response);
-    call_describe(call, &inode, false);
+    call_describe(call, &inode);
     return 0;
 }
 

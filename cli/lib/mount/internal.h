@@ -249,12 +249,12 @@ bool call_holds(struct mount_call *call,
                 uint64_t number); /* sets call->file if the inode is open, and returns whether */
 /* Describes an inode from mount_learn. With `is_named`, the caller gets it under a name. */
 void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
-void call_describe(struct mount_call *call, const struct fs_inode *inode, bool is_named); /* also sets is_changed */
+void call_describe(struct mount_call *call, const struct fs_inode *inode); /* also sets is_changed */
 void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */
-/* After a lookup has failed, the thread's next open is another system call. */
 void mount_expect_create_retry(struct mount *mount, uint32_t thread);
+/* After a lookup has failed, the thread's next open is another system call. */
 void mount_end_retry(struct mount *mount, uint32_t thread);
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 

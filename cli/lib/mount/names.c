@@ -10,9 +10,10 @@ static struct fs_inode learn_all(struct mount_call *call) {
     return mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
 }
 
-/* The caller may cache the name only if the inode has lost no name since the response, because it could be this one. */
+/* The caller may cache the name only if the inode has lost no name since the response, because it could be this one.
+ * Stale pages are left to the next open: the kernel ignores the size in a reply that an invalidation has overtaken. */
 static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
-    call_describe(call, inode, inode->moves == call->response->inode.moves);
+    mount_describe(call->mount, inode, inode->moves == call->response->inode.moves, &call->result.stat);
     call_finish(call, 0);
 }
 
