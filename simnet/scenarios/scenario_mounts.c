@@ -111,6 +111,35 @@ void scenario_mount_unsure_lock(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_quota(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted m = mount_through(d, 1, true);
+    const uint64_t inode = create_file(&m);
+    const struct client_message quota = {
+        .kind = CLIENT_BUCKET_SET,
+        .u.bucket = {.bucket = client_text_of(BUCKET), .settings = {.changed_ms = 1, .bytes_max = 1}}};
+    struct client_op *op = client_file_request(sim_driver_client(m.driver), NULL, &quota, NULL);
+    CHECK(op);
+    (void)fixture_run_until(d, CALL_MS, has_ended, op);
+
+    const struct shoal_fs_call too_much = {.kind = SHOAL_FS_WRITE, .data = "new", .data_size = 3};
+    (void)call(&m, too_much);
+    script_require(s, call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE}).error == EDQUOT, "a write is refused");
+    m.handle = NULL;
+
+    struct shoal_fs_call move = {
+        .kind = SHOAL_FS_RENAME, .inode = SHOAL_FS_ROOT, .name = "file", .to_inode = SHOAL_FS_ROOT, .to_name = "good"};
+    (void)call(
+        &m, (struct shoal_fs_call){.kind = SHOAL_FS_MAKE, .inode = SHOAL_FS_ROOT, .name = "good", .to.mode = FS_FILE});
+    script_expect(s, call(&m, move).error == EDQUOT, "an incomplete file replaces another");
+    move.to_name = "unused";
+    script_expect(s, call(&m, move).error == 0, "an incomplete file cannot be moved aside");
+    open_file(&m, inode);
+    script_expect(s, call(&m, too_much).error == EDQUOT, "a write after a refusal does not report its own");
+    sim_driver_free(m.driver);
+    fixture_end(d);
+}
+
 static void limit_uplink(struct sim_fixture *d, uint32_t bytes_per_ms) {
     for (uint32_t to = 2; to <= NODES; to++) {
         struct sim_link link;

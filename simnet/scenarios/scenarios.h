@@ -414,6 +414,7 @@
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \
     X(client_mounts, "client-mounts", "I5, I6, names, data, locks and snapshots of mounts that crash and pause")       \
     X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
+    X(mount_quota, "mount-quota", "a rename of a closed file whose writes a quota has refused")                        \
     X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \
       "I7, a batch of writes whose first chunks expire before its last are stored")                                    \

@@ -263,6 +263,17 @@ def over_quota(a, _b, _rounds):
     fails(errno.EDQUOT, os.fsync, draft)
     assert (a / "document").read_text() == "good"
 
+    # A shell ignores the result of close.
+    closed = os.open(a / "closed", os.O_WRONLY | os.O_CREAT)
+    (a / "filler").write_bytes(os.urandom(2_900_000))
+    os.pwrite(closed, b"new", MIB // 2)
+    fails(errno.EDQUOT, os.close, closed)
+    fails(errno.EDQUOT, os.rename, a / "closed", a / "document")
+    assert (a / "document").read_text() == "good"
+    fails(errno.EDQUOT, os.pwrite, draft, b"known to fail", MIB // 2)
+    (a / "closed").write_text("better")
+    os.rename(a / "closed", a / "document")
+
 
 def lost_lock(a, b, _rounds):
     """Stops mount A, whose process is $MOUNT_PID, while it has a lock and a buffered write."""

@@ -196,6 +196,7 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
     }
 
     file->mount->has_dropped_writes = true;
+    file->mount->expects_refusal = refusal == FS_OVER_QUOTA || status == ERR_DENIED;
     /* The dirty batch counts as started and ended too, so that the calls that wait for it get the error. */
     if (file->dirty->count > 0) {
         file->started++;
@@ -373,6 +374,7 @@ static bool prepare_retry(struct mount_file *file, const struct fs_response *res
 
 static void commit_succeeded(struct mount_file *file, const struct fs_response *response) {
     CHECK(file->committing <= file->flushing->count);
+    file->mount->expects_refusal = false;
     /* A block that was loaded after a later commit must not get these writes again. */
     const struct fs_inode newest = mount_learn(file->mount, &response->inode, file->flushing->since_ms, 1);
     const bool is_last = newest.content == response->inode.content;

@@ -24,6 +24,13 @@ struct mount_slot {
     bool is_resized;         /* by another client, since the last lookup */
 };
 
+/* A file that was closed after its writes had failed, without an fsync that reported it. */
+struct incomplete_file {
+    uint64_t number;
+    uint64_t content; /* the record ends when this counter moves */
+    int error;
+};
+
 /* The buffered writes to one block. */
 struct dirty_block {
     TAILQ_ENTRY(dirty_block) link;
@@ -134,6 +141,9 @@ struct mount {
         uint64_t create_until_ms;     /* a thread may be repeating a create whose name existed */
     } retries[MOUNT_RETRIES];         /* the opens that have failed with ESTALE */
     char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
+
+    struct incomplete_file *incomplete; /* MOUNT_SLOTS, by inode number */
+    bool expects_refusal;               /* the last commit has failed for a quota or for missing rights */
 
     struct {
         uint64_t id; /* 0: none */

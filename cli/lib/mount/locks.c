@@ -370,6 +370,10 @@ void release_step(struct mount_call *call) {
         }
     }
     const int error = handle->error;
+    if (file && error != 0) {
+        call->mount->incomplete[file->inode.number % MOUNT_SLOTS] =
+            (struct incomplete_file){.number = file->inode.number, .content = file->inode.content, .error = error};
+    }
     call->result.status = handle->status;
     call->in.handle = NULL;
     handle_free(handle);

@@ -109,6 +109,7 @@ static void mount_stop(struct client_op *op) {
 static void mount_release(struct client_op *op) {
     flat_release((struct mount *)op);
     free(((struct mount *)op)->slots);
+    free(((struct mount *)op)->incomplete);
 }
 
 struct client_op *mount_new(struct client *client, const char *bucket, const struct shoal_fs_options *options) {
@@ -121,7 +122,8 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
     TAILQ_INIT(&mount->cached);
     mount->options = *options;
     mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
-    bool has_memory = mount->slots != NULL;
+    mount->incomplete = calloc(MOUNT_SLOTS, sizeof(*mount->incomplete));
+    bool has_memory = mount->slots && mount->incomplete;
     if (has_memory && options->is_flat) {
         has_memory = flat_init(mount);
     }

@@ -133,6 +133,13 @@ static bool source_is_committed(struct mount_call *call) {
     return true;
 }
 
+/* Returns the error that has left a closed file incomplete, or 0. */
+static int incomplete_error(const struct mount *mount, const struct fs_inode *inode) {
+    const struct incomplete_file *file = &mount->incomplete[inode->number % MOUNT_SLOTS];
+    return file->number == inode->number && file->content >= inode->content ? file->error : 0;
+}
+
+/* An incomplete file may move, but must not replace another one. `done` keeps its error. */
 void rename_step(struct mount_call *call) {
     enum { FINDING_SOURCE, RENAMING };
     struct fs_request request = call_request(call, FS_LOOKUP);
@@ -149,9 +156,24 @@ void rename_step(struct mount_call *call) {
         return;
     }
 
+    if (call->response && !call->is_requesting && !(call->in.flags & FS_NO_REPLACE)) {
+        call->done = (uint64_t)incomplete_error(call->mount, &call->response->inode);
+    }
+    if (call->done && (call->in.flags & FS_EXCHANGE)) {
+        call_finish(call, (int)call->done);
+        return;
+    }
     request.op = FS_RENAME;
-    request.flags = call->in.flags & (FS_NO_REPLACE | FS_EXCHANGE);
-    if (call_get(call, &request)) {
+    request.flags = call->done ? FS_NO_REPLACE : call->in.flags & (FS_NO_REPLACE | FS_EXCHANGE);
+    if (!call_send(call, &request)) {
+        return;
+    }
+
+    if (call->done && call->response->refusal == FS_EXISTS) {
+        call_finish(call, (int)call->done);
+    } else if (call->response->refusal != FS_OK) {
+        call_finish(call, mount_errno(0, call->response->refusal));
+    } else {
         struct mount_slot *source = slot_find(call->mount, request.inode);
         if (source && request.inode != request.to_inode) {
             source->valid_until_ms = 0; /* the response has only the target directory */

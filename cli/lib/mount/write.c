@@ -42,6 +42,10 @@ void write_step(struct mount_call *call) {
     if (!buffer(call, call->in.offset, call->in.data, call->in.data_size)) {
         return;
     }
+    /* Many programs check the result of a write, but not that of a close. */
+    if (call->mount->expects_refusal) {
+        call->in.flags |= SHOAL_FS_DURABLE;
+    }
     if (call->in.flags & SHOAL_FS_DURABLE) {
         fsync_step(call);
     } else {
