@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/gateways/mount/session.h"
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/bucket_sse.h"
 #include "cli/term/bucket_keys.h"
 #include "cli/term/connect.h"
@@ -54,6 +55,31 @@ static int check_key(const struct mount_params *params) {
     return cli_report_last(rc);
 }
 
+static bool may_write(const struct shoal_client *rights, const char *bucket) {
+    char folder[SHOAL_BUCKET_MAX + 2];
+    (void)snprintf(folder, sizeof(folder), "%s/", bucket);
+    for (size_t i = 0; i < rights->write_prefix_count; i++) {
+        if (strcmp(rights->write_prefixes[i], folder) == 0) {
+            return true;
+        }
+    }
+    return rights->access != SHOAL_ACCESS_READ;
+}
+
+/* The kernel then refuses an open for writing. Otherwise only the close would fail. */
+static void follow_rights(struct mount_params *params) {
+    if (params->read_only || !shoal_is_remote(params->shoal)) {
+        return;
+    }
+    const struct shoal_client *rights = NULL;
+    struct shoal_op *op = shoal_rights(params->shoal);
+    if (shoal_rights_result(op, &rights) == 0 && !may_write(rights, params->bucket)) {
+        params->notice = "this login has only read access, so the bucket is mounted read-only";
+        params->read_only = true;
+    }
+    shoal_op_free(op);
+}
+
 static int find_bucket(struct mount_params *params) {
     const struct shoal_bucket *unused = NULL;
     bool is_fs = false;
@@ -62,6 +88,7 @@ static int find_bucket(struct mount_params *params) {
         return exit_code;
     }
     if (is_fs) {
+        follow_rights(params);
         return CLI_DONE;
     }
 

@@ -114,6 +114,17 @@ expect 1 "the helper refuses an unknown option" mount -t shoal -o "data=$work/2,
 expect 1 "the helper refuses a source without its prefix" mount -t shoal -o "data=$work/2" home "$m"
 refused 3 'no bucket nothing' "a missing bucket" shoal 1 mount nothing "$m"
 
+shoal 1 invite --client --name alice --allow read | "$SHOAL" login --print >reader || fail "login"
+expect 0 "a login with read access mounts" env SHOAL_CREDENTIALS="$(cat reader)" "$SHOAL" mount home "$m"
+grep -q " $m fuse.shoal ro," /proc/mounts || fail "its mount is not read-only"
+holds file hello
+unmount
+
+shoal 1 invite --client --name bob --write-prefix home/ | "$SHOAL" login --print >editor || fail "login"
+expect 0 "a reader with a write prefix mounts" env SHOAL_CREDENTIALS="$(cat editor)" "$SHOAL" mount home "$m"
+expect 0 "it can write" cp fstab "$m/edited"
+unmount
+
 # --- a user without root, with a login --------------------------------------------------------------------------------
 
 chown $NOBODY "$m"
