@@ -90,13 +90,22 @@ for node in 1 2 3; do
 done
 ok 'no chunk or reference remains after the retention time'
 
-kill_nodes 2 3
+# The flush at this exec waits for the quorum, while the process holds its exec lock.
+mkfifo "$work/go"
+python3 -c 'import os, sys
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+os.write(file, b"x")
+open(sys.argv[2]).read()
+os.execvp("true", ["true"])' "$work/a/exec" "$work/go" &
+execer=$!
+{ kill_nodes 2 3; } 3>"$work/go"
 mkdir "$work/a/waits" &
 waiter=$!
 timeout -s KILL 2 mkdir "$work/a/killed/x"
 running "$waiter" || fail 'a call does not wait for a quorum'
 start 2 --capacity "$((400 + rounds * 4))MiB"
 wait "$waiter" || fail 'a call does not continue when the quorum returns'
+wait "$execer" || fail 'an exec does not continue when the quorum returns'
 start 3 --capacity "$((400 + rounds * 4))MiB"
 ok 'without a quorum, a call waits and can be killed'
 

@@ -14,9 +14,6 @@
 
 #define LOG_EVERY_MS 1000
 #define SLOW_MS 1000
-#define PROCESS_EXITING 4u /* PF_EXITING in proc(5) */
-#define STAT_FIELD_FLAGS 9
-#define STAT_FIELD_SIGNALS 31
 #define SLOW_CLOSE_MS 10000
 #define NS_PER_SECOND 1000000000
 
@@ -178,30 +175,27 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
 }
 
 /* Whether the thread is exiting or has a fatal signal, which shows as a pending SIGKILL. Only then may its call be
- * abandoned, because programs do not expect EINTR from files. */
+ * abandoned, because programs do not expect EINTR from files. An exiting thread has no table of descriptors.
+ *
+ * Reading `stat` instead would take the thread's exec lock, which it holds while execve waits for a flush. */
 static bool is_dying(pid_t pid) {
-    char path[64], text[1024];
-    (void)snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)pid, (int)pid);
+    char path[64], line[256];
+    (void)snprintf(path, sizeof(path), "/proc/%d/task/%d/status", (int)pid, (int)pid);
     FILE *file = fopen(path, "re");
     if (!file) {
         return false;
     }
 
-    const size_t size = fread(text, 1, sizeof(text) - 1, file);
-    (void)fclose(file);
-    text[size] = '\0';
-
-    unsigned long long flags = 0, pending = 0;
-    const char *at = strrchr(text, ')'); /* the end of field 2, the name */
-    for (int field = 3; at && (at = strchr(at + 1, ' ')) != NULL; field++) {
-        if (field == STAT_FIELD_FLAGS) {
-            flags = strtoull(at, NULL, 10);
-        }
-        if (field == STAT_FIELD_SIGNALS) {
-            pending = strtoull(at, NULL, 10);
+    bool is_exiting = false;
+    unsigned long long pending = 0;
+    while (fgets(line, sizeof(line), file)) {
+        is_exiting |= strcmp(line, "FDSize:\t0\n") == 0;
+        if (strncmp(line, "SigPnd:", strlen("SigPnd:")) == 0) {
+            pending = strtoull(line + strlen("SigPnd:"), NULL, 16);
         }
     }
-    return (flags & PROCESS_EXITING) || (pending >> (SIGKILL - 1) & 1);
+    (void)fclose(file);
+    return is_exiting || (pending >> (SIGKILL - 1) & 1);
 }
 
 /* A process that exits normally also closes its files, so a close is given up only after a longer time. */
