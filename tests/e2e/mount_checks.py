@@ -252,6 +252,20 @@ def reopened_lock(a, b, _rounds):
             fails(errno.EAGAIN, fcntl.flock, rival, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
+def buffered_stat(a, b, _rounds):
+    """tar --sparse does not read a file without blocks."""
+    fd = os.open(a / "file", os.O_WRONLY | os.O_CREAT)
+    os.ftruncate(fd, 8 * MIB)
+    os.pwrite(fd, b"in a hole", 2 * MIB + 5000)
+    os.setxattr(fd, "user.later", b"")
+    buffered = os.fstat(fd)
+    assert buffered.st_blocks > 0 and buffered.st_ctime_ns != buffered.st_mtime_ns
+    os.fsync(fd)
+    for committed in (os.fstat(fd), (b / "file").stat()):
+        for field in ("st_size", "st_blocks", "st_mtime_ns", "st_ctime_ns"):
+            assert getattr(buffered, field) == getattr(committed, field), field
+
+
 def over_quota(a, _b, _rounds):
     """A's bucket has a quota of 3 MB."""
     (a / "document").write_text("good")

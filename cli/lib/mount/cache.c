@@ -134,6 +134,8 @@ static void file_learn(struct mount_file *file, const struct fs_inode *inode, un
         file->paged = inode->content; /* the caller's pages have its own writes */
     }
     file->inode = *inode;
+    /* The commit of earlier writes must not set the change time back. */
+    file->dirty->now_ns = MAX(file->dirty->now_ns, inode->changed_ns);
 }
 
 struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t sent_ms, unsigned own) {

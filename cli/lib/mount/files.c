@@ -107,6 +107,7 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     struct fs_inode current;
     if (file) {
         current = file_inode(file);
+        current.stored = file_stored(file);
     } else {
         current = *inode;
     }

@@ -54,9 +54,7 @@ static void overlay(const struct write_batch *batch, struct fs_inode *inode) {
     const struct dirty_block *last = TAILQ_LAST(&batch->blocks, dirty_blocks);
     if (last) {
         const uint64_t end = last->index * FS_BLOCK + fs_patches_end(fs_bytes_of(&last->patches));
-        const uint64_t growth = end > inode->size ? end - inode->size : 0;
-        inode->stored += MIN(growth, batch->bytes); /* an estimate */
-        inode->size += growth;
+        inode->size = MAX(inode->size, end);
         inode->changed_ns = batch->now_ns;
         fs_set_apply(&batch->set, inode);
     }
@@ -67,6 +65,22 @@ struct fs_inode file_inode(const struct mount_file *file) {
     overlay(file->flushing, &inode);
     overlay(file->dirty, &inode);
     return inode;
+}
+
+static uint64_t batch_stored(const struct write_batch *batch) {
+    const struct dirty_block *block;
+    uint64_t bytes = 0;
+    TAILQ_FOREACH(block, &batch->blocks, link) {
+        bytes += fs_patches_end(fs_bytes_of(&block->patches));
+    }
+    return bytes;
+}
+
+/* Any buffered block may fill a hole. The result must not be too low, or archivers would skip data as holes. */
+uint64_t file_stored(const struct mount_file *file) {
+    const uint64_t stored = file->inode.stored + batch_stored(file->flushing) + batch_stored(file->dirty);
+    const uint64_t size = file_inode(file).size;
+    return MIN(stored, size);
 }
 
 /* ---- buffering ---- */

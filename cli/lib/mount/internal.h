@@ -243,8 +243,9 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
 bool call_sync(struct mount_call *call, struct mount_file *file);
 void flush_step(struct mount_file *file);
 void batch_clear(struct mount_file *file, struct write_batch *batch);
-/* The inode with the buffered writes. */
+/* The inode with the buffered writes, except for `stored`, which costs more to compute. */
 struct fs_inode file_inode(const struct mount_file *file);
+uint64_t file_stored(const struct mount_file *file);
 
 /* ---- read.c ---- */
 
