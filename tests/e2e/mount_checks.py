@@ -42,6 +42,26 @@ def on_both(function, a, b, *args):
     return by_mount[0], by_mount[1]
 
 
+def seek_after_removals(path):
+    libc = ctypes.CDLL(None)
+    libc.opendir.restype = libc.readdir64.restype = ctypes.c_void_p
+    libc.telldir.restype = ctypes.c_long
+    directory = ctypes.c_void_p(libc.opendir(bytes(path)))
+
+    def read():
+        entry = libc.readdir64(directory)
+        return entry and os.fsdecode(ctypes.string_at(entry + 19))  # The offset of d_name.
+
+    first = [read() for _ in range(12)]
+    position = ctypes.c_long(libc.telldir(directory))
+    rest = list(iter(read, None))
+    for name in first[2:]:
+        os.unlink(path / name)
+    libc.seekdir(directory, position)
+    assert list(iter(read, None)) == rest
+    libc.closedir(directory)
+
+
 def names(a, b, _rounds):
     odd = os.fsdecode(b"\xff\n" + b"x" * 253)
     (a / "d/e").mkdir(parents=True)
@@ -66,6 +86,7 @@ def names(a, b, _rounds):
     (a / "many").mkdir()
     for number in range(300):
         os.symlink("x", a / "many" / str(number))
+    seek_after_removals(b / "many")
     for entry in os.scandir(b / "many"):  # A removal must not make the listing skip an entry.
         os.unlink(entry.path)
     os.rmdir(a / "many")

@@ -1,10 +1,18 @@
-/* Reads directories, a page at a time. The next page continues after the last name, so a removal skips no entry. */
+/* Reads directories, a page at a time. The next page continues after the last name, so a removal skips no entry.
+ * A handle keeps the names of its earlier pages, so that an offset means the same entry until a rewind. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/lib/mount/internal.h"
 
-#define DOTS 2 /* the entries "." and ".." come first */
+#define DOTS 2                              /* the entries "." and ".." come first */
+#define PASSED_BYTES_MAX ((size_t)16 << 20) /* of each buffer; beyond it, a seek counts from the start again */
+
+struct passed_entry {
+    uint64_t inode;
+    uint32_t name_offset;
+    uint16_t name_size, type;
+};
 
 void opendir_step(struct mount_call *call) {
     struct shoal_fs_handle *handle = calloc(1, sizeof(*handle));
@@ -15,9 +23,34 @@ void opendir_step(struct mount_call *call) {
     handle->directory.number = call->in.inode;
     buf_init(&handle->page, FS_PATCHES_SIZE_MAX);
     buf_init(&handle->cursor, NAME_KEY_MAX); /* in a flat bucket, it need not be a valid name */
+    buf_init(&handle->passed, PASSED_BYTES_MAX);
+    buf_init(&handle->passed_names, PASSED_BYTES_MAX);
     LIST_INSERT_HEAD(&call->mount->directories, handle, link);
     call->result.handle = handle;
     call_finish(call, 0);
+}
+
+static uint64_t passed_count(const struct shoal_fs_handle *handle) {
+    return handle->passed.size / sizeof(struct passed_entry);
+}
+
+static void pass_page(struct shoal_fs_handle *handle) {
+    struct rows_reader rows = fs_rows(&fs_entry_schema, fs_bytes_of(&handle->page), handle->page_count);
+    struct fs_entry entry;
+    if (passed_count(handle) != handle->page_offset) {
+        return; /* an earlier page did not fit */
+    }
+    while (rows_next(&rows, &entry) == 0 && fs_name_valid(entry.name)) {
+        const struct passed_entry passed = {.inode = entry.inode.number,
+                                            .name_offset = (uint32_t)handle->passed_names.size,
+                                            .name_size = (uint16_t)entry.name.size,
+                                            .type = (uint16_t)(entry.inode.mode & FS_TYPE)};
+        buf_append(&handle->passed_names, entry.name.bytes, entry.name.size);
+        if (handle->passed_names.error) {
+            return;
+        }
+        buf_append(&handle->passed, &passed, sizeof(passed));
+    }
 }
 
 /* Returns false while it waits, and after a failure. */
@@ -32,6 +65,7 @@ static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
     }
 
     const struct fs_response *response = call->response;
+    pass_page(handle);
     buf_clear(&handle->page);
     buf_clear(&handle->cursor);
     buf_append(&handle->page, response->data.bytes, response->data.size);
@@ -56,8 +90,17 @@ static void add_entry(struct mount_call *call, struct space_bytes name, const st
     call->result.number++;
 }
 
+static void add_passed(struct mount_call *call, const struct shoal_fs_handle *handle, uint64_t first) {
+    const struct passed_entry *entries = (const void *)handle->passed.bytes;
+    for (uint64_t at = first; at < passed_count(handle) && call->result.number < call->in.length; at++) {
+        const struct passed_entry *entry = &entries[at];
+        add_entry(call, (struct space_bytes){handle->passed_names.bytes + entry->name_offset, entry->name_size},
+                  &(const struct shoal_fs_stat){.inode = entry->inode, .mode = entry->type});
+    }
+}
+
 /* A page from before one of the mount's own changes must not restore a name or an attribute in the caller's cache. */
-static int add_entries(struct mount_call *call, const struct shoal_fs_handle *handle) {
+static int add_entries(struct mount_call *call, const struct shoal_fs_handle *handle, uint64_t first) {
     struct mount *mount = call->mount;
     struct rows_reader rows = fs_rows(&fs_entry_schema, fs_bytes_of(&handle->page), handle->page_count);
     struct fs_entry entry;
@@ -67,6 +110,7 @@ static int add_entries(struct mount_call *call, const struct shoal_fs_handle *ha
                   &(const struct shoal_fs_stat){.inode = inode, .mode = FS_DIRECTORY});
     }
 
+    add_passed(call, handle, first);
     for (uint64_t at = DOTS + handle->page_offset; rows.left > 0 && call->result.number < call->in.length; at++) {
         if (rows_next(&rows, &entry) != 0) {
             return EIO;
@@ -90,12 +134,15 @@ void readdir_step(struct mount_call *call) {
     struct shoal_fs_handle *handle = call->in.handle;
     const uint64_t wanted = call->in.offset > DOTS ? call->in.offset - DOTS : 0;
     const bool is_first_step = call->stage == 0;
-    const bool rewinds = call->in.offset == 0 || !handle->has_page || wanted < handle->page_offset;
+    const bool is_forgotten = wanted < handle->page_offset && passed_count(handle) != handle->page_offset;
+    const bool rewinds = call->in.offset == 0 || !handle->has_page || is_forgotten;
 
     call->stage++;
     if (is_first_step && rewinds) {
         handle->has_page = false;
         handle->page_offset = handle->page_count = 0;
+        buf_clear(&handle->passed);
+        buf_clear(&handle->passed_names);
         buf_clear(&handle->cursor);
     }
     while (!handle->has_page || (handle->has_more && wanted >= handle->page_offset + handle->page_count)) {
@@ -104,7 +151,7 @@ void readdir_step(struct mount_call *call) {
         }
     }
 
-    int rc = add_entries(call, handle);
+    int rc = add_entries(call, handle, wanted);
     call->result.entries = (const void *)call->out.bytes;
     call_finish(call, rc);
 }

@@ -21,6 +21,8 @@ void handle_free(struct shoal_fs_handle *handle) {
     LIST_REMOVE(handle, link);
     buf_release(&handle->page);
     buf_release(&handle->cursor);
+    buf_release(&handle->passed);
+    buf_release(&handle->passed_names);
     free(handle);
 }
 

@@ -113,6 +113,7 @@ struct shoal_fs_handle {
     uint64_t page_offset, page_count;
     uint64_t page_ms, page_changes; /* when it was requested */
     bool has_page, has_more;
+    struct buf passed, passed_names; /* the entries before the page */
 };
 
 struct mount_stats {
