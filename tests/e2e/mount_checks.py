@@ -287,6 +287,19 @@ def buffered_stat(a, b, _rounds):
             assert getattr(buffered, field) == getattr(committed, field), field
 
 
+def upgrade(top, _number, barrier):
+    signal.alarm(120)
+    with open(top / "file") as file:
+        fcntl.flock(file, fcntl.LOCK_SH)
+        barrier.wait(60)
+        fcntl.flock(file, fcntl.LOCK_EX)
+
+
+def upgrades(a, b, _rounds):
+    (a / "file").touch()
+    on_both(upgrade, a, b)
+
+
 def over_quota(a, _b, _rounds):
     """A's bucket has a quota of 3 MB."""
     (a / "document").write_text("good")
@@ -313,6 +326,10 @@ def over_quota(a, _b, _rounds):
 def lost_lock(a, b, _rounds):
     """Stops mount A, whose process is $MOUNT_PID, while it has a lock and a buffered write."""
     pid = int(os.environ["MOUNT_PID"])
+    released = os.open(a / "released", os.O_RDWR | os.O_CREAT)
+    fcntl.lockf(released, fcntl.LOCK_EX, 10, 5)
+    fcntl.lockf(released, fcntl.LOCK_UN, 10, 5)
+    os.write(released, b"kept")
     holder = os.open(a / "file", os.O_RDWR | os.O_CREAT)
     fcntl.flock(holder, fcntl.LOCK_EX)
     os.write(holder, b"too late")
@@ -328,6 +345,8 @@ def lost_lock(a, b, _rounds):
     fails(errno.EIO, os.fsync, holder)
     fails(errno.EIO, os.write, holder, b"more")
     fails(errno.EIO, os.close, holder)
+    os.close(released)
+    assert (b / "released").read_text() == "kept"
     assert (a / "file").read_text() == (b / "file").read_text() == "next"
 
 

@@ -70,6 +70,7 @@ struct cached_block {
 struct lock_owner {
     LIST_ENTRY(lock_owner) link;
     uint64_t owner;
+    uint64_t first, last; /* all its locks lie in this range */
     bool is_flock;
     const struct shoal_fs_handle *handle;
 };

@@ -111,8 +111,10 @@ static struct lock_owner *owner_find(const struct mount_file *file, uint64_t own
     return entry;
 }
 
-static void owner_remove(struct mount_file *file, struct lock_owner *owner) {
-    if (owner) {
+/* Forgets an owner that has no lock left, so that the end of the lease does not fail the file's later writes. */
+static void owner_unlocked(struct mount_file *file, const struct fs_lock *range) {
+    struct lock_owner *owner = owner_find(file, range->owner, range->is_flock);
+    if (owner && range->first <= owner->first && range->last >= MIN(owner->last, (uint64_t)INT64_MAX)) {
         LIST_REMOVE(owner, link);
         free(owner);
     }
@@ -134,7 +136,10 @@ static int owner_add(struct mount_call *call) {
             return ENOLCK;
         }
         LIST_INSERT_HEAD(&file->owners, owner, link);
+        owner->first = lock->first;
     }
+    owner->first = MIN(owner->first, lock->first);
+    owner->last = MAX(owner->last, lock->last);
     owner->owner = lock->owner;
     owner->is_flock = lock->is_flock;
     owner->handle = call->in.handle;
@@ -209,8 +214,8 @@ static bool unlock(struct mount_call *call, const struct shoal_fs_lock *lock) {
     } else if (call->response->refusal != FS_OK && call->response->refusal != FS_NO_INODE) {
         call_finish(call, mount_errno(0, call->response->refusal));
         return false;
-    } else if (call->sent.lock.first == 0 && call->sent.lock.last >= INT64_MAX) {
-        owner_remove(file, owner_find(file, call->sent.lock.owner, call->sent.lock.is_flock));
+    } else {
+        owner_unlocked(file, &call->sent.lock);
     }
     return true;
 }
@@ -240,6 +245,23 @@ static void lock_responded(struct mount_call *call) {
         const int error = owner_add(call);
         call_finish(call, error);
     }
+}
+
+/* As in flock(2), a conversion that must wait first releases the old lock. Two upgrades would otherwise deadlock. */
+static bool release_before_wait(struct mount_call *call) {
+    const struct shoal_fs_lock all = {.owner = call->in.lock.owner, .last = UINT64_MAX, .is_flock = true};
+    const bool is_polling = call->stage > 1 || (call->is_requesting && call->sent.op == FS_TEST_LOCK);
+    if (!call->in.lock.is_flock || is_polling) {
+        return true;
+    }
+    const bool was_releasing = call->is_requesting;
+    if (!unlock(call, &all)) {
+        return false;
+    }
+    if (was_releasing) {
+        mount_wake(call->mount); /* see has_turn */
+    }
+    return true;
 }
 
 /* A waiter polls with queries, and sends the change only when the lock is free. Returns true then. */
@@ -282,6 +304,9 @@ void lock_step(struct mount_call *call) {
     }
 
     if (call->resume_ms != 0) {
+        if (!release_before_wait(call)) {
+            return;
+        }
         if (!wait_for_lock(call)) {
             return;
         }
