@@ -325,6 +325,11 @@ static int open_responded(struct mount_call *call) {
         return EINVAL;
     }
     if (refuse_stale_open(call, &call->response->inode)) {
+        /* At the lookup, the kernel raises the size before it drops its pages. Other readers would meanwhile see the
+         * zeros that pad the old last page. */
+        const struct mount_file *file = file_find(call->mount, inode.number);
+        call->result.stat.inode = inode.number;
+        call->result.is_changed = file && file->paged != inode.content;
         return ESTALE;
     }
     if (call->response->number != 0 && !(call->in.flags & SHOAL_FS_RAW)) {
