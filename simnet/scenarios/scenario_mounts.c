@@ -111,6 +111,23 @@ void scenario_mount_unsure_lock(struct script *s) {
     fixture_end(d);
 }
 
+/* The bucket has a quota of one byte. */
+static void fail_durable_writes(struct mounted *m) {
+    const struct shoal_fs_call sync = {.kind = SHOAL_FS_FSYNC};
+    const struct shoal_fs_call durable = {
+        .kind = SHOAL_FS_WRITE, .flags = SHOAL_FS_DURABLE, .handle = m->handle, .data = "new", .data_size = 3};
+    struct script *s = m->d->script;
+    (void)call(m, sync);
+    struct client_op *op = mount_call(m->mount, &durable);
+    CHECK(op);
+    script_expect(s, call(m, sync).error == EDQUOT, "a durable write hides its failure from an fsync");
+    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
+    script_expect(s, mount_result(op)->error == EDQUOT, "an fsync hides the failure of a durable write");
+    client_op_free(op);
+    script_expect(s, call(m, durable).error == EDQUOT, "a durable write does not report its failure");
+    script_expect(s, write_byte(m) == 0, "a handle keeps the error of a durable write");
+}
+
 void scenario_mount_quota(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted m = mount_through(d, 1, true);
@@ -136,6 +153,7 @@ void scenario_mount_quota(struct script *s) {
     script_expect(s, call(&m, move).error == 0, "an incomplete file cannot be moved aside");
     open_file(&m, inode);
     script_expect(s, call(&m, too_much).error == EDQUOT, "a write after a refusal does not report its own");
+    fail_durable_writes(&m);
     sim_driver_free(m.driver);
     fixture_end(d);
 }

@@ -361,14 +361,14 @@ void open_step(struct mount_call *call) {
 void fsync_step(struct mount_call *call) {
     struct shoal_fs_handle *handle = call->in.handle;
     if (call_sync(call, call->file)) {
-        int error = handle->error;
+        int error = handle->error != 0 ? handle->error : call->dropped_error;
         if (error == 0 && handle->has_lost_locks) {
             error = EIO;
         }
         call->result.status = handle->status;
-        /* Only an fsync clears the error. A close may be that of a copy of the descriptor, as in a child process, and
-         * the writer would then never see the error. */
-        if (call->in.kind == SHOAL_FS_FSYNC) {
+        /* Only an fsync or a durable write clears the error. A close may be that of a copy of the descriptor, as in a
+         * child process, and the writer would then never see the error. */
+        if (call->in.kind == SHOAL_FS_FSYNC || (call->in.flags & SHOAL_FS_DURABLE)) {
             handle->error = handle->status = 0;
         }
         call_finish(call, error);

@@ -209,6 +209,15 @@ static void flush_failed(struct mount_file *file, int status, enum fs_refusal re
         }
     }
 
+    /* Another call may clear the handle's error before these run again. */
+    struct mount_call *call;
+    LIST_FOREACH(call, &file->mount->calls, link) {
+        const bool confirms = call->in.kind == SHOAL_FS_WRITE || call->in.kind == SHOAL_FS_FSYNC;
+        if (confirms && call->file == file) {
+            call->dropped_error = call->in.handle->error;
+        }
+    }
+
     file->mount->has_dropped_writes = true;
     file->mount->expects_refusal = refusal == FS_OVER_QUOTA || status == ERR_DENIED;
     /* The dirty batch counts as started and ended too, so that the calls that wait for it get the error. */

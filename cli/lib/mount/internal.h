@@ -173,8 +173,10 @@ struct mount_call {
     uint32_t stage;
     bool waits; /* for mount_wake */
     bool is_interrupted;
-    uint64_t batch; /* that it waits for; 0: none yet */
-    uint64_t done;  /* bytes, or a count of its own */
+    bool commits;      /* a write that waits for its commit */
+    int dropped_error; /* of writes to its file that were dropped while it ran */
+    uint64_t batch;    /* that it waits for; 0: none yet */
+    uint64_t done;     /* bytes, or a count of its own */
     uint64_t resume_ms;
 
     struct client_op *request;

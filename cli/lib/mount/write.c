@@ -7,6 +7,7 @@
 
 static int buffer_blocks(struct mount_call *call, uint64_t offset, const uint8_t *bytes, uint64_t size) {
     TRY(call->in.handle->error);
+    TRY(call->dropped_error);
     while (call->done < size) {
         const uint64_t space = FS_BLOCK - (offset + call->done) % FS_BLOCK;
         const uint32_t part = (uint32_t)MIN(size - call->done, space);
@@ -39,14 +40,19 @@ void write_step(struct mount_call *call) {
         call_finish(call, EFBIG);
         return;
     }
+    /* The kernel sends no fsync after a failed write, so a durable one reports the handle's error in its place. */
+    const bool is_durable = call->in.flags & SHOAL_FS_DURABLE;
+    if (is_durable && call->in.handle->error != 0) {
+        call->dropped_error = call->in.handle->error;
+        fsync_step(call);
+        return;
+    }
     if (!buffer(call, call->in.offset, call->in.data, call->in.data_size)) {
         return;
     }
     /* Many programs check the result of a write, but not that of a close. */
-    if (call->mount->expects_refusal) {
-        call->in.flags |= SHOAL_FS_DURABLE;
-    }
-    if (call->in.flags & SHOAL_FS_DURABLE) {
+    call->commits |= is_durable || call->mount->expects_refusal;
+    if (call->commits) {
         fsync_step(call);
     } else {
         call_finish(call, 0);
