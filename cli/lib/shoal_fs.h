@@ -50,8 +50,8 @@ enum shoal_fs_kind {
     SHOAL_FS_RENAME,   /* inode, name, to_inode, to_name, SHOAL_FS_NO_REPLACE, SHOAL_FS_EXCHANGE */
     /* inode, thread, SHOAL_FS_WRITES -> stat, handle. ESTALE: the inode has lost a name since a result allowed that
      * name to be cached, so the thread must look it up again. With SHOAL_FS_CACHED_SIZE, the same holds if another
-     * client has resized the file since its last lookup. EACCES: an S3 gateway has encrypted the file;
-     * SHOAL_FS_RAW opens its stored bytes, except in a flat bucket. */
+     * client has resized the file since its last lookup, unless this open could be a repetition. EACCES: an S3 gateway
+     * has encrypted the file; SHOAL_FS_RAW opens its stored bytes, except in a flat bucket. */
     SHOAL_FS_OPEN,
     SHOAL_FS_READ, /* handle, offset, length -> data */
     /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_APPEND it goes to the end that the

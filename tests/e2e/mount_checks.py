@@ -156,7 +156,10 @@ def shortened(a, b, _rounds):
 
 def lengthened(a, b, rounds):
     """The kernel limits these calls to its cached size, and does not refresh that size first."""
-    copies = (lambda source, target: os.sendfile(target, source, None, MIB), lambda source, target: os.copy_file_range(source, target, MIB))
+    copies = (
+        lambda source, target: os.sendfile(target, source, None, MIB),
+        lambda source, target: os.copy_file_range(source, target, MIB),
+    )
     for turn in range(rounds):
         (a / "file").write_bytes(b"four")
         assert (b / "file").read_bytes() == b"four"

@@ -8,7 +8,6 @@
 #include "crypto/errors.h"
 
 #define NAMED_MARGIN_MS 1000 /* the caller counts a name's time from when it gets the result */
-#define RETRY_MS 5000        /* from an open's ESTALE to its repetition */
 
 /* ---- files ---- */
 
@@ -236,10 +235,14 @@ void mount_end_retry(struct mount *mount, uint32_t thread) {
     if (mount->retries[thread % MOUNT_RETRIES].thread == thread) {
         mount->retries[thread % MOUNT_RETRIES].until_ms = 0;
     }
+    if (mount->retries[thread % MOUNT_RETRIES].create_thread == thread) {
+        mount->retries[thread % MOUNT_RETRIES].create_until_ms = 0;
+    }
 }
 
 void mount_expect_create_retry(struct mount *mount, uint32_t thread) {
-    mount->retries[thread % MOUNT_RETRIES].create_until_ms = mount_now_ms(mount) + RETRY_MS;
+    mount->retries[thread % MOUNT_RETRIES].create_thread = thread;
+    mount->retries[thread % MOUNT_RETRIES].create_until_ms = mount_now_ms(mount) + MOUNT_RETRY_MS;
 }
 
 /* The kernel limits reads, sendfile and copy_file_range by its cached size, and the reply to an open cannot correct
@@ -262,14 +265,15 @@ static bool refuse_stale_open(struct mount_call *call, const struct fs_inode *in
     struct mount *mount = call->mount;
     const uint32_t at = call->in.thread % MOUNT_RETRIES;
     const bool repeats = mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms;
+    const bool has_old_size = must_look_up_size(call);
     mount_end_retry(mount, call->in.thread);
     /* `done` is the inode's count of moves when the caller learned its name; see open_step. */
     const bool has_lost_name = call->done < inode->moves;
-    if (repeats || !(has_lost_name || must_look_up_size(call))) {
+    if (repeats || !(has_lost_name || has_old_size)) {
         return false;
     }
     mount->retries[at].thread = call->in.thread;
-    mount->retries[at].until_ms = mount_now_ms(mount) + RETRY_MS;
+    mount->retries[at].until_ms = mount_now_ms(mount) + MOUNT_RETRY_MS;
     return true;
 }
 

@@ -12,6 +12,7 @@
 #define MOUNT_SLOTS 65536
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_RETRIES 64
+#define MOUNT_RETRY_MS 5000 /* from an open's ESTALE to its repetition, without the waits for responses */
 #define MOUNT_MESSAGE_SIZE 256
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
@@ -138,9 +139,9 @@ struct mount {
     uint64_t changes;         /* counts the starts and the ends of this mount's changes */
     uint64_t space_due_ms;    /* a full swarm has freed the files that this mount removed by this time */
     struct {
-        uint32_t thread;
+        uint32_t thread, create_thread;
         uint64_t until_ms;
-        uint64_t create_until_ms;     /* a thread may be repeating a create whose name existed */
+        uint64_t create_until_ms;     /* that thread may be repeating a create whose name existed */
     } retries[MOUNT_RETRIES];         /* the opens that have failed with ESTALE */
     char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
 

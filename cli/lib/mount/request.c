@@ -158,6 +158,19 @@ void call_fail(struct mount_call *call, int status) {
     call_finish(call, mount_errno(status, FS_OK));
 }
 
+/* The lookups before a repeated open may wait for an election. That open must still be recognized. */
+static void extend_retry(const struct mount_call *call) {
+    struct mount *mount = call->mount;
+    const uint32_t at = call->in.thread % MOUNT_RETRIES;
+    const uint64_t waited_ms = mount_now_ms(mount) - call->sent_ms;
+    if (mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms) {
+        mount->retries[at].until_ms += waited_ms;
+    }
+    if (mount->retries[at].create_thread == call->in.thread && mount->retries[at].create_until_ms > call->sent_ms) {
+        mount->retries[at].create_until_ms += waited_ms;
+    }
+}
+
 bool call_send(struct mount_call *call, const struct fs_request *request) {
     if (!call->is_requesting) {
         client_op_free(call->request);
@@ -171,6 +184,7 @@ bool call_send(struct mount_call *call, const struct fs_request *request) {
     }
 
     call->is_requesting = false;
+    extend_retry(call);
     int rc = mount_response(call->mount, call->request, &call->response);
     if (client_is_node_failure(rc)) {
         mount_lease_ended(call->mount, call->sent.lease);
