@@ -131,7 +131,7 @@ def writes(system: System, plan: Plan) -> Rows:
     yield "p99 in ms", result["latency_ms"]["p99"]
     yield "CPU µs for a write", cost.cpu_s * 1e6 / count
     yield "Busiest thread, µs for a write", cost.busiest_thread_s * 1e6 / count
-    yield "KiB on the disks for a write", cost.written_bytes / KIB / count
+    yield "KiB of page cache dirtied for a write", cost.dirtied_bytes / KIB / count
 
 
 def recipes(system: System, plan: Plan) -> Rows:
@@ -200,6 +200,7 @@ def backup(system: Shoal, plan: Plan) -> Rows:
 
 
 def probe_puts(system: Shoal, plan: Plan, age: str) -> Rows:
+    """The node has no peers, so it writes little but its files."""
     count = plan.scaled(400, least=50)
     for n in range(plan.rounds):
         bucket = f"{age.lower()}-{n}"

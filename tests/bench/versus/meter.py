@@ -21,7 +21,8 @@ class Cost:
     cpu_s: float = 0
     busiest_thread_s: float = 0
     read_bytes: int = 0  # from the disk
-    written_bytes: int = 0
+    written_bytes: int = 0  # by write calls, also to sockets
+    dirtied_bytes: int = 0  # counts the whole of each large folio that a write touches, so the disk may get less
 
 
 def field(pid: int, file: str, name: str) -> int:
@@ -72,13 +73,14 @@ def measure(pids: list[int]) -> Iterator[Cost]:
     settle(pids)
     cost = Cost()
     cpu, threads = cpu_seconds(pids), thread_seconds(pids)
-    read, written = io_bytes("read_bytes"), io_bytes("write_bytes")
+    read, written, dirtied = io_bytes("read_bytes"), io_bytes("wchar"), io_bytes("write_bytes")
     yield cost
     settle(pids)
     cost.cpu_s = cpu_seconds(pids) - cpu
     cost.busiest_thread_s = max(spent - threads.get(thread, 0) for thread, spent in thread_seconds(pids).items())
     cost.read_bytes = io_bytes("read_bytes") - read
-    cost.written_bytes = io_bytes("write_bytes") - written
+    cost.written_bytes = io_bytes("wchar") - written
+    cost.dirtied_bytes = io_bytes("write_bytes") - dirtied
 
 
 def open_files(folder: Path) -> Iterator[int]:
