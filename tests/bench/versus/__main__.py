@@ -7,10 +7,12 @@
 
 The systems take turns, each from empty directories, and the order is reversed in every round. They run in a network
 namespace that has only the loopback interface. That and the cold caches need root. The full scale needs 60 GiB of disk.
+Each table is printed after its last round, so an interrupted run can be completed with --cases.
 """
 
 import argparse
 import ctypes
+import itertools
 import math
 import os
 import shutil
@@ -28,6 +30,7 @@ from systems import ALIAS, SYSTEMS, Failure
 
 TOP = Path(__file__).resolve().parents[3]
 CLONE_NEWNET = 0x40000000
+BASELINE_CASES = ("writes", "backup")
 
 
 def absolute(text: str) -> Path:
@@ -45,7 +48,7 @@ def parse_options() -> argparse.Namespace:
     add("--scale", type=float, default=1, help="multiply the amounts of data, such as the large file's 1 GiB")
     add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
     add("--build", type=absolute, default=TOP / "build/release", help="use this build (default build/release)")
-    add("--baseline", type=absolute, help="use this shoal program for old and old-coded; adds old to the backup case")
+    add("--baseline", type=absolute, help="use this program for old and old-coded; adds old to writes and backup")
     add("--peers", type=absolute, help="find the peers' programs in this directory instead of PATH")
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
     add("--write-manual", action="store_true", help="replace the tables of cli/manual/performance.md")
@@ -61,20 +64,26 @@ def parse_options() -> argparse.Namespace:
     options.cases, options.systems = choose(options.cases, CASES), choose(options.systems, SYSTEMS)
     if not all(0 < value < math.inf for value in (options.rounds, options.scale, options.seconds)):
         parser.error("--rounds, --scale and --seconds must be positive")
-    if not any(list_turns(options, 0)):
+    if not any(list_turns(options)):
         parser.error("none of these cases applies to these systems")
     return options
 
 
-def list_turns(options: argparse.Namespace, round_index: int) -> Iterator[tuple[str, list[str]]]:
+def list_turns(options: argparse.Namespace) -> Iterator[tuple[str, list[str]]]:
     """Yields a system and the cases that share one start of it. Figures that are compared are taken close together."""
-    cases = [case for case in options.cases if round_index == 0 or not CASES[case].repeats_itself]
-    for setup in dict.fromkeys(CASES[case].setup for case in cases):
+    setups = dict.fromkeys(CASES[case].setup for case in options.cases)
+    for setup, round_index in itertools.product(setups, range(options.rounds)):
+        cases = [case for case in options.cases if round_index == 0 or not CASES[case].repeats_itself]
         for name in reversed(SYSTEMS) if round_index % 2 else SYSTEMS:
             own = [case for case in cases if CASES[case].setup == setup and name in CASES[case].systems]
-            is_reference = name == "old" and options.baseline and own == ["backup"]
-            if own and (name in options.systems or is_reference):
-                yield name, own
+            if name in options.systems:
+                chosen = own
+            elif name == "old" and options.baseline:
+                chosen = [case for case in own if case in BASELINE_CASES]
+            else:
+                continue
+            if chosen:
+                yield name, chosen
 
 
 def find_program(options: argparse.Namespace, name: str) -> Path:
@@ -119,7 +128,8 @@ def run_turn(options: argparse.Namespace, name: str, cases: list[str], samples: 
 
 def main() -> None:
     options = parse_options()
-    for name, _ in list_turns(options, 0):
+    turns = list(list_turns(options))
+    for name, _ in turns:
         find_program(options, name)
     for tool in ("bench_s3", "libhang_disk.so"):
         if not (options.build / tool).exists():
@@ -130,18 +140,22 @@ def main() -> None:
     isolate()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
+    flags = f"--rounds {options.rounds} --scale {options.scale:g} --seconds {options.seconds}"
+    conditions = f"Medians of `versus {flags}`, on {len(os.sched_getaffinity(0))} cores and {file_system}:"
+    print(conditions + "\n")
+
     samples: report.Samples = {}
-    turns = [turn for index in range(options.rounds) for turn in list_turns(options, index)]
+    last_turns = {case: index for index, (_, cases) in enumerate(turns, 1) for case in cases}
     failures = 0
     for index, (name, cases) in enumerate(turns, 1):
         print(f"turn {index} of {len(turns)}", file=sys.stderr)
         if not run_turn(options, name, cases, samples):
             failures += 1
+        for case in samples:
+            if last_turns[case] == index:
+                print(report.case_table(samples, case), flush=True)
 
-    flags = f"--rounds {options.rounds} --scale {options.scale:g} --seconds {options.seconds}"
-    conditions = f"Medians of `versus {flags}`, on {len(os.sched_getaffinity(0))} cores and {file_system}:"
-    tables = [report.case_table(samples, case) for case in samples]
-    print(conditions + "\n", *tables, report.target_table(samples), sep="\n", end="")
+    print(report.target_table(samples), end="")
     if failures:
         raise Failure(f"{failures} of {len(turns)} turns failed, so the tables are incomplete")
     if options.write_manual:
