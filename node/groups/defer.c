@@ -4,6 +4,12 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
+/* The batching delay for entries that no caller waits for. Each batch has a fixed cost, so a load that is spread over
+ * many replicas waits longer. */
+#define APPLY_DELAY_MS 10
+#define APPLY_DELAY_BUSY_MS 50
+#define APPLY_BUSY_REPLICAS 8
+
 void defer_flush(struct groups *g) {
     if (g->flush.slot == 0 && !g->stopped) {
         timer_start(g->params.timers, &g->flush, clock_now_ms(g->params.clock));
@@ -136,15 +142,18 @@ void defer_apply(struct replica *r) {
     } else if (!r->apply_list) {
         move_to_list(r, &g->apply.later);
         if (g->apply.timer.slot == 0) {
-            timer_start(g->params.timers, &g->apply.timer, clock_now_ms(g->params.clock) + GROUPS_APPLY_DELAY_MS);
+            const uint64_t delay_ms = g->apply.is_busy ? APPLY_DELAY_BUSY_MS : APPLY_DELAY_MS;
+            timer_start(g->params.timers, &g->apply.timer, clock_now_ms(g->params.clock) + delay_ms);
         }
     }
 }
 
 void defer_apply_fire(struct timer *timer) {
     struct groups *g = CONTAINER(timer, struct groups, apply.timer);
-    while (!TAILQ_EMPTY(&g->apply.later)) {
+    size_t count = 0;
+    for (; !TAILQ_EMPTY(&g->apply.later); count++) {
         move_to_list(TAILQ_FIRST(&g->apply.later), &g->apply.now);
     }
+    g->apply.is_busy = count >= APPLY_BUSY_REPLICAS;
     defer_flush(g);
 }

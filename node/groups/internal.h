@@ -22,7 +22,6 @@
 #define GROUPS_ATTEMPT_MS 3000 /* Timeout of one attempt of a request. */
 #define GROUPS_BACKOFF_MIN_MS 20
 #define GROUPS_BACKOFF_MAX_MS 400
-#define GROUPS_APPLY_DELAY_MS 10 /* Batching delay for applying entries that no caller waits for. */
 /* Limit on the bytes of entries that were answered before being applied. Further responses wait for the apply. */
 #define GROUPS_EARLY_RESULTS_MAX (16 * 1024 * 1024)
 #define GROUPS_RECONCILE_MS 250  /* Reconciliation interval while all unsettled groups are waiting. */
@@ -456,6 +455,7 @@ struct groups {
     struct {
         struct replica_list now, later;
         struct timer timer; /* Fires when the replicas on `later` are due. */
+        bool is_busy;       /* Many replicas were due when it last fired. */
     } apply;
 
     /* outgoing.c */
