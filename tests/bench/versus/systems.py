@@ -180,7 +180,16 @@ class Minio(System):
         )
         for host in hosts.values():
             url = f"{host}/minio/health/cluster?maintenance=true"
-            wait_for("all drives", functools.partial(opener.open, url, timeout=10))
+            wait_for("all drives", functools.partial(self.probe, opener, url))
+
+    def probe(self, opener: urllib.request.OpenerDirector, url: str) -> object:
+        """A server exits if it reads pool.bin while another one creates that file, and must be started again."""
+        for server in list(self.servers):
+            if server.poll() is not None:
+                assert isinstance(server.args, list)
+                self.spawn(*server.args[1:])
+                self.servers.remove(server)
+        return opener.open(url, timeout=10)
 
 
 class Garage(System):
