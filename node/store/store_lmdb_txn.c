@@ -32,7 +32,7 @@ struct lmdb_txn {
     MDB_cursor *cursors[TABLE_COUNT];      /* opened when first needed */
     uintptr_t counted_leaves[TABLE_COUNT]; /* the last leaf of each table that count_write() has counted */
     uint64_t counted_bytes;
-    uint32_t seeks[TABLE_COUNT];
+    uint32_t seeks[TABLE_COUNT]; /* since the last put: the lookups of separate commands are no scan */
 };
 
 static struct slice to_slice(MDB_val v) {
@@ -238,6 +238,7 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
         t->counted_bytes += 2 * head_of_value(value).size; /* its leaf may stay half empty */
     }
     TRY(lmdb_env_error(count_write(t, table, to_val(key), ROW_OVERHEAD + key.size + value.size + sum.size)));
+    memset(t->seeks, 0, sizeof(t->seeks));
     int rc = put_row(t, table, to_val(key), value, sum);
     map_read_end(&t->read); /* a write invalidates the results of earlier reads */
     return lmdb_env_error(rc);

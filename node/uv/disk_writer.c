@@ -14,6 +14,8 @@
 #define GIVE_BACK_NS 1000000000u /* between steps that return spare space to the file system */
 #define GIVE_MORE_NS 50000000u   /* the same while more is left to return */
 #define MAINTAIN_REST_FACTOR 3   /* indexing and compaction take at most a quarter of the writer's time */
+/* With this much free space, the log's frequent commits rely on the periodic measurement. */
+#define AMPLE_FREE_BYTES (UINT64_C(8) << 30)
 /* A writer reports its results to the loop after this many operations, even if more are queued. */
 #define REPORT_OPS 64
 /*
@@ -257,7 +259,7 @@ static int writer_commit(struct writer *w) {
     }
     if (w->env == DISK_CHUNKS) {
         writer_refresh(w); /* the usage must include these chunks before the loop stops counting them as pending */
-    } else {
+    } else if (w->env == DISK_META || writer_free_bytes(w) < AMPLE_FREE_BYTES) {
         refresh_free(w);
     }
     disk_finish(w->disk, &w->run, &w->waiting);
