@@ -11,7 +11,7 @@
 #include "node/base/container.h"
 #include "node/files/tree_internal.h"
 
-#define SPREAD 8 /* entries beyond one and a half times a stream's share; hardly any stream needs more */
+#define SPREAD 8                   /* entries beyond 5/4 of a stream's share; one stream in 200 needs more */
 #define PAGE_TEXT_MAX (512 * 1024) /* bytes of names, metadata and content that end a page */
 
 struct list_stream {
@@ -112,7 +112,7 @@ static uint32_t likely_entries(const struct list *l, const struct list_stream *s
     } else if (l->count > 0) {
         share = MAX(share, left * stream->taken / l->count);
     }
-    return MIN(share * 3 / 2 + SPREAD, left + 1);
+    return MIN(share * 5 / 4 + SPREAD, left + 1);
 }
 
 static void query_stream(struct list *l, struct list_stream *stream, struct query *query) {
