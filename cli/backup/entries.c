@@ -24,8 +24,14 @@ char *catalog_key(const char *kind, const char *name, const char *part) {
     if (part || name[unescaped_size(name)] != '\0') {
         return record_text(record_pack("[sss*]", kind, name, part));
     }
-    char *key = NULL;
-    CHECK(asprintf(&key, "[\"%s\",\"%s\"]", kind, name) > 0);
+    /* A backup makes five keys for each file, and asprintf takes several times as long. */
+    const char *const pieces[] = {"[\"", kind, "\",\"", name, "\"]"};
+    char *key = malloc(sizeof("[\"\",\"\"]") + strlen(kind) + strlen(name));
+    CHECK(key);
+    char *end = key;
+    for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
+        end = stpcpy(end, pieces[i]);
+    }
     return key;
 }
 

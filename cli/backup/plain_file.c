@@ -194,3 +194,15 @@ json_t *plain_file_decode(const char *value, struct saved_version *out) {
     out->inode = out->extents = NULL;
     return blocks;
 }
+
+bool plain_file_has_version(const char *value, const struct shoal_version *id) {
+    const size_t end_size = strlen(MEMBER("version") "\"\"" END) + 2 * sizeof(id->bytes);
+    const size_t size = strlen(value);
+    struct shoal_version found;
+    if (size < end_size || strncmp(value, START, strlen(START)) != 0) {
+        return false;
+    }
+    struct plain_reader r = {.at = value + size - end_size};
+    get_fixed(&r, MEMBER("version"), found.bytes, sizeof(found.bytes));
+    return !r.failed && memcmp(&found, id, sizeof(found)) == 0;
+}

@@ -11,5 +11,7 @@ bool plain_file_accepts(const struct shoal_file *file);
 char *plain_file_encode(const struct shoal_file *file, const struct digest *block);
 /* Returns out->blocks, for the caller to release. For any other value, valid or not, it returns NULL. */
 json_t *plain_file_decode(const char *value, struct saved_version *out);
+/* Whether a valid value has this version as its current one. It may miss a value that is not plain. */
+bool plain_file_has_version(const char *value, const struct shoal_version *id);
 
 #endif

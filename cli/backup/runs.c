@@ -14,7 +14,8 @@
 
 #define PAGE_BYTES ((size_t)128 * 1024)    /* of text; a page ends with the line that reaches this */
 #define PAGE_BYTES_MAX ((size_t)INT32_MAX) /* the line of a file of about 5 TB */
-#define LEVEL 1
+#define STORED_LEVEL 1
+#define TEMPORARY_LEVEL (-3) /* without entropy coding, which takes most of the time for hexadecimal text */
 
 struct run_page {
     char *first;          /* its lowest key */
@@ -94,7 +95,8 @@ static void end_page(struct run_writer *w) {
         const size_t most = ZSTD_compressBound(w->text.size);
         char *frame = malloc(most);
         CHECK(frame);
-        const size_t size = ZSTD_compress(frame, most, w->text.bytes, w->text.size, LEVEL);
+        const size_t size =
+            ZSTD_compress(frame, most, w->text.bytes, w->text.size, w->pages ? STORED_LEVEL : TEMPORARY_LEVEL);
         CHECK(!ZSTD_isError(size));
         if (w->pages) {
             write_blocks(w, frame, size);

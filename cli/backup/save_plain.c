@@ -15,17 +15,23 @@
 #define WANTED_MIN 32                           /* a page costs a query for each of the bucket's partitions */
 #define WANTED_SHARE 4 /* at least 1/N of a page's names are new, so that the cost follows the changes (I19) */
 
-struct plain_saver {
-    const struct save_context *context;
-    save_fallback *fallback;
-    void *ctx;
-    bool reads_pages, has_ended;
-    /* The page, which begins with its first wanted name: */
+/* A page begins with its first wanted name. */
+struct name_page {
     char bucket[FULL_NAME_SIZE];                /* with a slash */
     struct listed_name *wanted[PAGE_NAMES_MAX]; /* NULL once it is saved */
     size_t wanted_count;
     uint32_t names, names_to_last_wanted;
     uint64_t content_bytes;
+    struct shoal_op *listing; /* NULL: it is not read */
+};
+
+struct plain_saver {
+    const struct save_context *context;
+    save_fallback *fallback;
+    void *ctx;
+    bool reads_pages, has_ended;
+    int status;
+    struct name_page filling, requested;
 };
 
 static void fall_back(struct plain_saver *s, struct listed_name *listed) {
@@ -51,7 +57,10 @@ static int save_file(const struct save_context *context, const struct shoal_file
 
     char *key = catalog_key("file", file->name, NULL);
     char *value = plain_file_encode(file, size > 0 ? &block : NULL);
-    context->journal(context->ctx, key, value);
+    /* A file that is smaller than its line in the journal costs less to read again. */
+    if (size > strlen(value)) {
+        context->journal(context->ctx, key, value);
+    }
     catalog_set(context->out, key, value);
     *context->read_bytes += size;
     progress_add(context->progress, size);
@@ -64,25 +73,25 @@ static bool supplies(const struct shoal_file *file, const struct listed_name *li
            plain_file_accepts(file);
 }
 
-static int save_supplied(struct plain_saver *s, struct shoal_op *op) {
+static int save_supplied(struct plain_saver *s, struct name_page *page) {
     const struct shoal_file *file = NULL;
-    uint32_t reads_left = s->names_to_last_wanted; /* the range may have gained any number of names */
-    for (size_t i = 1; i < s->wanted_count; i++) {
-        while (!file || shoal_compare_names(file->name, s->wanted[i]->name) < 0) {
+    uint32_t reads_left = page->names_to_last_wanted; /* the range may have gained any number of names */
+    for (size_t i = 1; i < page->wanted_count; i++) {
+        while (!file || shoal_compare_names(file->name, page->wanted[i]->name) < 0) {
             if (reads_left == 0) {
                 return CLI_DONE;
             }
             reads_left--;
-            const int status = shoal_file_next(op, &file);
+            const int status = shoal_file_next(page->listing, &file);
             if (status != 0) {
                 s->reads_pages = status != ERR_VERSION && status != ERR_PROTOCOL;
                 return CLI_DONE;
             }
         }
-        if (supplies(file, s->wanted[i])) {
+        if (supplies(file, page->wanted[i])) {
             TRY(save_file(s->context, file));
-            listed_name_free(s->wanted[i]);
-            s->wanted[i] = NULL;
+            listed_name_free(page->wanted[i]);
+            page->wanted[i] = NULL;
         }
     }
     return CLI_DONE;
@@ -93,60 +102,69 @@ static int compare_names(const void *a, const void *b) {
     return shoal_compare_names((*left)->name, (*right)->name);
 }
 
-/* Lists the page's range with content, and saves the wanted files in it. A listing can only begin after a name, so the
- * first wanted name is left to the fallback. */
-static int read_page(struct plain_saver *s) {
+/* Lists the page's range with content. A listing can only begin after a name, so the first wanted name is left to the
+ * fallback. */
+static void request_page(struct shoal *shoal, struct name_page *page) {
     char first[FULL_NAME_SIZE];
     /* The names are in the catalogue's order, which JSON quotes and escapes make differ from the swarm's. */
-    qsort((void *)s->wanted, s->wanted_count, sizeof(struct listed_name *), compare_names);
-    const char *after = selection_full_name(s->wanted[0]->name, first) + strlen(s->bucket);
-    struct shoal_op *op = shoal_list(
-        s->context->save->shoal, s->bucket,
-        SHOAL_OPTIONS(shoal_list_options, .after = after, .page_size = s->names_to_last_wanted, .raw_contents = true));
-    const int rc = save_supplied(s, op);
-    shoal_op_free(op);
-    return rc;
+    qsort((void *)page->wanted, page->wanted_count, sizeof(struct listed_name *), compare_names);
+    const char *after = selection_full_name(page->wanted[0]->name, first) + strlen(page->bucket);
+    page->listing = shoal_list(shoal, page->bucket,
+                               SHOAL_OPTIONS(shoal_list_options, .after = after,
+                                             .page_size = page->names_to_last_wanted, .raw_contents = true));
 }
 
-static int finish_page(struct plain_saver *s) {
-    const bool pays = s->wanted_count >= WANTED_MIN && s->wanted_count * WANTED_SHARE >= s->names_to_last_wanted;
-    int rc = CLI_DONE;
-    if (pays && !s->has_ended) {
-        rc = read_page(s);
-        s->has_ended = rc != CLI_DONE;
+/* Saves the wanted files or passes them on, and leaves the page empty. */
+static void finish_page(struct plain_saver *s, struct name_page *page) {
+    if (page->listing && !s->has_ended) {
+        s->status = save_supplied(s, page);
+        s->has_ended = s->status != CLI_DONE;
     }
-    for (size_t i = 0; i < s->wanted_count; i++) {
-        if (s->wanted[i]) {
-            fall_back(s, s->wanted[i]);
+    shoal_op_free(page->listing);
+    for (size_t i = 0; i < page->wanted_count; i++) {
+        if (page->wanted[i]) {
+            fall_back(s, page->wanted[i]);
         }
     }
-    s->wanted_count = 0;
-    return rc;
+    page->listing = NULL;
+    page->wanted_count = 0;
+}
+
+/* Requests the new page before it saves the previous one, so that the nodes and this process work at the same time. */
+static void turn_page(struct plain_saver *s) {
+    struct name_page *page = &s->filling;
+    const bool pays =
+        page->wanted_count >= WANTED_MIN && page->wanted_count * WANTED_SHARE >= page->names_to_last_wanted;
+    if (pays && !s->has_ended) {
+        request_page(s->context->save->shoal, page);
+    }
+    finish_page(s, &s->requested);
+    s->requested = *page;
+    *page = (struct name_page){0};
 }
 
 static bool is_small(const struct listed_name *listed) {
     return listed->versions[0].size <= SHOAL_LISTED_CONTENT_MAX;
 }
 
-/* Counts a name in the page, after finishing that if it cannot take the name. */
-static int extend_page(struct plain_saver *s, const struct listed_name *listed) {
+/* Counts a name in the page, after turning that if it cannot take the name. */
+static void extend_page(struct plain_saver *s, const struct listed_name *listed) {
     char bucket[FULL_NAME_SIZE];
     bucket[strcspn(selection_full_name(listed->name, bucket), "/") + 1] = '\0';
-    const bool is_full = s->names == PAGE_NAMES_MAX || s->content_bytes >= PAGE_CONTENT_MAX;
-    if (is_full || strcmp(bucket, s->bucket) != 0) {
-        TRY(finish_page(s));
+    const bool is_full = s->filling.names == PAGE_NAMES_MAX || s->filling.content_bytes >= PAGE_CONTENT_MAX;
+    if (is_full || strcmp(bucket, s->filling.bucket) != 0) {
+        turn_page(s);
     }
-    if (s->wanted_count == 0) {
-        memcpy(s->bucket, bucket, strlen(bucket) + 1);
-        s->names = 0;
-        s->content_bytes = 0;
+    if (s->filling.wanted_count == 0) {
+        memcpy(s->filling.bucket, bucket, strlen(bucket) + 1);
+        s->filling.names = 0;
+        s->filling.content_bytes = 0;
     }
 
-    s->names++;
+    s->filling.names++;
     if (is_small(listed)) {
-        s->content_bytes += listed->versions[0].size;
+        s->filling.content_bytes += listed->versions[0].size;
     }
-    return CLI_DONE;
 }
 
 /* ---- one name --------------------------------------------------------------------------------------------------- */
@@ -190,7 +208,7 @@ static void route_name(struct plain_saver *s, const char *key, struct listed_nam
     char *resumed = catalog_get(s->context->resumed, key);
     bool is_saved;
     if (earlier) {
-        is_saved = has_version(s->context, earlier, listed);
+        is_saved = plain_file_has_version(earlier, &listed->versions[0].version);
     } else {
         is_saved = take_previous(s->context, key, listed);
     }
@@ -198,9 +216,9 @@ static void route_name(struct plain_saver *s, const char *key, struct listed_nam
     if (is_saved) {
         listed_name_free(listed);
     } else if (!earlier && !resumed && is_small(listed) && s->reads_pages) {
-        CHECK(s->wanted_count < s->names);
-        s->wanted[s->wanted_count++] = listed;
-        s->names_to_last_wanted = s->names;
+        CHECK(s->filling.wanted_count < s->filling.names);
+        s->filling.wanted[s->filling.wanted_count++] = listed;
+        s->filling.names_to_last_wanted = s->filling.names;
     } else {
         fall_back(s, listed);
     }
@@ -208,17 +226,14 @@ static void route_name(struct plain_saver *s, const char *key, struct listed_nam
     free(resumed);
 }
 
-static int route_names(struct plain_saver *s, struct catalog_cursor *cursor) {
+static void route_names(struct plain_saver *s, struct catalog_cursor *cursor) {
     for (const struct catalog_entry *entry; !s->has_ended && (entry = catalog_next(cursor));) {
         struct listed_name *listed = listing_decode(entry);
-        const int rc = extend_page(s, listed);
-        if (rc != CLI_DONE) {
-            listed_name_free(listed);
-            return rc;
-        }
+        extend_page(s, listed);
         route_name(s, entry->key, listed);
     }
-    return finish_page(s);
+    turn_page(s);
+    finish_page(s, &s->requested);
 }
 
 int save_plain_files(const struct save_context *context, struct catalog *listing, save_fallback *fallback, void *ctx) {
@@ -226,7 +241,7 @@ int save_plain_files(const struct save_context *context, struct catalog *listing
     struct plain_saver s = {
         .context = context, .fallback = fallback, .ctx = ctx, .reads_pages = context->save->args->bandwidth == 0};
     struct catalog_cursor *cursor = catalog_scan(listing, "");
-    const int rc = route_names(&s, cursor);
+    route_names(&s, cursor);
     catalog_cursor_free(cursor);
-    return rc;
+    return s.status;
 }
