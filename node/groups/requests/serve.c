@@ -104,7 +104,9 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     CHECK(TAILQ_EMPTY(&r->pending) || TAILQ_LAST(&r->pending, pending_list)->index < pending->index);
     TAILQ_INSERT_TAIL(&r->pending, pending, link);
     pending = NULL;
-    pending_response_known(r); /* A sole voter may have committed it in the same step. */
+    if (TAILQ_LAST(&r->pending, pending_list)->index <= r->commit) {
+        pending_response_known(r); /* A sole voter has committed it in the same step. */
+    }
 done:
     if (pending) {
         pending_free(r, pending);

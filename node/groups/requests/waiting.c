@@ -41,6 +41,9 @@ void pending_response_known(struct replica *r) {
     struct groups *g = r->groups;
     struct pending *pending;
     TAILQ_FOREACH(pending, &r->pending, link) {
+        if (pending->early == EARLY_SENT) {
+            continue;
+        }
         if (pending->index > r->commit || !is_logged(r, pending)) {
             return;
         }
