@@ -225,6 +225,23 @@ const char *member_state_name(enum member_state s) {
     return names[s];
 }
 
+const char *member_role_name(enum member_role role) {
+    static const char *const names[MEMBER_ROLES] = {
+        [MEMBER_STEADY] = "steady", [MEMBER_PART_TIME] = "part-time", [MEMBER_WITNESS] = "witness"};
+    CHECK((unsigned)role < MEMBER_ROLES);
+    return names[role];
+}
+
+int member_role_parse(const char *name, enum member_role *ret_role) {
+    for (enum member_role role = MEMBER_STEADY; role < MEMBER_ROLES; role++) {
+        if (strcmp(name, member_role_name(role)) == 0) {
+            *ret_role = role;
+            return 0;
+        }
+    }
+    return ERR_INVALID;
+}
+
 /* Text must be terminated and hold only ASCII from `first` to '~', because it appears in logs and terminals. */
 static bool text_ok(const char *text, size_t size, char first) {
     size_t length = strnlen(text, size);
@@ -261,7 +278,7 @@ bool member_behind_nat(const struct member *row) {
 
 int member_check(const struct member *row) {
     CHECK(row);
-    if (row->node == 0 || !state_known(row->state)) {
+    if (row->node == 0 || !state_known(row->state) || (unsigned)row->role >= MEMBER_ROLES) {
         return ERR_INVALID;
     }
     if (!key_present(row->id) || !key_present(row->dh)) {
@@ -294,7 +311,7 @@ bool member_fields_equal(const struct member *a, const struct member *b) {
                             strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0;
     const bool same_replicas = a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
     return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed && same_maintenance &&
-           same_texts && same_replicas && a->tight_bounds == b->tight_bounds;
+           same_texts && same_replicas && a->tight_bounds == b->tight_bounds && a->role == b->role;
 }
 
 static bool row_equal(const struct member *a, const struct member *b) {
@@ -321,6 +338,7 @@ static void row_copy(struct member *to, const struct member *from) {
     to->replicas.count = from->replicas.count;
     to->replicas.epoch = from->replicas.epoch;
     to->tight_bounds = from->tight_bounds;
+    to->role = from->role;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

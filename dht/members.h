@@ -27,6 +27,14 @@
 
 enum member_state { MEMBER_JOINING, MEMBER_UP, MEMBER_DRAINING, MEMBER_OUT, MEMBER_GONE };
 
+/* The part that a member takes in its groups. dht/README.md gives the placement of each role. */
+enum member_role {
+    MEMBER_STEADY,    /* always on */
+    MEMBER_PART_TIME, /* often away, so no quorum depends on it */
+    MEMBER_WITNESS    /* votes, but keeps a chunk only while another voter lacks it */
+};
+#define MEMBER_ROLES (MEMBER_WITNESS + 1)
+
 #define MEMBER_NAME_SIZE 64                     /* text with its terminator; unique among members that are not gone */
 #define MEMBER_ALLOWED_MIN ((uint64_t)16 << 20) /* the least space with which a node can work */
 #define MEMBER_AWAY_MAX_MS ((uint64_t)24 * 3600 * 1000)
@@ -39,8 +47,8 @@ struct replica_setting {
 };
 
 /*
- * One row of the table. A member reports its own address and capacity, and that it is up. Its name, zone and `allowed`
- * are settings: the member supplies them only at its first start, and from then on they are changed through the swarm.
+ * One row of the table. A member reports its own address and capacity, and that it is up. Its name, zone, role and
+ * `allowed` are settings: the member supplies them only at its first start, and later changes go through the swarm.
  */
 struct member {
     uint32_t node;  /* number in this swarm, from 1, never reused */
@@ -58,16 +66,25 @@ struct member {
     char host[MEMBER_HOST_SIZE]; /* the machine, as the member reports it; "": unknown, and shared with no other row */
     struct replica_setting replicas;
     bool tight_bounds; /* selects the tighter bounds of placement for the whole table; see members_tight_bounds */
+    enum member_role role;
 };
 
 /* A change of a member's settings. */
-enum { SETTING_NAME = 1, SETTING_ZONE = 2, SETTING_ALLOWED = 4, SETTING_AWAY = 8, SETTINGS_ALL = 15 };
+enum {
+    SETTING_NAME = 1,
+    SETTING_ZONE = 2,
+    SETTING_ALLOWED = 4,
+    SETTING_AWAY = 8,
+    SETTING_ROLE = 16,
+    SETTINGS_ALL = 31
+};
 struct member_settings {
     uint8_t which; /* SETTING_ bits; the other fields are ignored */
     char name[MEMBER_NAME_SIZE];
     char zone[MEMBER_ZONE_SIZE];
     uint64_t allowed;
     uint64_t away_for_ms; /* counted from the commit; 0 ends the maintenance */
+    enum member_role role;
 };
 
 struct members; /* opaque; rows ordered by node number */
@@ -113,6 +130,8 @@ struct member_domain {
 };
 bool members_in_domain(const struct members *m /* or NULL */, struct member_domain domain, uint32_t node);
 const char *member_state_name(enum member_state s);
+const char *member_role_name(enum member_role role);                 /* "steady", "part-time" or "witness" */
+int member_role_parse(const char *name, enum member_role *ret_role); /* 0 or ERR_INVALID */
 /*
  * A name is printable ASCII without spaces or '='. It is neither empty nor a number, so it can stand for a node's
  * number.

@@ -130,3 +130,9 @@ unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **
     *ret_nodes = p->nodes + (size_t)arc * p->length;
     return p->length;
 }
+
+unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
+    const unsigned voters = placement_of(p, arc, ret_nodes);
+    *ret_nodes += voters;
+    return p->length - voters;
+}

@@ -17,7 +17,8 @@
 struct placement;
 
 /*
- * Places min(replicas, serving members) nodes on each of the 2^bits arcs; without serving members, the lists are empty.
+ * Places min(replicas, serving members) voters on each of the 2^bits arcs, or fewer if their roles require it. All
+ * lists are equally long, and empty without serving members.
  * Returns ERR_INVALID if replicas is 0 or above PLACEMENT_REPLICAS_MAX.
  */
 int placement_new(const struct members *members, unsigned bits, unsigned replicas, struct placement **ret_placement);
@@ -26,7 +27,9 @@ uint64_t placement_epoch(const struct placement *p);
 /* The most nodes of one list that may share a host: 1, unless there are fewer hosts than a list has nodes. */
 unsigned placement_host_limit(const struct placement *p);
 bool placement_same(const struct placement *a, const struct placement *b); /* ignores the epochs */
-/* The list of one arc, preferred leader first: returns its length, *ret_nodes points into p. */
+/* The voters of one arc, preferred leader first: returns its length, *ret_nodes points into p. */
 unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes);
+/* The part-time nodes that keep a copy of the arc without a vote, as for placement_of. */
+unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes);
 
 #endif

@@ -69,7 +69,8 @@ struct shoal_node {
     uint32_t scrub_permille;
     uint64_t scrub_rows, scrub_chunks, scrub_corrupt; /* of the current pass, or else of the last one */
     uint64_t scrubbed_ms;                             /* the end of the last pass, since 1970; 0: none */
-    uint64_t usable; /* the bytes of file data that still fit on it, or SHOAL_USABLE_UNKNOWN */
+    uint64_t usable;  /* the bytes of file data that still fit on it, or SHOAL_USABLE_UNKNOWN */
+    const char *role; /* "steady", "part-time" or "witness"; NULL without `with_health` */
 };
 struct shoal_swarm { /* as the responding node sees it */
     int health;
@@ -128,6 +129,7 @@ struct shoal_node_options {
     bool set_capacity, set_maintenance;
     uint64_t capacity;       /* bytes; 0: the whole disk */
     uint64_t maintenance_ms; /* from now; 0 ends the maintenance */
+    const char *role;        /* set: as in shoal_node; NULL leaves it unchanged; protocol version 11 */
 };
 /* With a local handle, node 0 is the node that responds. */
 struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,

@@ -28,13 +28,23 @@ const struct member *groups_member(const struct groups *g, uint32_t node) {
     return members_find(g->members, node);
 }
 
+/* The root group is placed on the same nodes as arc 0. */
+static uint32_t placed_arc(uint32_t group) {
+    return group == GROUPS_ROOT ? 0 : group - 1;
+}
+
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
     if (!g->placement) {
         return 0;
     }
-    /* The root group is placed on the same nodes as arc 0. */
-    uint32_t arc = group == GROUPS_ROOT ? 0 : group - 1;
-    return placement_of(g->placement, arc, ret_nodes);
+    return placement_of(g->placement, placed_arc(group), ret_nodes);
+}
+
+unsigned groups_placed_learners(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
+    if (!g->placement) {
+        return 0;
+    }
+    return placement_learners(g->placement, placed_arc(group), ret_nodes);
 }
 
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out) {
@@ -47,6 +57,11 @@ void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out)
 enum member_state groups_member_state(const struct groups *g, uint32_t node) {
     const struct member *member = groups_member(g, node);
     return member ? member->state : MEMBER_UP;
+}
+
+enum member_role groups_member_role(const struct groups *g, uint32_t node) {
+    const struct member *member = groups_member(g, node);
+    return member ? member->role : MEMBER_STEADY;
 }
 
 bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b) {

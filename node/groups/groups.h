@@ -190,9 +190,13 @@ uint32_t groups_count(const struct groups *g);
 uint32_t groups_self(const struct groups *g); /* This node's number. */
 const struct route *groups_route(const struct groups *g, uint32_t group);
 uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* The leader's node, or 0 if unknown. */
-/* Returns the nodes to which the placement assigns the group, for callers that do not know its configuration.
+/* Returns the voters to which the placement assigns the group, for callers that do not know its configuration.
  * *ret_nodes points into the placement. */
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
+/* The same for the part-time nodes that keep a copy of the group as learners. */
+unsigned groups_placed_learners(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
+/* Returns the node's role in the local member table, or MEMBER_STEADY if the table does not list it yet. */
+enum member_role groups_member_role(const struct groups *g, uint32_t node);
 /* Returns the node's state in the local member table, or MEMBER_UP if the table does not list it yet. */
 enum member_state groups_member_state(const struct groups *g, uint32_t node);
 bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b); /* false if either node is unknown */

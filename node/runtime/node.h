@@ -69,6 +69,7 @@ struct node_params {
      */
     const char *host; /* the machine; NULL or "": unknown */
     const char *name, *zone;
+    enum member_role role;
     bool name_chosen;              /* fail to join instead of accepting another name */
     uint64_t capacity, allowed;    /* in bytes: the disk's current capacity, and the configured limit or 0 */
     struct member_settings change; /* to commit to the member table, retried until it succeeds; `which` 0: none */

@@ -33,8 +33,9 @@ struct upgrade_row {
 int upgrade_row_put(struct txn *txn, const struct upgrade_row *row);
 
 struct members_tuning {
-    uint64_t join_after_ms; /* a member that has not come up this long after its admission is removed; 0: never */
-    uint64_t out_after_ms;  /* a member unreachable for this long is marked out, and its data moves; 0: never */
+    uint64_t join_after_ms;    /* a member that has not come up this long after its admission is removed; 0: never */
+    uint64_t out_after_ms;     /* a member unreachable for this long is marked out, and its data moves; 0: never */
+    uint64_t part_time_out_ms; /* the same for a part-time member, if it is longer */
     uint64_t look_every_ms;
     uint32_t protocol_newest;   /* the newest version that this node supports; PROTOCOL_BASE acts like 361ed56 */
     uint64_t finalize_after_ms; /* from when all members support a version to its automatic finalization */

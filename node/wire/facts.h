@@ -34,7 +34,8 @@
     X(USABLE, "`value` more bytes fit on `node`, and `other` on its file system, which `text` may identify")     \
     X(FILES_FIT, "`value` more bytes of replicated files fit into the swarm, until member `other` is full")      \
     X(FEW_ZONES, "`value` arcs would have no quorum without the zone `text`")                                    \
-    X(CLOCKS_BEHIND, "`node` distrusts the agreed time, which is `value` ms behind its last known date")
+    X(CLOCKS_BEHIND, "`node` distrusts the agreed time, which is `value` ms behind its last known date")         \
+    X(ROLE, "`node` has the role `value`, an enum member_role other than MEMBER_STEADY")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -58,7 +58,8 @@
     X(LISTED_CONTENTS, 11, "listing small files with their content")       \
     X(HEADS, 11, "storing names apart from their content")                 \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
-    X(FS_HISTORY, 11, "the history of a file system")
+    X(FS_HISTORY, 11, "the history of a file system")                      \
+    X(ROLES, 11, "giving a node a role")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -16,22 +16,23 @@ struct fixture_options {
     unsigned bits;     /* The swarm has 2^bits arcs. */
     uint32_t replicas; /* 0 means 3. */
     uint64_t settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms; /* 0 for the default. */
-    uint32_t machines;                                                     /* See struct swarm_options. */
-    uint32_t hidden;       /* This node accepts no inbound connections. */
-    uint64_t behind_nat;   /* Bit n: node n is behind its own NAT router. */
-    uint32_t small_disks;  /* This many nodes, from node 1 on, have a disk of 32 MiB. */
-    bool lmdb;             /* The state and the chunks are in real LMDB files. */
-    bool detours;          /* Callbacks and relays may replace a path that is cut. */
-    bool near;             /* All hosts are on one LAN. */
-    bool named;            /* A DNS name resolves to all hosts. */
-    bool read_lease;       /* Leaders may serve reads under their lease. */
-    bool small_logs;       /* See struct swarm_options. */
-    uint32_t intake_bytes; /* 0 for the default. */
-    uint32_t list_chunks;  /* Chunks per chunk list; 0 for the default. */
-    uint32_t repair_items; /* Chunks that repair tracks; 0 for the default. */
-    uint32_t protocol_cap; /* Initial protocol limit of all nodes; 0 for none. */
-    bool unformed;         /* All hosts stay down and empty. */
-    bool unique;           /* No file contains the same chunk twice. */
+    uint64_t part_time, witnesses; /* Bit n: host n joins with that role. Host 1 is steady. */
+    uint32_t machines;             /* See struct swarm_options. */
+    uint32_t hidden;               /* This node accepts no inbound connections. */
+    uint64_t behind_nat;           /* Bit n: node n is behind its own NAT router. */
+    uint32_t small_disks;          /* This many nodes, from node 1 on, have a disk of 32 MiB. */
+    bool lmdb;                     /* The state and the chunks are in real LMDB files. */
+    bool detours;                  /* Callbacks and relays may replace a path that is cut. */
+    bool near;                     /* All hosts are on one LAN. */
+    bool named;                    /* A DNS name resolves to all hosts. */
+    bool read_lease;               /* Leaders may serve reads under their lease. */
+    bool small_logs;               /* See struct swarm_options. */
+    uint32_t intake_bytes;         /* 0 for the default. */
+    uint32_t list_chunks;          /* Chunks per chunk list; 0 for the default. */
+    uint32_t repair_items;         /* Chunks that repair tracks; 0 for the default. */
+    uint32_t protocol_cap;         /* Initial protocol limit of all nodes; 0 for none. */
+    bool unformed;                 /* All hosts stay down and empty. */
+    bool unique;                   /* No file contains the same chunk twice. */
 };
 
 struct fixture_call { /* A request that runs while the script continues. */

@@ -60,6 +60,7 @@ struct swarm_node {
     const struct enrol_config *enrol;   /* Its --peers, --expect and swarm secret, or NULL. */
     uint32_t router;                    /* The host's NAT router when no fault applies, or 0. */
     bool newcomer;                      /* It joins under faults, so it may exit if the join fails. */
+    enum member_role role;              /* Its --role option. */
 };
 
 struct swarm_corruption {
@@ -92,6 +93,7 @@ struct swarm {
     uint32_t policy_count;
     bool seeded_tuning, read_lease, no_detours, small_logs;
     bool founded;
+    bool roles;              /* The operator may change the roles of members. */
     bool coded;              /* Clients may set buckets to be coded or compressed. */
     bool mixed;              /* Restarts randomly upgrade and roll back nodes. */
     uint32_t old_protocol;   /* Protocol version of the old program in a mixed run. */

@@ -230,8 +230,11 @@ static void golden_root_commands(struct golden *g) {
     c = (struct command){.kind = COMMAND_JOIN_EXPIRE, .u.expire = {.node = 300, .lasts_ms = 3600000}};
     golden_command(g, "join-expire", &c);
     c = (struct command){.kind = COMMAND_MEMBER_SETTINGS, .u.settings = {.node = 300, .seen = 70000}};
-    c.u.settings.change = (struct member_settings){
-        .which = SETTINGS_ALL, .name = "attic", .zone = "z", .allowed = 1 << 30, .away_for_ms = 3600000};
+    c.u.settings.change = (struct member_settings){.which = SETTINGS_ALL & ~SETTING_ROLE,
+                                                   .name = "attic",
+                                                   .zone = "z",
+                                                   .allowed = 1 << 30,
+                                                   .away_for_ms = 3600000};
     golden_command(g, "member-settings", &c);
     c = (struct command){.kind = COMMAND_ROOT_RESCUE, .u.rescue = {.epoch = 70000, .next_node = 4}};
     c.u.rescue.settings = (struct swarm_settings){.swarm = {6}, .bits = 10, .replicas = 3};
