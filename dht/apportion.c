@@ -12,6 +12,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "dht/bounds_internal.h"
+#include "dht/hosts_internal.h"
 #include "dht/mix_internal.h"
 #include "dht/ring.h"
 
@@ -205,7 +206,7 @@ static bool take_lowest(struct auction *a, uint32_t arc) {
             uint8_t *in_zone = &a->in_zone[zone_of(a, offer)];
             uint8_t *on_host = &a->on_host[host_of(a, offer)];
             const unsigned zone_limit = optional ? zone->most : zone->least;
-            if (offer->taken || *in_zone >= zone_limit || *on_host >= a->shares->host_limit) {
+            if (offer->taken || *in_zone >= zone_limit || *on_host >= hosts_limit(a->shares, offer->node)) {
                 continue;
             }
             offer->taken = 1;
@@ -305,7 +306,7 @@ static bool hosts_allow(const struct auction *a, const struct offer *from, const
             staying++;
         }
     }
-    return staying < a->shares->host_limit;
+    return staying < hosts_limit(a->shares, to->node);
 }
 
 static bool may_exchange(const struct auction *a, const struct offer *from, const struct offer *to) {

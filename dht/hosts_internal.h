@@ -4,8 +4,10 @@
 
 #include "dht/shares_internal.h"
 
-/* Sets s->host_limit and s->host_count, and the `host` and `zone_name` of every node. Each node needs only its `row`.
- * Reorders s->nodes. replicas <= s->node_count. */
+/* Sets s->host_limit and s->host_count, and the `host` and `zone_name` of every node. Each node needs only its `row`
+ * and `is_part_time`. Reorders s->nodes. replicas <= s->node_count. */
 void hosts_assign(struct shares *s, unsigned replicas);
+/* The most replicas of one arc on the host of s->nodes[node]. */
+unsigned hosts_limit(const struct shares *s, uint32_t node);
 
 #endif

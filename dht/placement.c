@@ -1,4 +1,4 @@
-/* Runs the steps of placement (shares, apportionment, leaders) and holds the resulting lists. */
+/* Runs the steps of placement (seats, shares, apportionment, leaders) and holds the resulting lists. */
 #include "dht/placement.h"
 
 #include <stdlib.h>
@@ -16,19 +16,9 @@ struct placement {
     unsigned bits;
     unsigned length; /* of every list */
     unsigned host_limit;
+    struct seats seats;
     uint32_t nodes[];
 };
-
-static uint32_t serving_count(const struct members *members) {
-    uint32_t n = 0;
-    for (size_t i = 0; i < members_count(members); i++) {
-        if (member_serves(members_at(members, i))) {
-            n++;
-        }
-    }
-    CHECK(n <= MEMBERS_MAX);
-    return n;
-}
 
 /* A node's preferred arcs depend only on its id, so they survive a change of its address, zone or number. */
 static uint64_t *seeds_of(const struct shares *s) {
@@ -44,11 +34,41 @@ static uint64_t *seeds_of(const struct shares *s) {
     return seeds;
 }
 
-static int fill_lists(struct placement *p, const struct members *members, uint32_t serving) {
-    CHECK(p->length > 0 && p->length <= serving);
+/* Leadership follows the order of the list: steady nodes, the witness, and then part-time nodes. */
+static void write_list(const struct seats *seats, const struct shares *shares, const uint32_t *picks, uint32_t *out) {
+    for (unsigned k = 0; k < seats->data; k++) {
+        if (!shares->nodes[picks[k]].is_part_time) {
+            *out++ = shares->nodes[picks[k]].row->node;
+        }
+    }
+    if (seats->witness) {
+        *out++ = seats->witness;
+    }
+    for (unsigned k = 0; k < seats->data; k++) {
+        if (shares->nodes[picks[k]].is_part_time) {
+            *out++ = shares->nodes[picks[k]].row->node;
+        }
+    }
+}
+
+/* Part-time nodes and the witness are placed regardless of their machines, so they may exceed the limit. */
+static void raise_host_limit(struct placement *p, const struct members *members, const uint32_t *list) {
+    for (unsigned k = 0; k < p->length; k++) {
+        unsigned on_host = 1;
+        for (unsigned before = 0; before < k; before++) {
+            if (members_share_host(members_find(members, list[before]), members_find(members, list[k]))) {
+                on_host++;
+            }
+        }
+        p->host_limit = MAX(p->host_limit, on_host);
+    }
+}
+
+static int fill_lists(struct placement *p, const struct members *members) {
+    const struct seats *seats = &p->seats;
     uint32_t arcs = UINT32_C(1) << p->bits;
     struct shares shares;
-    int rc = shares_init(&shares, members, serving, p->length);
+    int rc = shares_init(&shares, members, seats);
     if (rc != 0) {
         return rc;
     }
@@ -56,24 +76,30 @@ static int fill_lists(struct placement *p, const struct members *members, uint32
     p->host_limit = shares.host_limit;
     shares.tight_bounds = members_tight_bounds(members);
     uint64_t *seeds = seeds_of(&shares);
-    if (!seeds) {
+    uint32_t *picks = calloc((size_t)arcs * seats->data, sizeof(*picks));
+    if (!seeds || !picks) {
         rc = ERR_NOMEM;
         goto done;
     }
 
-    rc = apportion(&shares, seeds, p->bits, p->length, p->nodes);
+    rc = apportion(&shares, seeds, p->bits, seats->data, picks);
     if (rc != 0) {
         goto done;
     }
-    rc = leaders_spread(seeds, serving, arcs, p->length, p->nodes);
+    rc = leaders_spread(seeds, seats->bidders, arcs, seats->data, picks);
     if (rc != 0) {
         goto done;
     }
 
-    for (size_t k = 0; k < (size_t)arcs * p->length; k++) {
-        p->nodes[k] = shares.nodes[p->nodes[k]].row->node;
+    for (size_t arc = 0; arc < arcs; arc++) {
+        uint32_t *list = p->nodes + arc * p->length;
+        write_list(seats, &shares, picks + arc * seats->data, list);
+        if (seats->part_time > 0 || seats->witness) {
+            raise_host_limit(p, members, list);
+        }
     }
 done:
+    free(picks);
     free(seeds);
     shares_release(&shares);
     return rc;
@@ -86,16 +112,18 @@ int placement_new(const struct members *members, unsigned bits, unsigned replica
         return ERR_INVALID;
     }
 
-    uint32_t serving = serving_count(members);
-    unsigned length = MIN(serving, replicas);
+    struct seats seats;
+    seats_init(&seats, members, replicas, 0);
+    unsigned length = seats_voters(&seats);
     struct placement *p = calloc(1, sizeof(*p) + ((size_t)length << bits) * sizeof(p->nodes[0]));
     if (!p) {
         return ERR_NOMEM;
     }
 
-    *p = (struct placement){.epoch = members_epoch(members), .bits = bits, .length = length, .host_limit = 1};
+    *p = (struct placement){
+        .epoch = members_epoch(members), .bits = bits, .length = length, .host_limit = 1, .seats = seats};
     if (length > 0) {
-        int rc = fill_lists(p, members, serving);
+        int rc = fill_lists(p, members);
         if (rc != 0) {
             placement_free(p);
             return rc;
@@ -120,6 +148,11 @@ unsigned placement_host_limit(const struct placement *p) {
 }
 
 bool placement_same(const struct placement *a, const struct placement *b) {
+    const struct seats *x = &a->seats, *y = &b->seats;
+    if (x->learner_count != y->learner_count ||
+        memcmp(x->learners, y->learners, x->learner_count * sizeof(x->learners[0])) != 0) {
+        return false;
+    }
     size_t count = ((size_t)1 << a->bits) * a->length;
     return a->bits == b->bits && a->length == b->length && memcmp(a->nodes, b->nodes, count * sizeof(a->nodes[0])) == 0;
 }
@@ -132,7 +165,13 @@ unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **
 }
 
 unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
-    const unsigned voters = placement_of(p, arc, ret_nodes);
-    *ret_nodes += voters;
-    return p->length - voters;
+    CHECK(arc < UINT32_C(1) << p->bits);
+    *ret_nodes = p->seats.learners;
+    return p->seats.learner_count;
+}
+
+unsigned placement_voters_without(const struct members *members, unsigned replicas, uint32_t node) {
+    struct seats seats;
+    seats_init(&seats, members, replicas, node);
+    return seats_voters(&seats);
 }

@@ -31,5 +31,7 @@ bool placement_same(const struct placement *a, const struct placement *b); /* ig
 unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes);
 /* The part-time nodes that keep a copy of the arc without a vote, as for placement_of. */
 unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes);
+/* The length that the lists would have if `node` did not serve. */
+unsigned placement_voters_without(const struct members *members, unsigned replicas, uint32_t node);
 
 #endif

@@ -30,16 +30,16 @@ static int by_zone_then_number(const void *a, const void *b) {
     return (x->row->node > y->row->node) - (x->row->node < y->row->node);
 }
 
-static void collect(struct shares *s, const struct members *members) {
+static void collect(struct shares *s, const struct members *members, const struct seats *seats) {
     uint64_t largest = 1;
     uint32_t n = 0;
     for (size_t i = 0; i < members_count(members); i++) {
         const struct member *row = members_at(members, i);
-        if (!member_serves(row)) {
+        if (!seats_has_bidder(seats, row)) {
             continue;
         }
         CHECK(n < s->node_count);
-        s->nodes[n++].row = row;
+        s->nodes[n++] = (struct share_node){.row = row, .is_part_time = row->role != seats->main_role};
         if (row->capacity > largest) {
             largest = row->capacity;
         }
@@ -110,33 +110,34 @@ static void earn_in_pool(struct shares *s, uint32_t pool, unsigned replicas) {
     CHECK(left > 0 || count == replicas);
 }
 
-/* Gives the first host that earned more than its limit a pool of its own. False if there is none. The nodes are ordered
- * by host. */
-static bool cap_a_host(struct shares *s) {
+/* Gives the first host that earned more than its limit a pool of its own, and returns that limit; 0 if there is none.
+ * The nodes are ordered by host. */
+static unsigned cap_a_host(struct shares *s) {
     for (uint32_t first = 0, end = 0; first < s->node_count; first = end) {
         uint32_t host = s->nodes[first].host;
         uint64_t earned = 0;
         for (; end < s->node_count && s->nodes[end].host == host; end++) {
             earned += s->nodes[end].earned;
         }
-        if (earned > s->host_limit * SHARE_ONE) {
+        const unsigned limit = hosts_limit(s, first);
+        if (earned > limit * SHARE_ONE) {
             for (uint32_t i = first; i < end; i++) {
                 s->nodes[i].pool = 1 + host;
             }
-            earn_in_pool(s, 1 + host, s->host_limit);
-            return true;
+            earn_in_pool(s, 1 + host, limit);
+            return limit;
         }
     }
-    return false;
+    return 0;
 }
 
 /* The excess of a host goes to the other hosts, which may then exceed the limit in turn. */
 static void earn(struct shares *s, unsigned replicas) {
     unsigned left = replicas;
     earn_in_pool(s, POOL_COMMON, left);
-    while (cap_a_host(s)) {
-        CHECK(left > s->host_limit);
-        left -= s->host_limit;
+    for (unsigned capped = cap_a_host(s); capped > 0; capped = cap_a_host(s)) {
+        CHECK(left > capped);
+        left -= capped;
         earn_in_pool(s, POOL_COMMON, left);
     }
 }
@@ -225,18 +226,18 @@ static void set_zone_limits(struct share_zone *zone) {
     CHECK(zone->most <= zone->count);
 }
 
-int shares_init(struct shares *s, const struct members *members, uint32_t serving, unsigned replicas) {
-    CHECK(serving > 0 && replicas <= serving);
+int shares_init(struct shares *s, const struct members *members, const struct seats *seats) {
+    const unsigned replicas = seats->data;
     CHECK(replicas > 0 && replicas <= PLACEMENT_REPLICAS_MAX);
-    *s = (struct shares){.node_count = serving};
-    s->nodes = calloc(serving, sizeof(s->nodes[0]));
-    s->zones = calloc(serving, sizeof(s->zones[0]));
+    *s = (struct shares){.node_count = seats->bidders, .part_time_limit = seats->part_time};
+    s->nodes = calloc(s->node_count, sizeof(s->nodes[0]));
+    s->zones = calloc(s->node_count, sizeof(s->zones[0]));
     if (!s->nodes || !s->zones) {
         shares_release(s);
         return ERR_NOMEM;
     }
 
-    collect(s, members);
+    collect(s, members, seats);
     hosts_assign(s, replicas);
     earn(s, replicas);
     group_by_zone(s);

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "dht/members.h"
+#include "dht/seats_internal.h"
 
 #define SHARE_ONE (UINT64_C(1) << 32)
 
@@ -20,6 +20,7 @@ struct share_node {
     const char *zone_name; /* the zone that it counts in; see hosts.c */
     uint32_t zone;         /* index into zones */
     uint32_t host;         /* below host_count */
+    bool is_part_time;     /* all such nodes count as one host */
     uint32_t pool;         /* the nodes of a pool divide a number of replicas by weight */
     uint64_t weight;       /* capacity, scaled so that all products fit; at least 1 */
     uint64_t earned;       /* share by weight, within the limit of its host; at most SHARE_ONE */
@@ -42,16 +43,17 @@ struct shares {
     uint32_t node_count;
     uint32_t zone_count;
     uint32_t host_count;
-    unsigned host_limit; /* the most replicas of one arc on a host: 1, or the least that gives complete lists */
-    bool tight_bounds;   /* see bounds.c */
+    unsigned host_limit;      /* the most replicas of one arc on a host: 1, or the least that gives complete lists */
+    unsigned part_time_limit; /* the same for the host of the part-time nodes */
+    bool tight_bounds;        /* see bounds.c */
 };
 
 /*
- * Computes the shares of all serving members for `replicas` copies of each arc; replicas <= serving. Each zone can hold
- * `most` replicas on nodes that have a share, within the limit of each host. `replicas` lies between the sum of all
- * `least` and the sum of all `most`. After ERR_NOMEM there is nothing to release.
+ * Computes the bidders' shares of the data seats. Each zone can hold `most` replicas on nodes that have a share, within
+ * the limit of each host. The number of seats lies between the sum of all `least` and the sum of all `most`. After
+ * ERR_NOMEM there is nothing to release.
  */
-int shares_init(struct shares *s, const struct members *members, uint32_t serving, unsigned replicas);
+int shares_init(struct shares *s, const struct members *members, const struct seats *seats);
 void shares_release(struct shares *s);
 
 #endif

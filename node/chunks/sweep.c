@@ -136,15 +136,20 @@ static void query_done(struct disk_op *op, int status) {
     schedule_next_scan(s, true);
 }
 
-static bool is_placed(const struct groups *g, uint32_t group) {
-    const uint32_t *nodes = NULL;
-    unsigned count = groups_placed(g, group, &nodes);
+static bool lists_self(const struct groups *g, const uint32_t *nodes, unsigned count) {
     for (unsigned i = 0; i < count; i++) {
         if (nodes[i] == groups_self(g)) {
             return true;
         }
     }
     return false;
+}
+
+static bool is_placed(const struct groups *g, uint32_t group) {
+    const uint32_t *voters = NULL, *learners = NULL;
+    const unsigned voter_count = groups_placed(g, group, &voters);
+    const unsigned learner_count = groups_placed_learners(g, group, &learners);
+    return lists_self(g, voters, voter_count) || lists_self(g, learners, learner_count);
 }
 
 static void check_references(struct sweep *s) {

@@ -924,6 +924,15 @@ void serve_replica_differs(struct groups *g, struct peers_call *call, const stru
 /* disk_watchdog.c */
 bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node's disk is full, hung or lost. */
 
+/* roles.c */
+bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node);
+/* Such a learner may stay one for ever. */
+bool roles_is_part_time_learner(const struct groups *g, uint32_t node, uint8_t flags);
+/* Whether a node of the placement is reachable, and no other one must get its vote first. */
+bool roles_may_arrive(const struct replica *r, uint32_t node);
+/* Removes the witnesses from the new voters, unless the others are a majority or there are no others. */
+void roles_drop_witnesses(const struct groups *g, struct raft_config *joint);
+
 /* substitute.c: replicas of draining nodes whose assigned successors are unreachable */
 /* Returns a draining voter, or NULL. */
 const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config);

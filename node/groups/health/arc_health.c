@@ -67,11 +67,19 @@ static bool is_unqueried(const struct replica *r, const struct raft_status *stat
            peers_alive(r->groups->params.peers, row->node);
 }
 
+static bool is_placed(const struct replica *r, const struct raft_replica *row) {
+    if (row->flags & RAFT_VOTER) {
+        return groups_places(r->groups, r->group, row->node);
+    }
+    return roles_places_learner(r->groups, r->group, row->node);
+}
+
 static bool is_healthy(const struct replica *r, bool taking_over) {
     struct raft_status status;
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
-    const unsigned placed = groups_placed(r->groups, r->group, &nodes);
+    const unsigned placed =
+        groups_placed(r->groups, r->group, &nodes) + groups_placed_learners(r->groups, r->group, &nodes);
     raft_status(r->raft, &status);
     if (status.role != RAFT_LEADER || r->missing != RAFT_INTACT || (!status.own_term_committed && !taking_over)) {
         return false;
@@ -83,7 +91,7 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
         bool current = row->id == r->id || keeps_up(r, &status, row) || (taking_over && is_unqueried(r, &status, row));
-        if (!(row->flags & RAFT_VOTER) || !groups_places(r->groups, r->group, row->node)) {
+        if (!is_placed(r, row)) {
             return false;
         }
         if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group)) {

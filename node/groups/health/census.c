@@ -28,7 +28,7 @@ static bool is_stuck(const struct replica *r) {
     for (unsigned i = 0; i < count; i++) {
         const struct raft_replica *row = raft_config_find_node(config, goal[i]);
         bool alive = peers_alive(r->groups->params.peers, goal[i]);
-        if (alive && !(row && (row->flags & RAFT_VOTER))) {
+        if (roles_may_arrive(r, goal[i]) && !(row && (row->flags & RAFT_VOTER))) {
             return false;
         }
         if (!alive) {

@@ -126,6 +126,11 @@ void groups_peer_alive(struct groups *g, uint32_t node) {
     int rc = raft_nodes_set(g->nodes, node, true, clock_now_ms(g->params.clock));
     CHECK(rc == 0); /* The table is bounded by MEMBERS_MAX. */
     notify_leaders(g, node, peers_only_timed_out(g->params.peers, node));
+    for (uint32_t i = 0; g->running && i < g->count; i++) {
+        if (g->replicas[i] && roles_places_learner(g, i, node)) {
+            defer_reconcile(g->replicas[i]);
+        }
+    }
     defer_reconcile_soon(g);
     defer_balance_soon(g);
 }

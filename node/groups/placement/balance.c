@@ -1,5 +1,6 @@
 /* Moves each group's leadership to the first eligible node of its placement. Every node transfers a few groups at a
- * time, so leaders become as evenly spread as the placement. A group that is being reconfigured is skipped.
+ * time, so leaders become as evenly spread as the placement. A group that is being reconfigured is skipped, unless
+ * its leader is not a steady node.
  *
  * Two kinds of node lead only if no other node can. A node in maintenance may stop at any moment. A node with a wrong
  * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
@@ -159,11 +160,12 @@ static enum handover balance(struct replica *r, bool may_start) {
     if (status.handing_over) {
         return HANDOVER_RUNNING;
     }
-    if (!may_start || r->needs_reconcile) {
+    const bool is_steady = groups_member_role(r->groups, r->groups->self) == MEMBER_STEADY;
+    if (!may_start || (r->needs_reconcile && is_steady)) {
         return HANDOVER_WAITING;
     }
     if (!should_transfer(r, &status, &ev.transfer)) {
-        return HANDOVER_NONE;
+        return r->needs_reconcile ? HANDOVER_WAITING : HANDOVER_NONE;
     }
     if (ev.transfer == 0) {
         return HANDOVER_WAITING;

@@ -142,6 +142,13 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
         return;
     }
 
+    if (roles_is_part_time_learner(g, row->node, row->flags)) {
+        /* The leader tries to create it again. Its tombstone must not displace that of a voter. */
+        defer_reconcile(r);
+        peers_reply(call, 0, NULL, 0);
+        return;
+    }
+
     bool votes = (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && config == raft_config_committed(r->raft);
     int rc = 0;
     if (req->index >= req->replica) {
@@ -171,6 +178,17 @@ static bool is_placed_with_one(const struct replica *r) {
            !peers_lost_writes(g->params.peers, other);
 }
 
+static bool has_part_time_learner(const struct replica *r) {
+    const struct raft_config *config = raft_config(r->raft);
+    const uint32_t *nodes = NULL;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (roles_is_part_time_learner(r->groups, config->replicas[i].node, config->replicas[i].flags)) {
+            return true;
+        }
+    }
+    return groups_placed_learners(r->groups, r->group, &nodes) > 0;
+}
+
 /* Returns whether the group can continue without this replica. A node that reports lost writes here may have lost
  * writes itself, for example if all nodes lost power or were restored from old copies. If each retired its replicas, no
  * data would remain. The group must therefore have a leader elsewhere, or lack one only because a voter is permanently
@@ -196,6 +214,9 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
         if (!peers_contacted_within(g->params.peers, row->node, GROUPS_LED_LIST_MS)) {
             unreachable++;
         }
+    }
+    if (replica_is_sole_voter(r) && has_part_time_learner(r) && !r->led_elsewhere) {
+        return false; /* The learner may have the only copy of the lost writes, so an operator must choose. */
     }
     if (others == 0 || r->led_elsewhere || ahead) {
         return true;

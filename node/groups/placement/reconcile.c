@@ -7,7 +7,9 @@
  * leader sends a removal request to the old replica.
  *
  * A voter that its own node has tombstoned is removed first, and then replaced in the same way under a new id. If a
- * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner. */
+ * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner.
+ *
+ * A part-time node that the placement gives no vote stays a learner, or becomes one. Moves ignore such learners. */
 #include <string.h>
 
 #include "crypto/minmax.h"
@@ -37,17 +39,18 @@ static bool goal_has(const struct goal *goal, uint32_t node) {
     return false;
 }
 
-/* Returns whether a node of the placement has no replica. *ret_node is the first such node that is reachable, or 0. */
+/* Returns whether a node of the placement has no vote. *ret_node is the first that can get a new replica, or 0. */
 static bool goal_missing(const struct replica *r, const struct raft_config *config, const struct goal *goal,
                          uint32_t *ret_node) {
     bool missing = false;
     *ret_node = 0;
     for (unsigned i = 0; i < goal->count; i++) {
-        if (raft_config_find_node(config, goal->nodes[i])) {
+        const struct raft_replica *row = raft_config_find_node(config, goal->nodes[i]);
+        if (row && (row->flags & RAFT_VOTER)) {
             continue;
         }
         missing = true;
-        if (peers_alive(r->groups->params.peers, goal->nodes[i])) {
+        if (!row && roles_may_arrive(r, goal->nodes[i])) {
             *ret_node = goal->nodes[i];
             break;
         }
@@ -63,7 +66,7 @@ static bool needs_substitute(const struct replica *r, const struct raft_config *
         if (row && (row->flags & RAFT_VOTER)) {
             continue;
         }
-        if (peers_alive(r->groups->params.peers, goal->nodes[i])) {
+        if (roles_may_arrive(r, goal->nodes[i])) {
             return false;
         }
         blocked = true;
@@ -81,7 +84,10 @@ static uint32_t substitute(const struct replica *r, const struct raft_config *co
 
 static bool is_wanted(const struct replica *r, const struct raft_config *config, const struct goal *goal,
                       uint32_t node) {
-    return goal_has(goal, node) || (needs_substitute(r, config, goal) && substitute_fits(r->groups, config, node));
+    if (goal_has(goal, node)) {
+        return groups_member_role(r->groups, node) == MEMBER_STEADY || roles_may_arrive(r, node);
+    }
+    return needs_substitute(r, config, goal) && substitute_fits(r->groups, config, node);
 }
 
 /* Returns whether an unreachable learner is blocking another node that could take a replica. */
@@ -248,7 +254,6 @@ static bool drop_learner(struct replica *r, const struct raft_config *now, const
  * 0. */
 static bool swap_voters(struct replica *r, const struct raft_config *now, uint64_t learner, uint64_t leaving) {
     struct raft_config config = *now;
-    const struct raft_replica *left = NULL;
     for (uint32_t i = 0; i < config.count; i++) {
         struct raft_replica *row = &config.replicas[i];
         if (row->id == learner) {
@@ -256,24 +261,36 @@ static bool swap_voters(struct replica *r, const struct raft_config *now, uint64
         } else if (row->flags & RAFT_VOTER) {
             row->flags = row->id == leaving ? RAFT_VOTER_OLD : RAFT_VOTER | RAFT_VOTER_OLD;
         }
-        if (row->id == leaving) {
-            left = row;
+        if (row->id == leaving && leaving != r->move.dead && roles_places_learner(r->groups, r->group, row->node)) {
+            row->flags |= RAFT_LEARNER;
         }
     }
+    roles_drop_witnesses(r->groups, &config);
     if (!propose(r, &config)) {
         return false;
     }
-    if (left) {
-        note_removed(r, left);
+
+    for (uint32_t i = 0; i < config.count; i++) {
+        if (config.replicas[i].flags == RAFT_VOTER_OLD) {
+            note_removed(r, &config.replicas[i]);
+        }
     }
     return true;
 }
 
 /* The reasons for a voter to leave. Each outweighs all lower ones together. */
-enum { RANK_FOLLOWER = 1, RANK_DRAINING = 2, RANK_SAME_HOST = 4, RANK_UNREACHABLE = 8 };
+enum {
+    RANK_FOLLOWER = 1,
+    RANK_DRAINING = 2,
+    RANK_SAME_HOST = 4,
+    RANK_NOT_STEADY = 8,
+    RANK_UNREACHABLE = 16,
+    RANK_SAME_ROLE = 32
+};
 
 /* Of the voters outside the placement, the one with the highest rank leaves first. A voter on the host of the node
- * `arriving` (0 if none) leaves in the same step, so that a move never puts more replicas on a host. */
+ * `arriving` (0 if none) leaves in the same step, so that a move never puts more replicas on a host. The same
+ * holds for the votes of part-time nodes, and of witnesses. */
 static unsigned leaving_rank(const struct replica *r, const struct raft_replica *row, uint32_t arriving) {
     const struct groups *g = r->groups;
     const struct member *own = members_find(g->members, row->node);
@@ -283,6 +300,12 @@ static unsigned leaving_rank(const struct replica *r, const struct raft_replica 
     bool draining = own && own->state == MEMBER_DRAINING;
 
     unsigned rank = 0;
+    if (own && own->role != MEMBER_STEADY) {
+        rank |= RANK_NOT_STEADY;
+        if (other && other->role == own->role) {
+            rank |= RANK_SAME_ROLE;
+        }
+    }
     if (dead) {
         rank |= RANK_UNREACHABLE;
     }
@@ -335,16 +358,21 @@ static const struct raft_replica *replaced_voter(const struct replica *r, const 
     return substitute_leaver(r->groups, config);
 }
 
+/* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index for
+ * it is too high, so it must be replaced. */
+static bool is_unusable(const struct replica *r, const struct raft_status *status, uint64_t learner) {
+    const struct raft_progress *progress = replica_progress_of(status, learner);
+    const bool lost_state = progress && progress->match > 0 && progress->missing == RAFT_EMPTY;
+    return r->move.refused == learner || r->move.dead == learner || lost_state;
+}
+
 /* Takes the learner's next step: drop it, create its replica, wait for its log and its chunks, or promote it. */
 static void advance_learner(struct replica *r, const struct raft_status *status, const struct raft_config *config,
                             const struct raft_replica *learner, const struct goal *goal) {
     const struct raft_progress *progress = replica_progress_of(status, learner->id);
-    /* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index
-     * for it is too high, so it must be replaced. */
     bool inactive = !progress || !progress->active;
-    bool lost_state = progress && progress->match > 0 && progress->missing == RAFT_EMPTY;
-    bool is_unusable = r->move.refused == learner->id || lost_state;
-    if (!is_wanted(r, config, goal, learner->node) || is_unusable || learner_blocks_others(r, config, learner, goal)) {
+    if (!is_wanted(r, config, goal, learner->node) || is_unusable(r, status, learner->id) ||
+        learner_blocks_others(r, config, learner, goal)) {
         (void)drop_learner(r, config, learner); /* A tombstone is permanent, so a new learner gets another id. */
         return;
     }
@@ -450,30 +478,30 @@ static enum replica_progress begin_addition(struct replica *r, const struct raft
     return MOVING;
 }
 
-/* Continues the group's move. Without `may_start`, it returns READY instead of beginning a new one. */
-static enum replica_progress step(struct replica *r, bool may_start) {
-    struct raft_status status;
-    const struct raft_config *config = raft_config(r->raft);
-    const struct raft_replica *learner = NULL;
-    struct goal goal = goal_of(r);
-    uint32_t missing = 0;
-    raft_status(r->raft, &status);
-    if (!status.own_term_committed || goal.count == 0) {
-        return WAITING;
-    }
-    if (config->index > status.commit) {
-        return MOVING;
-    }
-    if (raft_config_joint(config)) {
-        advance_joint(r, config);
-        return MOVING;
-    }
-
-    for (uint32_t i = 0; i < config->count; i++) {
-        if (config->replicas[i].flags & RAFT_LEARNER) {
-            learner = &config->replicas[i];
+/* Returns the learner that is to be promoted or dropped next, or NULL. */
+static const struct raft_replica *moving_learner(const struct replica *r, const struct raft_config *config,
+                                                 const struct goal *goal) {
+    for (uint32_t i = config->count; i-- > 0;) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (row->flags != RAFT_LEARNER) {
+            continue;
+        }
+        if (!roles_is_part_time_learner(r->groups, row->node, row->flags) || is_wanted(r, config, goal, row->node)) {
+            return row;
         }
     }
+    return NULL;
+}
+
+static enum replica_progress step_voters(struct replica *r, const struct raft_status *status, bool may_start) {
+    const struct raft_config *config = raft_config(r->raft);
+    const struct goal goal = goal_of(r);
+    const struct raft_replica *learner = moving_learner(r, config, &goal);
+    uint32_t missing = 0;
+    if (!learner) {
+        r->move.deciding = 0; /* The same replica may be promoted much later, and needs a new check then. */
+    }
+
     bool alive = learner && peers_alive(r->groups->params.peers, learner->node);
     if (!alive) {
         /* Only one request can be outstanding, and a reachable learner goes first: a removed node may never respond. */
@@ -485,7 +513,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return begin_removal(r, config, dead->id, may_start);
     }
     if (learner) {
-        advance_learner(r, &status, config, learner, &goal);
+        advance_learner(r, status, config, learner, &goal);
         return alive ? MOVING : WAITING;
     }
     if (goal_missing(r, config, &goal, &missing)) {
@@ -506,6 +534,72 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return begin_removal(r, config, extra->id, may_start);
     }
     return r->move.removed_count ? WAITING : SETTLED;
+}
+
+static void create_if_inactive(struct replica *r, const struct raft_status *status,
+                               const struct raft_replica *learner) {
+    const struct raft_progress *progress = replica_progress_of(status, learner->id);
+    if (!progress || !progress->active) {
+        send_request(r, learner->node, OP_REPLICA_CREATE, learner->id, raft_config(r->raft)->index);
+    }
+}
+
+/* Adds, creates and drops the learners of part-time nodes. An absent one needs nothing until groups_peer_alive. */
+static enum replica_progress step_learners(struct replica *r, const struct raft_status *status, bool may_start) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    enum replica_progress progress = SETTLED;
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (!roles_is_part_time_learner(g, row->node, row->flags)) {
+            continue;
+        }
+        const bool is_placed = roles_places_learner(g, r->group, row->node) || groups_places(g, r->group, row->node);
+        if (!is_placed || is_unusable(r, status, row->id)) {
+            if (!drop_learner(r, config, row)) {
+                return WAITING;
+            }
+            return MOVING;
+        }
+        if (peers_alive(g->params.peers, row->node) && !replica_caught_up(status, row->id)) {
+            create_if_inactive(r, status, row);
+            progress = WAITING;
+        }
+    }
+
+    const uint32_t *nodes = NULL;
+    const unsigned count = groups_placed_learners(g, r->group, &nodes);
+    for (unsigned i = 0; i < count; i++) {
+        if (!raft_config_find_node(config, nodes[i]) && peers_alive(g->params.peers, nodes[i])) {
+            return begin_addition(r, config, nodes[i], may_start);
+        }
+    }
+    return progress;
+}
+
+/* Continues the group's move. Without `may_start`, it returns READY instead of beginning a new one. */
+static enum replica_progress step(struct replica *r, bool may_start) {
+    struct raft_status status;
+    const struct raft_config *config = raft_config(r->raft);
+    const uint64_t config_index = config->index;
+    raft_status(r->raft, &status);
+    if (!status.own_term_committed || goal_of(r).count == 0) {
+        return WAITING;
+    }
+    if (config_index > status.commit) {
+        return MOVING;
+    }
+    if (raft_config_joint(config)) {
+        advance_joint(r, config);
+        return MOVING;
+    }
+
+    const enum replica_progress voters = step_voters(r, &status, may_start);
+    if (voters == READY || voters == MOVING || raft_config(r->raft)->index != config_index) {
+        return voters;
+    }
+    const enum replica_progress learners = step_learners(r, &status, may_start);
+    return learners == SETTLED ? voters : learners;
 }
 
 /* Counts the reachable voters, which is how many failures would leave no replica reachable. */

@@ -111,7 +111,7 @@ static const struct raft_replica *dropped_voter(const struct raft_config *joint)
         if (joint->replicas[i].flags == RAFT_VOTER) {
             return NULL;
         }
-        if (joint->replicas[i].flags == RAFT_VOTER_OLD) {
+        if ((joint->replicas[i].flags & ~RAFT_LEARNER) == RAFT_VOTER_OLD) {
             leaving = &joint->replicas[i];
         }
     }
@@ -181,6 +181,9 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
     }
     for (uint32_t i = 0; r->decoding && i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
+        if (row->flags == RAFT_LEARNER) {
+            continue;
+        }
         if (row->id != leaving->id && !is_given_up(r, row) && missing_chunks_at(r->groups, row->node, r->group)) {
             return false;
         }

@@ -52,7 +52,14 @@ uint8_t groups_code_k(const struct raft_config *config) {
 
 uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
-    const unsigned k = shard_k(groups_placed(g, group, &nodes));
+    const unsigned count = groups_placed(g, group, &nodes);
+    for (unsigned i = 0; i < count; i++) {
+        if (groups_member_role(g, nodes[i]) == MEMBER_WITNESS) {
+            return 0;
+        }
+    }
+
+    const unsigned k = shard_k(count);
     if (!replica_is_leader(g->replicas[group])) {
         return (uint8_t)k;
     }

@@ -40,7 +40,7 @@ static struct neighbours count_neighbours(const struct groups *g, const struct r
 
 bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node) {
     const struct member *member = members_find(g->members, node);
-    if (!member || !member_serves(member)) {
+    if (!member || !member_serves(member) || member->role != MEMBER_STEADY) {
         return false;
     }
     if (!peers_alive(g->params.peers, node) || groups_is_unfit(g, node)) {
