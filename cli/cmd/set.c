@@ -86,6 +86,8 @@ static int set_member(struct cli_args *args, const struct cli_member *member) {
     const struct shoal_node_options options = {.size = sizeof(options),
                                                .name = settings.which & SETTING_NAME ? settings.name : NULL,
                                                .zone = settings.which & SETTING_ZONE ? settings.zone : NULL,
+                                               .role = settings.which & SETTING_ROLE ? member_role_name(settings.role)
+                                                                                     : NULL,
                                                .set_capacity = settings.which & SETTING_ALLOWED,
                                                .capacity = settings.allowed};
     TRY(member_change_once(args, member, SHOAL_NODE_SET, &options, &node));
@@ -109,7 +111,7 @@ static int set_run(struct cli_args *args) {
     if (dry_run) {
         return cli_refuse(args, "set: --dry-run applies only to 'shoal set swarm replicas=N'");
     }
-    if (cli_expect_member(args, 2, 4, &member) == CLI_STOP) {
+    if (cli_expect_member(args, 2, 5, &member) == CLI_STOP) {
         return args->exit;
     }
     return set_member(args, &member);
@@ -121,8 +123,8 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_set = {
     .name = "set",
-    .summary = "change a node's name, zone or capacity, or the replica count",
-    .synopsis = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n"
+    .summary = "change a node's name, zone, role or capacity, or the replica count",
+    .synopsis = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [role=ROLE] [capacity=SIZE]\n"
                 "  shoal set [-d DIR] [--dry-run] swarm replicas=N\n",
     .options = options,
     .description =
@@ -130,10 +132,12 @@ const struct cli_command command_set = {
         "  name=NAME       A unique name that commands accept in place of the node's number.\n"
         "  zone=ZONE       A failure domain, such as a room or site. Replicas are placed in different\n"
         "                  zones if there are enough zones.\n"
+        "  role=ROLE       'steady' for a machine that stays on, 'part-time' for one that is often away, or\n"
+        "                  'witness' for a small one that only completes the quorum of two others.\n"
         "  capacity=SIZE   The disk space that the node may use: 500GB, 10TiB, or 'all'.\n\n"
         "A setting survives restarts, unless the matching option of 'shoal node' changes between two starts.\n"
-        "Changing a zone or capacity moves data. A large increase in capacity takes full effect only after\n"
-        "that node restarts.\n\n"
+        "Changing a zone, role or capacity moves data. A large increase in capacity takes full effect only\n"
+        "after that node restarts.\n\n"
         "replicas=N sets the number of replicas of every arc, from 1 to 7, while the swarm keeps serving. The\n"
         "command returns when the change is committed, and 'shoal status' shows the progress. An increase is\n"
         "refused if fewer than N nodes are up, or if a node would fill more than 90% of its capacity. A change\n"

@@ -192,7 +192,7 @@ static const struct cli_option options[] = {
      "one, ...], damage: {state, chunks, journal, replicas, local: {found, mended}}, coded: {chunks, bytes}, usable, "
      "members: [{node, name, id, addr, zone, state, alive, capacity, leaders, replicas, clock_off, used, disk, "
      "clock_ms, damage: {found, mended}, silent_ms, out_ms, maintenance_ms, scrub: {running, done, rows, chunks, "
-     "damaged, last}, host, usable}]}.",
+     "damaged, last}, host, role, usable}]}.",
      CLI_FLAG(struct status_run, json)},
     {0}};
 

@@ -24,7 +24,7 @@
 #define OPTIONS_FILE "options"
 #define LINE_GIVEN "given "
 #define LINE_PENDING "pending "
-#define OPTIONS_TRACKED (SETTING_ZONE | SETTING_ALLOWED)
+#define OPTIONS_TRACKED (SETTING_ZONE | SETTING_ROLE | SETTING_ALLOWED)
 
 /* ---- text ------------------------------------------------------------------------------------------------------- */
 
@@ -49,6 +49,9 @@ void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX
     }
     if (s->which & SETTING_ZONE) {
         add(text, " zone=%s", s->zone);
+    }
+    if (s->which & SETTING_ROLE) {
+        add(text, " role=%s", member_role_name(s->role));
     }
     if (s->which & SETTING_ALLOWED) {
         add(text, s->allowed > 0 ? " capacity=%" PRIu64 : " capacity=all", s->allowed);
@@ -188,6 +191,11 @@ static void history_add_changes(struct settings_history *history, const struct m
         history->pending.which |= SETTING_ZONE;
         memcpy(history->pending.zone, now->zone, sizeof(history->pending.zone));
     }
+    const bool is_new_role = !(last->which & SETTING_ROLE) || now->role != last->role;
+    if ((now->which & SETTING_ROLE) && is_new_role) {
+        history->pending.which |= SETTING_ROLE;
+        history->pending.role = now->role;
+    }
     const bool is_new_capacity = !(last->which & SETTING_ALLOWED) || now->allowed != last->allowed;
     if ((now->which & SETTING_ALLOWED) && is_new_capacity) {
         history->pending.which |= SETTING_ALLOWED;
@@ -260,6 +268,9 @@ void settings_compare(const struct node_options *o, const struct settings_histor
     if (strcmp(ignored.zone, own->zone) != 0) {
         differ |= SETTING_ZONE;
     }
+    if (ignored.role != own->role) {
+        differ |= SETTING_ROLE;
+    }
     if (ignored.allowed != own->allowed) {
         differ |= SETTING_ALLOWED;
     }
@@ -270,8 +281,8 @@ void settings_compare(const struct node_options *o, const struct settings_histor
     if (ignored.which != 0) {
         add(out,
             "ignoring options that differ from the node's current settings: --name applies only at the first start, "
-            "and --zone and --capacity when they change between two starts; to apply them, run 'shoal set %" PRIu32
-            " %s'",
+            "and --zone, --role and --capacity when they change between two starts; to apply them, run "
+            "'shoal set %" PRIu32 " %s'",
             own->node, text);
     }
 }

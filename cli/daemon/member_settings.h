@@ -1,7 +1,7 @@
-/* The name, zone and capacity of a node. The member table is their authority. The data directory holds two files:
+/* The name, zone, role and capacity of a node. The member table is their authority. The data directory holds two files:
  *
  *   settings  the capacity from the member table, which is needed before the stores are opened
- *   options   --zone and --capacity of the last start, and changes to them that are not committed yet
+ *   options   --zone, --role and --capacity of the last start, and changes to them that are not committed yet
  *
  * Functions that take a directory return 0, or an error that dir->error describes. */
 #ifndef SHOAL_SETTINGS_H

@@ -471,6 +471,7 @@ static int host_start_node(struct host *h) {
         .name = h->name,
         .name_chosen = h->options.settings.which & SETTING_NAME,
         .zone = h->options.settings.zone,
+        .role = h->options.settings.role,
         .host = h->options.host,
         .capacity = h->capacity,
         .allowed = h->allowed,
@@ -616,9 +617,9 @@ const struct cli_command command_node = {
     .location_help = "Run the node in DIR. With --join or --peers, create DIR if it is missing.",
     .description =
         "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
-        "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
-        "At a restart, --zone and --capacity take effect only if they differ from the previous start, so an\n"
-        "unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n\n"
+        "service instead. 'shoal set' changes the name, zone, role and capacity of a running node.\n"
+        "At a restart, --zone, --role and --capacity take effect only if they differ from the previous start,\n"
+        "so an unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n\n"
         "With --peers, DIR may be empty. The node's own entry is its --advertise or --listen address, or else\n"
         "the one that starts with its name. SHOAL_PEERS, SHOAL_EXPECT and SHOAL_SWARM_SECRET_FILE can replace\n"
         "the three options, and SHOAL_SWARM_SECRET can hold the secret itself.\n\n"

@@ -107,6 +107,10 @@ static const char *read_zone(struct node_options *o, const char *value) {
     return read_setting(o, "zone", value);
 }
 
+static const char *read_role(struct node_options *o, const char *value) {
+    return read_setting(o, "role", value);
+}
+
 static const char *read_host(struct node_options *o, const char *value) {
     size_t size = strlen(value);
     bool valid = size > 0 && size < sizeof(o->host);
@@ -287,6 +291,10 @@ const struct cli_option node_option_table[] = {
      "Place the node in a failure zone, such as a room or a site. Replicas go to different zones while there are "
      "enough.",
      SETTING(read_zone, 0)},
+    {"role", 0, "ROLE",
+     "Run as 'steady' (default), as 'part-time' on a machine that is often away, or as 'witness' on a small one that "
+     "only completes the quorum of two others.",
+     SETTING(read_role, 0)},
     {"host", 0, "NAME",
      "Name the machine (default: a hash of /etc/machine-id). Replicas go to different hosts while there are enough. "
      "Give it at every start in containers and in virtual machines that are clones or share a server.",

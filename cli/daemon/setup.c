@@ -131,8 +131,8 @@ static bool choose_dir(struct setup *s) {
 
 /* Merges the command line into the configuration in memory, and checks the result as the node will. */
 static bool merge_config(struct setup *s) {
-    static const char *const saved[] = {"listen",   "advertise", "name",  "zone", "host",
-                                        "capacity", "out-after", "reads", "log"};
+    static const char *const saved[] = {"listen", "advertise", "name",      "zone",  "role",
+                                        "host",   "capacity",  "out-after", "reads", "log"};
     const char *dir = s->dir;
     if (!config_set(s, "data", &dir, 1)) {
         return false;
@@ -375,6 +375,7 @@ static const struct cli_option options[] = {
     {"peer", 0, "HOST:PORT", "Look for the swarm at this address too (up to 4 times).", NODE_OPTION},
     {"name", 0, "NAME", "Name the node (default: the host name).", NODE_OPTION},
     {"zone", 0, "ZONE", "Place the node in a failure zone, such as a room or a site.", NODE_OPTION},
+    {"role", 0, "ROLE", "Run as steady (default), part-time or witness.", NODE_OPTION},
     {"host", 0, "NAME", "Name the machine (default: a hash of /etc/machine-id).", NODE_OPTION},
     {"capacity", 0, "SIZE", "Use at most SIZE of the disk: 500GB, 10TiB or all (default).", NODE_OPTION},
     {"out-after", 0, "TIME", "Copy an unreachable node's data to others after TIME (default: 10m).", NODE_OPTION},

@@ -82,6 +82,12 @@ static const char *read_settings(const struct shoal_node_options *options, struc
         out->which |= SETTING_ZONE;
         memcpy(out->zone, options->zone, strlen(options->zone) + 1);
     }
+    if (options->role) {
+        out->which |= SETTING_ROLE;
+        if (member_role_parse(options->role, &out->role) != 0) {
+            return "the role must be steady, part-time or witness";
+        }
+    }
     if (options->set_capacity) {
         out->which |= SETTING_ALLOWED;
     }

@@ -48,6 +48,14 @@ struct shoal_op *shoal_status_get(struct shoal *s, bool with_health) {
     return lib_started(op, client_status(s->core, NULL, with_health));
 }
 
+static const char *role_of(const struct facts *facts, uint32_t node) {
+    const struct fact *role = facts_find(facts, FACT_ROLE, node);
+    if (!role) {
+        return member_role_name(MEMBER_STEADY);
+    }
+    return role->value < MEMBER_ROLES ? member_role_name((enum member_role)role->value) : "unknown";
+}
+
 static void describe_node(const struct client_member *member, const struct facts *facts, struct shoal_node *out) {
     const struct fact *host = facts_find(facts, FACT_HOST, member->node);
     const struct fact *usable = facts_find(facts, FACT_USABLE, member->node);
@@ -128,6 +136,9 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
     }
     for (uint32_t i = 0; i < status->member_count; i++) {
         describe_node(&status->members[i], &status->facts, &s->nodes[i]);
+        if (status->verdict) {
+            s->nodes[i].role = role_of(&status->facts, status->members[i].node);
+        }
         s->node_pointers[i] = &s->nodes[i];
     }
 }

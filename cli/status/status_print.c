@@ -208,7 +208,7 @@ static void put_member(struct json_writer *w, const struct shoal_node *node) {
         json_or_null(!node->reachable && node->out_after_ms != SHOAL_FOREVER, json_uint("out_ms", node->out_after_ms)),
         json_or_null(node->maintenance_ms > 0, json_uint("maintenance_ms", node->maintenance_ms)));
     scrubbed_print_json(w, node);
-    JSON_PUT(w, json_text("host", node->host));
+    JSON_PUT(w, json_text("host", node->host), json_text("role", node->role));
     put_usable(w, node->usable);
     json_close(w);
 }

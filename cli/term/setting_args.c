@@ -1,4 +1,4 @@
-/* Parses the settings of a member: name=, zone= and capacity=. */
+/* Parses the settings of a member: name=, zone=, role= and capacity=. */
 #include "cli/term/setting_args.h"
 
 #include <string.h>
@@ -51,6 +51,7 @@ static int take_capacity(const char *capacity, struct member_settings *s) {
 int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy) {
     const char *name = value_of(text, "name=");
     const char *zone = value_of(text, "zone=");
+    const char *role = value_of(text, "role=");
     const char *capacity = value_of(text, "capacity=");
     if (name) {
         *ret_remedy = "expected 1 to 63 ASCII characters without spaces or '=', and not only digits";
@@ -60,10 +61,15 @@ int settings_parse(const char *text, struct member_settings *s, const char **ret
         *ret_remedy = "expected at most 63 ASCII characters without spaces";
         return take_zone(zone, s);
     }
+    if (role) {
+        *ret_remedy = "expected steady, part-time or witness";
+        s->which |= SETTING_ROLE;
+        return member_role_parse(role, &s->role);
+    }
     if (capacity) {
         *ret_remedy = "expected a size of at least 16MiB, such as 500GB or 10TiB, or all";
         return take_capacity(capacity, s);
     }
-    *ret_remedy = "expected name=NAME, zone=ZONE or capacity=SIZE";
+    *ret_remedy = "expected name=NAME, zone=ZONE, role=ROLE or capacity=SIZE";
     return ERR_INVALID;
 }

@@ -30,10 +30,17 @@ static bool is_taken(const struct peer *peer, const char *addr) {
     return false;
 }
 
+static bool is_part_time(const struct peers *p, uint32_t node) {
+    const struct member *row = p->members ? members_find(p->members, node) : NULL;
+    return row && row->role == MEMBER_PART_TIME;
+}
+
+/* A part-time node searches for the others, so they need not search for it. */
 bool address_majority(const struct peers *p) {
     uint32_t count = 1, reachable = 1;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        if (!peer->gone) {
+        const bool is_excused = !peer->alive && is_part_time(p, peer->node) && !is_part_time(p, p->self);
+        if (!peer->gone && !is_excused) {
             count++;
         }
         if (peer->alive) {

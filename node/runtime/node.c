@@ -42,6 +42,7 @@ void node_tuning_default(struct node_tuning *out) {
                   .ref_dels = 64},
         .spaces = {.page_rows = 500},
         .members = {.out_after_ms = 10 * 60 * 1000,
+                    .part_time_out_ms = 7 * 24 * 3600 * 1000,
                     .join_after_ms = 3600 * 1000,
                     .look_every_ms = 1000,
                     .protocol_newest = PROTOCOL_NEWEST,
@@ -386,6 +387,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
     n->watched = !params->advertise;
     memcpy(n->own.id, n->identity.public_key, sizeof(n->own.id));
     memcpy(n->own.dh, n->identity.dh_public, sizeof(n->own.dh));
+    n->own.role = params->role;
     if (params->join) {
         n->ticket = *params->join;
     } else if (params->begin == NODE_JOIN && !params->enrol) {

@@ -110,6 +110,11 @@ static void member_begin(struct service_request *r, const struct client_message 
             return;
         }
     }
+    const struct member_settings *settings = &message->u.member.settings;
+    const bool has_role = (settings->which & SETTING_ROLE) || settings->role != MEMBER_STEADY;
+    if (has_role && !request_needs(r, FEATURE_ROLES)) {
+        return;
+    }
     roster_change(r->node->roster, message, roster_changed, r);
 }
 

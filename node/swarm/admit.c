@@ -202,6 +202,9 @@ static int read_request(const struct roster *r, const struct peers_call *call, c
     if (out->protocol_newest != 0 && r->upgrade.own.newest == PROTOCOL_BASE) {
         return ERR_PROTOCOL;
     }
+    if (out->row.role != MEMBER_STEADY && !groups_has_feature(r->params.groups, FEATURE_ROLES)) {
+        return ERR_PROTOCOL; /* as from a release without roles */
+    }
     if (memcmp(out->row.id, call->joiner_id, sizeof(out->row.id)) != 0) {
         return ERR_AUTH;
     }

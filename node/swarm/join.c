@@ -133,6 +133,11 @@ static void join_failed(struct roster *r, int status) {
         join_expired(r);
     } else if (status == ERR_NOT_THERE) {
         join_unreachable(r);
+    } else if (status == ERR_PROTOCOL && r->own.role != MEMBER_STEADY) {
+        report_failed(r->joining.report, status,
+                      "cannot join through %s: the swarm does not support roles yet; finish its upgrade (see 'shoal "
+                      "upgrade'), or join without --role. The ticket is still valid",
+                      r->joining.status_address);
     } else {
         report_failed(r->joining.report, status, "cannot join through %s: %s", r->joining.status_address,
                       join_remedy(status));

@@ -1,6 +1,6 @@
 /*
- * This node's settings: name, zone and capacity. The startup values apply until the member table has them. From then on
- * the table is authoritative, including changes that were made while the node was down.
+ * This node's settings: name, zone, role and capacity. The startup values apply until the member table has them. From
+ * then on the table is authoritative, including changes that were made while the node was down.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -30,6 +30,9 @@ struct member settings_wanted(const struct roster *r) {
         memcpy(want.host, host, strnlen(host, sizeof(want.host) - 1));
     }
     want.tight_bounds = (row && row->tight_bounds) || selects_tight_bounds(r);
+    if (!groups_has_feature(r->params.groups, FEATURE_ROLES)) {
+        want.role = MEMBER_STEADY;
+    }
     if (!row) {
         return want;
     }
@@ -49,6 +52,7 @@ struct member settings_wanted(const struct roster *r) {
     want.away_for_ms = row->away_for_ms;
     want.away_until_ms = row->away_until_ms;
     want.replicas = row->replicas;
+    want.role = row->role;
     want.state = row->state == MEMBER_DRAINING ? MEMBER_DRAINING : MEMBER_UP;
     return want;
 }
@@ -85,6 +89,9 @@ bool settings_change_due(const struct roster *r, struct command *out) {
     const struct member *row = members_find(r->members, r->swarm.self);
     if (r->params.change.which == 0 || !row || (row->name[0] == '\0' && !r->introduced)) {
         return false;
+    }
+    if ((r->params.change.which & SETTING_ROLE) && !groups_has_feature(r->params.groups, FEATURE_ROLES)) {
+        return false; /* The change stays pending until the upgrade is finalized (I16). */
     }
     *out = (struct command){.kind = COMMAND_MEMBER_SETTINGS,
                             .u.settings = {.node = row->node, .seen = row->changed, .change = r->params.change}};

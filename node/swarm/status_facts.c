@@ -59,6 +59,15 @@ static void add_refused_peers(const struct roster *r, struct facts *out) {
     }
 }
 
+static void add_roles(const struct roster *r, struct facts *out) {
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *member = members_at(r->members, i);
+        if (member->state != MEMBER_GONE && member->role != MEMBER_STEADY) {
+            facts_add(out, &(struct fact){.kind = FACT_ROLE, .node = member->node, .value = member->role});
+        }
+    }
+}
+
 static void add_hosts(const struct roster *r, struct facts *out) {
     if (r->placement && placement_host_limit(r->placement) > 1) {
         facts_add(out, &(struct fact){.kind = FACT_FEW_HOSTS, .value = placement_host_limit(r->placement)});
@@ -197,6 +206,7 @@ static void poll_free(struct waiter *waiter) {
 static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     forecast_add_files_fit(p->roster, &p->facts);
+    add_roles(p->roster, &p->facts);
     add_hosts(p->roster, &p->facts); /* last, so that they displace no warning */
     facts_note_omissions(&p->facts, status_rows_omitted(p->roster));
     p->done(p->ctx, &p->facts);

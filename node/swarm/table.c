@@ -96,6 +96,10 @@ static void log_change(const struct roster *r, const struct member *was, const s
     if (was) {
         log_maintenance(r, was, row);
     }
+    if (row->role != (was ? was->role : MEMBER_STEADY)) {
+        log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"epoch", row->changed}),
+                  "node %" PRIu32 " has the role %s", row->node, member_role_name(row->role));
+    }
     if (moved) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"epoch", row->changed}),
                   "node %" PRIu32 " changed its address to %s (was %s)", row->node, row->addr, was->addr);

@@ -232,14 +232,35 @@ static const struct member *find_unrepaired(const struct upkeep *u, const struct
 static bool majority_stays(const struct roster *r) {
     uint32_t in = 0, out = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
-        enum member_state state = members_at(r->members, i)->state;
-        if (state == MEMBER_UP || state == MEMBER_DRAINING) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state == MEMBER_UP || row->state == MEMBER_DRAINING) {
             in++;
-        } else if (state == MEMBER_OUT) {
+        } else if (row->state == MEMBER_OUT && row->role != MEMBER_PART_TIME) {
             out++;
         }
     }
     return in > 0 && in - 1 > out + 1;
+}
+
+/* Beside one steady node, other roles do not vote, and a write is acknowledged with one copy. Only an operator may
+ * reduce the swarm to that. */
+static bool leaves_one_voter(const struct roster *r, const struct member *absent) {
+    const uint32_t *nodes = NULL;
+    return placement_of(r->placement, 0, &nodes) > 1 &&
+           placement_voters_without(r->members, table_replicas(r).count, absent->node) == 1;
+}
+
+static bool may_mark_out(const struct roster *r, const struct member *absent) {
+    return majority_stays(r) && !leaves_one_voter(r, absent);
+}
+
+/* Returns 0 if the member is never marked out. */
+static uint64_t grace_ms(const struct roster *r, const struct member *row) {
+    const uint64_t usual_ms = r->params.tuning.out_after_ms;
+    if (usual_ms == 0 || row->role != MEMBER_PART_TIME) {
+        return usual_ms;
+    }
+    return MAX(usual_ms, r->params.tuning.part_time_out_ms);
 }
 
 /* Returns the earliest time at which `next` may be marked out, given the pause between two failure domains. */
@@ -265,14 +286,14 @@ static bool check_maintenance(const struct upkeep *u, const struct member *row, 
 static bool check_up(struct upkeep *u, size_t index, struct member_action *out) {
     const struct roster *r = u->roster;
     const struct member *absent = members_at(r->members, index);
-    uint64_t now = clock_now_ms(r->params.clock), grace = r->params.tuning.out_after_ms;
+    uint64_t now = clock_now_ms(r->params.clock), grace = grace_ms(r, absent);
     if (absent->away_until_ms > 0) {
         return check_maintenance(u, absent, out);
     }
     if (grace == 0 || now < grace_start_ms(&u->contacts[index]) + grace) {
         return false;
     }
-    if (!majority_stays(r) || now < next_out_ms(u, absent)) {
+    if (!may_mark_out(r, absent) || now < next_out_ms(u, absent)) {
         return false;
     }
 
@@ -306,17 +327,19 @@ uint64_t upkeep_away_ms(const struct upkeep *u, size_t index) {
 
 void upkeep_downtime(const struct upkeep *u, size_t index, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms) {
     const struct roster *r = u->roster;
-    uint64_t now = clock_now_ms(r->params.clock), grace = r->params.tuning.out_after_ms;
+    uint64_t now = clock_now_ms(r->params.clock);
     *ret_unreachable_ms = 0;
     *ret_out_ms = CLIENT_NEVER;
     if (index >= u->count) {
         return; /* a new member in the table that removed this node, which is not tracked */
     }
+    const struct member *row = members_at(r->members, index);
+    const uint64_t grace = grace_ms(r, row);
     uint64_t out_ms = grace_start_ms(&u->contacts[index]) + grace + upkeep_away_ms(u, index);
-    uint64_t next_ms = next_out_ms(u, members_at(r->members, index));
+    uint64_t next_ms = next_out_ms(u, row);
     out_ms = MAX(out_ms, next_ms);
     *ret_unreachable_ms = now - u->contacts[index].ms;
-    if (grace && members_at(r->members, index)->state == MEMBER_UP && majority_stays(r)) {
+    if (grace && row->state == MEMBER_UP && may_mark_out(r, row)) {
         *ret_out_ms = out_ms > now ? out_ms - now : 0;
     }
 }

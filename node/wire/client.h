@@ -62,7 +62,8 @@
     X(INVITE, TEXT, "a ticket", FIELDS(invite))                                                                        \
     X(TEXT, NOTHING, "", FIELDS(text))                                                                                 \
     X(RESULT, NOTHING, "also the response to any failed request", FIELDS(result), .later = 1)                          \
-    X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress", FIELDS(change))            \
+    X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress", FIELDS(change),            \
+      .later = 1)                                                                                                      \
     X(TICKETS, TICKETS_REPLY, "one page; continue with its last id", FIELDS(tickets))                                  \
     X(TICKETS_REPLY, NOTHING, "over: the ticket can no longer be used", FIELDS(list), ROWS(ticket, CLIENT_LIST_MAX))   \
     X(REVOKE, RESULT, "", FIELDS(revoke))                                                                              \

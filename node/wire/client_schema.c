@@ -326,9 +326,11 @@ static const struct field invite_fields[] = {F_UINT(message, u.invite.expires_ms
 static const struct field text_fields[] = {F_TEXT(message, u.text, CLIENT_TEXT_MAX)};
 
 static const struct field change_fields[] = {F_RANGE(message, u.member.action, 0, CLIENT_ACTIONS - 1),
-                                             F_UINT(message, u.member.node), F_BOOL(message, u.member.force),
+                                             F_UINT(message, u.member.node),
+                                             F_BOOL(message, u.member.force),
                                              F_BOOL(message, u.member.keep_tickets),
-                                             F_PART(message, u.member.settings, member_settings_schema)};
+                                             F_PART(message, u.member.settings, member_settings_part_schema),
+                                             F_RANGE(message, u.member.settings.role, 0, MEMBER_ROLES - 1)};
 
 static const struct field tickets_fields[] = {F_BOOL(message, u.tickets.from_start), F_FIXED(message, u.tickets.id)};
 static const struct field revoke_fields[] = {F_FIXED(message, u.tickets.id)};

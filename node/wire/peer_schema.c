@@ -220,8 +220,9 @@ static const struct field row_fields[] = {F_UINT(struct member, node),
                                           F_STRING(struct member, host),
                                           F_RANGE(struct member, replicas.count, 0, MEMBER_REPLICAS_MAX),
                                           F_UINT(struct member, replicas.epoch),
-                                          F_BOOL(struct member, tight_bounds)};
-#define ROW_LATER 8 /* from the name on */
+                                          F_BOOL(struct member, tight_bounds),
+                                          F_RANGE(struct member, role, 0, MEMBER_ROLES - 1)};
+#define ROW_LATER 9 /* from the name on */
 const struct schema member_row_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER, .valid = row_valid};
 static const struct schema numbered_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER,
                                               .valid = numbered_valid};
@@ -260,12 +261,12 @@ static bool join_valid(const void *value) {
 }
 
 static const struct field join_fields[] = {
-    F_FIXED(struct join_request, ticket),        F_FIXED(struct join_request, proof),
-    F_FIXED(struct join_request, row.id),        F_UINT(struct join_request, row.capacity),
-    F_STRING(struct join_request, row.addr),     F_STRING(struct join_request, row.zone),
-    F_STRING(struct join_request, row.name),     F_RANGE(struct join_request, row.allowed, 0, INT64_MAX),
-    F_UINT(struct join_request, protocol_newest)};
-const struct schema join_request_schema = {SCHEMA(struct join_request, join_fields), .later = 1, .valid = join_valid};
+    F_FIXED(struct join_request, ticket),         F_FIXED(struct join_request, proof),
+    F_FIXED(struct join_request, row.id),         F_UINT(struct join_request, row.capacity),
+    F_STRING(struct join_request, row.addr),      F_STRING(struct join_request, row.zone),
+    F_STRING(struct join_request, row.name),      F_RANGE(struct join_request, row.allowed, 0, INT64_MAX),
+    F_UINT(struct join_request, protocol_newest), F_RANGE(struct join_request, row.role, 0, MEMBER_ROLES - 1)};
+const struct schema join_request_schema = {SCHEMA(struct join_request, join_fields), .later = 2, .valid = join_valid};
 
 static const struct field join_reply_fields[] = {
     F_NONZERO(struct join_reply, node),

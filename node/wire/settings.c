@@ -13,8 +13,15 @@ static bool settings_valid(const void *value) {
     return member_check(&row) == 0 && !sets_empty_name;
 }
 
-static const struct field settings_fields[] = {
-    F_RANGE(struct member_settings, which, 0, SETTINGS_ALL), F_STRING(struct member_settings, name),
-    F_STRING(struct member_settings, zone), F_RANGE(struct member_settings, allowed, 0, INT64_MAX),
-    F_RANGE(struct member_settings, away_for_ms, 0, MEMBER_AWAY_MAX_MS)};
-const struct schema member_settings_schema = {SCHEMA(struct member_settings, settings_fields), .valid = settings_valid};
+static const struct field settings_fields[] = {F_RANGE(struct member_settings, which, 0, SETTINGS_ALL),
+                                               F_STRING(struct member_settings, name),
+                                               F_STRING(struct member_settings, zone),
+                                               F_RANGE(struct member_settings, allowed, 0, INT64_MAX),
+                                               F_RANGE(struct member_settings, away_for_ms, 0, MEMBER_AWAY_MAX_MS),
+                                               F_RANGE(struct member_settings, role, 0, MEMBER_ROLES - 1)};
+const struct schema member_settings_schema = {SCHEMA(struct member_settings, settings_fields), .later = 1,
+                                              .valid = settings_valid};
+const struct schema member_settings_part_schema = {.fields = settings_fields,
+                                                   .count = sizeof(settings_fields) / sizeof(settings_fields[0]) - 1,
+                                                   .size = sizeof(struct member_settings),
+                                                   .valid = settings_valid};

@@ -6,5 +6,6 @@
 #include "node/base/schema.h"
 
 extern const struct schema member_settings_schema;
+extern const struct schema member_settings_part_schema; /* without the role: a part has no later fields */
 
 #endif

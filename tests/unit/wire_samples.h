@@ -476,6 +476,9 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     (void)snprintf(name, sizeof(name), "%s%s", client_kind_name(kind), later ? ".later" : most ? ".most" : "");
     schema_fill(schema, &m, most);
     clear_fields_of_kinds(&m);
+    if (kind == CLIENT_MEMBER && !later) {
+        m.u.member.settings.which &= (uint8_t)~SETTING_ROLE;
+    }
     if (!later) {
         clear_later_fields(schema, &m);
     }

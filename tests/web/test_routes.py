@@ -34,6 +34,7 @@ SAMPLES = {
     "GET /share": {"name": "secret/file", "version": NO_VERSION, "code": "x"},
     "POST /api/login": {"secret": "x"},
     "POST /api/nodes/maintain": {"node": 3},
+    "POST /api/nodes/role": {"node": 3, "role": "steady"},
     "POST /api/nodes/drain": {"node": 3},
     "POST /api/nodes/remove": {"node": 3, "force": True},
     "DELETE /api/tickets": {"id": NO_VERSION},
@@ -1064,6 +1065,12 @@ class Swarm(Case):
         wait_for(lambda: reader.ok("GET /api/nodes")["status"]["members"][2]["maintenance_ms"])
         admin.ok("POST /api/nodes/maintain", node=3, end=True)
         wait_for(lambda: not reader.ok("GET /api/nodes")["status"]["members"][2]["maintenance_ms"])
+
+    def test_role(self):
+        self.expect(400, admin.send("POST /api/nodes/role", {"node": 3, "role": "laptop"}))
+        admin.ok("POST /api/nodes/role", node=3, role="part-time")
+        wait_for(lambda: reader.ok("GET /api/nodes")["status"]["members"][2]["role"] == "part-time")
+        admin.ok("POST /api/nodes/role", node=3, role="steady")
 
     def test_charts_cover_the_clients_of_other_nodes(self):
         wait_for(lambda: all(r["release"] for r in reader.ok("GET /api/nodes")["releases"]))

@@ -4,6 +4,7 @@
 #include "cli/status/node_print.h"
 #include "cli/gateways/web/parameters.h"
 #include "crypto/check.h"
+#include "dht/members.h"
 
 #define MAINTENANCE_DEFAULT_MS ((uint64_t)3600 * 1000)
 
@@ -54,7 +55,7 @@ static const struct shoal_node *node_of_status(struct web_request *r, const stru
     return NULL;
 }
 
-/* For a step that cannot be unsafe. */
+/* For a step that the swarm never refuses as unsafe. */
 static void describe_harmless(struct web_request *r) {
     const struct shoal_swarm *swarm;
     if (node_of_status(r, &swarm)) {
@@ -99,6 +100,32 @@ void web_route_maintain(struct web_request *r) {
                                      SHOAL_OPTIONS(shoal_node_options, .set_maintenance = true, .maintenance_ms = ms)),
                    change_decided);
     }
+}
+
+void web_route_set_role(struct web_request *r) {
+    struct web_node_change *c = read_change(r);
+    const char *name = web_text(r, "role", "");
+    enum member_role role;
+    if (r->over) {
+        return;
+    }
+    if (member_role_parse(name, &role) != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "'role' must be steady, part-time or witness");
+        return;
+    }
+
+    if (c->dry_run) {
+        c->message = http_arena_printf(
+            &r->arena,
+            "node %" PRIu32
+            " would have the role %s; that can move data, and change the failures that the swarm survives",
+            c->node, name);
+        web_follow(r, shoal_status_get(r->shoal, false), describe_harmless);
+        return;
+    }
+    c->message = http_arena_printf(&r->arena, "node %" PRIu32 " has the role %s", c->node, name);
+    web_follow(r, shoal_node_change(r->shoal, c->node, SHOAL_NODE_SET, SHOAL_OPTIONS(shoal_node_options, .role = name)),
+               change_decided);
 }
 
 static void describe_departure(struct web_request *r) {

@@ -35,6 +35,7 @@ enum web_need {
     X(GET, "/api/nodes", MONITOR, nodes, "") \
     X(POST, "/api/nodes/invite", ADMIN, invite_node, "expires? uses? dry_run?") \
     X(POST, "/api/nodes/maintain", ADMIN, maintain, "node for? end? dry_run?") \
+    X(POST, "/api/nodes/role", ADMIN, set_role, "node role dry_run?") \
     X(POST, "/api/nodes/drain", ADMIN, drain, "node cancel? dry_run?") \
     X(POST, "/api/nodes/remove", ADMIN, remove_node, "node force? dry_run?") \
     X(GET, "/api/tickets", ADMIN, tickets, "") \

@@ -69,6 +69,7 @@ class Node(Structure):
         ("scrub_corrupt", c_uint64),
         ("scrubbed_ms", c_uint64),
         ("usable", c_uint64),
+        ("role", c_char_p),
     ]
 
 

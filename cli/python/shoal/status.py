@@ -28,6 +28,7 @@ class NodeInfo:
     reachable: bool
     capacity: int
     used: int
+    role: str = "steady"
 
 
 @dataclass(frozen=True)
@@ -45,8 +46,8 @@ def _texts(*values: bytes | None) -> list[str]:
 
 
 def _copy_node(node: _abi.Node) -> NodeInfo:
-    name, address, zone, state = _texts(node.name, node.address, node.zone, node.state_name)
-    return NodeInfo(node.number, name, address, zone, state, node.reachable, node.capacity, node.used)
+    name, address, zone, state, role = _texts(node.name, node.address, node.zone, node.state_name, node.role)
+    return NodeInfo(node.number, name, address, zone, state, node.reachable, node.capacity, node.used, role)
 
 
 def _copy_swarm(swarm: _abi.Swarm) -> Status:

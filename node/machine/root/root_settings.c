@@ -1,4 +1,4 @@
-/* The settings that operators control for each member: its name, zone, space allowance and maintenance period. */
+/* The settings that operators control for each member: its name, zone, role, space allowance and maintenance. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -69,6 +69,7 @@ int machine_settings_keep(struct apply_context *context, const struct member *no
     row->away_for_ms = now->away_for_ms;
     row->away_until_ms = now->away_until_ms;
     row->replicas = now->replicas;
+    row->role = now->role;
     row->tight_bounds = row->tight_bounds || now->tight_bounds;
     if (is_first_report && row->name[0] != '\0') {
         return make_name_unique(context, row);
@@ -87,6 +88,9 @@ static void apply_change(const struct member_settings *settings, uint64_t stamp_
     }
     if (settings->which & SETTING_ZONE) {
         memcpy(row->zone, settings->zone, sizeof(row->zone));
+    }
+    if (settings->which & SETTING_ROLE) {
+        row->role = settings->role;
     }
     if (settings->which & SETTING_ALLOWED) {
         set_allowance(settings->allowed, row);

@@ -10,7 +10,7 @@ struct others {
     uint32_t except;
     uint32_t up;
     uint32_t in;  /* Up or draining. */
-    uint32_t out; /* Marked out. */
+    uint32_t out; /* Marked out, and not part-time: the absence of those is no sign of a partition. */
 };
 
 static bool count_other(void *ctx, const struct member *row) {
@@ -24,7 +24,7 @@ static bool count_other(void *ctx, const struct member *row) {
     if (row->state == MEMBER_UP || row->state == MEMBER_DRAINING) {
         others->in++;
     }
-    if (row->state == MEMBER_OUT) {
+    if (row->state == MEMBER_OUT && row->role != MEMBER_PART_TIME) {
         others->out++;
     }
     return true;

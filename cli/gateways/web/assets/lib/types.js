@@ -40,6 +40,7 @@
  * @property {number | null} silent_ms
  * @property {number | null} out_ms
  * @property {number | null} maintenance_ms
+ * @property {string | null} role
  * @property {{found: number, mended: number} | null} damage
  * @property {{running: boolean, done: number, damaged: number, last: string | null} | null} scrub
  */

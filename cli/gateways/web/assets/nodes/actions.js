@@ -3,7 +3,7 @@ import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { dateTime, sentence } from '../lib/format.js';
 import { memberName } from '../lib/members.js';
-import { checkField, textField } from '../ui/fields.js';
+import { checkField, choiceField, textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { showSecrets } from '../ui/secret.js';
 import { toast } from '../ui/toast.js';
@@ -17,7 +17,7 @@ import { toast } from '../ui/toast.js';
  * @property {string} explanation
  * @property {(member: Member) => boolean} applies
  * @property {string} route
- * @property {() => HTMLElement} [field]
+ * @property {(member: Member) => HTMLElement} [field]
  * @property {(values: Values) => object} [request] Returns the members of the body other than `node`.
  * @property {boolean} [danger]
  */
@@ -36,6 +36,17 @@ const ACTIONS = [{
     applies: member => member.maintenance_ms !== null,
     route: 'nodes/maintain',
     request: () => ({ end: true }),
+}, {
+    label: 'Change role',
+    explanation: 'The role decides which arcs the node stores, and whether a quorum depends on it.',
+    applies: member => member.state !== 'draining',
+    route: 'nodes/role',
+    field: member => choiceField('role', 'Role', {
+        steady: 'Steady: always on',
+        'part-time': 'Part-time: often away',
+        witness: 'Witness: only completes a quorum',
+    }, member.role ?? undefined),
+    request: values => ({ role: values.role }),
 }, {
     label: 'Drain',
     explanation: 'Move its data to the other nodes. The node then leaves the swarm permanently, and its process exits.',
@@ -73,7 +84,7 @@ export function confirmAction({ label, explanation, route, field, request, dange
     const body = values => ({ node: member.node, ...request?.(values) });
     openForm({
         title: `${label}: ${memberName(member)}`,
-        body: [h('p', {}, explanation), field?.()],
+        body: [h('p', {}, explanation), field?.(member)],
         confirm: label,
         danger,
         dryRun: values => api.post(route, { ...body(values), dry_run: true }),

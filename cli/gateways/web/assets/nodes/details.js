@@ -34,6 +34,7 @@ export function openNode(member, members, admin, onChange) {
             ['State', badge(label, tone)],
             ['Marked out', member.out_ms !== null && `in ${duration(member.out_ms)}`],
             ['Number', member.node],
+            ['Role', member.role],
             ['Identity', h('code', {}, member.id)],
             ['Address', member.addr],
             ['Host', member.host && h('span', { title: member.host }, hostName(member, members))],
