@@ -7,6 +7,7 @@
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/nat.h"
+#include "simnet/swarm/roles.h"
 #include "simnet/world/sim.h"
 
 #define FAULT_PAUSE_US_MAX (10 * SIM_SECOND)
@@ -302,7 +303,8 @@ void begin_drain(struct plan_fault *f) {
     struct plan *p = f->plan;
     struct swarm_node *n = swarm_node(p->swarm, f->host);
     bool member = swarm_present(p->swarm, f->host) && n->number != 0;
-    bool spared = count_staying(p) > p->swarm->replicas && !swarm_has_clones(p->swarm) && !nat_needs(p->swarm, f->host);
+    bool spared = count_staying(p) > p->swarm->replicas && !swarm_has_clones(p->swarm) &&
+                  !nat_needs(p->swarm, f->host) && !sim_roles_need(p->swarm, f->host);
     bool stays = prng_chance(&f->prng, 300000);
     f->until_us = 0;
     if (member && n->leaving && stays) {
@@ -316,6 +318,18 @@ void begin_drain(struct plan_fault *f) {
     } else {
         plan_describe(f, "node %" PRIu32 " cannot be spared", f->host);
     }
+}
+
+void begin_role(struct plan_fault *f) {
+    struct swarm *w = f->plan->swarm;
+    const enum member_role role = (enum member_role)prng_below(&f->prng, MEMBER_ROLES);
+    const uint32_t host = sim_roles_need(w, f->host) ? w->count : f->host;
+    f->until_us = 0;
+    if (sim_roles_need(w, host) || !operator_role(&f->plan->sim_operator, host, role)) {
+        plan_describe(f, "node %" PRIu32 " keeps its role", host);
+        return;
+    }
+    plan_describe(f, "node %" PRIu32 " becomes %s", host, member_role_name(role));
 }
 
 static void lower_replicas(struct plan_fault *f) {

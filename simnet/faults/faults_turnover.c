@@ -3,6 +3,7 @@
 
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/nat.h"
+#include "simnet/swarm/roles.h"
 #include "simnet/world/sim.h"
 
 #define TURNOVER_STEP_US (500 * SIM_MS)
@@ -20,7 +21,7 @@ static uint32_t next_to_drain(const struct plan_fault *f) {
             return 0;
         }
         bool known = host <= PLAN_KNOWN_MAX && n->number != 0 && n->number == f->copied_numbers[host - 1];
-        found = known && host != f->host && !nat_needs(w, host) ? host : found;
+        found = known && host != f->host && !nat_needs(w, host) && !sim_roles_need(w, host) ? host : found;
         staying++;
     }
     return staying > w->replicas ? found : 0;

@@ -191,7 +191,7 @@ static void hasten_next(struct plan *p, enum plan_kind kind) {
     struct sim *s = p->swarm->sim;
     const bool starts_repair = kind == PLAN_LOST_DISK || kind == PLAN_DRAIN || kind == PLAN_JOIN ||
                                kind == PLAN_REPLICAS || kind == PLAN_OLD_COPY || kind == PLAN_RECORDS ||
-                               kind == PLAN_PARTS;
+                               kind == PLAN_PARTS || kind == PLAN_ROLE;
     if (starts_repair && prng_chance(&p->coming, 500000)) {
         sim_cancel(s, &p->next);
         sim_at(s, &p->next, sim_now_us(s) + 1 + prng_exponential(&p->coming, PLAN_HASTENED_US));
@@ -245,7 +245,7 @@ static void draw_profile(struct plan *p) {
     struct prng prng;
     draw_stream(p, 0, &prng);
     for (int i = 0; i < PLAN_KINDS; i++) {
-        if (i != PLAN_CLOCK_BOOT && prng_chance(&prng, 700000)) {
+        if (i != PLAN_CLOCK_BOOT && i != PLAN_ROLE && prng_chance(&prng, 700000)) {
             p->weights[i] = fault_weight((enum plan_kind)i);
         }
     }
@@ -256,6 +256,9 @@ static void draw_profile(struct plan *p) {
     p->lasting_us = prng_range(&prng, 1 * SIM_SECOND, 12 * SIM_SECOND);
     draw_founders(p, &prng);
     draw_clock_boots(p, &prng);
+    if (p->swarm->roles) {
+        p->weights[PLAN_ROLE] = fault_weight(PLAN_ROLE);
+    }
 }
 
 void plan_init(struct plan *p, struct swarm *w) {

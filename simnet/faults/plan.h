@@ -66,7 +66,8 @@
     X(REPLICAS, replicas, "replicas", 5)       /* the replica count is changed */                   \
     X(NAT, nat, "nat", 3)                      /* a host moves behind a NAT router */               \
     X(DESTROY, destroy, "destroy", 4)          /* a chunk of a doomed file becomes unrecoverable */ \
-    X(CLOCK_BOOT, clock_boot, "clock-boot", 3) /* all nodes boot with the same wrong clock */
+    X(CLOCK_BOOT, clock_boot, "clock-boot", 3) /* all nodes boot with the same wrong clock */       \
+    X(ROLE, role, "role", 12)                  /* a member gets another role */
 
 enum plan_kind {
 #define PLAN_FAULT_ENUM(id, function, name, weight) PLAN_##id,

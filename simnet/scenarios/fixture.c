@@ -88,6 +88,13 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     for (uint32_t node = 1; node <= o->small_disks; node++) {
         sim_disk_resize(fixture_host(d, node), (uint64_t)32 << 20);
     }
+    for (uint32_t node = 1; node <= o->nodes && node < 64; node++) {
+        if (o->part_time >> node & 1) {
+            swarm_node(&d->stage.swarm, node)->role = MEMBER_PART_TIME;
+        } else if (o->witnesses >> node & 1) {
+            swarm_node(&d->stage.swarm, node)->role = MEMBER_WITNESS;
+        }
+    }
     if (o->lmdb) {
         sim_use_lmdb(sim_of(d));
     }

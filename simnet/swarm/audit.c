@@ -18,6 +18,7 @@
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/swarm/tree_audit.h"
+#include "simnet/swarm/roles.h"
 #include "simnet/swarm/checker.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
@@ -289,6 +290,10 @@ static bool settled_config(const struct audit *a, const struct groups_info *lead
         const struct swarm_node *n = &a->swarm->nodes[i];
         members += !n->left;
         replicas = n->left ? replicas : members_replicas(node_members(n->node), a->swarm->replicas).count;
+    }
+    if (sim_roles_in_use(a->swarm)) {
+        return leader->config.index == leader->committed.index &&
+               sim_roles_settled(a->swarm, &leader->config, replicas);
     }
     uint32_t want = replicas < members ? replicas : members;
     for (uint32_t r = 0; r < leader->config.count; r++) {

@@ -169,6 +169,9 @@ static void again_fire(struct event *e) {
         q.force = prng_chance(&prng, 500000);
     } else if (a->requests) {
         q.action = a->action;
+        if (a->action == CLIENT_SET) {
+            q.settings = (struct member_settings){.which = SETTING_ROLE, .role = a->role};
+        }
         q.member = swarm_node(a->sim_operator->swarm, a->number)->number;
     } else {
         q.kind = USER_INVITE;
@@ -205,6 +208,16 @@ void operator_request(struct sim_operator *e, uint32_t number, enum client_actio
     a->requests = true;
     a->action = action;
     start(a);
+}
+
+bool operator_role(struct sim_operator *e, uint32_t number, enum member_role role) {
+    struct operator_task *a = operator_task_of(e, number);
+    if (!idle(a) || a->requesting || !swarm_present(e->swarm, number) || swarm_node(e->swarm, number)->number == 0) {
+        return false;
+    }
+    a->role = role;
+    operator_request(e, number, CLIENT_SET);
+    return true;
 }
 
 void operator_replicas(struct sim_operator *e, uint32_t number, uint32_t replicas) {

@@ -27,7 +27,8 @@ struct operator_task { /* The pending tasks for one host. */
     bool is_clone; /* The host runs a clone, until it or the original exits. */
     bool requests; /* `action` is to be requested for this member. */
     enum client_action action;
-    uint32_t replicas; /* The replica count to request, or 0. */
+    enum member_role role; /* For CLIENT_SET. */
+    uint32_t replicas;     /* The replica count to request, or 0. */
 };
 
 struct sim_operator {
@@ -41,6 +42,8 @@ void operator_release(struct sim_operator *e);
 void operator_join(struct sim_operator *e, uint32_t number);
 /* Requests a drain or its cancellation, until there is a response. A refusal is not retried. */
 void operator_request(struct sim_operator *e, uint32_t number, enum client_action action);
+/* Requests a role in the same way. Returns false if the host is no member, or has another task. */
+bool operator_role(struct sim_operator *e, uint32_t number, enum member_role role);
 /* Requests a new replica count from another member, until one responds or none is running. */
 void operator_replicas(struct sim_operator *e, uint32_t number, uint32_t replicas);
 /* Wipes the host, which must be down. Its old identity is removed from the swarm, and it joins with a new one. */

@@ -7,6 +7,7 @@
 #include "node/machine/command.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/holdings.h"
+#include "simnet/swarm/roles.h"
 #include "simnet/swarm/tuning.h"
 
 #define STORAGE_STREAM 41
@@ -75,7 +76,10 @@ enum storage_need storage_need_of(const struct swarm *w, const char *bucket, siz
 const char *storage_check_forms(struct swarm *w, const struct raft_config *config, const struct digest *d,
                                 enum storage_need need) {
     struct erasure_tally tally = {0};
-    need = config->count < CODED_VOTERS_MIN ? STORAGE_NEEDS_COPIES : need;
+    const uint32_t voters = sim_roles_voters(w, config, MEMBER_STEADY) + sim_roles_voters(w, config, MEMBER_PART_TIME);
+    if (voters < CODED_VOTERS_MIN || sim_roles_voters(w, config, MEMBER_WITNESS) > 0) {
+        need = STORAGE_NEEDS_COPIES;
+    }
     for (uint32_t i = 0; i < config->count; i++) {
         uint32_t host = copies_host(w, config->replicas[i].node);
         enum holding_form form = host == 0 ? HOLDING_NONE : holdings_form(w, host, d);
@@ -89,7 +93,7 @@ const char *storage_check_forms(struct swarm *w, const struct raft_config *confi
         if (form == HOLDING_FULL && need == STORAGE_NEEDS_SHARDS && !h.compressed) {
             return "is still not coded";
         }
-        if (form == HOLDING_SHARD && h.intact && (h.k != config->count / 2 + 1 || tally.seen[h.k][h.index])) {
+        if (form == HOLDING_SHARD && h.intact && (h.k != voters / 2 + 1 || tally.seen[h.k][h.index])) {
             return "has a shard of another code, or one shard twice";
         }
         if (form == HOLDING_SHARD && h.intact) {

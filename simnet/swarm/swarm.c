@@ -18,9 +18,11 @@
 #include "simnet/swarm/tuning.h"
 #include "simnet/world/disk_space.h"
 #include "simnet/swarm/checker.h"
+#include "simnet/swarm/roles.h"
 #include "simnet/world/sim.h"
 
 #define SWARM_ZONE_SIZE 16
+#define PART_TIME_OUT_FACTOR 4
 #define SWARM_EXIT_US (5 * SIM_MS) /* Delay from a fatal error to the exit of the process. */
 #define CHECKED_NODES_MAX 10       /* Nodes in one periodic check. Those of a larger swarm take turns. */
 #define STEP_US 10                 /* CPU time of one Raft step on an unshared processor. */
@@ -143,6 +145,7 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     t->files.list_chunks = w->list_chunks != 0 ? w->list_chunks : t->files.list_chunks;
     t->chunks.repair_items = w->repair_items != 0 ? w->repair_items : t->chunks.repair_items;
     t->members.out_after_ms = w->out_after_ms != 0 ? w->out_after_ms : t->members.out_after_ms;
+    t->members.part_time_out_ms = PART_TIME_OUT_FACTOR * t->members.out_after_ms;
 }
 
 static int on_joined(void *ctx) {
@@ -181,6 +184,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .seed_count = sizeof(seeds) / sizeof(seeds[0]),
         .local = "socket",
         .zone = zone,
+        .role = n->role,
         .host = machine,
         .capacity = sim_disk_size_bytes(n->host),
         .begin = begin,
@@ -425,6 +429,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
     }
     w->read_lease = options->read_lease;
     programs_init(w, options);
+    sim_roles_init(w);
     nat_init(w, options);
     storage_init(w, options);
     if (options->seeded_tuning ? tuning_near(options->seed) : options->near) {
@@ -637,6 +642,7 @@ static void compare_tables(struct swarm *w, uint32_t i) {
 
 void swarm_check(struct swarm *w) {
     machines_check_gate(w);
+    sim_roles_check_gate(w);
     for (uint32_t checked = 0; checked < w->count && checked < CHECKED_NODES_MAX; checked++) {
         uint32_t i = w->next_checked;
         w->next_checked = (i + 1) % w->count;

@@ -1,0 +1,194 @@
+/* Scenarios about part-time nodes and changes of role. Hosts join in order, so each has its number as a member too. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/roles.h"
+#include "simnet/swarm/rot.h"
+
+#define HOST(n) (UINT64_C(1) << (n))
+#define GRACE_MS 10000 /* A part-time node has four times as long. */
+#define SOON_MS 15000
+#define FILES 6
+#define FILE_BYTES 140000 /* One chunk, large enough to be coded. */
+#define ALL_STORES (1u << DISK_LOG | 1u << DISK_META | 1u << DISK_CHUNKS)
+
+static int set_role(struct sim_fixture *d, uint32_t node, enum member_role role) {
+    return fixture_set(d, 1, node, &(const struct member_settings){.which = SETTING_ROLE, .role = role});
+}
+
+static void put_files(struct sim_fixture *d, const char *prefix) {
+    char name[32];
+    for (int i = 0; i < FILES; i++) {
+        snprintf(name, sizeof(name), "%s%d", prefix, i);
+        script_expect(d->script, fixture_put(d, 1, name, FILE_BYTES) == 0, "the put of %s fails", name);
+    }
+}
+
+static void get_files(struct sim_fixture *d, uint32_t node, const char *prefix) {
+    char name[32];
+    for (int i = 0; i < FILES; i++) {
+        snprintf(name, sizeof(name), "%s%d", prefix, i);
+        script_expect(d->script, fixture_get(d, node, name) == 0, "the get of %s fails", name);
+    }
+}
+
+static bool is_out(struct sim_fixture *d, uint32_t node) {
+    return !d->script->failed &&
+           members_find(node_members(swarm_node(&d->stage.swarm, 1)->node), node)->state == MEMBER_OUT;
+}
+
+static bool leads(struct sim_fixture *d, uint32_t node) {
+    for (uint32_t group = 0; group <= 1u << d->stage.swarm.bits; group++) {
+        if (fixture_info(d, node, group).leading) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void suspend(struct sim_fixture *d, uint32_t node, uint64_t ms) {
+    if (!d->script->failed) {
+        sim_host_sleep(fixture_host(d, node), sim_now_us(d->stage.swarm.sim) + ms * SIM_MS);
+    }
+}
+
+void scenario_part_time_away(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = 5, .bits = 4, .part_time = HOST(4) | HOST(5), .out_after_ms = GRACE_MS, .unique = true});
+    script_require(s,
+                   fixture_storage(d, 1, "coded", &(const struct storage_policy){.storage_class = STORAGE_CODED}) == 0,
+                   "a bucket is coded");
+    fixture_run_for(d, SOON_MS);
+    put_files(d, "coded/old");
+    script_expect(s, !leads(d, 4) && !leads(d, 5), "a part-time node leads");
+
+    suspend(d, 4, 3 * GRACE_MS);
+    fixture_crash(d, 5, SIM_CRASH_POWER);
+    get_files(d, 2, "coded/old");
+    put_files(d, "coded/new");
+    put_files(d, "plain/new");
+    fixture_run_for(d, 2 * GRACE_MS);
+    script_expect(s, !is_out(d, 4) && !is_out(d, 5), "a part-time node is out as early as a steady one");
+
+    fixture_readdress(d, 4, 14);
+    fixture_run_for(d, 4 * GRACE_MS);
+    script_expect(s, is_out(d, 5), "a part-time node is never out");
+    get_files(d, 4, "coded/new");
+    fixture_end(d);
+}
+
+void scenario_part_time_learner(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = HOST(2), .unique = true});
+    struct sim_copy *empty = fixture_copy(d, 2);
+    put_files(d, "a/old");
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_start(d, 1);
+    script_expect(s, fixture_ready(d, 1, SOON_MS), "the server does not start alone");
+    put_files(d, "a/new");
+
+    /* The learner returns with less than it has acknowledged. */
+    fixture_roll_back(d, 2, empty, ALL_STORES);
+    sim_copy_free(empty);
+    fixture_start(d, 2);
+    fixture_run_for(d, 2 * SOON_MS);
+    fixture_wait_healthy(d);
+
+    script_require(s, fixture_put(d, 1, "a/row", 100) == 0, "a small file is stored");
+    fixture_run_for(d, SOON_MS);
+    script_require(s, s->failed || rot_name(&d->stage.swarm, 1, "a/row", CHECKER_CORRUPT), "its row is corrupted");
+    script_require(s, fixture_get(d, 1, "a/row") != 0, "the server finds that");
+    get_files(d, 1, "a/old");
+
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_start_alone(d, 2);
+    script_expect(s, fixture_ready(d, 2, SOON_MS), "the laptop cannot be rescued");
+    get_files(d, 2, "a/old");
+    get_files(d, 2, "a/new");
+    fixture_abandon(d);
+}
+
+void scenario_part_time_ahead(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = HOST(2), .unique = true});
+    struct sim_copy *old = fixture_copy(d, 1);
+    put_files(d, "a/new");
+    fixture_run_for(d, SOON_MS);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_roll_back(d, 1, old, ALL_STORES);
+    sim_copy_free(old);
+    fixture_start(d, 1);
+    fixture_run_for(d, 4 * SOON_MS);
+    script_expect(s, fixture_put(d, 1, "a/conflict", 100) != 0, "the server continues from its old state");
+
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_start_alone(d, 2);
+    script_expect(s, fixture_ready(d, 2, SOON_MS), "the laptop cannot be rescued");
+    get_files(d, 2, "a/new");
+    fixture_abandon(d);
+}
+
+void scenario_part_time_order(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .part_time = HOST(2) | HOST(3)});
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    script_require(s, set_role(d, 2, MEMBER_STEADY) == 0, "a node that is down becomes steady");
+    fixture_run_for(d, SOON_MS);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    put_files(d, "a/file");
+    fixture_end(d);
+}
+
+void scenario_role_changes(struct script *s) {
+    static const struct {
+        uint32_t node;
+        enum member_role role;
+    } changes[] = {{1, MEMBER_PART_TIME}, {2, MEMBER_PART_TIME}, {2, MEMBER_WITNESS}, {1, MEMBER_WITNESS},
+                   {1, MEMBER_STEADY},    {3, MEMBER_PART_TIME}, {2, MEMBER_STEADY}};
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1});
+    script_require(s,
+                   fixture_storage(d, 1, "coded", &(const struct storage_policy){.storage_class = STORAGE_CODED}) == 0,
+                   "a bucket is coded");
+    put_files(d, "coded/file");
+    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+        const uint32_t node = changes[i].node;
+        script_expect(s, set_role(d, node, changes[i].role) == 0, "change %zu is refused", i);
+        put_files(d, "plain/file");
+        fixture_wait_healthy(d);
+        fixture_run_for(d, SOON_MS);
+        const struct groups_info info = fixture_info(d, fixture_leader(d, 1), 1);
+        script_expect(s, sim_roles_settled(&d->stage.swarm, &info.config, 3), "wrong voters after change %zu", i);
+        script_expect(s, changes[i].role == MEMBER_STEADY || !leads(d, node), "demoted node %" PRIu32 " leads", node);
+        get_files(d, node, "coded/file");
+    }
+    fixture_end(d);
+}
+
+void scenario_role_keeps_copies(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 3, .bits = 1, .witnesses = HOST(3), .out_after_ms = GRACE_MS});
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_run_for(d, 3 * GRACE_MS);
+    script_expect(s, !is_out(d, 2), "one of two servers is out");
+    put_files(d, "a/file");
+    fixture_end(d);
+}
+
+void scenario_role_gate(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 3, .founders = 2, .part_time = HOST(3), .protocol_cap = 10});
+    script_expect(s, set_role(d, 2, MEMBER_PART_TIME) != 0, "a role is set");
+    struct swarm_node *joiner = swarm_node(&d->stage.swarm, 3);
+    joiner->protocol_cap = 0;
+    joiner->excused = joiner->newcomer = true;
+    fixture_join(d, 3, 1);
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, joiner->exit_status == ERR_PROTOCOL, "a node joins with a role");
+    fixture_abandon(d);
+}
