@@ -106,6 +106,12 @@ static bool has_wrong_k(const struct conversion *c) {
  * too, and no chunk could be coded again before it has them all. */
 static bool may_decode(const struct conversion *c) {
     const struct groups *g = c->convert->files->params.groups;
+    const uint32_t *nodes = NULL;
+    for (unsigned i = groups_placed(g, c->group, &nodes); i-- > 0;) {
+        if (groups_member_role(g, nodes[i]) == MEMBER_WITNESS) {
+            return groups_decoding_fits(g, c->group); /* The join of a witness checks no space either. */
+        }
+    }
     return groups_has_parity(g, c->group, c->ref.k) || groups_decoding_fits(g, c->group);
 }
 

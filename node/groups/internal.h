@@ -934,7 +934,7 @@ bool roles_may_arrive(const struct replica *r, uint32_t node);
 void roles_drop_witnesses(const struct groups *g, struct raft_config *joint);
 
 /* substitute.c: replicas of draining nodes whose assigned successors are unreachable */
-/* Returns a draining voter, or NULL. */
+/* Returns a draining voter, or else one that is out or gone, or NULL. */
 const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config);
 bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node);
 uint32_t substitute_choose(const struct groups *g, const struct raft_config *config); /* Returns 0 if no node fits. */

@@ -169,9 +169,18 @@ static void refuse_alive(struct change *c) {
            c->row.node, c->row.node);
 }
 
+static bool changes_role(const struct change *c) {
+    return c->action == CLIENT_SET && (c->settings.which & SETTING_ROLE) && c->settings.role != c->row.role;
+}
+
 /* Finishes the change if the data would not fit on the nodes other than `leaving`. */
 static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
-    int rc = forecast_space(c->roster, leaving, replicas, out);
+    int rc;
+    if (changes_role(c)) {
+        rc = forecast_role(c->roster, c->target, c->settings.role, out);
+    } else {
+        rc = forecast_space(c->roster, leaving, replicas, out);
+    }
     if (rc != 0) {
         finish_plain(c, rc);
         return false;
@@ -263,9 +272,13 @@ static void propose_settings(struct change *c) {
     bool leaves = (c->settings.which & SETTING_AWAY) && c->settings.away_for_ms > 0;
     if (c->row.state == MEMBER_GONE || (leaves && c->row.state != MEMBER_UP)) {
         refuse_step(c);
-    } else {
-        groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposal_done, c);
+        return;
     }
+    struct forecast forecast;
+    if (changes_role(c) && !check_space(c, 0, table_replicas(c->roster).count, &forecast)) {
+        return;
+    }
+    groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposal_done, c);
 }
 
 static const char *group_names(const struct census_sum *sum, char *out, size_t size) {
@@ -413,6 +426,13 @@ static bool check_replicas(struct change *c, uint32_t before, struct forecast *o
                "%" PRIu32 " replicas need %" PRIu32 " nodes, but only %" PRIu32
                " %s up; add nodes with 'shoal invite' first",
                count, count, serving, serving == 1 ? "is" : "are");
+        return false;
+    }
+    const unsigned voters = placement_voters_without(c->roster->members, count, 0);
+    if (voters < count) {
+        finish(c, ERR_REFUSED,
+               "the roles of the nodes allow only %u of %" PRIu32 " replicas to vote; add steady nodes first", voters,
+               count);
         return false;
     }
     if (!check_space(c, 0, count, out)) {

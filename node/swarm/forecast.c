@@ -109,7 +109,12 @@ static void compare_loads(const struct roster *r, const struct node_load *loads,
     out->bytes_after = multiply_saturating(uncoded + coded->bytes_after, after);
 }
 
-static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
+static enum member_role role_after(const struct roster *r, const struct facts *changes, uint32_t node) {
+    const struct fact *role = facts_find(changes, FACT_ROLE, node);
+    return role ? (enum member_role)role->value : groups_member_role(r->params.groups, node);
+}
+
+static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
                          struct placement **ret_placement) {
     struct members *table = NULL;
     int rc = members_new(&table);
@@ -118,10 +123,11 @@ static int place_changed(const struct roster *r, uint32_t leaving, uint32_t repl
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
         struct member row = *members_at(r->members, i);
-        const struct fact *host = facts_find(hosts, FACT_UNPUBLISHED_HOST, row.node);
+        const struct fact *host = facts_find(changes, FACT_UNPUBLISHED_HOST, row.node);
         if (host) {
             memcpy(row.host, host->text, sizeof(row.host)); /* members_apply() checks the terminator */
         }
+        row.role = role_after(r, changes, row.node);
         if (row.node == leaving) {
             row.state = MEMBER_DRAINING;
         }
@@ -136,24 +142,32 @@ done:
     return rc;
 }
 
-static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
+static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
                     struct forecast *out) {
     struct placement *placement = NULL;
     struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
     if (!loads) {
         return ERR_NOMEM;
     }
-    int rc = place_changed(r, leaving, replicas, hosts, &placement);
+    int rc = place_changed(r, leaving, replicas, changes, &placement);
     if (rc != 0) {
         goto done;
     }
 
-    const uint32_t *nodes = NULL;
-    struct coded_forecast coded;
-    groups_coded_forecast(r->params.groups, placement_of(placement, 0, &nodes), &coded);
     *out = (struct forecast){.host_limit = placement_host_limit(placement)};
     count_before(r, loads);
     count_after(r, placement, loads);
+
+    const uint32_t *nodes = NULL;
+    unsigned shards = placement_of(placement, 0, &nodes);
+    for (unsigned k = shards; k-- > 0;) {
+        if (role_after(r, changes, nodes[k]) == MEMBER_WITNESS && nodes[k] <= MEMBERS_MAX) {
+            loads[nodes[k]].after = 0;
+            shards = 0;
+        }
+    }
+    struct coded_forecast coded;
+    groups_coded_forecast(r->params.groups, shards, &coded);
     compare_loads(r, loads, &coded, out);
 done:
     placement_free(placement);
@@ -163,6 +177,11 @@ done:
 
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out) {
     return forecast(r, leaving, replicas, &(const struct facts){0}, out);
+}
+
+int forecast_role(const struct roster *r, uint32_t node, enum member_role role, struct forecast *out) {
+    struct fact change = {.kind = FACT_ROLE, .node = node, .value = role};
+    return forecast(r, 0, table_replicas(r).count, &(const struct facts){.items = &change, .count = 1}, out);
 }
 
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out) {

@@ -290,6 +290,8 @@ struct forecast {
 };
 /* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);
+/* For the current table with this role of one member. ERR_NOMEM. */
+int forecast_role(const struct roster *r, uint32_t node, enum member_role role, struct forecast *out);
 /* For the current table with the hosts of the UNPUBLISHED_HOST facts. ERR_NOMEM; ERR_INVALID: a host is invalid. */
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out);
 void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */

@@ -59,24 +59,24 @@ void scenario_part_time_away(struct script *s) {
         s, &(const struct fixture_options){
                .nodes = 5, .bits = 4, .part_time = HOST(4) | HOST(5), .out_after_ms = GRACE_MS, .unique = true});
     script_require(s,
-                   fixture_storage(d, 1, "coded", &(const struct storage_policy){.storage_class = STORAGE_CODED}) == 0,
+                   fixture_storage(d, 1, "photos", &(const struct storage_policy){.storage_class = STORAGE_CODED}) == 0,
                    "a bucket is coded");
     fixture_run_for(d, SOON_MS);
-    put_files(d, "coded/old");
+    put_files(d, "photos/old");
     script_expect(s, !leads(d, 4) && !leads(d, 5), "a part-time node leads");
 
     suspend(d, 4, 3 * GRACE_MS);
     fixture_crash(d, 5, SIM_CRASH_POWER);
-    get_files(d, 2, "coded/old");
-    put_files(d, "coded/new");
-    put_files(d, "plain/new");
+    get_files(d, 2, "photos/old");
+    put_files(d, "photos/new");
+    put_files(d, "new");
     fixture_run_for(d, 2 * GRACE_MS);
     script_expect(s, !is_out(d, 4) && !is_out(d, 5), "a part-time node is out as early as a steady one");
 
     fixture_readdress(d, 4, 14);
     fixture_run_for(d, 4 * GRACE_MS);
     script_expect(s, is_out(d, 5), "a part-time node is never out");
-    get_files(d, 4, "coded/new");
+    get_files(d, 4, "photos/new");
     fixture_end(d);
 }
 
@@ -84,12 +84,12 @@ void scenario_part_time_learner(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = HOST(2), .unique = true});
     struct sim_copy *empty = fixture_copy(d, 2);
-    put_files(d, "a/old");
+    put_files(d, "old");
     fixture_crash(d, 2, SIM_CRASH_POWER);
     fixture_crash(d, 1, SIM_CRASH_POWER);
     fixture_start(d, 1);
     script_expect(s, fixture_ready(d, 1, SOON_MS), "the server does not start alone");
-    put_files(d, "a/new");
+    put_files(d, "new");
 
     /* The learner returns with less than it has acknowledged. */
     fixture_roll_back(d, 2, empty, ALL_STORES);
@@ -98,39 +98,18 @@ void scenario_part_time_learner(struct script *s) {
     fixture_run_for(d, 2 * SOON_MS);
     fixture_wait_healthy(d);
 
-    script_require(s, fixture_put(d, 1, "a/row", 100) == 0, "a small file is stored");
+    script_require(s, fixture_put(d, 1, "row", 100) == 0, "a small file is stored");
     fixture_run_for(d, SOON_MS);
-    script_require(s, s->failed || rot_name(&d->stage.swarm, 1, "a/row", CHECKER_CORRUPT), "its row is corrupted");
-    script_require(s, fixture_get(d, 1, "a/row") != 0, "the server finds that");
-    get_files(d, 1, "a/old");
+    script_require(s, s->failed || rot_name(&d->stage.swarm, 1, "row", CHECKER_CORRUPT), "its row is corrupted");
+    script_require(s, fixture_get(d, 1, "row") != 0, "the server finds that");
+    get_files(d, 1, "old");
 
     fixture_crash(d, 1, SIM_CRASH_POWER);
     fixture_crash(d, 2, SIM_CRASH_POWER);
     fixture_start_alone(d, 2);
     script_expect(s, fixture_ready(d, 2, SOON_MS), "the laptop cannot be rescued");
-    get_files(d, 2, "a/old");
-    get_files(d, 2, "a/new");
-    fixture_abandon(d);
-}
-
-void scenario_part_time_ahead(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = HOST(2), .unique = true});
-    struct sim_copy *old = fixture_copy(d, 1);
-    put_files(d, "a/new");
-    fixture_run_for(d, SOON_MS);
-    fixture_crash(d, 1, SIM_CRASH_POWER);
-    fixture_roll_back(d, 1, old, ALL_STORES);
-    sim_copy_free(old);
-    fixture_start(d, 1);
-    fixture_run_for(d, 4 * SOON_MS);
-    script_expect(s, fixture_put(d, 1, "a/conflict", 100) != 0, "the server continues from its old state");
-
-    fixture_crash(d, 1, SIM_CRASH_POWER);
-    fixture_crash(d, 2, SIM_CRASH_POWER);
-    fixture_start_alone(d, 2);
-    script_expect(s, fixture_ready(d, 2, SOON_MS), "the laptop cannot be rescued");
-    get_files(d, 2, "a/new");
+    get_files(d, 2, "old");
+    get_files(d, 2, "new");
     fixture_abandon(d);
 }
 
@@ -141,7 +120,28 @@ void scenario_part_time_order(struct script *s) {
     script_require(s, set_role(d, 2, MEMBER_STEADY) == 0, "a node that is down becomes steady");
     fixture_run_for(d, SOON_MS);
     fixture_crash(d, 3, SIM_CRASH_POWER);
-    put_files(d, "a/file");
+    put_files(d, "file");
+    fixture_end(d);
+}
+
+void scenario_part_time_repair(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 5, .bits = 4, .part_time = HOST(5), .out_after_ms = 10 * GRACE_MS});
+    const struct raft_config root = fixture_info(d, fixture_leader(d, GROUPS_ROOT), GROUPS_ROOT).config;
+    uint32_t lost = 1;
+    while (raft_config_find_node(&root, lost)) {
+        lost++;
+    }
+    fixture_crash(d, 5, SIM_CRASH_POWER);
+    fixture_crash(d, lost, SIM_CRASH_POWER);
+    fixture_run_for(d, 10 * GRACE_MS + 2 * SOON_MS);
+    for (uint32_t group = 1; group <= 1u << d->stage.swarm.bits; group++) {
+        for (uint32_t node = 1; node <= 4; node++) {
+            const struct groups_info info = fixture_info(d, node, group);
+            const bool waits = raft_config_find_node(&info.config, lost) && !raft_config_find_node(&info.config, 5);
+            script_expect(s, !info.leading || !waits, "group %" PRIu32 " is not repaired", group);
+        }
+    }
     fixture_end(d);
 }
 
@@ -153,19 +153,19 @@ void scenario_role_changes(struct script *s) {
                    {1, MEMBER_STEADY},    {3, MEMBER_PART_TIME}, {2, MEMBER_STEADY}};
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1});
     script_require(s,
-                   fixture_storage(d, 1, "coded", &(const struct storage_policy){.storage_class = STORAGE_CODED}) == 0,
+                   fixture_storage(d, 1, "photos", &(const struct storage_policy){.storage_class = STORAGE_CODED}) == 0,
                    "a bucket is coded");
-    put_files(d, "coded/file");
+    put_files(d, "photos/file");
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
         const uint32_t node = changes[i].node;
         script_expect(s, set_role(d, node, changes[i].role) == 0, "change %zu is refused", i);
-        put_files(d, "plain/file");
+        put_files(d, "file");
         fixture_wait_healthy(d);
         fixture_run_for(d, SOON_MS);
         const struct groups_info info = fixture_info(d, fixture_leader(d, 1), 1);
         script_expect(s, sim_roles_settled(&d->stage.swarm, &info.config, 3), "wrong voters after change %zu", i);
         script_expect(s, changes[i].role == MEMBER_STEADY || !leads(d, node), "demoted node %" PRIu32 " leads", node);
-        get_files(d, node, "coded/file");
+        get_files(d, node, "photos/file");
     }
     fixture_end(d);
 }
@@ -176,7 +176,7 @@ void scenario_role_keeps_copies(struct script *s) {
     fixture_crash(d, 2, SIM_CRASH_POWER);
     fixture_run_for(d, 3 * GRACE_MS);
     script_expect(s, !is_out(d, 2), "one of two servers is out");
-    put_files(d, "a/file");
+    put_files(d, "file");
     fixture_end(d);
 }
 

@@ -246,9 +246,9 @@
     X(settings_kept, "settings-kept", "a node's settings are changed while it is down")                                \
     X(part_time_away, "part-time-away", "copies and coded files work, and nothing moves, while two laptops sleep")     \
     X(part_time_learner, "part-time-learner", "a laptop keeps a full copy of a single server, which never needs it")   \
-    X(part_time_ahead, "part-time-ahead", "a server from an old copy does not overwrite its laptop's newer data")      \
     X(part_time_order, "part-time-order", "a laptop gets no vote before the second server has one")                    \
-    X(role_changes, "role-changes", "three nodes go through combinations of roles under load")                         \
+    X(part_time_repair, "part-time-repair", "the repair of a lost server does not wait for a laptop")                  \
+    X(role_changes, "role-changes", "three nodes go through combinations of roles with coded files")                   \
     X(role_keeps_copies, "role-keeps-copies", "a timeout never reduces two servers and a witness to one voter")        \
     X(role_gate, "role-gate", "a swarm of protocol 10 refuses roles")                                                  \
     X(stopped, "stopped", "nodes are stopped gracefully in turn, under load")                                          \

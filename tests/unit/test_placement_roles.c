@@ -103,7 +103,7 @@ static void the_placement_with_roles_is_pinned(void **state) {
             hash = mix64(hash + nodes[i]);
         }
     }
-    assert_int_equal(hash, UINT64_C(0));
+    assert_int_equal(hash, UINT64_C(0x4216f66eac3cb107));
     placement_free(p);
 }
 

@@ -55,7 +55,7 @@ static const struct shoal_node *node_of_status(struct web_request *r, const stru
     return NULL;
 }
 
-/* For a step that the swarm never refuses as unsafe. */
+/* For a step that has no check without the change. */
 static void describe_harmless(struct web_request *r) {
     const struct shoal_swarm *swarm;
     if (node_of_status(r, &swarm)) {

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from . import _abi, _convert
 from ._handle import Handle
-from ._library import library
+from ._library import has_function, library
 
 
 @dataclass(frozen=True)
@@ -18,7 +18,7 @@ class Reason:
 
 @dataclass(frozen=True)
 class NodeInfo:
-    """`capacity` and `used` are in bytes."""
+    """`capacity` and `used` are in bytes. `role` is empty if unknown."""
 
     number: int
     name: str
@@ -28,7 +28,7 @@ class NodeInfo:
     reachable: bool
     capacity: int
     used: int
-    role: str = "steady"
+    role: str = ""
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,9 @@ def _texts(*values: bytes | None) -> list[str]:
 
 
 def _copy_node(node: _abi.Node) -> NodeInfo:
-    name, address, zone, state, role = _texts(node.name, node.address, node.zone, node.state_name, node.role)
+    name, address, zone, state = _texts(node.name, node.address, node.zone, node.state_name)
+    has_role = has_function("shoal_upload_append")  # up to release 0.4.0, the struct ends before this member
+    role = _texts(node.role)[0] if has_role else ""
     return NodeInfo(node.number, name, address, zone, state, node.reachable, node.capacity, node.used, role)
 
 

@@ -58,8 +58,10 @@ static bool goal_missing(const struct replica *r, const struct raft_config *conf
     return missing;
 }
 
-/* Whether a draining node's replica can only go to a substitute, because no reachable node of the goal lacks one. */
+/* Whether a leaving node's replica can only go to a substitute, because no reachable node of the goal lacks one. */
 static bool needs_substitute(const struct replica *r, const struct raft_config *config, const struct goal *goal) {
+    const struct raft_replica *leaver = substitute_leaver(r->groups, config);
+    const bool drains = leaver && groups_member_state(r->groups, leaver->node) == MEMBER_DRAINING;
     bool blocked = false;
     for (unsigned i = 0; i < goal->count; i++) {
         const struct raft_replica *row = raft_config_find_node(config, goal->nodes[i]);
@@ -69,9 +71,11 @@ static bool needs_substitute(const struct replica *r, const struct raft_config *
         if (roles_may_arrive(r, goal->nodes[i])) {
             return false;
         }
-        blocked = true;
+        if (drains || groups_member_role(r->groups, goal->nodes[i]) == MEMBER_PART_TIME) {
+            blocked = true;
+        }
     }
-    return blocked && substitute_leaver(r->groups, config);
+    return blocked && leaver;
 }
 
 /* Returns the substitute's node, or 0 if none is needed or none fits. */
@@ -555,7 +559,9 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
             continue;
         }
         const bool is_placed = roles_places_learner(g, r->group, row->node) || groups_places(g, r->group, row->node);
-        if (!is_placed || is_unusable(r, status, row->id)) {
+        const bool is_spare_copy =
+            voter_count(config) < goal_of(r).count && groups_member_state(g, row->node) == MEMBER_UP;
+        if (!(is_placed || is_spare_copy) || is_unusable(r, status, row->id)) {
             if (!drop_learner(r, config, row)) {
                 return WAITING;
             }
@@ -577,6 +583,17 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
     return progress;
 }
 
+static bool has_absent_part_time_voter(const struct replica *r, const struct raft_config *config) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        const bool is_part_time = groups_member_role(r->groups, row->node) == MEMBER_PART_TIME;
+        if (is_part_time && (row->flags & RAFT_VOTER) && !peers_alive(r->groups->params.peers, row->node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Continues the group's move. Without `may_start`, it returns READY instead of beginning a new one. */
 static enum replica_progress step(struct replica *r, bool may_start) {
     struct raft_status status;
@@ -590,8 +607,9 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return MOVING;
     }
     if (raft_config_joint(config)) {
+        const bool may_take_days = has_absent_part_time_voter(r, config);
         advance_joint(r, config);
-        return MOVING;
+        return may_take_days ? WAITING : MOVING;
     }
 
     const enum replica_progress voters = step_voters(r, &status, may_start);

@@ -17,7 +17,8 @@ bool roles_is_part_time_learner(const struct groups *g, uint32_t node, uint8_t f
     return flags == RAFT_LEARNER && groups_member_role(g, node) == MEMBER_PART_TIME;
 }
 
-/* Nodes get their votes in the order of enum member_role. */
+/* Nodes get their votes in the order of enum member_role. The quorum may need a part-time node until the witness
+ * has followed it, so the witness must be reachable by then. */
 bool roles_may_arrive(const struct replica *r, uint32_t node) {
     const struct groups *g = r->groups;
     const uint32_t *nodes = NULL;
@@ -26,6 +27,10 @@ bool roles_may_arrive(const struct replica *r, uint32_t node) {
         const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), nodes[i]);
         const bool votes = row && (row->flags & RAFT_VOTER);
         if (!votes && groups_member_role(g, nodes[i]) < groups_member_role(g, node)) {
+            return false;
+        }
+        const bool is_awaited = !votes && groups_member_role(g, nodes[i]) == MEMBER_WITNESS;
+        if (is_awaited && groups_member_role(g, node) == MEMBER_PART_TIME && !peers_alive(g->params.peers, nodes[i])) {
             return false;
         }
     }

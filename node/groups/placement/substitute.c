@@ -1,19 +1,24 @@
 /* Chooses a node that takes a draining node's replica while the node that the placement assigns is unreachable. The
- * substitute holds the replica until that node returns or is marked out. */
+ * substitute holds the replica until that node returns or is marked out. For a part-time node that takes days, so the
+ * replica of a lost node then gets a substitute too. */
 #include "node/groups/internal.h"
 
-static bool is_draining(const struct groups *g, uint32_t node) {
-    const struct member *member = groups_member(g, node);
-    return member && member->state == MEMBER_DRAINING;
-}
-
 const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config) {
+    const struct raft_replica *lost = NULL;
     for (uint32_t i = 0; i < config->count; i++) {
-        if ((config->replicas[i].flags & RAFT_VOTER) && is_draining(g, config->replicas[i].node)) {
-            return &config->replicas[i];
+        const struct raft_replica *row = &config->replicas[i];
+        const enum member_state state = groups_member_state(g, row->node);
+        if (!(row->flags & RAFT_VOTER)) {
+            continue;
+        }
+        if (state == MEMBER_DRAINING) {
+            return row;
+        }
+        if (state == MEMBER_OUT || state == MEMBER_GONE) {
+            lost = row;
         }
     }
-    return NULL;
+    return lost;
 }
 
 /* Counts the remaining voters that share a candidate's host or zone. */

@@ -201,8 +201,7 @@ static void campaign_alone(struct groups *g) {
         if (!r) {
             continue;
         }
-        const struct raft_config *config = raft_config(r->raft);
-        if (config->count == 1 && config->replicas[0].id == r->id) {
+        if (replica_is_sole_voter(r)) {
             struct raft_event ev = {.kind = RAFT_EV_CAMPAIGN};
             (void)replica_step(r, &ev);
         }
