@@ -1,0 +1,22 @@
+#!/bin/sh
+# A role comes from --role at the founding or a restart, or from 'shoal set', which checks that the data still fits.
+. "$(dirname "$0")/lib.sh"
+
+has_role() { # ROLE
+    [ "$(status_json 1 '.members[0].role')" = "$1" ]
+}
+
+found 1 --arcs 1 --replicas 1 --role part-time
+wait_for 60 "the role of the founder" has_role part-time
+stop_node 1
+start 1 --role steady
+wait_for 60 "the role from the restart" has_role steady
+ok "--role applies at the founding, and when it changes"
+
+random_file "$work/file" 24000000
+put 1 "$work/file" file || fail "cannot store"
+join 2 1 --role witness --capacity 20MiB
+await_healthy 1 2
+refused 1 'only 1 of 2 replicas' "more replicas than the roles allow" shoal 1 set swarm replicas=2
+expect 0 "a role that moves nothing" shoal 1 set 1 role=part-time
+refused 1 'too little free space' "a small disk as the only steady one" shoal 1 set 2 role=steady
