@@ -8,6 +8,7 @@
 #include "cli/term/run.h"
 #include "node/daemon/descriptors.h"
 #include "crypto/identity.h"
+#include "node/system/kernel.h"
 
 static const struct cli_command *command_for(const char *word) {
     if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) {
@@ -81,6 +82,10 @@ int main(int argc, char **argv) {
     const struct cli_command *command = command_for(argv[at]);
     if (!command) {
         return CLI_USAGE;
+    }
+    if (!sys_kernel_is_supported()) {
+        cli_error("this kernel lacks the system call getrandom; upgrade to Linux " SYS_LINUX_MIN " or later");
+        return CLI_FAILED;
     }
     if (crypto_init() != 0) {
         cli_error("cannot initialize libsodium; check that the system provides random numbers (getrandom)");

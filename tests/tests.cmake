@@ -255,6 +255,8 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   set_property(TEST lint_shell APPEND PROPERTY LABELS slow)
   add_test(NAME lint_shell_changed COMMAND sh ${tests}/lint/shell.sh ${CMAKE_CURRENT_SOURCE_DIR} 8)
   set_tests_properties(lint_shell_changed PROPERTIES LABELS lint TIMEOUT 600)
+  add_test(NAME lint_musl COMMAND sh ${tests}/lint/musl.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR} 100)
+  set_tests_properties(lint_musl PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   add_test(NAME lint_go COMMAND sh ${tests}/lint/go.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_go PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   # It installs ruff and mypy from PyPI, which the default run must not need.

@@ -18,6 +18,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/kernel.h"
 #include "node/system/system.h"
 
 #define HEADER "shoal-backup"
@@ -84,7 +85,8 @@ static int sync_directory(const struct archive *a, const char *name) {
 int archive_write(struct archive *a, const char *name, const void *bytes, size_t size, bool durable) {
     char temporary[NAME_SIZE];
     (void)snprintf(temporary, sizeof(temporary), TEMPORARY "/%" PRIu64, (uint64_t)a->temporary_count++);
-    const struct sys_file file = {.bytes = bytes, .size = size, .mode = 0600, .no_sync = !durable};
+    const bool no_sync = !durable && sys_syncfs_reports_errors();
+    const struct sys_file file = {.bytes = bytes, .size = size, .mode = 0600, .no_sync = no_sync};
     if (durable && syncfs(a->fd) != 0) {
         return archive_fail(a, "write", name);
     }

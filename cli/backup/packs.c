@@ -16,6 +16,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/kernel.h"
 #include "node/system/system.h"
 
 #define SIZE_BITS 15
@@ -249,12 +250,20 @@ char *packs_read(const struct archive *a, const struct digest *digest, size_t *r
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
+static bool close_written(int fd) {
+    if (!sys_syncfs_reports_errors() && fsync(fd) != 0) {
+        sys_close(fd);
+        return false;
+    }
+    return close(fd) == 0;
+}
+
 int packs_finish(struct archive *a) {
     struct packs *p = a->packs;
     char path[PATH_SIZE];
     int rc = CLI_DONE;
     for (enum pack_file file = 0; file < PACK_FILES; file++) {
-        if (p->fds[file] >= 0 && close(p->fds[file]) != 0) {
+        if (p->fds[file] >= 0 && !close_written(p->fds[file])) {
             rc = archive_fail(a, "write", pack_path(p->highest, file, path));
         }
         p->fds[file] = -1;

@@ -22,6 +22,7 @@
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/system/libc.h"
 
 struct put {
     struct shoal_change_options change; /* common to all files */
@@ -308,7 +309,7 @@ static int put_beside_trees(struct put *p, const char *path) {
         cli_error("%s: %s", path, strerror(errno));
         return CLI_FAILED;
     }
-    if (filter_judge(&p->options.filter, basename(path), false) != FILTER_TAKEN) {
+    if (filter_judge(&p->options.filter, sys_base_name(path), false) != FILTER_TAKEN) {
         return CLI_DONE;
     }
     if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {

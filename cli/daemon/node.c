@@ -38,6 +38,7 @@
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
 #include "crypto/minmax.h"
+#include "node/system/libc.h"
 
 #define READY_ID 6 /* bytes of an id in the ready line */
 #define NODE_LINE_MAX 512

@@ -15,6 +15,7 @@
 #include "cli/term/command.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 #include "node/text/text.h"
 

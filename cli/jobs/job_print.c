@@ -10,6 +10,7 @@
 #include "cli/term/format.h"
 #include "crypto/digest.h"
 #include "crypto/minmax.h"
+#include "node/system/libc.h"
 
 #define EXIT_NOT_STARTED 126
 #define EXIT_SIGNAL_BASE 128
@@ -59,7 +60,7 @@ static void describe_exit(const struct shoal_task_info *task, bool has_message, 
         return;
     }
     if (task->signal != 0) {
-        const char *name = sigabbrev_np(task->signal);
+        const char *name = sys_signal_name(task->signal);
         if (name) {
             (void)snprintf(out, NOTE_SIZE, "killed by SIG%s", name);
         } else {

@@ -19,6 +19,7 @@
 
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define JOB_PATH "PATH=/usr/local/bin:/usr/bin:/bin"

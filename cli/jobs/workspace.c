@@ -12,6 +12,7 @@
 
 #include "cli/tree/safe_path.h"
 #include "crypto/check.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define WORK_PATH_SIZE (SHOAL_NAME_MAX + 8)
@@ -113,6 +114,9 @@ bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limit
         return job_fail(message, "cannot create the cgroup %s: %s", w->cgroup, strerror(errno));
     }
     const char *setting = cgroup_limit(w->cgroup, limits);
+    if (setting && errno == ENOENT) {
+        return job_fail(message, "cannot enforce the limit %s: it needs its cgroup controller and Linux 4.19", setting);
+    }
     if (setting) {
         return job_fail(message, "cannot enforce the limit %s: %s", setting, strerror(errno));
     }

@@ -12,6 +12,7 @@
 #include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 #include "node/text/text.h"
 
@@ -84,7 +85,7 @@ static int load_key(const char *bucket, struct bucket_key *out, char error[CLIEN
         (void)snprintf(error, CLIENT_ERROR_MAX,
                        "cannot look for the key %.600s: %s; to do without its keys, set SHOAL_BUCKET_KEYS to another "
                        "directory",
-                       path, strerror_r(errno, cause, sizeof(cause)));
+                       path, sys_error_text(errno, cause, sizeof(cause)));
         return ERR_UNREACHABLE;
     }
 
@@ -213,7 +214,7 @@ static int file_failed(const char *action, const char *path) {
     char cause[128];
     const int error = errno;
     return lib_set_error(error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot %s %s: %s", action, path,
-                         strerror_r(error, cause, sizeof(cause)));
+                         sys_error_text(error, cause, sizeof(cause)));
 }
 
 static int no_key(const char *bucket) {

@@ -16,6 +16,7 @@
 #include "cli/lib/core/queue.h"
 #include "node/system/system.h"
 #include "crypto/minmax.h"
+#include "node/system/libc.h"
 
 #define UNDO_WAIT_MS 1000
 
@@ -26,7 +27,7 @@ const char *shoal_release(void) {
 static int system_failed(const char *call) {
     char cause[128];
     int status = errno == ENOMEM ? ERR_NOMEM : ERR_IO;
-    return lib_set_error(status, "%s: %s", call, strerror_r(errno, cause, sizeof(cause)));
+    return lib_set_error(status, "%s: %s", call, sys_error_text(errno, cause, sizeof(cause)));
 }
 
 static int open_descriptors(struct shoal *s) {

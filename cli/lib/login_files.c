@@ -14,6 +14,7 @@
 #include "node/system/system.h"
 #include "node/text/text.h"
 #include "crypto/errors.h"
+#include "node/system/libc.h"
 
 #define SUFFIX ".credentials"
 #define TEMPORARY_SUFFIX ".new"
@@ -27,7 +28,7 @@ static int file_failed(const char *action, const char *path) {
     char cause[128];
     int error = errno;
     return lib_set_error(error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot %s %s: %s", action, path,
-                         strerror_r(error, cause, sizeof(cause)));
+                         sys_error_text(error, cause, sizeof(cause)));
 }
 
 /* The XDG Base Directory Specification ignores a relative path. */

@@ -196,7 +196,7 @@ static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t unti
         pthread_cond_wait(&waiter->woken, &s->mutex);
     } else {
         const struct timespec deadline = monotonic_after(timeout);
-        (void)pthread_cond_clockwait(&waiter->woken, &s->mutex, CLOCK_MONOTONIC, &deadline);
+        (void)pthread_cond_timedwait(&waiter->woken, &s->mutex, &deadline);
     }
     if (waiter->sleeps) {
         waiter->sleeps = false;
@@ -205,7 +205,12 @@ static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t unti
 }
 
 void lib_waiter_init(struct lib_waiter *waiter, bool interruptible) {
-    *waiter = (struct lib_waiter){.woken = PTHREAD_COND_INITIALIZER, .interruptible = interruptible};
+    pthread_condattr_t monotonic;
+    *waiter = (struct lib_waiter){.interruptible = interruptible};
+    CHECK(pthread_condattr_init(&monotonic) == 0);
+    CHECK(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
+    CHECK(pthread_cond_init(&waiter->woken, &monotonic) == 0);
+    pthread_condattr_destroy(&monotonic);
 }
 
 void lib_waiter_block(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {

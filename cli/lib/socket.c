@@ -19,6 +19,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/libc.h"
 
 #define BACKLOG_WAIT_S 10 /* for a local node whose listen queue is full */
 #define READS_MAX 16      /* of one socket in one turn */
@@ -74,7 +75,7 @@ static void update_events(struct shoal *s, struct lib_socket *sock) {
 
 static void connect_failed(struct shoal *s, struct lib_socket *sock, bool remote, int error) {
     char message[CLIENT_ERROR_MAX], cause[128];
-    const char *text = strerror_r(error, cause, sizeof(cause));
+    const char *text = sys_error_text(error, cause, sizeof(cause));
     int status = ERR_UNREACHABLE;
     const bool lacks_descriptors = error == EMFILE || error == ENFILE;
 

@@ -35,12 +35,20 @@ static bool spool_write(void *handle, uint64_t offset, const uint8_t *bytes, siz
     if (s->spool_fd < 0) {
         return false;
     }
-    return TEMP_FAILURE_RETRY(pwrite(s->spool_fd, bytes, size, (off_t)offset)) == (ssize_t)size;
+    ssize_t count;
+    do {
+        count = pwrite(s->spool_fd, bytes, size, (off_t)offset);
+    } while (count < 0 && errno == EINTR);
+    return count == (ssize_t)size;
 }
 
 static bool spool_read(void *handle, uint64_t offset, uint8_t *out, size_t size) {
     const struct shoal *s = handle;
-    return TEMP_FAILURE_RETRY(pread(s->spool_fd, out, size, (off_t)offset)) == (ssize_t)size;
+    ssize_t count;
+    do {
+        count = pread(s->spool_fd, out, size, (off_t)offset);
+    } while (count < 0 && errno == EINTR);
+    return count == (ssize_t)size;
 }
 
 static void spool_discard(void *handle) {

@@ -21,6 +21,7 @@
 #include "cli/proc/descendants_internal.h"
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define ORPHAN_GRACE_MS 1000 /* after the caller's death, if it set no grace period */

@@ -12,6 +12,7 @@
 
 #include "cli/proc/monitor_internal.h"
 #include "crypto/check.h"
+#include "node/system/libc.h"
 
 /* Copies a list of strings into the memory shared with the monitor, which has it at the same address. Returns the copy,
  * or NULL. If the list does not fit, *used exceeds the size of the text. */

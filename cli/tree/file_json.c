@@ -7,6 +7,7 @@
 #include "cli/term/parse.h"
 #include "cli/tree/metadata.h"
 #include "crypto/digest.h"
+#include "node/system/libc.h"
 
 void file_json_version(struct json_writer *writer, const struct shoal_file *file) {
     JSON_PUT(writer, json_text("name", file->name), json_uint("size", file->size),

@@ -12,6 +12,7 @@
 
 #include "cli/tree/filter_file.h"
 #include "crypto/check.h"
+#include "node/system/libc.h"
 
 #define WORD_SEPARATORS " \t\n,;|=\"'`^#{}()"
 #define LABEL_SIZE (PATH_MAX + 512)
@@ -52,7 +53,7 @@ static void find_doomed(struct pattern_review *review) {
     bool restores = t->options->plan.direction == PLAN_RESTORE;
     char *root = realpath(restores ? t->to : t->from, NULL);
 
-    review->root_name = fold(root ? basename(root) : "", true);
+    review->root_name = fold(root ? sys_base_name(root) : "", true);
     free(root);
     review->doomed = calloc(t->plan.count + 1, sizeof(*review->doomed));
     CHECK(review->doomed);

@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "node/base/codec.h"
+#include "node/system/libc.h"
 
 #define MODE_BITS 0xffffu
 #define RECORD_FIELDS 5

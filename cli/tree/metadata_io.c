@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define NAMES_SIZE 4096 /* more than can be stored */

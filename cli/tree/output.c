@@ -16,6 +16,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define WRITEBACK_BYTES (8 << 20)

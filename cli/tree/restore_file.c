@@ -9,6 +9,8 @@
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/errors.h"
+#include "node/system/kernel.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
@@ -144,7 +146,8 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     }
     /* Sync before replacing a file, so that a crash cannot lose both versions. New files share one syncfs at the
      * end. */
-    if (replaced && fsync(f->temp.fd) != 0) {
+    const bool needs_sync = replaced || !sys_syncfs_reports_errors();
+    if (needs_sync && fsync(f->temp.fd) != 0) {
         return fail(f, strerror(errno));
     }
 

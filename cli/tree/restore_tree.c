@@ -19,6 +19,7 @@
 #include "cli/tree/sse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
 
 static void fail_if(struct tree_restoring *r, const struct tree_entry *entry, int error) {

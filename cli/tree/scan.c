@@ -17,6 +17,7 @@
 #include "cli/tree/safe_path.h"
 #include "cli/tree/secret_file.h"
 #include "crypto/name_cipher.h"
+#include "node/system/kernel.h"
 #include "node/system/system.h"
 
 #define COARSEST_NS 2000000000u         /* FAT */
@@ -39,15 +40,6 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
     entry->inode = st->st_ino;
     entry->link_count = st->st_nlink;
     entry->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &entry->metadata);
-}
-
-/* A bind mount can have the device of the directory above it. Linux reports it since version 5.8. */
-static bool is_mount_root(int at, const char *name) {
-    struct statx st;
-    if (statx(at, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT, 0, &st) != 0) {
-        return false;
-    }
-    return (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
 /* Whether the name fits, also after encryption. The bucket's key is looked up only if encryption would not fit. */
@@ -78,7 +70,7 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
 
     struct tree_entry *entry = entries_add(entries, path, S_ISDIR(st.st_mode));
     describe(params, entry, &st, -1);
-    entry->is_mount = entry->is_directory && (entry->device != above->device || is_mount_root(at, child->d_name));
+    entry->is_mount = entry->is_directory && (entry->device != above->device || sys_is_mount_point(at, child->d_name));
     if (!entry->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         entry->state = ENTRY_SPECIAL;
     } else if (params->prefix && !can_be_stored(params->prefix, entry)) {

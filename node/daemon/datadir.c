@@ -19,6 +19,7 @@
 #include "crypto/errors.h"
 #include "node/store/format.h"
 #include "node/store/store.h"
+#include "node/system/libc.h"
 
 #define IDENTITY_TEMP "identity.new"
 #define LOCK_NAME DATADIR_LOCK_NAME

@@ -1,13 +1,13 @@
 /* Measures the available address space by mapping ranges on trial. */
 #include "node/uv/address_space_internal.h"
 
-#include <malloc.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/mman.h>
 #include <time.h>
 
 #include "crypto/check.h"
+#include "node/system/libc.h"
 
 /* Margin for thread stacks, heaps, journal files in memory, and client requests. */
 #define MARGIN_BYTES ((uint64_t)512 << 20)
@@ -36,7 +36,7 @@ uint64_t address_space(uint64_t wanted) {
     if (can_map(wanted + MARGIN_BYTES)) {
         return wanted;
     }
-    (void)mallopt(M_ARENA_MAX, HEAPS);
+    sys_heap_limit_arenas(HEAPS);
     uint64_t fits = 0, fails = wanted;
     while (fails - fits > PRECISION_BYTES) {
         uint64_t middle = fits + (fails - fits) / 2;

@@ -1,12 +1,11 @@
 /* Identifies a directory and a file system by properties that a copy does not share. */
 #include "node/uv/fingerprint_internal.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "crypto/digest.h"
+#include "node/system/kernel.h"
 
 #define MACHINE_ID "/etc/machine-id"
 #define BOOT_ID "/proc/sys/kernel/random/boot_id"
@@ -30,19 +29,17 @@ static void read_id(const char *path, char out[MACHINE_ID_SIZE]) {
 }
 
 void directory_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]) {
-    struct statx st = {0};
+    struct sys_birth found;
     struct birth birth;
     struct digest d;
     memset(out, 0, DISK_FINGERPRINT_SIZE);
     memset(&birth, 0, sizeof(birth));
-    if (statx(AT_FDCWD, dir, 0, STATX_INO | STATX_BTIME, &st) != 0) {
+    if (!sys_read_birth(dir, &found)) {
         return;
     }
-    birth.inode = st.stx_ino;
-    if (st.stx_mask & STATX_BTIME) {
-        birth.seconds = st.stx_btime.tv_sec;
-        birth.nanoseconds = st.stx_btime.tv_nsec;
-    }
+    birth.inode = found.inode;
+    birth.seconds = found.time.tv_sec;
+    birth.nanoseconds = (uint64_t)found.time.tv_nsec;
     read_id(MACHINE_ID, birth.machine);
     digest_of((const uint8_t *)&birth, sizeof(birth), &d);
     memcpy(out, d.bytes, DISK_FINGERPRINT_SIZE);

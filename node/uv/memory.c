@@ -1,18 +1,17 @@
 /* Tunes glibc's allocator for chunk buffers, and trims the heap after a burst. */
 #include "node/uv/memory_internal.h"
 
-#include <malloc.h>
 #include <stdbool.h>
 #include <stdlib.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/libc.h"
 
 #define TRIM_EVERY_MS 10000
 #define IDLE_BYTES (4 * 1024 * 1024) /* less is not worth trimming */
 #define PAGE_BYTES 4096
-#define HEAP_BLOCK_MAX (4 * 1024 * 1024) /* above the largest frame */
-#define HEAP_KEPT (64 * 1024 * 1024)
+#define HEAP_KEPT_MIB 64
 
 struct uv_memory {
     uv_timer_t timer;
@@ -30,20 +29,18 @@ static uint64_t faults(void) {
 
 static void trim_if_worthwhile(uv_timer_t *timer) {
     struct uv_memory *m = timer->data;
-    uint64_t free = mallinfo2().fordblks; /* includes memory that was trimmed and not touched since */
+    uint64_t free = sys_heap_free_bytes();
     bool touched = free >= IDLE_BYTES && faults() - m->faults >= IDLE_BYTES / PAGE_BYTES;
     if (touched || free >= m->free + IDLE_BYTES) {
-        (void)malloc_trim(0);
+        sys_heap_trim();
         m->faults = faults();
         m->free = free;
     }
 }
 
-/* By default, freed chunk buffers go back to the kernel at once, and the next ones cost a fault for every page. The
- * stores are opened before this changes: in reused memory, calloc would touch all of LMDB's 2 MiB page lists. */
+/* The stores are opened before this: in reused memory, calloc would touch all of LMDB's 2 MiB page lists. */
 static void loop_started(uv_timer_t *timer) {
-    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
-    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
+    sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     CHECK(uv_timer_start(timer, trim_if_worthwhile, TRIM_EVERY_MS, TRIM_EVERY_MS) == 0);
 }
 
@@ -54,7 +51,7 @@ int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {
     }
     CHECK(uv_timer_init(loop, &m->timer) == 0);
     m->timer.data = m;
-    (void)mallopt(M_ARENA_MAX, 1); /* malloc_trim() does not release the top of other arenas, often most of them */
+    sys_heap_limit_arenas(1); /* a trim does not release the top of other arenas, often most of them */
     CHECK(uv_timer_start(&m->timer, loop_started, 0, 0) == 0);
     *ret_memory = m;
     return 0;

@@ -10,6 +10,7 @@
 #include "cli/gateways/mount/internal.h"
 #include "cli/term/command.h"
 #include "node/base/prometheus.h"
+#include "node/system/libc.h"
 
 #define METRICS_PATH "/_shoal/metrics"
 #define METRICS_SIZE_MAX ((size_t)1 << 20)
@@ -97,7 +98,7 @@ static void write_metrics(const struct fuse_adapter *adapter, struct buf *out) {
     for (size_t i = 0; i < KINDS; i++) {
         for (int error = 1; error < ERRORS; error++) {
             if (m->kinds[i].errors[error] > 0) {
-                prometheus_sample(&writer, PROMETHEUS_LABELS("call", kind_names[i], "error", strerrorname_np(error)),
+                prometheus_sample(&writer, PROMETHEUS_LABELS("call", kind_names[i], "error", sys_error_name(error)),
                                   m->kinds[i].errors[error]);
             }
         }

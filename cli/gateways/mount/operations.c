@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/gateways/mount/internal.h"
+#include "node/system/libc.h"
 
 #define NS_PER_SECOND 1000000000
 #define ENTRY_SIZE_MIN 32 /* in a reply, without attributes */

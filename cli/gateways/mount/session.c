@@ -15,11 +15,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/gateways/http/heap.h"
 #include "cli/gateways/mount/internal.h"
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
 #include "cli/term/interrupt.h"
+#include "node/system/libc.h"
 
 #define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
@@ -217,7 +217,7 @@ int session_run(const struct mount_params *params) {
     struct fuse_adapter adapter = {.params = params, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
 
-    heap_reuse_buffers(HEAP_KEPT_MIB);
+    sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
     adapter.fs = shoal_fs_open(params->shoal, params->bucket,

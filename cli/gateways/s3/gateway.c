@@ -8,7 +8,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "cli/gateways/http/heap.h"
 #include "cli/gateways/s3/buckets/default_encryption.h"
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 #include "cli/gateways/s3/call_internal.h"
@@ -17,6 +16,7 @@
 #include "cli/term/command.h"
 #include "crypto/check.h"
 #include "crypto/libcrypto.h"
+#include "node/system/libc.h"
 
 #define STOP_GRACE_MS 30000
 #define STOP_CHECK_MS 20
@@ -264,7 +264,7 @@ int s3_gateway_run(struct shoal *const *handles, size_t count, const struct s3_g
     g.threads = calloc(count, sizeof(*g.threads));
     CHECK(g.threads);
     (void)signal(SIGPIPE, SIG_IGN);
-    heap_reuse_buffers(HEAP_KEPT_MIB);
+    sys_heap_reuse_buffers(HEAP_KEPT_MIB);
 
     const int exit_code = start(&g, handles, count);
     for (size_t i = 0; i < count; i++) {

@@ -4,7 +4,6 @@
 #include <signal.h>
 #include <uv.h>
 
-#include "cli/gateways/http/heap.h"
 #include "cli/proc/notify.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
@@ -15,6 +14,7 @@
 #include "cli/gateways/web/scraper.h"
 #include "cli/gateways/web/sessions.h"
 #include "crypto/check.h"
+#include "node/system/libc.h"
 
 #define SWEEP_MS 2000
 #define STOP_GRACE_MS 30000
@@ -150,7 +150,7 @@ int web_server_run(struct shoal *shoal, const struct web_options *options) {
     }
 
     (void)signal(SIGPIPE, SIG_IGN);
-    heap_reuse_buffers(HEAP_KEPT_MIB);
+    sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     int exit_code = check_node(&w.service);
     if (exit_code != CLI_DONE) {
         goto done;

@@ -1,0 +1,26 @@
+/* Functions that differ between versions of Linux. */
+#ifndef SHOAL_SYSTEM_KERNEL_H
+#define SHOAL_SYSTEM_KERNEL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <time.h>
+
+/* The oldest supported version, which added getrandom(2) and memfd_create(2). */
+#define SYS_LINUX_MIN "3.17"
+
+/* Tests a system call instead of the version, because distributions add calls to older kernels. */
+bool sys_kernel_is_supported(void);
+/* Before Linux 5.8, syncfs(2) succeeds although a write has failed. Each file then needs its own fsync(2). */
+bool sys_syncfs_reports_errors(void);
+
+struct sys_birth {
+    uint64_t inode;
+    struct timespec time; /* zero before Linux 4.11, and on some file systems */
+};
+
+bool sys_read_birth(const char *path, struct sys_birth *out);
+/* Whether the entry `name` of the open directory is a mount point, even one with the device of that directory. */
+bool sys_is_mount_point(int dir, const char *name);
+
+#endif
