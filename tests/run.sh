@@ -32,7 +32,7 @@ build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-de
 test_packages='g++ python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils zstd jq curl python3 rsync attr acl iproute2 dnsmasq-base lmdb-utils zsh fish mandoc tzdata bubblewrap strace'
 lint_packages='clang-format shellcheck'
 slow_packages='nftables faketime spin python3-prometheus-client git debootstrap systemd-container procps dpkg-dev file
-    rclone restic fuse3 gocryptfs libaio1 chromium musl-dev'
+    rclone restic fuse3 gocryptfs libaio1 chromium musl-dev busybox-static'
 
 say() {
     printf '%s\n' "$*"

@@ -17,6 +17,7 @@
 #include "cli/term/command.h"
 #include "cli/lib/system_dir.h"
 #include "cli/local/system_node.h"
+#include "cli/proc/process.h"
 #include "crypto/check.h"
 #include "node/system/system.h"
 
@@ -81,8 +82,8 @@ bool setup_system_write(const char *path, const char *text) {
 
 static bool find_program(struct setup_system *s) {
     char copy[PATH_MAX];
-    if (!realpath("/proc/self/exe", s->program)) {
-        cli_error("cannot find this program through /proc/self/exe: %s; mount /proc", strerror(errno));
+    if (!realpath(process_program(), s->program)) {
+        cli_error("cannot find this program at %s: %s", process_program(), strerror(errno));
         return false;
     }
 

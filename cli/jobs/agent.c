@@ -22,6 +22,7 @@
 #include "cli/proc/process.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define METRICS_INTERVAL_MS 1000
 #define CLEANUP_WAIT_MS 10000 /* for the runners, after the agent has left */
@@ -414,6 +415,7 @@ int agent_serve(const struct agent_options *options) {
     umask(022); /* jobs must be able to enter their directories */
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
     (void)block_signals(false);
+    a.runners.program_fd = process_open_self();
     if (site_open(&a.site, options)) {
         if (!runners_recover(&a.runners)) {
             lease_record_store(&a.site, options->pool, 0);
@@ -425,6 +427,7 @@ int agent_serve(const struct agent_options *options) {
     }
     site_close(&a.site, a.runners.count > 0);
     runners_release(&a.runners);
+    sys_close(a.runners.program_fd);
     marks_release(&a.marks);
     return exit_code;
 }

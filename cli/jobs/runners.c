@@ -70,16 +70,16 @@ static void order_stop(const struct runner_handle *h, int reason, uint64_t grace
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */
 
-/* A new program has none of the agent's memory, which holds whole task lists and would slow down every fork. The link
- * in /proc leads to the agent's own release, even after an upgrade has replaced the file. */
-static _Noreturn void become_runner(int fds[], const char *name, int number) {
+/* A new program has none of the agent's memory, which holds whole task lists and would slow down every fork. */
+static _Noreturn void become_runner(int program_fd, int fds[], char *name, int number) {
     enum { COUNT = RUNNER_FDS_END - RUNNER_WORKSPACE_FD };
-    char text[NUMBER_SIZE];
+    char program[] = "shoal", command[] = "agent", verb[] = RUNNER_VERB, text[NUMBER_SIZE];
     if (setsid() <= 0) {
         _exit(1);
     }
     (void)snprintf(text, sizeof(text), "%d", number);
     /* The descriptors first move above their targets, so that no dup2 overwrites one that is still needed. */
+    program_fd = fcntl(program_fd, F_DUPFD, RUNNER_FDS_END);
     for (int i = 0; i < COUNT; i++) {
         fds[i] = fcntl(fds[i], F_DUPFD, RUNNER_FDS_END);
     }
@@ -89,7 +89,7 @@ static _Noreturn void become_runner(int fds[], const char *name, int number) {
             _exit(1);
         }
     }
-    execl(process_has_proc() ? "/proc/self/exe" : process_program(), "shoal", "agent", RUNNER_VERB, name, text, NULL);
+    process_exec_self(program_fd, (char *[]){program, command, verb, name, text, NULL});
     _exit(1);
 }
 
@@ -122,7 +122,7 @@ static int spawn(const struct runners *all, struct runner_handle *h, int directo
     slot->assigned = replaces && h->attempt ? 1 : 0;
     pid = fork();
     if (pid == 0) {
-        become_runner((int[]){directory, orders, reports_writer}, h->workspace.name, number);
+        become_runner(all->program_fd, (int[]){directory, orders, reports_writer}, h->workspace.name, number);
     }
 
 done:

@@ -9,6 +9,7 @@
 
 struct runners {
     const struct site *site;
+    int program_fd; /* from process_open_self() */
     struct shoal_op *membership;
     void (*ended)(struct runners *all, struct shoal_attempt *attempt, const struct slot_end *end);
     LIST_HEAD(, runner_handle) list;

@@ -1,8 +1,7 @@
-# shoal-portable is the program in the tarball. Except for its HTTP servers, it needs only the system's C library.
+# shoal-portable is the program in the tarball, and shoal-launcher starts it; see README.md.
 #
-# Every other library is linked statically if its static archive is installed. Debian has none for libcbor and ISA-L,
-# so the tarball carries their shared objects in lib/shoal, where the program finds them through its RUNPATH. Either
-# way the code is the distribution's own build, and packaging needs no download.
+# A library is linked statically if its static archive is installed. Debian has none for libcbor and ISA-L. Either way
+# the code is the distribution's own build, and packaging needs no download.
 
 # Appends the project's libraries below `target` to portable_targets, and the foreign ones to portable_names.
 function(shoal_collect_libraries target)
@@ -35,17 +34,22 @@ foreach(name ${portable_names})
   list(APPEND portable_libraries ${SHOAL_PORTABLE_${name}})
 endforeach()
 
-# The S3 gateway loads this one at run time, together with the system's GnuTLS and libcrypto. Those two are not carried,
-# so that they get the system's security updates.
-find_library(SHOAL_PORTABLE_microhttpd NAMES libmicrohttpd.so REQUIRED)
-mark_as_advanced(SHOAL_PORTABLE_microhttpd)
+add_executable(shoal-launcher EXCLUDE_FROM_ALL ${packaging}/tarball/launcher.c cli/proc/tarball.c)
+target_link_libraries(shoal-launcher PRIVATE shoal_options -static-pie)
+set_target_properties(shoal-launcher PROPERTIES OUTPUT_NAME shoal RUNTIME_OUTPUT_DIRECTORY ${packaging_out}/launcher)
 
-add_executable(shoal-portable EXCLUDE_FROM_ALL cli/main.c)
-add_dependencies(shoal-portable ${portable_targets})
+add_executable(shoal-portable EXCLUDE_FROM_ALL cli/main.c ${packaging}/tarball/glibc_files.c)
+add_dependencies(shoal-portable shoal-launcher ${portable_targets})
 list(TRANSFORM portable_targets REPLACE "(.+)" "$<TARGET_FILE:\\1>" OUTPUT_VARIABLE portable_archives)
 target_link_libraries(shoal-portable PRIVATE shoal_options -Wl,--start-group ${portable_archives} ${portable_libraries}
                       -Wl,--end-group Threads::Threads m ${CMAKE_DL_LIBS})
+# An RPATH, unlike a RUNPATH, also applies to the dependencies of libraries. It replaces the default directories, in which
+# the tarball's loader would find the libraries of a musl system.
+set(portable_rpath $ORIGIN /lib/${CMAKE_LIBRARY_ARCHITECTURE} /usr/lib/${CMAKE_LIBRARY_ARCHITECTURE} /lib64 /usr/lib64 /usr/lib
+    $ORIGIN/fallback)
+target_link_options(shoal-portable PRIVATE LINKER:--disable-new-dtags,-z,nodefaultlib,--wrap=newlocale)
 set_target_properties(shoal-portable PROPERTIES OUTPUT_NAME shoal RUNTIME_OUTPUT_DIRECTORY ${packaging_out}/portable
-                      INSTALL_RPATH "$ORIGIN/../lib/shoal" BUILD_WITH_INSTALL_RPATH ON)
-install(TARGETS shoal-portable RUNTIME DESTINATION bin COMPONENT portable EXCLUDE_FROM_ALL)
+                      INSTALL_RPATH "${portable_rpath}" BUILD_WITH_INSTALL_RPATH ON)
+install(TARGETS shoal-launcher RUNTIME DESTINATION bin COMPONENT portable EXCLUDE_FROM_ALL)
+install(TARGETS shoal-portable RUNTIME DESTINATION lib/shoal COMPONENT portable EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT portable EXCLUDE_FROM_ALL)

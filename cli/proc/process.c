@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/proc/tarball.h"
 #include "crypto/check.h"
 #include "node/system/system.h"
 
@@ -55,7 +56,32 @@ const char *process_exec_error(const char *program, int error) {
 }
 
 const char *process_program(void) {
+    char prefix[PATH_MAX];
+    if (tarball_find_prefix(prefix)) {
+        return program_invocation_name;
+    }
     return (const char *)getauxval(AT_EXECFN); // NOLINT(performance-no-int-to-ptr)
+}
+
+int process_open_self(void) {
+    char prefix[PATH_MAX], program[PATH_MAX + sizeof(TARBALL_PROGRAM)];
+    if (!tarball_uses_own_glibc(prefix)) {
+        return -1;
+    }
+    (void)snprintf(program, sizeof(program), "%s" TARBALL_PROGRAM, prefix);
+    return open(program, O_RDONLY | O_CLOEXEC);
+}
+
+void process_exec_self(int self_fd, char *const *argv) {
+    char prefix[PATH_MAX], program[32];
+    if (!process_has_proc()) {
+        execv(process_program(), argv);
+    } else if (tarball_uses_own_glibc(prefix)) {
+        (void)snprintf(program, sizeof(program), "/proc/self/fd/%d", self_fd);
+        tarball_exec(prefix, program, argv);
+    } else {
+        execv("/proc/self/exe", argv);
+    }
 }
 
 bool process_has_proc(void) {

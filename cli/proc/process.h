@@ -16,8 +16,14 @@ struct process_info {
 int process_exit_code(int status);
 /* Describes a failure of execvp(3). ENOENT also has causes other than a missing program, which this names. */
 const char *process_exec_error(const char *program, int error);
-/* The path by which this program was executed. */
+/* The path by which this program was executed. For the tarball, it is the path of the launcher. */
 const char *process_program(void);
+/* Opens this program's file if /proc/self/exe leads to the tarball's loader instead. Otherwise it returns -1. */
+int process_open_self(void);
+/* Executes this program again. With /proc, that is the same release even after an upgrade has replaced the file.
+ * `self_fd` is a duplicate of the result of process_open_self(), without FD_CLOEXEC. A process that starts from it
+ * has the installed tarball's libraries, but cannot find its other files. */
+void process_exec_self(int self_fd, char *const *argv);
 /* Whether /proc is mounted and shows this PID namespace. */
 bool process_has_proc(void);
 /* Reads /proc/PID/stat. Returns false if the process is not visible there. */

@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
+
+#define DEFAULT_CERTIFICATES (CURLINFO_STRING + 61) /* CURLINFO_CAINFO, which headers before 7.84 lack */
 
 bool libcurl_load(struct libcurl *out, char reason[LIBCURL_REASON_SIZE]) {
     void *library = dlopen("libcurl.so.4", RTLD_LAZY);
@@ -49,6 +52,27 @@ static CURLcode set_from_variable(const struct libcurl *curl, CURL *request, CUR
     return curl->easy_setopt(request, option, value);
 }
 
+static bool lacks_certificates(const struct libcurl *curl, CURL *request) {
+    const char *path = NULL;
+    (void)curl->easy_getinfo(request, DEFAULT_CERTIFICATES, &path);
+    return path && access(path, F_OK) != 0;
+}
+
+/* The tarball's libcurl knows only Debian's path. These are those of Red Hat, SUSE and Alpine. */
+static CURLcode set_system_certificates(const struct libcurl *curl, CURL *request) {
+    static const char *const paths[] = {"/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
+                                        "/etc/ssl/cert.pem"};
+    if (!lacks_certificates(curl, request)) {
+        return CURLE_OK;
+    }
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        if (access(paths[i], F_OK) == 0) {
+            return curl->easy_setopt(request, CURLOPT_CAINFO, paths[i]);
+        }
+    }
+    return CURLE_OK;
+}
+
 CURLcode libcurl_prepare(const struct libcurl *curl, CURL *request, const char *url, long timeout_ms) {
     if (!request) {
         return CURLE_FAILED_INIT;
@@ -67,6 +91,11 @@ CURLcode libcurl_prepare(const struct libcurl *curl, CURL *request, const char *
         return rc;
     }
     rc = curl->easy_setopt(request, CURLOPT_TIMEOUT_MS, timeout_ms);
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+
+    rc = set_system_certificates(curl, request);
     if (rc != CURLE_OK) {
         return rc;
     }

@@ -5,6 +5,7 @@
 # system), and takes ten minutes or more.
 #
 # BUILD is a tree of this machine with the program in it (build/dev). Everything else goes below BUILD/cross.
+# SWARM_ONLY=1 leaves out the unit tests, and BUILD_TYPE=None the optimizer.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -81,11 +82,12 @@ set(CMAKE_CROSSCOMPILING_EMULATOR $(qemu_of "$1");-L;$2/tree)
 END
     export PKG_CONFIG_LIBDIR="$2/tree/usr/lib/$triplet/pkgconfig:$2/tree/usr/share/pkgconfig"
     export PKG_CONFIG_SYSROOT_DIR="$2/tree"
-    cmake -S "$root" -B "$2/build" -G Ninja --toolchain "$2/toolchain.cmake" -DCMAKE_BUILD_TYPE=RelWithDebInfo \
+    cmake -S "$root" -B "$2/build" -G Ninja --toolchain "$2/toolchain.cmake" -DCMAKE_BUILD_TYPE="${BUILD_TYPE:-RelWithDebInfo}" \
         >"$2/cmake.log" 2>&1 || trouble "cmake for $1: see $2/cmake.log"
     units=$(for source in "$root"/tests/unit/test_*.c; do basename "$source" .c; done)
+    [ -z "${SWARM_ONLY:-}" ] || units=
     # shellcheck disable=SC2086 # a list
-    cmake --build "$2/build" -j "$jobs" --target shoal $units >"$2/build.log" 2>&1 || {
+    cmake --build "$2/build" -j "$jobs" --target shoal shoal-portable $units >"$2/build.log" 2>&1 || {
         grep -E 'error|warning' "$2/build.log" | head
         trouble "the build for $1: see $2/build.log"
     }
@@ -103,6 +105,12 @@ test_on() { # ARCH FOLDER
     echo "ok    $1: $(sed -n 's/^\(100% tests passed.*\)$/\1/p' "$2/test.log")"
 }
 
+test_tarball() { # FOLDER
+    rm -rf "$1/packed"
+    cpack --config "$1/build/packaging/cpack.cmake" -G TGZ -B "$1/packed" || trouble "cannot pack the tarball"
+    ARM64_TARBALL=$(echo "$1"/packed/*.tar.gz) SHOAL=$build/shoal sh "$here/test_slow_tarball.sh" || trouble "the tarball"
+}
+
 install_tools "$@" || exit 1
 programs=$build/shoal
 for arch; do
@@ -110,6 +118,7 @@ for arch; do
     fetch_libraries "$arch" "$folder"
     (build_for "$arch" "$folder") || exit 1
     [ -n "${SWARM_ONLY:-}" ] || test_on "$arch" "$folder"
+    [ "$arch" != arm64 ] || test_tarball "$folder"
     printf '#!/bin/sh\nexec %s -L "%s/tree" "%s/build/shoal" "$@"\n' "$(qemu_of "$arch")" "$folder" "$folder" >"$folder/shoal"
     chmod +x "$folder/shoal"
     programs="$programs $folder/shoal"

@@ -123,7 +123,7 @@ root=$work/root
 
 new_machine
 quietly "unpacking the tarball" in_tree "$root" 'tar -C /usr/local --strip-components=1 -xf /out/shoal.tar.gz'
-in_tree "$root" 'ldd /usr/local/bin/shoal' >"$work/ldd" || fail "ldd"
+in_tree "$root" 'ldd /usr/local/lib/shoal/shoal' >"$work/ldd" || fail "ldd"
 ! grep '=>' "$work/ldd" | grep -vE 'lib(c|m|resolv)\.so|=> /usr/local/' || fail "the tarball needs more than the C library"
 expect 0 "without systemd, setup prepares the node" in_tree "$root" 'shoal setup --arcs 16'
 grep -q 'runuser -u shoal' "$work/stdout" || fail "setup does not print the command that starts the node"

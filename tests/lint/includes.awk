@@ -62,6 +62,7 @@ BEGIN {
     allow("cli/lib", "cli/jobs/scheduler cli/lib/mount node/text")
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "node/system")
+    allow("cli/packaging/tarball", "cli/proc")
     allow_privately("cli/local", "node/daemon cli/lib")
     # Of cli, only lib, local and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
     allow("cli/term", "node/base dht node/text cli/local")
@@ -114,7 +115,7 @@ BEGIN {
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc node/system node/text " \
+    world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc cli/packaging/tarball node/system node/text " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
