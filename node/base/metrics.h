@@ -70,6 +70,7 @@
     X(COUNTER, chunks_decoded, NONE, NONE, "Chunks rebuilt from erasure-coded shards.")                              \
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
     X(GAUGE, chunks_lost, NONE, NONE, "Chunks that this node needs and that no replica can supply.")                 \
+    X(GAUGE, witness_chunks, NONE, NONE, "Chunks that this witness holds until all other voters have them.")         \
     X(COUNTER, chunks_coded_written, NONE, NONE, "Chunks that this node wrote as shards.")                           \
     X(COUNTER, chunks_coded_fallbacks, NONE, NONE, "Chunks written whole because a replica could not take a shard.") \
     X(GAUGE, chunks_coded, NONE, NONE, "Erasure-coded chunks in the arcs that this node leads.")                     \

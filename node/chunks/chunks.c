@@ -12,6 +12,7 @@ static int create_parts(struct chunks *c) {
     TRY(swap_new(c));
     TRY(drops_new(c));
     TRY(sweep_new(c));
+    TRY(witness_new(c));
     return scrub_new(c);
 }
 
@@ -47,6 +48,7 @@ void chunks_free(struct chunks *c) {
     repair_free(c);
     swap_free(c);
     sweep_free(c);
+    witness_free(c);
     drops_free(c);
     scrub_free(c);
     store_chunk_release(c);
@@ -77,6 +79,7 @@ void chunks_stop(struct chunks *c) {
     repair_stop(c);
     swap_stop(c);
     sweep_stop(c);
+    witness_stop(c);
     scrub_stop(c);
 }
 

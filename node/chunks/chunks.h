@@ -56,7 +56,8 @@ void chunks_free(struct chunks *c);
 void chunks_distrust(struct chunks *c);
 void chunks_start(struct chunks *c); /* call after the groups are loaded */
 void chunks_stop(struct chunks *c);
-void chunks_measure(struct chunks *c); /* updates this module's gauges */
+void chunks_review_role(struct chunks *c); /* call when the groups have a new member table */
+void chunks_measure(struct chunks *c);     /* updates this module's gauges */
 /* With a thin uplink, a put sends each chunk to one replica, and the others fetch it from there. */
 void chunks_set_thin_uplink(struct chunks *c, bool is_thin);
 
@@ -64,7 +65,8 @@ void chunks_set_thin_uplink(struct chunks *c, bool is_thin);
 void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count);
 void chunks_installed(struct chunks *c, uint32_t group);
 void chunks_removed(struct chunks *c, uint32_t group);
-/* Whether the local replica has all chunks that were referenced at `index`, apart from the lost ones. */
+/* Whether the local replica has all chunks that were referenced at `index`, apart from the lost ones. A witness
+ * needs none as a learner. In a joint configuration, this call makes it fetch them all (WITNESS.md). */
 bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index);
 /* Whether the local replica, or with GROUPS_ROOT any local replica, misses chunks. Lost chunks and those of
  * unacknowledged writes do not count. */
@@ -122,6 +124,8 @@ struct chunk_writer {
 void chunk_write(struct chunk_writer *writer, struct chunk_ref *ref, uint8_t *stored, size_t size);
 /* No more chunks follow soon, so none is held back to be hashed with later ones. */
 void chunk_writer_flush(struct chunk_writer *writer);
+/* Whether a voter with a full disk has refused a chunk that is not durable yet. */
+bool chunk_writer_was_refused(const struct chunk_writer *writer);
 
 enum fetch_purpose {
     FETCH_READ,       /* A client waits, so a slow request is hedged with one to another node. */

@@ -1,8 +1,21 @@
 /* The rules of redundancy: which nodes keep a chunk, where they get it, and when it is durable. */
 #include "node/chunks/copies_internal.h"
 
+#define COPIES_RETRIED_MS \
+    3000 /* before a witness stands in for a busy voter, so that backpressure slows the put (I14) */
+
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest) {
     return groups_of(c->params.groups, ring_position(digest));
+}
+
+bool chunks_reach_route(const struct chunks *c, uint32_t group) {
+    const struct route *route = groups_route(c->params.groups, group);
+    for (uint32_t i = 0; i < route->count; i++) {
+        if (!peers_reaches(c->params.peers, route->nodes[i])) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void add_copy(struct copies *c, uint32_t node) {
@@ -35,6 +48,9 @@ static bool may_be_source(const struct chunks_params *params, const struct copy 
     if (copy->node == groups_self(params->groups) || copy->has_failed) {
         return false;
     }
+    if (groups_is_witness(params->groups, copy->node)) {
+        return false;
+    }
     const bool is_replica = config->count == 0 || raft_config_find_node(config, copy->node);
     return is_replica && peers_reaches(params->peers, copy->node);
 }
@@ -63,17 +79,19 @@ const struct copy *copies_source(const struct chunks *chunks, const struct copy 
     return chunks->has_thin_uplink ? first : NULL;
 }
 
-static enum copy_state state_of(const struct copies *c, uint64_t replica) {
+static const struct copy *copy_of(const struct copies *c, uint64_t replica) {
     const struct raft_replica *row = raft_config_find(&c->config, replica);
-    if (!row) {
-        return COPY_IDLE;
-    }
-    for (uint32_t i = 0; i < c->count; i++) {
+    for (uint32_t i = 0; row && i < c->count; i++) {
         if (c->all[i].node == row->node) {
-            return c->all[i].state;
+            return &c->all[i];
         }
     }
-    return COPY_IDLE;
+    return NULL;
+}
+
+static enum copy_state state_of(const struct copies *c, uint64_t replica) {
+    const struct copy *copy = copy_of(c, replica);
+    return copy ? copy->state : COPY_IDLE;
 }
 
 static bool is_stored(void *copies, uint64_t replica) {
@@ -90,6 +108,32 @@ bool copies_durable(struct copies *c) {
 
 bool copies_possible(struct copies *c) {
     return c->config.count == 0 || raft_config_quorum(&c->config, is_possible, c);
+}
+
+struct copies_outlook {
+    const struct chunks_params *params;
+    const struct copies *copies;
+};
+
+static bool is_expected(void *ctx, uint64_t replica) {
+    const struct copies_outlook *outlook = ctx;
+    const struct copy *copy = copy_of(outlook->copies, replica);
+    if (!copy || groups_is_witness(outlook->params->groups, copy->node)) {
+        return false;
+    }
+    if (copy->state == COPY_STORED || copy->state == COPY_REFUSED) {
+        return copy->state == COPY_STORED;
+    }
+    const bool is_overdue = clock_now_ms(outlook->params->clock) >= outlook->copies->began_ms + COPIES_RETRIED_MS;
+    return peers_reaches(outlook->params->peers, copy->node) && !(copy->has_failed && is_overdue);
+}
+
+bool copies_is_needed(const struct chunks *chunks, const struct copy *copy) {
+    struct copies_outlook outlook = {&chunks->params, copy->copies};
+    if (!groups_is_witness(chunks->params.groups, copy->node)) {
+        return true;
+    }
+    return copy->copies->config.count > 0 && !raft_config_quorum(&copy->copies->config, is_expected, &outlook);
 }
 
 /* A node that stored the chunk for an earlier configuration may have left the group since, and dropped it. */

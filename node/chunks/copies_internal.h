@@ -12,6 +12,7 @@ enum copy_state { COPY_IDLE, COPY_REQUESTED, COPY_STORED, COPY_REFUSED };
 
 struct copies {
     struct raft_config config; /* in which the reference was committed; count 0: not committed yet */
+    uint64_t began_ms;         /* of the write */
     uint32_t count;
     struct copy {
         struct copies *copies;
@@ -30,6 +31,8 @@ struct copies {
 void copies_plan(struct copies *c, const struct route *route);
 /* The copy from which this one should get the bytes, so that they cross a slow link once. NULL: from the writer. */
 const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy);
+/* A witness needs a copy only if too many other voters are unreachable, are full or keep failing. */
+bool copies_is_needed(const struct chunks *chunks, const struct copy *copy);
 bool copies_durable(struct copies *c);
 bool copies_possible(struct copies *c);     /* it is durable, or may become so */
 bool copies_before(const struct copies *c); /* some node already had the chunk */

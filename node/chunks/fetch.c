@@ -31,6 +31,7 @@
 /* at once: the missing shards, and one more for each that is late */
 #define FETCH_REQUESTS_MAX (2 * (SHARD_K_MAX - 1))
 #define OTHER_ZONE_MS 500 /* another zone is used only if it saves this much time */
+#define WITNESS_MS 60000  /* a witness rarely has the chunk, so it is tried last */
 #define FETCH_BATCH_MS 5  /* for which a full chunk waits to be hashed with those of other fetches */
 #define SIMILAR_MS 10     /* nodes are similar up to twice the response time, plus this */
 
@@ -616,6 +617,9 @@ static uint32_t take_next_node(struct fetch *x) {
         costs[i] = cost(x, &info.config, x->candidates[i]);
         if (is_far) {
             costs[i] += (uint64_t)OTHER_ZONE_MS * LATENCY_SCORE_MS;
+        }
+        if (groups_is_witness(c->params.groups, x->candidates[i])) {
+            costs[i] += (uint64_t)WITNESS_MS * LATENCY_SCORE_MS;
         }
         if (costs[i] < costs[best]) {
             best = i;

@@ -58,8 +58,12 @@ struct chunks {
     struct swaps *swaps;
     struct drops *drops;
     struct sweep *sweep;
+    struct witness *witness;
     struct scrub *scrub;
 };
+
+/* copies.c */
+bool chunks_reach_route(const struct chunks *c, uint32_t group); /* whether all its known voters are reachable */
 
 /* write.c: makes the chunks of this node's clients durable */
 /* Sends an OP_CHUNK_PUT with these bytes, or with NULL, a claim. Returns the id of the request. */
@@ -145,6 +149,17 @@ bool repair_is_corrupt(const struct chunks *c, const struct digest *digest); /* 
 void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged);
 void repair_dropped(struct chunks *c, const struct digest *digest); /* its last reference is gone */
 void repair_audit(struct chunks *c);                                /* checks all references */
+
+/* repair_role.c */
+bool repair_is_exempt(struct chunks *c, uint32_t group); /* whether the local replica needs no chunks */
+
+/* witness.c: releases the chunks of exempt replicas */
+int witness_new(struct chunks *c);
+void witness_free(struct chunks *c);
+void witness_wake(struct chunks *c); /* starts its passes, which continue while the node is a witness */
+void witness_stop(struct chunks *c);
+/* Cancels the release of a chunk, or with NULL of all, because another node is about to rely on the local copy. */
+void witness_keep(struct chunks *c, const struct digest *digest);
 
 /* sweep.c: chunks without any reference */
 int sweep_new(struct chunks *c);

@@ -65,6 +65,9 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
     struct repair_item *it = repair_item_find(r, digest);
     CHECK(index > 0);
     sweep_spare(c, digest);
+    if (!it && g->is_exempt) {
+        return;
+    }
     if (it) {
         repair_item_renew(it, index);
         repair_lost_revoke(it);
@@ -142,7 +145,7 @@ void repair_note_read(struct chunks *c, const struct digest *digest, int status,
         repair_report_corrupt(c, digest);
         return;
     }
-    if (status != ERR_NOT_FOUND) {
+    if (status != ERR_NOT_FOUND || repair_is_exempt(c, chunks_group_of(c, digest))) {
         return;
     }
     struct repair_item *it = suspect(c, digest);
@@ -185,6 +188,10 @@ void chunks_installed(struct chunks *c, uint32_t group) {
     }
 
     g->here = true;
+    repair_review_role(r, group);
+    if (g->is_exempt) {
+        return;
+    }
     repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);
     repair_work(r);
@@ -197,9 +204,7 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     }
     struct repair_group *g = repair_group_of(r, group);
     g->here = false;
-    g->again = false;
-    g->lost_untracked = false;
-    repair_group_set_unverified(r, g, false);
+    repair_review_role(r, group);
 
     while (!TAILQ_EMPTY(&g->items)) {
         struct repair_item *it = TAILQ_FIRST(&g->items);
@@ -208,15 +213,7 @@ void chunks_removed(struct chunks *c, uint32_t group) {
         }
         repair_item_forget(it);
     }
-    for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
-        if (r->audits[i].group == group) {
-            repair_audit_cancel(&r->audits[i]);
-        }
-    }
-    if (g->audit == AUDIT_QUEUED) {
-        TAILQ_REMOVE(&r->queued, g, link);
-    }
-    g->audit = AUDIT_NONE;
+    repair_audit_withdraw(r, group);
     sweep_soon(c);
     repair_work(r);
 }
@@ -234,6 +231,9 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
     }
     if (group >= r->group_count || !r->groups[group].here) {
         return false;
+    }
+    if (r->groups[group].is_exempt) {
+        return repair_exempt_complete(r, group, index);
     }
     repair_lost_review(r, group);
     if (r->groups[group].audit != AUDIT_NONE) {

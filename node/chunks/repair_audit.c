@@ -112,10 +112,26 @@ static void audit_over(struct chunk_audit *a) {
     }
 }
 
-void repair_audit_cancel(struct chunk_audit *a) {
+static void audit_cancel(struct chunk_audit *a) {
     a->group = 0;
     a->next = a->count = 0;
     timer_stop(a->repair->chunks->params.timers, &a->timer);
+}
+
+void repair_audit_withdraw(struct repair *r, uint32_t group) {
+    struct repair_group *g = repair_group_of(r, group);
+    for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
+        if (r->audits[i].group == group) {
+            audit_cancel(&r->audits[i]);
+        }
+    }
+    if (g->audit == AUDIT_QUEUED) {
+        TAILQ_REMOVE(&r->queued, g, link);
+    }
+    g->audit = AUDIT_NONE;
+    g->again = false;
+    g->lost_untracked = false;
+    repair_group_set_unverified(r, g, false);
 }
 
 static void audit_add(struct repair *r, uint32_t group, const struct digest *digest, bool acknowledged) {

@@ -84,6 +84,8 @@ enum audit_state { AUDIT_NONE, AUDIT_QUEUED, AUDIT_RUNNING };
 
 struct repair_group {
     bool here;
+    bool is_exempt;       /* see repair_role.c */
+    uint64_t needed_in;   /* the index of the last joint configuration that needed a witness's copies */
     bool again;           /* audit once more */
     bool unverified;      /* no audit has ended since its state or the chunk store was replaced */
     uint32_t missing;     /* items that count as missing */
@@ -236,11 +238,16 @@ void repair_lost_review(struct repair *r, uint32_t group);
 /* Looks for untracked lost chunks once the table has space for them. */
 void repair_lost_refill(struct repair *r);
 
+/* repair_role.c */
+void repair_review_role(struct repair *r, uint32_t group);
+/* chunks_complete for an exempt replica. */
+bool repair_exempt_complete(struct repair *r, uint32_t group, uint64_t index);
+
 /* repair_audit.c */
 void repair_audit_fire(struct timer *t);
 void repair_audit_begin(struct chunk_audit *a, struct repair_group *g);
-/* Stops the audit of a replica that was removed. */
-void repair_audit_cancel(struct chunk_audit *a);
+/* Ends all auditing of a replica that needs no chunks any more. */
+void repair_audit_withdraw(struct repair *r, uint32_t group);
 void repair_audit_work(struct chunk_audit *a);
 
 #endif

@@ -19,6 +19,9 @@ struct repair_group *repair_group_of(struct repair *r, uint32_t group) {
 }
 
 void repair_audit_request(struct repair *r, struct repair_group *g) {
+    if (g->is_exempt) {
+        return;
+    }
     if (g->audit == AUDIT_RUNNING) {
         g->again = true;
     } else if (g->audit == AUDIT_NONE) {

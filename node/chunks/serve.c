@@ -238,6 +238,12 @@ static size_t size_of_put(const struct chunk_put_request *req) {
     return req->source != 0 ? CHUNK_STORED_MAX : req->size;
 }
 
+static bool has_applied(const struct chunks *c, uint32_t group, uint64_t index) {
+    struct groups_info info;
+    groups_info(c->params.groups, group, &info);
+    return info.applied >= index;
+}
+
 static int put_refusal(struct chunks *c, const struct chunk_put_request *req) {
     const size_t size = size_of_put(req);
     if (req->size > CHUNK_STORED_MAX || req->form >= CHUNK_FORMS) {
@@ -248,6 +254,9 @@ static int put_refusal(struct chunks *c, const struct chunk_put_request *req) {
     }
     if (req->source != 0 && req->size > 0) {
         return ERR_INVALID;
+    }
+    if (req->applied != 0 && !has_applied(c, req->group, req->applied)) {
+        return ERR_BUSY;
     }
 
     int rc;

@@ -177,6 +177,7 @@ static void arrival_write(struct arrival *a) {
         return;
     }
     timer_stop(c->params.timers, &a->timer);
+    witness_keep(c, &a->digest);
     sweep_spare(c, &a->digest);
     swap_restart(c, &a->digest);
     queue_write(a);

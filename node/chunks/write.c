@@ -106,6 +106,18 @@ void chunk_writer_flush(struct chunk_writer *writer) {
     hash_unless_busy(writer);
 }
 
+bool chunk_writer_was_refused(const struct chunk_writer *writer) {
+    const struct chunk_write *c;
+    TAILQ_FOREACH(c, &writer->chunks->writes, link) {
+        for (uint32_t i = 0; c->writer == writer && i < c->copies.count; i++) {
+            if (c->copies.all[i].state == COPY_REFUSED) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void write_finish(struct chunk_write *c, bool durable) {
     struct chunk_writer *w = c->writer;
     c->writer = NULL;
@@ -237,6 +249,17 @@ static void announce_all(struct chunk_write *c) {
 
 /* ---- whole copies ---- */
 
+static void send_if_needed(struct chunk_write *c, struct copy *copy);
+
+/* A witness stands in for a failed copy without the pause of a retry. */
+static void send_to_witness(struct chunk_write *c) {
+    for (struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
+        if (!copy->has_failed && groups_is_witness(c->chunks->params.groups, copy->node)) {
+            send_if_needed(c, copy);
+        }
+    }
+}
+
 static void copy_responded(void *ctx, int status, bool before) {
     struct copy *copy = ctx;
     struct chunk_write *c = CONTAINER(copy->copies, struct chunk_write, copies);
@@ -271,6 +294,8 @@ static void copy_responded(void *ctx, int status, bool before) {
     if (continue_or_finish(c)) {
         if (status == 0) {
             note_progress(c);
+        } else {
+            send_to_witness(c);
         }
         finish_if_decided(c);
     }
@@ -347,6 +372,21 @@ static void send_copy(struct chunk_write *c, struct copy *copy) {
     copy->request = chunk_put_send(c->chunks, copy->node, request, bytes, copy_sent, copy);
 }
 
+static void send_if_needed(struct chunk_write *c, struct copy *copy) {
+    if (copy->state != COPY_IDLE || !peers_reaches(c->chunks->params.peers, copy->node)) {
+        return;
+    }
+    if (!copies_is_needed(c->chunks, copy)) {
+        return;
+    }
+    if (!c->claims) {
+        copy->given = true;
+    }
+    if (!source_of(c, copy)) {
+        send_copy(c, copy);
+    }
+}
+
 static void send_all(struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
     if (c->holds_back) {
@@ -354,15 +394,7 @@ static void send_all(struct chunk_write *c) {
     }
     copies_plan(&c->copies, groups_route(p->groups, c->group));
     for (uint32_t i = 0; i < c->copies.count; i++) {
-        struct copy *copy = &c->copies.all[i];
-        if (copy->state == COPY_IDLE && peers_reaches(p->peers, copy->node)) {
-            if (!c->claims) {
-                copy->given = true;
-            }
-            if (!source_of(c, copy)) {
-                send_copy(c, copy);
-            }
-        }
+        send_if_needed(c, &c->copies.all[i]);
     }
     forward_all(c);
 }
@@ -530,17 +562,10 @@ static bool wants_shards(const struct chunk_write *c) {
 /* Guesses from the route whether all voters can store a shard. If not, writing the chunk whole at once saves the commit
  * of a coded reference that would have to be replaced. */
 static bool shards_may_succeed(const struct chunk_write *c) {
-    const struct chunks_params *p = &c->chunks->params;
-    const struct route *route = groups_route(p->groups, c->group);
-    if (clock_now_ms(p->clock) < c->writer->whole_until_ms) {
+    if (clock_now_ms(c->chunks->params.clock) < c->writer->whole_until_ms) {
         return false;
     }
-    for (uint32_t i = 0; i < route->count; i++) {
-        if (!peers_reaches(p->peers, route->nodes[i])) {
-            return false;
-        }
-    }
-    return true;
+    return chunks_reach_route(c->chunks, c->group);
 }
 
 /* ---- the start ---- */
@@ -548,6 +573,7 @@ static bool shards_may_succeed(const struct chunk_write *c) {
 static void reference_and_send(struct chunk_write *c) {
     c->group = chunks_group_of(c->chunks, &c->digest);
     c->holds_back = wants_shards(c);
+    c->copies.began_ms = clock_now_ms(c->chunks->params.clock);
     c->announced_ms = clock_now_ms(c->chunks->params.clock);
     c->forwards = copy_bytes(c)->size >= FORWARDED_SIZE_MIN && c->announced_ms >= c->chunks->direct_until_ms &&
                   groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);

@@ -208,6 +208,17 @@ static void send_keepalive(struct files_put *p) {
     }
 }
 
+static void put_time_out(struct files_put *p) {
+    if (!chunk_writer_was_refused(&p->writer)) {
+        put_fail(p, ERR_UNAVAILABLE, NULL);
+        return;
+    }
+    put_fail(
+        p, ERR_NO_SPACE,
+        "disk full: one node that stores this data has no space left, and another does not respond; start the node "
+        "that 'shoal status' names, or remove files with 'shoal rm --now'");
+}
+
 static void put_fire(struct timer *t) {
     struct files_put *p = CONTAINER(t, struct files_put, timer);
     struct files *f = p->files;
@@ -228,7 +239,7 @@ static void put_fire(struct timer *t) {
         put_progress(p);
     }
     if (now > p->writer.progress_ms + FILES_TIMEOUT_MS + FILES_WATCH_MS) {
-        put_fail(p, ERR_UNAVAILABLE, NULL);
+        put_time_out(p);
         return;
     }
 

@@ -199,6 +199,10 @@ unsigned groups_placed_learners(const struct groups *g, uint32_t group, const ui
 enum member_role groups_member_role(const struct groups *g, uint32_t node);
 /* Returns the node's state in the local member table, or MEMBER_UP if the table does not list it yet. */
 enum member_state groups_member_state(const struct groups *g, uint32_t node);
+/* Returns whether the placement assigns the group to the node. Returns true while no placement is known. */
+bool groups_places(const struct groups *g, uint32_t group, uint32_t node);
+/* Whether the node acts as a witness. In a swarm of only witnesses, none does. */
+bool groups_is_witness(const struct groups *g, uint32_t node);
 bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b); /* false if either node is unknown */
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out);
 

@@ -618,8 +618,6 @@ const struct member *groups_member(const struct groups *g, uint32_t node);
 bool groups_in_maintenance(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
 bool groups_is_gone(const struct groups *g, uint32_t node);        /* Whether the node was permanently removed. */
 uint32_t groups_other_members(const struct groups *g);             /* Counts the other members that are not gone. */
-/* Returns whether the placement assigns the group to the node. Returns true while no placement is known. */
-bool groups_places(const struct groups *g, uint32_t group, uint32_t node);
 /* Returns whether a majority of the voters with `flag` is reachable. The nodes in `without` count as
  * unreachable. */
 bool groups_majority_reachable(const struct groups *g, const struct raft_config *config, uint8_t flag,
@@ -946,8 +944,17 @@ bool shard_guard_ready(struct replica *r); /* Whether the marks were read in the
 unsigned shard_guard_k_max(const struct replica *r);
 /* Whether the voter may leave without a replacement. */
 bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving);
+bool shard_guard_may_promote(struct replica *r, const struct raft_replica *learner);
+bool replica_is_given_up(const struct replica *r, const struct raft_replica *row);
+bool replica_is_destroyed(const struct replica *r, const struct raft_replica *row); /* Its chunks are lost for good. */
 /* Returns whether the joint configuration may be left. Requires shard_guard_ready. */
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
+
+/* witness_guard.c, for the leader of a joint configuration. Both require shard_guard_ready. */
+/* Whether the replica is a witness whose chunks the change can do without. */
+bool witness_guard_spares(const struct replica *r, const struct raft_replica *row);
+/* Whether all surviving new voters but a spared witness are complete. That suffices even if they are no majority. */
+bool witness_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
 
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *timer);

@@ -154,6 +154,7 @@ static void groups_started(void *ctx, int status) {
     n->state = NODE_RUNNING;
     chunks_start(n->chunks);
     roster_run(n->roster);
+    chunks_review_role(n->chunks);
     periodic_check_start(n);
     boot_check_ready(n);
 }

@@ -335,6 +335,7 @@ static void on_table_changed(void *ctx) {
     struct node *n = ctx;
     boot_check_ready(n);
     periodic_check_members(n);
+    chunks_review_role(n->chunks);
     if (n->remote_server) {
         remote_server_members_changed(n->remote_server);
     }

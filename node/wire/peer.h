@@ -299,6 +299,8 @@ struct chunk_put_request {
     /* With FEATURE_FORWARDING, in a request without bytes: */
     uint32_t source; /* the receiver fetches the chunk from this replica, and stores it; NOT_FOUND: it cannot */
     bool announces;  /* the chunk will follow, so repair should wait; nothing is checked or stored */
+    /* With FEATURE_ROLES: BUSY unless the receiver has applied this index, and so all earlier removals of the chunk. */
+    uint64_t applied;
 };
 struct chunk_stored {
     bool before; /* the receiver already had the chunk */

@@ -165,8 +165,9 @@ static const struct field chunk_put_fields[] = {
     F_FIXED(struct chunk_put_request, digest), F_BYTES(struct chunk_put_request, bytes, size, PEER_BODY_MAX),
     F_UINT(struct chunk_put_request, form),    F_UINT(struct chunk_put_request, k),
     F_UINT(struct chunk_put_request, slot),    F_UINT(struct chunk_put_request, checksum),
-    F_UINT(struct chunk_put_request, source),  F_BOOL(struct chunk_put_request, announces)};
-const struct schema chunk_put_schema = {SCHEMA(struct chunk_put_request, chunk_put_fields), .later = 6};
+    F_UINT(struct chunk_put_request, source),  F_BOOL(struct chunk_put_request, announces),
+    F_UINT(struct chunk_put_request, applied)};
+const struct schema chunk_put_schema = {SCHEMA(struct chunk_put_request, chunk_put_fields), .later = 7};
 
 size_t chunk_put_encode_apart(const struct chunk_put_request *request, struct buf *out) {
     const unsigned count = chunk_put_schema.count - schema_omitted(&chunk_put_schema, request);

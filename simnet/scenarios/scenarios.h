@@ -498,6 +498,16 @@
     X(lost_untracked, "lost-untracked", "I18, a group grows with more lost chunks than its replicas can track")        \
     X(lost_decoding, "lost-decoding", "I18, a group with a lost chunk decodes in order to shrink")                     \
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \
+    X(witness_stands_in, "witness-stands-in", "I6, a witness holds a chunk only while a data node lacks it")           \
+    X(witness_full, "witness-full", "I21, a full witness refuses puts, and still frees its space")                     \
+    X(witness_roles, "witness-roles", "nodes with coded chunks become witnesses, and steady again")                    \
+    X(witness_rolled_back, "witness-rolled-back", "I9, a data node beside a witness returns from an old copy")         \
+    X(witness_rot, "witness-rot", "I8, corrupt copies do not release that of a witness")                               \
+    X(witness_relied_on, "witness-relied-on", "I6, a claim and a change of role cancel a release")                     \
+    X(witness_move, "witness-move", "I6, a witness does not count as a holder in a move")                              \
+    X(witness_needed, "witness-needed", "a change of role leaves a move with two witnesses")                           \
+    X(witness_move_loses, "witness-move-loses", "a move to a witness loses a data node")                               \
+    X(witness_move_coded, "witness-move-coded", "a group decodes before it promotes a witness")                        \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")            \
     X(secret_any_order, "secret-any-order",                                                                            \
       "nodes with one secret start in any order, with late names and broken paths")                                    \

@@ -13,6 +13,7 @@
 #include "node/machine/files/chunk_list.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "simnet/swarm/copies.h"
 #include "simnet/swarm/doomed.h"
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/machines.h"
@@ -349,11 +350,16 @@ static bool group_is_whole(struct audit *a, uint32_t group) {
 /* ---- references and chunks --------------------------------------------------------------------------------------- */
 
 static bool node_is_consistent(struct audit *a, uint32_t i) {
+    const bool is_witness = copies_is_witness(a->swarm, i + 1);
     char word[HEX_SIZE(6)];
     for (size_t r = 0; r < a->refs[i].count; r++) {
         const struct pair *ref = &a->refs[i].items[r];
         digest_text(&ref->digest, word);
-        if (!pairs_have(&a->bytes[i], &ref->digest, NULL) && !doomed_is_lost(a->swarm, &ref->digest)) {
+        const bool is_stored = pairs_have(&a->bytes[i], &ref->digest, NULL);
+        if (is_stored && is_witness && !doomed_is_lost(a->swarm, &ref->digest)) {
+            return violation(a, "node %" PRIu32 ": chunk %s is still on a witness", i + 1, word);
+        }
+        if (!is_stored && !is_witness && !doomed_is_lost(a->swarm, &ref->digest)) {
             return violation(a, "node %" PRIu32 ": chunk %s is referenced but missing", i + 1, word);
         }
         if (!pairs_have(&a->live, &ref->digest, &ref->version)) {

@@ -31,6 +31,21 @@ uint32_t copies_clone_host(const struct swarm *w, uint32_t host) {
     return 0;
 }
 
+bool copies_is_witness(const struct swarm *w, uint32_t host) {
+    const struct swarm_node *n = &w->nodes[host - 1];
+    const struct members *table = n->node ? node_members(n->node) : NULL;
+    const struct member *own = table ? members_find(table, node_self(n->node)) : NULL;
+    if (!own || own->role != MEMBER_WITNESS) {
+        return false;
+    }
+    for (size_t i = 0; i < members_count(table); i++) {
+        if (members_at(table, i)->role != MEMBER_WITNESS && member_serves(members_at(table, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A group above the founding replica count may shrink, and can then drop a good shard while a rotten one is unnoticed.
  * Its other voters must all hold the chunk. */
 static uint32_t holders_needed(const struct swarm *w, uint32_t voters) {
@@ -39,7 +54,7 @@ static uint32_t holders_needed(const struct swarm *w, uint32_t voters) {
 
 /* Without this host, a majority of the voters has a good copy or shard. The chunk must also survive if each of those
  * copies becomes a shard. A voter that has lost writes is a failure already: the group drops it without waiting for its
- * shard. */
+ * shard. A witness may be about to release its copy. */
 static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     const uint32_t group = 1 + ring_arc(ring_position(d), w->bits);
     const struct raft_config *c = checker_config(w->raft_checker, group);
@@ -52,7 +67,7 @@ static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     for (uint32_t i = 0; i < c->count; i++) {
         uint32_t other = copies_host(w, c->replicas[i].node);
         bool votes = (c->replicas[i].flags & RAFT_VOTER) != 0;
-        bool counts = votes && other != 0 && other != host &&
+        bool counts = votes && other != 0 && other != host && !copies_is_witness(w, other) &&
                       !(w->coded && checker_lost_writes(w->raft_checker, other, group, c->replicas[i].id));
         struct disk_holding h = counts ? holdings_read(w, other, d) : (struct disk_holding){0};
         voters += votes;

@@ -19,6 +19,8 @@ bool copies_host_expendable(struct swarm *w, uint32_t host);
 uint64_t copies_record_number(struct store *log);
 /* Returns the incarnation and journal position of member `node` that the host has stored, or zeros. */
 struct incarnation_mark copies_incarnation_mark(struct swarm *w, uint32_t host, uint32_t node);
+/* Returns whether the host is a witness by its own member table, and some serving member is none. */
+bool copies_is_witness(const struct swarm *w, uint32_t host);
 /* Returns the host of the member with this number, or 0. Clones are ignored. */
 uint32_t copies_host(const struct swarm *w, uint32_t node);
 /* Returns the host that runs a clone of this one, or 0. */

@@ -156,6 +156,10 @@ void durability_check_all(struct durability_checker *p) {
 static void promoted(void *ctx, uint32_t group, uint32_t node) {
     const struct durability_checker *p = ctx;
     uint32_t host = copies_host(p->swarm, node);
+    const uint64_t witness_us = host != 0 ? swarm_node(p->swarm, host)->witness_us : 0;
+    if (witness_us != 0 && witness_us + DURABILITY_OLD_US >= sim_now_us(p->swarm->sim)) {
+        return; /* A witness is promoted without chunks. */
+    }
     for (uint32_t name = 0; name < p->history->name_count && host != 0; name++) {
         const struct acked_put *acked_put = &p->list[name];
         bool old = acked_put->since_us + DURABILITY_OLD_US < sim_now_us(p->swarm->sim);

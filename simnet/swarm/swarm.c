@@ -19,6 +19,7 @@
 #include "simnet/world/disk_space.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/swarm/roles.h"
+#include "simnet/swarm/copies.h"
 #include "simnet/world/sim.h"
 
 #define SWARM_ZONE_SIZE 16
@@ -649,6 +650,11 @@ void swarm_check(struct swarm *w) {
         if (w->nodes[i].ready) {
             node_invariant(w->nodes[i].node);
             compare_tables(w, i);
+        }
+    }
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (copies_is_witness(w, i + 1)) {
+            w->nodes[i].witness_us = sim_now_us(w->sim);
         }
     }
     checker_sample(w->raft_checker);

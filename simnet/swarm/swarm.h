@@ -61,6 +61,7 @@ struct swarm_node {
     uint32_t router;                    /* The host's NAT router when no fault applies, or 0. */
     bool newcomer;                      /* It joins under faults, so it may exit if the join fails. */
     enum member_role role;              /* Its --role option. */
+    uint64_t witness_us;                /* When it last was a witness, or 0. */
 };
 
 struct swarm_corruption {

@@ -4,7 +4,8 @@
  * one atomic step of its group, and is applied once (I5). Of the chunk's three replicas, one applies the log late,
  * queues its deletions, sweeps and crashes. The other two follow at once.
  *
- * Left out: keepalives and pins, which only postpone a release; repair; and changes of the replicas (coding.pml). */
+ * Left out: keepalives and pins, which only postpone a release; repair; and changes of the replicas (coding.pml,
+ * witness.pml). */
 #include "rules.pml"
 
 #define RULE_NAME_AWAITS_MAJORITY 1    /* copies_durable */

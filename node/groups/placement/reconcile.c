@@ -398,6 +398,9 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         send_request(r, learner->node, OP_REPLICA_CHUNKS, learner->id, r->move.decided_at);
         return;
     }
+    if (!shard_guard_may_promote(r, learner)) {
+        return;
+    }
     const struct raft_replica *leaving = replaced_voter(r, config, goal, learner->node);
     (void)swap_voters(r, config, learner->id, leaving ? leaving->id : 0);
 }
@@ -405,7 +408,7 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
 /* Decides when to leave a joint configuration (I6). A chunk referenced before it is on a majority of the old voters,
  * which need not include any that stay, so the leaving voters may hold the last copy. The group therefore stays joint
  * until a majority of the new voters holds all those chunks. Chunks referenced since are on majorities of both halves.
- * Coded chunks need more; see shard_guard.c. */
+ * Coded chunks need more; see shard_guard.c. A witness is not queried, because it would then fetch every chunk. */
 static void advance_joint(struct replica *r, const struct raft_config *config) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     struct raft_config final;
@@ -414,11 +417,15 @@ static void advance_joint(struct replica *r, const struct raft_config *config) {
     }
 
     const uint64_t index = r->move.whole_at;
-    if (r->missing == RAFT_INTACT && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
+    const struct raft_replica *own = raft_config_find(config, r->id);
+    const bool counts = own && !witness_guard_spares(r, own);
+    if (counts && r->missing == RAFT_INTACT && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
         note_whole(r, r->id);
     }
     raft_config_leave(config, &final);
-    if (raft_config_quorum_without(&final, r->move.dead, is_whole, r) && shard_guard_may_leave(r, is_whole, r)) {
+    const bool is_held =
+        raft_config_quorum_without(&final, r->move.dead, is_whole, r) || witness_guard_may_leave(r, is_whole, r);
+    if (is_held && shard_guard_may_leave(r, is_whole, r)) {
         struct raft_event ev = {.kind = RAFT_EV_LEAVE, .index = config->index};
         (void)replica_step(r, &ev);
         return;
@@ -426,7 +433,7 @@ static void advance_joint(struct replica *r, const struct raft_config *config) {
 
     for (uint32_t i = 0; i < config->count && !r->move.querying; i++) {
         const struct raft_replica *row = &config->replicas[r->move.requested_row++ % config->count];
-        if (row->id != r->id && (row->flags & RAFT_VOTER) && !is_whole(r, row->id)) {
+        if (row->id != r->id && (row->flags & RAFT_VOTER) && !is_whole(r, row->id) && !witness_guard_spares(r, row)) {
             send_request(r, row->node, OP_REPLICA_CHUNKS, row->id, index);
             return;
         }

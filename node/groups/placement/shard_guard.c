@@ -91,16 +91,15 @@ bool shard_guard_ready(struct replica *r) {
 
 /* ---- the rules ---- */
 
-/* Returns whether the replica's shards are permanently lost. */
-static bool is_destroyed(const struct replica *r, const struct raft_replica *row) {
+bool replica_is_destroyed(const struct replica *r, const struct raft_replica *row) {
     return row->id == r->move.dead || groups_is_gone(r->groups, row->node);
 }
 
 /* Returns whether the swarm no longer waits for the replica's node. A change must not wait for it either, because that
  * would block the replica's own replacement. */
-static bool is_given_up(const struct replica *r, const struct raft_replica *row) {
+bool replica_is_given_up(const struct replica *r, const struct raft_replica *row) {
     const struct member *member = members_find(r->groups->members, row->node);
-    return is_destroyed(r, row) ||
+    return replica_is_destroyed(r, row) ||
            (member && member->state != MEMBER_UP && !peers_alive(r->groups->params.peers, row->node));
 }
 
@@ -122,7 +121,7 @@ static const struct raft_replica *dropped_voter(const struct raft_config *joint)
 static unsigned k_without(const struct replica *r, const struct raft_config *config,
                           const struct raft_replica *leaving) {
     uint32_t voters = 0;
-    if (is_destroyed(r, leaving)) {
+    if (replica_is_destroyed(r, leaving)) {
         return SHARD_K_MAX;
     }
     for (uint32_t i = 0; i < config->count; i++) {
@@ -184,9 +183,25 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
         if (row->flags == RAFT_LEARNER) {
             continue;
         }
-        if (row->id != leaving->id && !is_given_up(r, row) && missing_chunks_at(r->groups, row->node, r->group)) {
+        if (row->id != leaving->id && !replica_is_given_up(r, row) &&
+            missing_chunks_at(r->groups, row->node, r->group)) {
             return false;
         }
+    }
+    return true;
+}
+
+/* A witness takes no shards, so the group decodes before it gives one a vote. */
+bool shard_guard_may_promote(struct replica *r, const struct raft_replica *learner) {
+    if (!groups_is_witness(r->groups, learner->node)) {
+        return true;
+    }
+    if (!shard_guard_ready(r)) {
+        return false;
+    }
+    if (r->move.marks_k > 0) {
+        request_decoding(r);
+        return false;
     }
     return true;
 }
@@ -206,11 +221,14 @@ bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ct
 
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
+        if (witness_guard_spares(r, row)) {
+            continue;
+        }
         /* A new voter must be complete. If the group shrinks, so must all that stay, unless the leaving one is given
          * up. */
         const bool arrives = row->flags == RAFT_VOTER;
-        const bool needed = arrives || ((row->flags & RAFT_VOTER) && dropped && !is_given_up(r, dropped));
-        if (needed && !is_given_up(r, row) && !is_complete(ctx, row->id)) {
+        const bool needed = arrives || ((row->flags & RAFT_VOTER) && dropped && !replica_is_given_up(r, dropped));
+        if (needed && !replica_is_given_up(r, row) && !is_complete(ctx, row->id)) {
             return false;
         }
     }

@@ -1,0 +1,300 @@
+/* Scenarios about the chunks of a witness. Nodes 1 and 2 hold the data of the only arc. */
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "simnet/faults/forge.h"
+#include "simnet/scenarios/coded_fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/holdings.h"
+
+#define WITNESS 3
+#define LIMIT_MS 120000
+#define HANG_MS 4000 /* Shorter than the timeout of a claim. */
+#define NODE(n) (1u << (n))
+#define DATA_NODES (NODE(1) | NODE(2))
+
+static struct sim_fixture *witness_fixture(struct script *s, uint32_t nodes) {
+    return sim_fixture_new(s,
+                           &(const struct fixture_options){.nodes = nodes, .witnesses = NODE(WITNESS), .unique = true});
+}
+
+static uint32_t number_of(struct sim_fixture *d, uint32_t node) {
+    return swarm_node(&d->stage.swarm, node)->number;
+}
+
+static void set_role(struct sim_fixture *d, uint32_t node, enum member_role role) {
+    const struct member_settings settings = {.which = SETTING_ROLE, .role = role};
+    const int rc = fixture_set(d, 1, number_of(d, node), &settings);
+    script_expect(d->script, rc == 0, "the role cannot be set: %s", err_name(rc));
+}
+
+static void destroy(struct sim_fixture *d, uint32_t node) {
+    const uint32_t number = number_of(d, node);
+    fixture_crash(d, node, SIM_CRASH_POWER);
+    if (!d->script->failed) {
+        swarm_wipe_host(&d->stage.swarm, node);
+    }
+    fixture_run_for(d, 10000);
+    const int rc = fixture_member(d, 1, CLIENT_DISMISS, number, true);
+    script_expect(d->script, rc == 0, "a lost node cannot be removed: %s", err_name(rc));
+    swarm_node(&d->stage.swarm, node)->left = true;
+}
+
+static unsigned holders(const struct coded_file *f) {
+    struct swarm *w = &f->sim_fixture->stage.swarm;
+    unsigned nodes = 0;
+    for (uint32_t host = 1; host <= w->count; host++) {
+        if (swarm_present(w, host) && holdings_form(w, host, &f->digest) != HOLDING_NONE) {
+            nodes |= NODE(host);
+        }
+    }
+    return nodes;
+}
+
+/* Exactly these nodes hold the chunk, now and for `ms`. */
+static void expect_holders(const struct coded_file *f, unsigned nodes, uint64_t ms, const char *when) {
+    struct script *s = f->sim_fixture->script;
+    for (uint64_t at = 0; at <= ms && !s->failed; at += 100) {
+        script_expect(s, holders(f) == nodes, "%s: the holders are %#x, not %#x", when, holders(f), nodes);
+        fixture_run_for(f->sim_fixture, 100);
+    }
+}
+
+static void await_holders(const struct coded_file *f, unsigned nodes, const char *when) {
+    for (uint64_t at = 0; at < LIMIT_MS && !f->sim_fixture->script->failed && holders(f) != nodes; at += 100) {
+        fixture_run_for(f->sim_fixture, 100);
+    }
+    expect_holders(f, nodes, 0, when);
+}
+
+static void expect_readable(const struct coded_file *f, uint32_t node) {
+    struct sim_fixture *d = f->sim_fixture;
+    if (!d->script->failed) {
+        script_expect(d->script, fixture_get(d, node, f->put->request.name) == 0, "a file cannot be read");
+    }
+}
+
+void scenario_witness_stands_in(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 3);
+    coded_set_class(d, STORAGE_CODED, 0);
+    const struct coded_file first = coded_put(d);
+    expect_holders(&first, DATA_NODES, 5000, "with all nodes up");
+    expect_readable(&first, WITNESS);
+    expect_holders(&first, DATA_NODES, 2000, "after a read through the witness");
+    fixture_crash(d, WITNESS, SIM_CRASH_POWER);
+    fixture_start(d, WITNESS);
+    expect_holders(&first, DATA_NODES, 10000, "after a restart of the witness");
+
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    const struct coded_file second = coded_put(d);
+    expect_holders(&second, NODE(1) | NODE(WITNESS), 10000, "while a data node is down");
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_start(d, 2);
+    script_expect(s, fixture_ready(d, 2, LIMIT_MS), "a data node and the witness do not serve");
+    expect_readable(&second, 2);
+    fixture_start(d, 1);
+    await_holders(&second, DATA_NODES, "after the repair");
+
+    fixture_wait_healthy(d);
+    coded_fill_disk(d, 2, true);
+    const struct coded_file third = coded_put(d);
+    expect_holders(&third, NODE(1) | NODE(WITNESS), 10000, "while a data node is full");
+    coded_fill_disk(d, 2, false);
+    await_holders(&third, DATA_NODES, "when it has space again");
+    fixture_end(d);
+}
+
+void scenario_witness_full(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 3);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    const struct coded_file kept = coded_put(d), removed = coded_put(d);
+    coded_fill_disk(d, WITNESS, true);
+    fixture_run_for(d, 5000);
+    const int rc = fixture_put(d, 1, "refused", CODED_FILE_SIZE);
+    script_expect(s, rc == ERR_NO_SPACE, "a put without space for a second copy returns %s", err_name(rc));
+    if (!s->failed) {
+        (void)fixture_send(d, 1, USER_REMOVE, removed.put->request.name, 0, CLIENT_ANY);
+    }
+    await_holders(&removed, 0, "after a removal");
+
+    fixture_start(d, 2);
+    await_holders(&kept, DATA_NODES, "with a full witness");
+    const struct coded_file later = coded_put(d);
+    expect_holders(&later, DATA_NODES, 0, "after a put beside a full witness");
+    coded_fill_disk(d, WITNESS, false);
+    fixture_end(d);
+}
+
+void scenario_witness_roles(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
+    const struct coded_file f = coded_put_shards(d, 3);
+    set_role(d, WITNESS, MEMBER_WITNESS);
+    coded_await(&f, (struct coded_count){.copies = 2}, "with a witness");
+    set_role(d, WITNESS, MEMBER_STEADY);
+    set_role(d, 2, MEMBER_WITNESS);
+    await_holders(&f, NODE(1) | NODE(3), "after two nodes have exchanged their roles");
+    set_role(d, 2, MEMBER_STEADY);
+    coded_await(&f, (struct coded_count){.shards = 3}, "without a witness");
+    fixture_end(d);
+}
+
+void scenario_witness_rolled_back(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 3);
+    struct sim_copy *old = fixture_copy(d, 2);
+    const struct coded_file first = coded_put(d);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    const struct coded_file second = coded_put(d);
+    fixture_roll_back(d, 2, old, SIM_ENVS_ALL);
+    sim_copy_free(old);
+    fixture_start(d, 2);
+    await_holders(&first, DATA_NODES, "after the rebuild");
+    await_holders(&second, DATA_NODES, "after the rebuild");
+    fixture_end(d);
+}
+
+/* The witness has the only intact copy. */
+void scenario_witness_rot(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
+    const struct coded_file f = coded_put(d);
+    await_holders(&f, DATA_NODES | NODE(WITNESS), "without a witness");
+    fixture_run_for(d, 5000);
+    for (uint32_t node = 1; node <= 2 && !s->failed; node++) {
+        script_require(s, sim_disk_rot(fixture_host(d, node), &f.digest, node), "a chunk rots");
+        swarm_note_corrupt(&d->stage.swarm, node, &f.digest);
+    }
+    set_role(d, WITNESS, MEMBER_WITNESS);
+    await_holders(&f, DATA_NODES, "with a witness");
+    for (uint32_t node = 1; node <= 2 && !s->failed; node++) {
+        script_expect(s, holdings_read(&d->stage.swarm, node, &f.digest).intact, "a corrupt copy has released a chunk");
+    }
+    fixture_end(d);
+}
+
+/* ---- a release that is under way ---- */
+
+struct claim_result {
+    bool done;
+    int status;
+};
+
+static void claim_responded(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)body;
+    (void)size;
+    *(struct claim_result *)ctx = (struct claim_result){.done = true, .status = status};
+}
+
+static bool is_done(const void *ctx) {
+    return ((const struct claim_result *)ctx)->done;
+}
+
+/* Sends the witness the claim that node 1 would send if it took itself for the witness. */
+static int claim(const struct coded_file *f, uint64_t applied) {
+    struct sim_fixture *d = f->sim_fixture;
+    struct chunk_put_request request = {.group = CODED_GROUP, .digest = f->digest, .applied = applied};
+    struct buf body;
+    if (d->script->failed) {
+        return 0;
+    }
+    struct claim_result *result = fixture_alloc(d, sizeof(*result));
+    memcpy(request.version, f->put->result.version, sizeof(request.version));
+    buf_init(&body, PEER_BODY_MAX);
+    chunk_put_encode(&request, &body);
+    peers_request(forge_peers(&d->stage.swarm, 1), number_of(d, WITNESS), LANE_BULK, OP_CHUNK_PUT, &body, HANG_MS,
+                  claim_responded, result);
+    buf_release(&body);
+    (void)fixture_run_until(d, LIMIT_MS, is_done, result);
+    return result->status;
+}
+
+struct next_commit {
+    struct sim_fixture *sim_fixture;
+    uint64_t after;
+};
+
+static bool has_committed(const void *ctx) {
+    const struct next_commit *next = ctx;
+    return fixture_info(next->sim_fixture, 1, CODED_GROUP).commit > next->after ||
+           fixture_info(next->sim_fixture, 2, CODED_GROUP).commit > next->after;
+}
+
+/* Waits for the command of the next release, and delays the confirmation of node 2 by HANG_MS. */
+static void hold_next_release(struct sim_fixture *d) {
+    const struct next_commit next = {d, fixture_info(d, 1, CODED_GROUP).commit};
+    script_require(d->script, fixture_run_until(d, LIMIT_MS, has_committed, &next), "a release begins");
+    fixture_hang_one(d, 2, DISK_CHUNKS, HANG_MS);
+}
+
+void scenario_witness_relied_on(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .near = true, .settle_ms = 3600000});
+    const struct coded_file f = coded_put(d);
+    const unsigned all = DATA_NODES | NODE(WITNESS);
+    fixture_run_for(d, 10000);
+    set_role(d, WITNESS, MEMBER_WITNESS);
+    fixture_run_for(d, 1500); /* A change of leader is over, and the first pass has not begun. */
+    hold_next_release(d);
+    script_expect(s, claim(&f, UINT64_MAX) == ERR_BUSY, "a replica confirms a copy although it lags behind");
+    script_require(s, claim(&f, 1) == 0, "the witness confirms its copy");
+    expect_holders(&f, all, HANG_MS + 1000, "after a claim");
+
+    hold_next_release(d);
+    set_role(d, WITNESS, MEMBER_STEADY);
+    expect_holders(&f, all, HANG_MS + 1000, "after a change of role");
+    fixture_end(d);
+}
+
+/* ---- moves ---- */
+
+static bool is_joint(const void *ctx) {
+    const struct groups_info info = fixture_info(((const struct coded_file *)ctx)->sim_fixture, 1, CODED_GROUP);
+    return raft_config_joint(&info.committed);
+}
+
+/* The witness replaces node 4, while node 2 lacks a chunk. */
+static struct coded_file begin_blocked_move(struct sim_fixture *d) {
+    coded_fill_disk(d, 2, true);
+    const struct coded_file f = coded_put(d);
+    const int rc = fixture_member(d, 1, CLIENT_DRAIN, number_of(d, 4), true);
+    script_require(d->script, rc == 0, "a node drains: %s", err_name(rc));
+    script_require(d->script, fixture_run_until(d, LIMIT_MS, is_joint, &f), "the witness is promoted");
+    expect_holders(&f, NODE(1) | NODE(4), 15000, "while a node that stays lacks the chunk");
+    return f;
+}
+
+void scenario_witness_move(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
+    const struct coded_file f = begin_blocked_move(d);
+    coded_fill_disk(d, 2, false);
+    await_holders(&f, DATA_NODES, "after the move");
+    fixture_end(d);
+}
+
+/* The new voters then have no majority of data nodes. */
+void scenario_witness_needed(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
+    const struct coded_file f = begin_blocked_move(d);
+    set_role(d, 2, MEMBER_WITNESS);
+    await_holders(&f, NODE(1), "with one data node");
+    coded_fill_disk(d, 2, false);
+    fixture_end(d);
+}
+
+void scenario_witness_move_loses(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
+    const struct coded_file f = begin_blocked_move(d);
+    destroy(d, 2);
+    await_holders(&f, NODE(1), "after the loss of a new voter");
+    fixture_end(d);
+}
+
+void scenario_witness_move_coded(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 4);
+    const struct coded_file f = coded_put_shards(d, 3);
+    script_require(s, fixture_member(d, 1, CLIENT_DRAIN, number_of(d, 4), true) == 0, "a node drains");
+    for (uint64_t ms = 0; ms < LIMIT_MS && !s->failed && holders(&f) != DATA_NODES; ms += 100) {
+        script_expect(s, !(holders(&f) & NODE(WITNESS)), "the witness takes a shard");
+        fixture_run_for(d, 100);
+    }
+    coded_await(&f, (struct coded_count){.copies = 2}, "after the move");
+    fixture_end(d);
+}
