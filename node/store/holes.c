@@ -132,10 +132,7 @@ static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct pa
     return false;
 }
 
-/*
- * Punches one run and returns the cost in pages. Punched pages stay in the free list, so most runs are holes already.
- * Checking such a run costs 1.
- */
+/* Punches one run and returns the cost in pages. Checking a run that is a hole already costs 1. */
 static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_size) {
     off_t from = (off_t)(run.first * page_size), end = from + (off_t)(run.count * page_size);
     off_t data = from;
@@ -179,14 +176,26 @@ static size_t punch_all(struct holes *h, int fd, struct page_runs *runs, size_t 
     return cost;
 }
 
-/* Ends a pass. If it covered all free pages and released nothing, the file system may not support holes, so pause. */
-static void end_pass(struct holes *h, bool all) {
-    h->rests = all && !h->gained ? RESTS : 0;
-    h->after = h->within = 0;
-    h->gained = false;
+/*
+ * Returns true if the pass must continue from the start of the list. If it covered all free pages and released nothing,
+ * the file system may not support holes, so the next one waits.
+ */
+static bool end_pass(struct holes *h, uint64_t left_bytes, bool all) {
+    const bool was_partial = h->is_partial;
+    h->is_partial = h->released_bytes > left_bytes;
+    h->within = 0;
+    if (!h->is_partial) {
+        h->after = 0;
+    }
+    if (was_partial && !h->is_partial) {
+        return true;
+    }
+    h->rests = all && h->released_bytes == 0 ? RESTS : 0;
+    h->released_bytes = 0;
+    return false;
 }
 
-bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
+bool holes_punch(MDB_env *env, struct holes *h, uint64_t spare_bytes, uint64_t most) {
     MDB_txn *txn;
     MDB_cursor *cursor;
     MDB_stat stat;
@@ -219,11 +228,13 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     }
     mdb_txn_abort(txn);
 
-    h->gained = h->gained || holes_allocated(env) < before;
-    if (!more) {
-        end_pass(h, all);
+    const uint64_t after = holes_allocated(env);
+    const uint64_t released = before - MIN(after, before);
+    h->released_bytes += released;
+    if (more) {
+        return true;
     }
-    return more;
+    return end_pass(h, spare_bytes - MIN(released, spare_bytes), all);
 }
 
 bool holes_free_extents(MDB_env *env, struct holes *h) {

@@ -117,7 +117,7 @@ bool store_lmdb_return_space(struct store *base, struct holes *holes, bool all) 
     bool corrupt = holes->corrupt;
     bool more = false;
     if (bytes > 0) {
-        more = holes_punch(s->env, holes, bytes);
+        more = holes_punch(s->env, holes, spare, bytes);
     }
     if (holes->corrupt && !corrupt) {
         lmdb_env_suspect(s->path);

@@ -37,8 +37,9 @@ struct files {
 
 static int syncs_left = -1; /* before all fail */
 static bool has_holes = true;
+static atomic_uint checked_runs;
 
-/* The store and LMDB call these three instead of the C library's. */
+/* The store and LMDB call these four instead of the C library's. */
 int fdatasync(int fildes) {
     (void)fildes;
     if (syncs_left == 0) {
@@ -59,6 +60,11 @@ int fallocate(int fd, int mode, off_t offset, off_t len) {
         return -1;
     }
     return (int)syscall(SYS_fallocate, fd, mode, offset, len);
+}
+
+off_t lseek(int fd, off_t offset, int whence) {
+    checked_runs += whence == SEEK_DATA;
+    return syscall(SYS_lseek, fd, offset, whence);
 }
 
 static const char *path_of(struct files *f, const char *name) {
@@ -401,6 +407,53 @@ static void a_full_disk_gets_space_without_a_copy(void **state) {
     expect_chunks(f);
 }
 
+static void punch_all(struct files *f) {
+    assert_true(store_reclaim(f->store, 0, STEP_BYTES) >= 0);
+    for (int i = 0; store_return_space(f->store, true); i++) {
+        assert_true(i < STEPS_MAX);
+    }
+}
+
+/* Leaves 100 holes in the only file. */
+static void perforate(struct files *f) {
+    reopen(f);
+    set_chunks(f, 0, 300, true);
+    for (uint32_t number = 0; number < 200; number += 2) {
+        set_chunks(f, number, 1, false);
+    }
+    punch_all(f);
+}
+
+static void earlier_holes_are_not_checked_again(void **state) {
+    struct files *f = *state;
+    perforate(f);
+    set_chunks(f, 200, 10, false);
+    checked_runs = 0;
+    punch_all(f);
+    assert_in_range(checked_runs, 0, 25);
+    assert_in_range(store_spare_bytes(f->store), 0, 2 * CHUNK_BYTES);
+    expect_chunks(f);
+}
+
+static void holes_that_a_failed_commit_has_filled_are_punched_again(void **state) {
+    struct files *f = *state;
+    static const uint8_t bytes[CHUNK_BYTES] = {1};
+    perforate(f);
+    struct txn *t = begin(f->store, true);
+    for (uint32_t number = 300; number < 320; number++) {
+        const struct digest name = name_of(number);
+        assert_int_equal(chunk_put(t, &name, bytes, sizeof(bytes)), 0);
+    }
+    syncs_left = 0;
+    assert_int_equal(store_commit(t), ERR_IO);
+    syncs_left = -1;
+    assert_true(store_spare_bytes(f->store) > 10 * CHUNK_BYTES);
+
+    punch_all(f);
+    assert_in_range(store_spare_bytes(f->store), 0, 2 * CHUNK_BYTES);
+    expect_chunks(f);
+}
+
 static void without_holes_one_file_serves_deletions_from_its_free_pages(void **state) {
     struct files *f = *state;
     struct stat before, after;
@@ -485,6 +538,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_file_with_a_corrupt_name_is_reported_and_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(idle_files_give_way_when_descriptors_run_out, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_disk_gets_space_without_a_copy, setup, teardown),
+        cmocka_unit_test_setup_teardown(earlier_holes_are_not_checked_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(holes_that_a_failed_commit_has_filled_are_punched_again, setup, teardown),
         cmocka_unit_test_setup_teardown(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardown),
         cmocka_unit_test_setup_teardown(without_holes_free_pages_are_reused_or_compacted, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_find_a_chunk_while_it_moves, setup, teardown),
