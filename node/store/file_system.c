@@ -13,6 +13,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "crypto/errors.h"
 #include "crypto/minmax.h"
 
 #define PROBE_NAME "probe"
@@ -73,14 +74,17 @@ bool file_system_accepts_writes(const char *dir) {
     return error != ENOSPC && error != EDQUOT;
 }
 
-bool file_system_punches_holes(const char *dir) {
+int file_system_probe_holes(const char *dir) {
     int fd = open_probe(dir);
     if (fd < 0) {
-        return false;
+        return ERR_IO;
     }
-    int rc = fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, PROBE_BYTES);
+    int rc = 0;
+    if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, PROBE_BYTES) != 0) {
+        rc = errno == EOPNOTSUPP || errno == ENOSYS ? ERR_REFUSED : ERR_IO;
+    }
     (void)close(fd);
-    return rc == 0;
+    return rc;
 }
 
 /* lseek() refuses an offset above the file system's limit. pathconf() only guesses that limit. */

@@ -15,8 +15,8 @@ struct file_system_space {
 struct file_system_space file_system_space(const char *dir);
 /* Whether a few MiB can be allocated in `dir` now. Unlike the free space, this includes quotas. */
 bool file_system_accepts_writes(const char *dir);
-/* Whether a hole can be punched into a file in `dir`. Returns false if that cannot be tested. */
-bool file_system_punches_holes(const char *dir);
+/* Punches a hole into a new file in `dir`. ERR_REFUSED: the file system has no holes. ERR_IO: the test has failed. */
+int file_system_probe_holes(const char *dir);
 /* The size to which this process can grow a file in `dir`: the lower of `ulimit -f` and the file system's limit. */
 uint64_t file_system_file_limit(const char *dir);
 /* The name of the network file system that holds `dir`, such as "NFS", or NULL. */

@@ -1,6 +1,7 @@
 /* Opens, checks and closes the store of chunks. span_internal.h has an overview. */
 #include <dirent.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -171,18 +172,30 @@ static int by_number(const struct span_file *a, const struct span_file *b) {
 
 /*
  * A deletion needs new pages in its own file. Without holes, a full disk cannot give it the free pages of another file,
- * so the chunks stay in as few files as possible (I21).
+ * so the chunks stay in as few files as possible, and a store with many is refused (I21). The probe itself may fail on
+ * a full disk, which must not prevent a start.
  */
-static enum span_layout probe_layout_max(const struct span_store *s) {
-    if (s->is_indexed || s->options.read_only || file_system_punches_holes(s->path)) {
-        return SPAN_INDEXED;
+static int limit_layout(struct span_store *s, struct store_report *report) {
+    s->layout_max = SPAN_INDEXED;
+    if (s->options.read_only) {
+        return 0;
     }
-    return SPAN_FEW_FILES;
+    const int rc = file_system_probe_holes(s->path);
+    if (s->is_indexed && rc == ERR_REFUSED) {
+        (void)snprintf(report->text, sizeof(report->text),
+                       "this store needs a file system that can punch holes, or removals would not free space; "
+                       "move it to one such as ext4, XFS, btrfs or ZFS");
+        return rc;
+    }
+    if (!s->is_indexed && rc != 0) {
+        s->layout_max = SPAN_FEW_FILES;
+    }
+    return 0;
 }
 
 static int find_files(struct span_store *s, struct store_report *report) {
     TRY(add_present_files(s));
-    s->layout_max = probe_layout_max(s);
+    TRY(limit_layout(s, report));
     if (s->is_indexed) {
         store_span_allow(&s->base, SPAN_INDEXED);
         TRY(span_index_open(s, report));

@@ -125,9 +125,13 @@ check 1 0 11
 stop_node 1
 ok "a missing file is reported, and the others stay in use"
 
-# --- power cuts -----------------------------------------------------------------------------------------------------
+[ -z "${SANITIZE:-}" ] || exit 0 # a sanitizer must be loaded before any other library
 
-[ -z "${SANITIZE:-}" ] || exit 0 # a sanitizer must be loaded before the recorder
+run timeout 120 env LD_PRELOAD="$TOOLS/libother_storage.so" NO_HOLES=1 "$program" node -d "$work/6" --listen 127.0.0.1:0
+grep 'can punch holes.*ZFS' "$work/stderr" || fail "a start without holes is not refused: $(cat "$work/stderr")"
+ok "many files are refused on a file system without holes"
+
+# --- power cuts -----------------------------------------------------------------------------------------------------
 
 # A real limit would also apply to the recorder's log.
 launch_recorded() { # WHERE

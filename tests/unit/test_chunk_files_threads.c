@@ -37,6 +37,7 @@ struct files {
 
 static int syncs_left = -1; /* before all fail */
 static bool has_holes = true;
+static int punch_error; /* without holes; 0: punching succeeds, and frees nothing */
 static atomic_uint checked_runs;
 
 /* The store and LMDB call these four instead of the C library's. */
@@ -56,8 +57,8 @@ int fsync(int fd) {
 
 int fallocate(int fd, int mode, off_t offset, off_t len) {
     if (!has_holes) {
-        errno = EOPNOTSUPP;
-        return -1;
+        errno = punch_error;
+        return punch_error == 0 ? 0 : -1;
     }
     return (int)syscall(SYS_fallocate, fd, mode, offset, len);
 }
@@ -106,6 +107,7 @@ static int setup(void **state) {
                                         .file_bytes = PER_FILE * CHUNK_BYTES,
                                         .idle_files_max = 2};
     has_holes = true;
+    punch_error = EOPNOTSUPP;
     reopen(f);
     store_span_allow(f->store, SPAN_INDEXED);
     *state = f;
@@ -473,11 +475,29 @@ static void without_holes_one_file_serves_deletions_from_its_free_pages(void **s
     expect_chunks(f);
 }
 
-/* The store is moved to such a file system when it has many files. */
-static void without_holes_free_pages_are_reused_or_compacted(void **state) {
+static void without_holes_many_files_open_only_for_reading(void **state) {
+    struct files *f = *state;
+    fill_files(f, 4);
+    close_store(f);
+    has_holes = false;
+    assert_int_equal(store_open_span(&f->options, &f->report, &f->store), ERR_REFUSED);
+    assert_non_null(strstr(f->report.text, "punch holes"));
+    f->options.read_only = true;
+    reopen(f);
+    expect_chunks(f);
+
+    f->options.read_only = false;
+    punch_error = ENOSPC;
+    reopen(f);
+    assert_string_equal(f->report.text, "");
+    expect_chunks(f);
+}
+
+static void pages_that_holes_do_not_free_are_reused_or_compacted(void **state) {
     struct files *f = *state;
     fill_files(f, 4);
     has_holes = false;
+    punch_error = 0;
     f->options.reserve_bytes = UINT64_MAX;
     reopen(f);
     set_chunks(f, PER_FILE, 12, false);
@@ -541,7 +561,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(earlier_holes_are_not_checked_again, setup, teardown),
         cmocka_unit_test_setup_teardown(holes_that_a_failed_commit_has_filled_are_punched_again, setup, teardown),
         cmocka_unit_test_setup_teardown(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardown),
-        cmocka_unit_test_setup_teardown(without_holes_free_pages_are_reused_or_compacted, setup, teardown),
+        cmocka_unit_test_setup_teardown(without_holes_many_files_open_only_for_reading, setup, teardown),
+        cmocka_unit_test_setup_teardown(pages_that_holes_do_not_free_are_reused_or_compacted, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_find_a_chunk_while_it_moves, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
  *   $PAGE_BYTES   LMDB gets this page size from sysconf(), and creates its files with it
  *   $QUOTA_FILE   while this file exists, a file below chunks/ cannot grow: EDQUOT
  *   $FILE_LIMIT   getrlimit() reports this file size limit, in bytes, but nothing enforces it
+ *   $NO_HOLES     fallocate() fails with EOPNOTSUPP
  *   $SEEK_LOG     each lseek(SEEK_DATA) appends a line to this file */
 #include <dlfcn.h>
 #include <errno.h>
@@ -66,6 +67,15 @@ off_t lseek(int fd, off_t offset, int whence) {
         (void)fclose(log);
     }
     return real(fd, offset, whence);
+}
+
+int fallocate(int fd, int mode, off_t offset, off_t size) {
+    REAL(fallocate);
+    if (getenv("NO_HOLES")) {
+        errno = EOPNOTSUPP;
+        return -1;
+    }
+    return real(fd, mode, offset, size);
 }
 
 static bool exceeds_quota(int fd, off_t end) {
