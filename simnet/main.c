@@ -80,6 +80,7 @@ static void print_counts(const struct run_result *r) {
            r->revisions, r->turns, r->trades);
     printf(" passages=%" PRIu64 " deliveries=%" PRIu64 " registrations=%" PRIu64, r->passages, r->deliveries,
            r->registrations);
+    printf(" compacted=%" PRIu32, r->compacted_files);
     printf(" full_disk=%s", refused[DISK_LOG] + refused[DISK_META] + refused[DISK_CHUNKS] > 0 ? "yes" : "no");
     printf(" no_space=log:%" PRIu64 ",meta:%" PRIu64 ",chunks:%" PRIu64 "\n", refused[DISK_LOG], refused[DISK_META],
            refused[DISK_CHUNKS]);

@@ -13,8 +13,10 @@
 #define OVERHEAD_SHARE 64 /* the free list, which counts as spare, takes less of a file than this */
 
 uint64_t span_free_bytes(const struct span_store *s) {
-    const uint64_t free_bytes = file_system_space(s->path).free_bytes;
-    return free_bytes - MIN(s->options.reserve_bytes, free_bytes);
+    if (!s->options.free_bytes) {
+        return UINT64_MAX;
+    }
+    return s->options.free_bytes(s->options.owner);
 }
 
 bool span_may_skip(int rc) {

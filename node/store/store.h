@@ -36,8 +36,10 @@ struct store_options {
     struct space_wait space_wait;
     /* Only for store_open_span(): */
     uint64_t file_bytes;     /* a file takes no more chunks from this size on */
-    uint64_t reserve_bytes;  /* free space that indexing and compaction leave alone */
     unsigned idle_files_max; /* files that stay open while nobody reads them */
+    /* Measures the free space that new files, indexing and compaction may take. NULL: it is unlimited. */
+    uint64_t (*free_bytes)(const void *owner);
+    const void *owner;
 };
 
 /*

@@ -388,11 +388,19 @@ struct opening {
     int status;
 };
 
+static uint64_t free_above_reserve(const void *disk) {
+    const struct disk *d = disk;
+    const uint64_t free_bytes = file_system_space(d->writers[DISK_CHUNKS].dir).free_bytes;
+    const uint64_t reserve = disk_budget_reserve(d->capacity);
+    return free_bytes - MIN(reserve, free_bytes);
+}
+
 static void set_chunk_options(const struct disk *d, struct store_options *options) {
     const long descriptors = sysconf(_SC_OPEN_MAX);
     options->bulk = true;
     options->timeout_ms = CHECK_CHUNKS_MS;
-    options->reserve_bytes = disk_budget_reserve(d->capacity);
+    options->free_bytes = free_above_reserve;
+    options->owner = d;
     options->file_bytes = MIN(options->map_size, CHUNK_FILE_BYTES);
     options->idle_files_max = (unsigned)MIN(descriptors / IDLE_FILES_SHARE, IDLE_FILES_MAX);
     if (d->maps.cut) {

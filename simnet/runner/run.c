@@ -13,7 +13,7 @@
 #include "simnet/world/stores.h"
 
 #define RUN_SEGMENT_MIN (32u << 10)
-#define RUN_LMDB_HOSTS_MAX 32 /* Each host needs ten file descriptors. */
+#define RUN_LMDB_HOSTS_MAX 24 /* Each host needs up to 30 file descriptors. */
 #define RUN_LMDB_EVERY 7      /* A prime, so that these seeds meet all other choices that depend on a remainder. */
 #define RUN_CAPACITY ((uint64_t)1 << 30)
 #define RUN_CLOCKS_MIN 3          /* With this many nodes, one wrong clock is a minority. */
@@ -158,6 +158,7 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     result->events = sim_events_count(r->stage.swarm.sim);
     result->calls = r->stage.load.calls;
     result->bytes_put = r->stage.load.bytes_put;
+    result->compacted_files = sim_deleted_chunk_files(r->stage.swarm.sim);
     result->clock_boots = r->plan.counts[PLAN_CLOCK_BOOT];
     report_spaces(r, result);
     for (uint32_t i = 0; i < r->stage.swarm.doomed_count; i++) {

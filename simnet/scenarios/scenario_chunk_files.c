@@ -2,14 +2,7 @@
  * The store of chunks without a node, on real files so small that it keeps adding, indexing and compacting them. A
  * random file size limit fails the commits of some files and not of others, which leaves the states of a crash.
  */
-#include <ftw.h>
-#include <limits.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -29,7 +22,7 @@
 struct chunk_files {
     struct script *script;
     struct prng prng;
-    char path[PATH_MAX];
+    struct sim_scratch directory;
     struct store *store;
     enum chunk_form forms[CHUNKS]; /* the model */
     uint32_t failed_writes, failed_steps;
@@ -71,22 +64,8 @@ static void expect_model(struct chunk_files *f) {
     }
 }
 
-static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *walk) {
-    (void)st;
-    (void)kind;
-    (void)walk;
-    return remove(path);
-}
-
-/* Returns false if it does not exist. */
-static bool remove_tree(const struct chunk_files *f, const char *name) {
-    char path[2 * PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/%s", f->path, name);
-    return nftw(path, remove_entry, 4, FTW_DEPTH | FTW_PHYS) == 0;
-}
-
 static void restart(struct chunk_files *f, bool loses_index) {
-    const struct store_options options = {.path = f->path,
+    const struct store_options options = {.path = f->directory.path,
                                           .map_size = 256 * FILE_BYTES,
                                           .bulk = true,
                                           .file_limit = INT64_MAX,
@@ -95,7 +74,7 @@ static void restart(struct chunk_files *f, bool loses_index) {
     struct store_report report = {.text = ""};
     store_close(f->store);
     if (loses_index) {
-        (void)remove_tree(f, "index");
+        (void)sim_scratch_remove(&f->directory, "index");
     }
     CHECK(store_open_span(&options, &report, &f->store) == 0);
     script_expect(f->script, loses_index || store_report_is_clean(&report), "a start reports a loss");
@@ -103,14 +82,11 @@ static void restart(struct chunk_files *f, bool loses_index) {
 }
 
 /* Sometimes lowers the file size limit. Returns the limit to restore. */
-static struct rlimit draw_limit(struct chunk_files *f) {
-    struct rlimit usual;
-    CHECK(getrlimit(RLIMIT_FSIZE, &usual) == 0);
-    if (prng_below(&f->prng, 4) == 0) {
-        const struct rlimit low = {prng_range(&f->prng, LIMIT_LEAST, FILE_BYTES), usual.rlim_max};
-        CHECK(setrlimit(RLIMIT_FSIZE, &low) == 0);
+static uint64_t draw_limit(struct chunk_files *f) {
+    if (prng_below(&f->prng, 4) != 0) {
+        return lmdb_limit_writes(UINT64_MAX);
     }
-    return usual;
+    return lmdb_limit_writes(prng_range(&f->prng, LIMIT_LEAST, FILE_BYTES));
 }
 
 static int write_chunk(struct chunk_files *f, uint32_t number, enum chunk_form form) {
@@ -129,9 +105,9 @@ static int write_chunk(struct chunk_files *f, uint32_t number, enum chunk_form f
 static void change_chunk(struct chunk_files *f) {
     const uint32_t number = (uint32_t)prng_below(&f->prng, CHUNKS);
     const enum chunk_form old = f->forms[number], form = (enum chunk_form)prng_below(&f->prng, ABSENT + 1);
-    const struct rlimit usual = draw_limit(f);
+    const uint64_t usual = draw_limit(f);
     int rc = write_chunk(f, number, form);
-    CHECK(setrlimit(RLIMIT_FSIZE, &usual) == 0);
+    (void)lmdb_limit_writes(usual);
     f->forms[number] = form;
     if (rc == 0) {
         return;
@@ -145,9 +121,9 @@ static void change_chunk(struct chunk_files *f) {
 }
 
 static void maintain(struct chunk_files *f) {
-    const struct rlimit usual = draw_limit(f);
+    const uint64_t usual = draw_limit(f);
     int rc = store_span_maintain(f->store, STEP_BYTES);
-    CHECK(setrlimit(RLIMIT_FSIZE, &usual) == 0);
+    (void)lmdb_limit_writes(usual);
     if (rc < 0) {
         f->failed_steps++;
         restart(f, false);
@@ -158,11 +134,10 @@ static void maintain(struct chunk_files *f) {
 void scenario_chunk_files(struct script *s) {
     struct chunk_files f = {.script = s};
     prng_init(&f.prng, s->seed, PRNG_SCENARIO, 0);
-    lmdb_directory_make(f.path);
+    sim_scratch_open(&f.directory);
     for (uint32_t number = 0; number < CHUNKS; number++) {
         f.forms[number] = ABSENT;
     }
-    (void)signal(SIGXFSZ, SIG_IGN);
     restart(&f, false);
 
     for (uint32_t step = 1; step <= STEPS && !s->failed; step++) {
@@ -179,6 +154,6 @@ void scenario_chunk_files(struct script *s) {
 
     store_close(f.store);
     script_require(s, f.failed_writes > 0 && f.failed_steps > 0, "writes and compactions are interrupted");
-    script_expect(s, !remove_tree(&f, "1"), "the oldest file is never deleted");
-    CHECK(remove_tree(&f, ""));
+    script_expect(s, !sim_scratch_remove(&f.directory, "1"), "the oldest file is never deleted");
+    sim_scratch_close(&f.directory);
 }

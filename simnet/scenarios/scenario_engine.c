@@ -127,13 +127,13 @@ static void expect_stable_reader(struct script *s, struct store *store) {
 }
 
 static struct lmdb_file *reopen(struct lmdb_file *file) {
-    struct lmdb_file *reopened = lmdb_file_open(file, false);
+    struct lmdb_file *reopened = lmdb_file_open(file, NULL);
     lmdb_file_close(file);
     return reopened;
 }
 
 void scenario_heap_turnover(struct script *s) {
-    struct lmdb_file *file = lmdb_file_open(NULL, false);
+    struct lmdb_file *file = lmdb_file_open(NULL, NULL);
     struct store *model;
     CHECK(store_open_mem(&model) == 0);
     for (uint32_t step = 1; step <= HEAP_STEPS && !s->failed; step++) {
@@ -235,7 +235,7 @@ static void reclaim_all(struct store *store, uint64_t allowed_bytes) {
 }
 
 void scenario_heap_heads(struct script *s) {
-    struct lmdb_file *file = lmdb_file_open(NULL, false);
+    struct lmdb_file *file = lmdb_file_open(NULL, NULL);
     put_headed_rows(file->store, s->seed, 0, 1);
     corrupt_row(file, s->seed, 0, LABEL_AT);
     reclaim_all(file->store, AMPLE_BYTES);

@@ -375,8 +375,7 @@ static int writer_commit(struct sim_writer *w) {
     struct txn *txn = w->txn;
     uint64_t most = sim_space_used_bytes(h, w->env) + bytes;
     w->txn = NULL;
-    CHECK(store_commit(txn) == 0);
-    sim_space_measure(h, w->env);
+    sim_stores_commit(h, w->env, txn, w->disk->dead);
     uint64_t used = sim_space_used_bytes(h, w->env);
     w->owed_us = w->env == DISK_CHUNKS && most > used ? (most - used) * SIM_FREED_US / CHUNK_PIECE : 0;
     sim_space_freed(h, w->env, most > used ? most - used : 0);
@@ -709,7 +708,9 @@ void disk_allow_chunk_files(struct disk *d) {
 }
 
 void disk_allow_chunk_index(struct disk *d) {
-    (void)d; /* The scenario chunk-files runs that layout. */
+    if (sim_stores_has_span(d->host, DISK_CHUNKS)) {
+        store_span_allow(d->host->stores[DISK_CHUNKS], SPAN_INDEXED);
+    }
 }
 
 static struct disk_usage usage_now(const struct disk *d) {

@@ -119,9 +119,20 @@ static uint64_t returnable_bytes(const struct sim_host *h, enum disk_env env, ui
 }
 
 bool sim_space_may_return(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    if (sim_stores_has_span(h, env)) {
+        return true;
+    }
     const bool may_compact =
         h->lmdb[env] && env == DISK_META && sim_space_used_bytes(h, env) > waste_allowed(h, capacity);
     return may_compact || unpins(h, env, capacity) || returnable_bytes(h, env, capacity) > 0;
+}
+
+/* A span has its own thresholds, for each file. */
+static bool punches(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    if (sim_stores_has_span(h, env)) {
+        return !h->refuses_holes && !h->pins_pages;
+    }
+    return returnable_bytes(h, env, capacity) > 0;
 }
 
 /* Takes one step as node/uv/disk_writer.c does, and returns whether another may follow. */
@@ -133,7 +144,13 @@ static bool return_from_lmdb(struct sim_host *h, enum disk_env env, uint64_t cap
         CHECK(steps >= 0);
         sim_space_measure(h, env);
     }
-    if (returnable_bytes(h, env, capacity) > 0) {
+    if (step_bytes > 0 && sim_stores_has_span(h, env)) {
+        const int rc = store_span_maintain(h->stores[env], SIM_UPKEEP_BYTES);
+        CHECK(rc >= 0);
+        steps += rc;
+        sim_space_measure(h, env);
+    }
+    if (punches(h, env, capacity)) {
         (void)store_return_space(h->stores[env], returns_all(h, env, capacity));
         sim_space_measure(h, env);
     }

@@ -197,6 +197,11 @@ uint64_t sim_disk_viewed_bytes(const struct sim_host *h, enum disk_env env);
 
 /* Gives the host empty stores (stores.c). */
 void sim_stores_reset(struct sim_host *h);
+/* Whether the store is one of store_open_span(). */
+bool sim_stores_has_span(const struct sim_host *h, enum disk_env env);
+#define SIM_UPKEEP_BYTES ((uint64_t)32 << 10) /* So small a step that a small file takes several. */
+/* If the host crashes during the commit, only some files of a span may get it. */
+void sim_stores_commit(struct sim_host *h, enum disk_env env, struct txn *txn, bool crashes);
 /* Opens the stores again after a crash, so that the checkers see what the next start will find. */
 void sim_stores_recover(struct sim_host *h);
 void sim_stores_close(struct sim_host *h);

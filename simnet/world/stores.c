@@ -5,10 +5,16 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/store/disk_budget.h"
 #include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
 #include "simnet/world/lmdb_file.h"
+
+#define CHUNK_FILE_MIN ((uint64_t)256 << 10)
+#define CHUNK_FILE_SIZES 4 /* Each is twice the previous one. */
+#define IDLE_FILES 8
+#define CUT_OFFSET_MIN ((uint64_t)16 << 10) /* Behind LMDB's meta pages. */
 
 /* A store of any kind. */
 struct any_store {
@@ -30,26 +36,41 @@ static uint32_t segment_bytes(const struct sim_host *h) {
     return h->sim->segment_bytes > 0 ? h->sim->segment_bytes : disk_budget_segment(h->size_bytes);
 }
 
+static uint64_t free_above_reserve(const void *host) {
+    const struct sim_host *h = host;
+    const uint64_t free_bytes = sim_disk_free_bytes(h);
+    const uint64_t reserve = disk_budget_reserve(disk_budget_capacity(h->allowed_bytes, h->size_bytes));
+    return free_bytes - MIN(reserve, free_bytes);
+}
+
+static struct any_store lmdb_open(const struct sim_host *h, enum disk_env env, const struct lmdb_file *original) {
+    const struct store_options chunks = {.file_bytes = CHUNK_FILE_MIN
+                                                       << (prng_mix(sim_seed(h->sim)) + h->number) % CHUNK_FILE_SIZES,
+                                         .idle_files_max = IDLE_FILES,
+                                         .free_bytes = free_above_reserve,
+                                         .owner = h};
+    struct lmdb_file *f = lmdb_file_open(original, env == DISK_CHUNKS ? &chunks : NULL);
+    return (struct any_store){f->store, f};
+}
+
 static struct any_store any_open(const struct sim_host *h, enum disk_env env) {
     struct any_store s = {0};
     if (env == DISK_LOG) {
         s.store = checked_journal_open(prng_mix(sim_seed(h->sim)) + h->number, segment_bytes(h));
     } else if (h->sim->uses_lmdb) {
-        s.lmdb = lmdb_file_open(NULL, env == DISK_CHUNKS);
-        s.store = s.lmdb->store;
+        s = lmdb_open(h, env, NULL);
     } else {
         CHECK(store_open_mem(&s.store) == 0);
     }
     return s;
 }
 
-static struct any_store any_copy(struct any_store original, enum disk_env env) {
+static struct any_store any_copy(const struct sim_host *h, struct any_store original, enum disk_env env) {
     struct any_store s = {0};
     if (env == DISK_LOG) {
         s.store = checked_journal_copy(original.store);
     } else if (original.lmdb) {
-        s.lmdb = lmdb_file_open(original.lmdb, env == DISK_CHUNKS);
-        s.store = s.lmdb->store;
+        s = lmdb_open(h, env, original.lmdb);
     } else {
         CHECK(store_mem_copy(original.store, &s.store) == 0);
     }
@@ -80,11 +101,48 @@ void sim_stores_reset(struct sim_host *h) {
     }
 }
 
-/* A chunk store keeps no state outside its file, and is expensive to copy. */
+/* Returns the limit to restore. */
+static uint64_t cut_writes(struct sim_host *h) {
+    struct prng *prng = prng_at(&h->crash_prng, h->sim->now_us);
+    return lmdb_limit_writes(prng_range(prng, CUT_OFFSET_MIN, 2 * h->lmdb[DISK_CHUNKS]->options.file_bytes));
+}
+
+bool sim_stores_has_span(const struct sim_host *h, enum disk_env env) {
+    return env == DISK_CHUNKS && h->lmdb[env] != NULL;
+}
+
+void sim_stores_commit(struct sim_host *h, enum disk_env env, struct txn *txn, bool crashes) {
+    if (crashes && sim_stores_has_span(h, env)) {
+        const uint64_t usual = cut_writes(h);
+        (void)store_commit(txn);
+        (void)lmdb_limit_writes(usual);
+    } else {
+        CHECK(store_commit(txn) == 0);
+    }
+    sim_space_measure(h, env);
+}
+
+static void reopen_span(struct sim_host *h) {
+    lmdb_file_reopen(h->lmdb[DISK_CHUNKS]);
+    h->stores[DISK_CHUNKS] = h->lmdb[DISK_CHUNKS]->store;
+    sim_space_measure(h, DISK_CHUNKS);
+}
+
+/* Every crash also interrupts a step of indexing and compaction, if there is one to take. */
+static void interrupt_upkeep(struct sim_host *h) {
+    const uint64_t usual = cut_writes(h);
+    (void)store_span_maintain(h->stores[DISK_CHUNKS], SIM_UPKEEP_BYTES);
+    (void)lmdb_limit_writes(usual);
+}
+
 void sim_stores_recover(struct sim_host *h) {
     checked_journal_recover(h->stores[DISK_LOG], !h->powered, &h->reports[DISK_LOG]);
     sim_space_measure(h, DISK_LOG);
-    replace(h, DISK_META, any_copy(any_of(h, DISK_META), DISK_META));
+    replace(h, DISK_META, any_copy(h, any_of(h, DISK_META), DISK_META));
+    if (sim_stores_has_span(h, DISK_CHUNKS)) {
+        interrupt_upkeep(h);
+        reopen_span(h);
+    }
 }
 
 void sim_stores_close(struct sim_host *h) {
@@ -109,6 +167,14 @@ void sim_use_lmdb(struct sim *s) {
 void sim_use_segments(struct sim *s, uint32_t bytes) {
     s->segment_bytes = bytes;
     reset_all(s);
+}
+
+uint32_t sim_deleted_chunk_files(const struct sim *s) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; s->uses_lmdb && i < s->host_count; i++) {
+        count += lmdb_file_count_deleted(s->hosts[i].lmdb[DISK_CHUNKS]);
+    }
+    return count;
 }
 
 /* ---- losses ------------------------------------------------------------------------------------------------------ */
@@ -165,7 +231,7 @@ struct sim_copy *sim_disk_copy(struct sim_host *h) {
     struct sim_copy *copy = calloc(1, sizeof(*copy));
     CHECK(copy);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        copy->stores[env] = any_copy(any_of(h, env), env);
+        copy->stores[env] = any_copy(h, any_of(h, env), env);
         copy->reports[env] = h->reports[env];
     }
     return copy;
@@ -176,7 +242,7 @@ void sim_disk_restore(struct sim_host *h, const struct sim_copy *copy, unsigned 
     sim_record_event(h->sim, SIM_FAULT, h->number, envs, "put back", 8);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         if ((envs & 1u << env) != 0) {
-            replace(h, env, any_copy(copy->stores[env], env));
+            replace(h, env, any_copy(h, copy->stores[env], env));
             h->made[env] = true;
             h->reports[env] = copy->reports[env];
         }

@@ -1,4 +1,4 @@
-/* Selects how the hosts of a world store their data. Call these functions before any host starts. */
+/* Selects how the hosts of a world store their data. Call sim_use_... before any host starts. */
 #ifndef SHOAL_SIM_STORES_H
 #define SHOAL_SIM_STORES_H
 
@@ -10,5 +10,7 @@ struct sim;
 void sim_use_lmdb(struct sim *s);
 /* Sets the size of the journal's files, which otherwise follows from the capacity. */
 void sim_use_segments(struct sim *s, uint32_t bytes);
+/* The chunk files that compaction has deleted in the present stores. */
+uint32_t sim_deleted_chunk_files(const struct sim *s);
 
 #endif

@@ -397,10 +397,15 @@ static void idle_files_give_way_when_descriptors_run_out(void **state) {
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
 }
 
+static uint64_t no_free_bytes(const void *owner) {
+    (void)owner;
+    return 0;
+}
+
 static void a_full_disk_gets_space_without_a_copy(void **state) {
     struct files *f = *state;
     fill_files(f, 4);
-    f->options.reserve_bytes = UINT64_MAX;
+    f->options.free_bytes = no_free_bytes;
     reopen(f);
     set_chunks(f, PER_FILE + 1, 2 * PER_FILE - 1, false);
     assert_int_equal(settle(f), 0);
@@ -498,7 +503,7 @@ static void pages_that_holes_do_not_free_are_reused_or_compacted(void **state) {
     fill_files(f, 4);
     has_holes = false;
     punch_error = 0;
-    f->options.reserve_bytes = UINT64_MAX;
+    f->options.free_bytes = no_free_bytes;
     reopen(f);
     set_chunks(f, PER_FILE, 12, false);
     assert_int_equal(settle(f), 0);
@@ -507,7 +512,7 @@ static void pages_that_holes_do_not_free_are_reused_or_compacted(void **state) {
     set_chunks(f, 101, 5, true);
     assert_true(store_spare_bytes(f->store) < spare - 4 * CHUNK_BYTES);
 
-    f->options.reserve_bytes = 0;
+    f->options.free_bytes = NULL;
     reopen(f);
     expect_chunks(f);
     set_chunks(f, 2 * PER_FILE, 10, false);
