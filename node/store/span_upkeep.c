@@ -11,9 +11,10 @@
 #define SPARSE_SHARE 8 /* a file is drained when less of it is in use, which adds at most 1/7 to the bytes written */
 #define SMALL_SHARE 16 /* of the size of a full file */
 #define SMALL_FILES_MAX 256
-#define INDEX_STEP_MAX 512 /* chunks */
-#define ENTRY_BYTES 4096   /* an entry may copy a page of the index */
-#define DRAIN_STEP_MAX 64  /* chunks */
+#define INDEX_STEP_MAX 512                  /* chunks */
+#define ENTRY_BYTES 4096                    /* an entry may copy a page of the index */
+#define DRAIN_STEP_MAX 64                   /* chunks */
+#define SPARE_OVERHEAD ((uint64_t)48 << 10) /* LMDB's own pages, and those that the last commit pins */
 #define UNINDEXED_MAX (2 * STORE_FILES_MAX)
 
 /* ---- holes ---- */
@@ -23,8 +24,15 @@ static bool needs_all_spare(const struct span_store *s) {
     return atomic_load(&s->spare_bytes) > span_free_bytes(s);
 }
 
+/*
+ * A deletion takes blocks in its file before it returns any. With thousands of files, a little in each would use up the
+ * reserve, so they keep almost none when space is short (I21).
+ */
 static uint64_t spare_allowed(const struct span_file *f, bool all) {
-    return SPAN_SPARE_MIN + (all ? 0 : f->used_bytes / SPARE_SHARE);
+    if (all) {
+        return SPARE_OVERHEAD;
+    }
+    return SPAN_SPARE_MIN + f->used_bytes / SPARE_SHARE;
 }
 
 /* The pages that a commit has freed stay in use until the next one, which an old file may never get. */
@@ -49,15 +57,6 @@ static struct span_file *find_pinned(const struct span_store *s, const struct sp
         }
     }
     return best;
-}
-
-static int unpin_step(struct span_store *s, uint64_t step_bytes) {
-    struct span_file *f = find_pinned(s, s->target, needs_all_spare(s));
-    (void)step_bytes;
-    if (!f) {
-        return 0;
-    }
-    return unpin(s, f);
 }
 
 int span_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
@@ -113,6 +112,21 @@ static void punch(struct span_store *s, struct span_file *f, bool all) {
     if (f->holes.rests > 0) {
         f->kept_bytes = f->spare_bytes; /* a whole pass has released nothing */
     }
+}
+
+/* The commit takes blocks too, so on a full disk the holes follow at once. */
+static int unpin_step(struct span_store *s, uint64_t step_bytes) {
+    const bool all = needs_all_spare(s);
+    struct span_file *f = find_pinned(s, s->target, all);
+    (void)step_bytes;
+    if (!f) {
+        return 0;
+    }
+    const int rc = unpin(s, f);
+    if (rc > 0 && all) {
+        punch(s, f, true);
+    }
+    return rc;
 }
 
 bool span_return_space(struct store *base, bool all) {

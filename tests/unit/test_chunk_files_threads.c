@@ -414,6 +414,21 @@ static void a_full_disk_gets_space_without_a_copy(void **state) {
     expect_chunks(f);
 }
 
+static void a_full_disk_gets_the_space_of_one_chunk_in_each_file(void **state) {
+    struct files *f = *state;
+    const uint32_t files = 32;
+    fill_files(f, files);
+    f->options.free_bytes = no_free_bytes;
+    reopen(f);
+    assert_int_equal(settle(f), 0);
+    const uint64_t before = store_used_bytes(f->store) + store_spare_bytes(f->store);
+    for (uint32_t i = 0; i < files; i++) {
+        set_chunks(f, i * PER_FILE, 1, false);
+    }
+    assert_int_equal(settle(f), 0);
+    assert_in_range(store_used_bytes(f->store) + store_spare_bytes(f->store), 0, before - files * CHUNK_BYTES / 2);
+}
+
 static void punch_all(struct files *f) {
     assert_true(store_reclaim(f->store, 0, STEP_BYTES) >= 0);
     for (int i = 0; store_return_space(f->store, true); i++) {
@@ -563,6 +578,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_file_with_a_corrupt_name_is_reported_and_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(idle_files_give_way_when_descriptors_run_out, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_disk_gets_space_without_a_copy, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_full_disk_gets_the_space_of_one_chunk_in_each_file, setup, teardown),
         cmocka_unit_test_setup_teardown(earlier_holes_are_not_checked_again, setup, teardown),
         cmocka_unit_test_setup_teardown(holes_that_a_failed_commit_has_filled_are_punched_again, setup, teardown),
         cmocka_unit_test_setup_teardown(without_holes_one_file_serves_deletions_from_its_free_pages, setup, teardown),
