@@ -331,9 +331,9 @@ void scenario_refused_entries(struct script *s) {
 }
 
 /* Returns a swarm in which node 3 is down, and the others have no space for a backlog. */
-static struct sim_fixture *without_backlog(struct script *s, uint32_t files) {
+static struct sim_fixture *without_backlog(struct script *s, uint32_t files, bool lmdb) {
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 3, .bits = 4, .small_disks = 3, .small_logs = true, .lmdb = true});
+        s, &(const struct fixture_options){.nodes = 3, .bits = 4, .small_disks = 3, .small_logs = true, .lmdb = lmdb});
     d->stage.swarm.low_on_disk = true;
     change_files(d, USER_PUT, ARC, 0, files);
     fixture_run_for(d, 5000);
@@ -344,7 +344,7 @@ static struct sim_fixture *without_backlog(struct script *s, uint32_t files) {
 }
 
 void scenario_refused_snapshot(struct script *s) {
-    struct sim_fixture *d = without_backlog(s, 0);
+    struct sim_fixture *d = without_backlog(s, 0, true);
     change_files(d, USER_PUT, ARC, 0, MANY_FILES);
     fixture_start(d, 3);
     fixture_run_for(d, 2 * SOON_MS);
@@ -357,7 +357,7 @@ void scenario_refused_snapshot(struct script *s) {
 }
 
 void scenario_snapshot_changes(struct script *s) {
-    struct sim_fixture *d = without_backlog(s, MANY_FILES);
+    struct sim_fixture *d = without_backlog(s, MANY_FILES, true);
     for (uint32_t i = 0; i < 6; i++) {
         change_files(d, USER_PUT, ARC, FILES, MISSED);
         change_files(d, USER_REMOVE, ARC, 2 * FILES + 2 * i, 2);
@@ -371,6 +371,30 @@ void scenario_snapshot_changes(struct script *s) {
     cut_power_during(d, 3, MACHINE_MOVE);
     script_expect(s, has_applied(&w), "an interrupted installation is not resumed");
     fixture_isolate(d, 3, false);
+    end_with_space(d);
+}
+
+static bool waits_for_space(const void *host) {
+    return sim_disk_paused(host);
+}
+
+/* The snapshot borrows from the reserve, and a program such as mdb_dump keeps the pages that should repay it. */
+void scenario_snapshot_pinned(struct script *s) {
+    const uint32_t files = 2 * MANY_FILES;
+    struct sim_fixture *d = without_backlog(s, files, false);
+    struct sim_host *full = fixture_host(d, 3);
+    change_files(d, USER_REMOVE, ARC, 0, files);
+    change_files(d, USER_PUT, ARC, 0, files - MISSED);
+    fixture_run_for(d, SOON_MS);
+    const struct replica_wait w = {d, 3, fixture_info(d, 1, ARC).commit};
+    sim_disk_fill(full, 12 * MIB);
+    sim_disk_pin_pages(full, true);
+    fixture_start(d, 3);
+    script_require(s, fixture_run_until(d, 3 * SOON_MS, waits_for_space, full), "the installation fills the disk");
+
+    sim_disk_pin_pages(full, false);
+    script_expect(s, fixture_run_until(d, 3 * SOON_MS, has_applied, &w), "the installation does not continue");
+    fixture_wait_healthy(d);
     end_with_space(d);
 }
 

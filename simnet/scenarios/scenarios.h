@@ -357,6 +357,7 @@
     X(refused_snapshot, "refused-snapshot", "a snapshot that does not fit is resent rarely")                           \
     X(snapshot_limited, "snapshot-limited", "a bandwidth limit must not let a snapshot fill its sender's disk")        \
     X(snapshot_slow_link, "snapshot-slow-link", "a slow link must not let a snapshot fill its sender's disk")          \
+    X(snapshot_pinned, "snapshot-pinned", "an installation that a foreign reader stalls continues when that ends")     \
     X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
     X(snapshot_broken, "snapshot-broken", "no row of a broken transfer gets into the next snapshot")                   \
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \

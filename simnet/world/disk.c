@@ -346,7 +346,7 @@ static bool writer_may_pause(const struct sim_writer *w) {
     for (const struct disk_op *op = w->batch.first; op; op = op->next) {
         refusable = refusable || (op->refusable && !w->refuses);
     }
-    return w->paused || (w->disk->host->cramped && !refusable);
+    return w->paused || (sim_space_is_taken(w->disk->host, store_txn_bytes(w->txn)) && !refusable);
 }
 
 /* After ERR_NO_SPACE the writer may be paused, with its transaction still open. */

@@ -83,6 +83,11 @@ void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes
     }
 }
 
+bool sim_space_is_taken(const struct sim_host *h, uint64_t txn_bytes) {
+    const uint64_t pinned = h->pinned_bytes[DISK_META] + h->pinned_bytes[DISK_CHUNKS];
+    return h->cramped || (h->pins_pages && sim_disk_free_bytes(h) + pinned >= txn_bytes);
+}
+
 static struct disk_usage usage_of(const struct sim_host *h, uint64_t capacity) {
     struct disk_usage usage = {.capacity = capacity, .free_bytes = sim_disk_free_bytes(h)};
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {

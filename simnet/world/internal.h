@@ -228,6 +228,8 @@ uint64_t sim_space_spare_bytes(const struct sim_host *h, enum disk_env env);
 /* Grows the file for a transaction. ERR_NO_SPACE: the disk or the map is too small. */
 int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes);
 void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes); /* After a commit. */
+/* Whether other programs hold the space that a commit lacks, in files of their own or as readers. */
+bool sim_space_is_taken(const struct sim_host *h, uint64_t txn_bytes);
 /* Whether sim_space_return() may have work. */
 bool sim_space_may_return(const struct sim_host *h, enum disk_env env, uint64_t capacity);
 void sim_space_return(struct sim_host *h, enum disk_env env, uint64_t capacity);
