@@ -343,7 +343,7 @@ static int get_transfer(struct get *g, const struct cli_args *args) {
     exit_code = get_into_output(g, stored, &metadata);
     metadata_release(&metadata);
 done:
-    shoal_close(g->shoal);
+    cli_disconnect(args, g->shoal);
     return exit_code;
 }
 
@@ -389,10 +389,13 @@ static int cat_run(struct cli_args *args) {
     return exit_code;
 }
 
+static const struct cli_option cat_options[] = {{CLI_STALE_OPTION}, {0}};
+
 const struct cli_command command_cat = {
     .name = "cat",
     .summary = "print stored files",
-    .synopsis = "  shoal cat [-d DIR] NAME...\n",
+    .synopsis = "  shoal cat [-d DIR] [--stale] NAME...\n",
+    .options = cat_options,
     .description =
         "Writes the files to standard output, in order, and continues after one that fails. The exit status\n"
         "is 0 only if all of them were complete.\n",
@@ -407,6 +410,7 @@ static const struct cli_option get_options[] = {
      CLI_FLAG(struct get, resumes)},
     {"raw", 0, NULL, "Fetch the ciphertext of an object with server-side encryption.",
      CLI_FLAG(struct get, request.raw)},
+    {CLI_STALE_OPTION},
     {"recursive", 'r', NULL, "Restore everything in FOLDER into DIRECTORY, and never outside of it.",
      CLI_FLAG(struct get, recursive)},
     {CLI_INCLUDE(tree_common_options, struct get, options)},

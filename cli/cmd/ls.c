@@ -84,7 +84,7 @@ static int ls_buckets(struct ls *ls, const struct cli_args *args) {
         (void)ls_each(ls, &(const struct shoal_file){.name = name});
     }
     const int exit_code = cli_report(op, rc);
-    shoal_close(shoal);
+    cli_disconnect(args, shoal);
     return exit_code;
 }
 
@@ -174,6 +174,7 @@ static const struct cli_option options[] = {
      "List the files as they were at TIME, from kept versions: 2026-01-31, '2026-01-31 14:00' (local time), "
      "2026-01-31T13:00:00Z or '2h ago'.",
      CLI_FIELD(snapshot_read_time, uint64_t, struct ls, at_ms)},
+    {CLI_STALE_OPTION},
     {"json", 0, NULL,
      "Print an array of {name, size, modified, version, digest}. A folder has only {name}. --versions adds {kept}, "
      "and {marker} to a delete marker.",

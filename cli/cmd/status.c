@@ -211,11 +211,13 @@ const struct cli_command command_status = {
         "replicas are on working disks, under-replicated when one is not, and leaderless when no leader is\n"
         "reachable, usually because it has no quorum. The 'damage' line counts the corruption that the local\n"
         "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks. The\n"
-        "'free' line estimates the size of the replicated files that still fit (in JSON: usable).\n\n"
+        "'free' line estimates the size of the replicated files that still fit (in JSON: usable). The\n"
+        "'tolerance' line states the failures that the swarm survives now, or the nodes that it cannot lose\n"
+        "and the step that would help (in JSON: {spare_nodes, what, remedy, needed}).\n\n"
         "In the member table, * marks the local node. The columns are:\n"
         "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
         "                  returns) or gone (permanently).\n"
-        "  seen            alive, dead (unreachable), away (unreachable, in maintenance), full (disk full),\n"
+        "  seen            alive, dead (unreachable), away (in maintenance or part-time), full (disk full),\n"
         "                  hung (no I/O completed for 10 s) or lost (its files were deleted or replaced\n"
         "                  while it was running). For the last three, see that node's log.\n"
         "  leaders         Number of groups that the node leads.\n"
@@ -225,7 +227,7 @@ const struct cli_command command_status = {
         "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
-        "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones\n"
-        "and omitted. host and usable are null if they are unknown.\n",
+        "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones,\n"
+        "omitted, small, away, absences, witness and idle. host, usable and tolerance are null if unknown.\n",
     .run = status_run,
 };

@@ -14,6 +14,7 @@
 
 #include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
+#include "node/daemon/battery.h"
 #include "node/daemon/datadir.h"
 #include "node/daemon/descriptors.h"
 #include "cli/term/format.h"
@@ -102,6 +103,10 @@ static void host_on_settled(void *ctx, const struct member *own) {
         if (text[0] != '\0') {
             log_event(&h->log, LOG_NODE, NULL, "%s", text);
         }
+    }
+    const bool is_founder = own->node == 1;
+    if (!h->settled && !is_founder && own->role == MEMBER_STEADY && battery_is_present()) {
+        log_event_as(&h->log, LOG_TOLERANCE, LOG_INFO, NULL, BATTERY_ADVICE);
     }
     const bool must_save = !h->settled || own->allowed != h->allowed;
     if (must_save && settings_keep(&h->dir, own) != 0) {

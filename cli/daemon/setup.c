@@ -12,6 +12,7 @@
 #include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
+#include "node/daemon/battery.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/setup_system.h"
 #include "cli/local/system_node.h"
@@ -231,7 +232,7 @@ static void print_next_steps(const struct setup *s) {
 /* The node's own response shows that it serves, and to which swarm it belongs. */
 static bool confirm(const struct setup *s) {
     struct cli_args args = {.command = &command_setup};
-    struct member_reading reading = {0};
+    struct member_reading reading = {.with_health = true};
     struct shoal *shoal;
     char swarm[HEX_SIZE(SWARM_SHOWN)];
     (void)snprintf(args.dir, sizeof(args.dir), "%s", s->dir);
@@ -252,6 +253,13 @@ static bool confirm(const struct setup *s) {
     hex_encode(reading.swarm->id, SWARM_SHOWN, swarm);
     printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", reading.swarm->self, swarm,
            s->system.unit);
+    if (reading.swarm->tolerance) {
+        const char *remedy = reading.swarm->tolerance_remedy;
+        printf("For now, the swarm %s%s%s.\n", reading.swarm->tolerance, remedy[0] != '\0' ? "; " : "", remedy);
+    }
+    if (s->given.joining && strcmp(reading.node->role, "steady") == 0 && battery_is_present()) {
+        puts("Note: " BATTERY_ADVICE ".");
+    }
     ok = true;
 done:
     shoal_close(shoal);

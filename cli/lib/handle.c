@@ -55,6 +55,7 @@ static int open_core(struct shoal *s, const struct shoal_open_options *options, 
                                    .aesgcm = target->remote && noise_aesgcm_available(),
                                    .acts_for = target->acts ? target->acts_for : NULL,
                                    .bandwidth = options->bandwidth,
+                                   .stale = options->stale,
                                    .spool = lib_spool(s),
                                    .now_ms = shoal_now_ms()};
     if (params.retry_ms == 0 && !is_alone) {
@@ -201,6 +202,16 @@ void shoal_close(struct shoal *s) {
     pthread_mutex_destroy(&s->mutex);
     free(s->received);
     free(s);
+}
+
+uint64_t shoal_stale_age(struct shoal *s) {
+    if (!s) {
+        return 0;
+    }
+    pthread_mutex_lock(&s->mutex);
+    const uint64_t age_ms = client_stale_age_ms(s->core);
+    pthread_mutex_unlock(&s->mutex);
+    return age_ms;
 }
 
 struct shoal_op *shoal_connect(struct shoal *s) {

@@ -71,6 +71,7 @@ struct shoal_node {
     uint64_t scrubbed_ms;                             /* the end of the last pass, since 1970; 0: none */
     uint64_t usable;  /* the bytes of file data that still fit on it, or SHOAL_USABLE_UNKNOWN */
     const char *role; /* "steady", "part-time" or "witness"; NULL without `with_health` */
+    bool is_needed;   /* the swarm would not survive its loss */
 };
 struct shoal_swarm { /* as the responding node sees it */
     int health;
@@ -90,6 +91,10 @@ struct shoal_swarm { /* as the responding node sees it */
     uint64_t coded_chunks, coded_bytes; /* erasure-coded chunks in arcs with a leader, and their content */
     uint64_t usable;                    /* the bytes of replicated files that still fit, or SHOAL_USABLE_UNKNOWN */
     uint32_t first_full;                /* the node that is full then */
+    /* One line on the failures that the swarm survives now, and the step that would help or "". Both are NULL without
+     * `with_health`, and from a node of release 0.4.0. */
+    const char *tolerance, *tolerance_remedy;
+    uint32_t spare_nodes; /* any so many more may fail */
 };
 /* `with_health` takes a second request, and fills in the health, its reasons, the hosts, the coded chunks and the
  * usable space. */

@@ -114,6 +114,10 @@ struct shoal_open_options {
      * remembers it, until it gets another one or "none". */
     const char *peer;
     uint64_t bandwidth; /* limits the bytes per second of all uploads and downloads of the handle together; 0: none */
+    /* Without a quorum, read files, listings and buckets from any reachable replica; see shoal_stale_age. So that an
+     * old listing cannot cause a removal, changes of data and all transactions fail with SHOAL_ERR_DENIED. */
+    bool stale;
+    uint8_t padding_2[7];
 };
 
 /* Creates a handle, which connects on first use. After a failure *ret_handle is NULL, and shoal_error has the
@@ -128,6 +132,9 @@ const char *shoal_error(void);
 /* While `fd` is readable, functions that would wait return SHOAL_ERR_ABORTED, and their operations continue. A signalfd
  * suits this. -1 turns it off. The descriptor must stay open until then. */
 int shoal_set_interrupt(struct shoal *s, int fd);
+/* The greatest age, in milliseconds, of the states that a `stale` handle has read so far: changes within that time
+ * before the read may be missing. It is 0 if a quorum has confirmed every read, and may be SHOAL_AGE_UNKNOWN. */
+uint64_t shoal_stale_age(struct shoal *s);
 
 /* ---- operations ------------------------------------------------------------------------------------------------- */
 

@@ -72,6 +72,7 @@ static void describe_node(const struct client_member *member, const struct facts
                                .capacity = member->capacity,
                                .used = member->used,
                                .usable = usable ? usable->value : SHOAL_USABLE_UNKNOWN,
+                               .is_needed = facts_find(facts, FACT_NEEDED, member->node) != NULL,
                                .leaders = member->leaders,
                                .replicas = member->replicas,
                                .clock_offset_ms = member->clock_ms,
@@ -127,6 +128,13 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
     if (fit) {
         s->swarm.usable = fit->value;
         s->swarm.first_full = (uint32_t)fit->other;
+    }
+    const struct fact *tolerance = facts_find(&status->facts, FACT_TOLERANCE, 0);
+    const struct fact *remedy = facts_find(&status->facts, FACT_TOLERANCE_REMEDY, 0);
+    if (tolerance) {
+        s->swarm.tolerance = tolerance->text;
+        s->swarm.tolerance_remedy = remedy ? remedy->text : "";
+        s->swarm.spare_nodes = (uint32_t)tolerance->value;
     }
 
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {

@@ -55,6 +55,12 @@ static void print_head(FILE *out, const struct status_page *page) {
             (unsigned long long)swarm->epoch, swarm->replicas);
     fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", swarm->arcs, swarm->arcs_healthy,
             swarm->arcs_under_replicated, swarm->arcs_leaderless);
+    if (swarm->tolerance) {
+        fprintf(out, "tolerance %s\n", swarm->tolerance);
+    }
+    if (swarm->tolerance && swarm->tolerance_remedy[0] != '\0') {
+        fprintf(out, "          %s\n", swarm->tolerance_remedy);
+    }
     if (swarm->usable != SHOAL_USABLE_UNKNOWN) {
         format_size(swarm->usable, size);
         fprintf(out, "free      %s for files, until node %u is full\n", size, swarm->first_full);
@@ -78,7 +84,8 @@ static void print_head(FILE *out, const struct status_page *page) {
 
 static const char *liveness_of(const struct shoal_node *member) {
     if (!member->reachable) {
-        return member->maintenance_ms > 0 ? "away" : "dead";
+        const bool is_part_time = member->role && strcmp(member->role, "part-time") == 0;
+        return member->maintenance_ms > 0 || is_part_time ? "away" : "dead";
     }
     return strcmp(member->disk, "works") == 0 ? "alive" : member->disk;
 }
@@ -93,6 +100,9 @@ static void print_member(FILE *out, const struct shoal_node *node, bool self) {
     fprintf(out, "%c%5u  %-12s  %s  %-22s  %-8s  %-9s  %-5s  %10s of %-10s  %7u  %8u\n", self ? '*' : ' ', node->number,
             node->name[0] != '\0' ? node->name : "-", id, node->address, node->zone[0] != '\0' ? node->zone : "-",
             node->state_name, liveness_of(node), used, capacity, node->leaders, node->replicas);
+    if (node->role && strcmp(node->role, "steady") != 0) {
+        fprintf(out, "        its role is %s\n", node->role);
+    }
     if (node->clock_ignored) {
         char span[TIME_SPAN_SIZE];
         time_span_format(node->clock_offset_ms, span);
@@ -164,6 +174,24 @@ static void put_usable(struct json_writer *w, uint64_t bytes) {
     JSON_PUT(w, json_or_null(bytes != SHOAL_USABLE_UNKNOWN, json_uint("usable", bytes)));
 }
 
+static void put_tolerance(struct json_writer *w, const struct shoal_swarm *swarm) {
+    if (!swarm->tolerance) {
+        JSON_PUT(w, json_text("tolerance", NULL));
+        return;
+    }
+    json_open_object(w, "tolerance");
+    JSON_PUT(w, json_uint("spare_nodes", swarm->spare_nodes), json_text("what", swarm->tolerance),
+             json_text("remedy", swarm->tolerance_remedy));
+    json_open_array(w, "needed");
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        if (swarm->nodes[i]->is_needed) {
+            JSON_PUT(w, json_uint(NULL, swarm->nodes[i]->number));
+        }
+    }
+    json_close(w);
+    json_close(w);
+}
+
 static void put_swarm(struct json_writer *w, const struct status_page *page) {
     const struct shoal_swarm *swarm = page->swarm;
     JSON_PUT(w, json_time("time", page->time_ms), json_hex("swarm", swarm->id, sizeof(swarm->id)),
@@ -185,6 +213,7 @@ static void put_swarm(struct json_writer *w, const struct status_page *page) {
     json_close(w);
     JSON_PUT_OBJECT(w, "coded", json_uint("chunks", swarm->coded_chunks), json_uint("bytes", swarm->coded_bytes));
     put_usable(w, swarm->usable);
+    put_tolerance(w, swarm);
 }
 
 static void put_member(struct json_writer *w, const struct shoal_node *node) {

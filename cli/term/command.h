@@ -68,12 +68,14 @@ struct cli_args {
     const struct cli_command *command;
     int argc;
     char **argv;
-    char dir[CLI_DIR_MAX]; /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
-    bool dir_given;        /* by -d */
-    const char *swarm;     /* the login that -s names, or NULL */
-    bool remote;           /* the command uses a remote swarm, and `dir` is empty */
-    bool ciphertext;       /* by an option: it uses encrypted buckets as they are stored */
-    uint64_t bandwidth;    /* --bwlimit, or 0 */
+    char dir[CLI_DIR_MAX];  /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
+    bool dir_given;         /* by -d */
+    const char *swarm;      /* the login that -s names, or NULL */
+    bool remote;            /* the command uses a remote swarm, and `dir` is empty */
+    bool ciphertext;        /* by an option: it uses encrypted buckets as they are stored */
+    uint64_t bandwidth;     /* --bwlimit, or 0 */
+    bool stale;             /* --stale, for files */
+    uint64_t *stale_age_ms; /* the greatest of the handles that cli_disconnect has closed */
     int operand_count;
     char **operands;
     int after_dashes;     /* the number of words after the first "--", or -1 without one */

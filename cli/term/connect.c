@@ -13,6 +13,7 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define DIRS_MAX 64
 #define BANDWIDTH_MIN 1024
@@ -49,6 +50,11 @@ int cli_read_bandwidth(const struct cli_value *v) {
         return cli_refuse(v->args, "%s: --bwlimit %s: expected at least 1KiB per second, with a unit, such as 2MiB",
                           v->args->command->name, v->text);
     }
+    return CLI_END;
+}
+
+int cli_read_stale(const struct cli_value *v) {
+    v->args->stale = true;
     return CLI_END;
 }
 
@@ -100,7 +106,7 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
     int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs,
                                       .dir_count = args->remote ? 0 : how.failover_count + 1,
                                       .no_thread = how.no_thread, .retry_ms = how.retry_ms, .swarm = args->swarm,
-                                      .remote = args->remote, .bandwidth = args->bandwidth),
+                                      .remote = args->remote, .bandwidth = args->bandwidth, .stale = args->stale),
                         ret_handle);
     if (rc == 0) {
         rc = prepare_handle(*ret_handle, args, interrupt_fd, how.lazy);
@@ -113,6 +119,14 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         *ret_handle = NULL;
     }
     return cli_exit_of(rc);
+}
+
+void cli_disconnect(const struct cli_args *args, struct shoal *s) {
+    const uint64_t age_ms = shoal_stale_age(s);
+    if (age_ms > 0) {
+        *args->stale_age_ms = MAX(*args->stale_age_ms, age_ms);
+    }
+    shoal_close(s);
 }
 
 /* The first handle does not retry, so a missing node is reported at once. A remote handle retries anyway. */

@@ -20,11 +20,20 @@ int cli_read_bandwidth(const struct cli_value *v);
 #define CLI_BANDWIDTH_OPTION \
     "bwlimit", 0, "RATE", "Transfer at most RATE bytes per second, such as 2MiB.", .read = cli_read_bandwidth
 
+/* The option row that opens each handle with `stale`. The command must close them with cli_disconnect. */
+int cli_read_stale(const struct cli_value *v);
+#define CLI_STALE_OPTION                                                                                   \
+    "stale", 0, NULL, "Read any reachable replica if there is no quorum, and print the age of its state.", \
+        .read = cli_read_stale
+
 /* Opens a handle to the swarm that the command's options select, and connects. `params` may be NULL. While
  * `interrupt_fd` is readable, waiting calls return SHOAL_ERR_ABORTED; -1 is none. Returns CLI_DONE, or prints the error
  * and returns its exit code; *ret_handle is NULL then. */
 int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
                 struct shoal **ret_handle);
+
+/* Closes the handle, and records the age of its stale reads. Only the main thread may call it. */
+void cli_disconnect(const struct cli_args *args, struct shoal *s);
 
 /* As cli_connect, for a command that follows long work: once connected, it outlasts a restart of its local node. */
 int cli_connect_lasting(const struct cli_args *args, struct shoal **ret_handle);

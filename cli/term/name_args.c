@@ -69,7 +69,7 @@ static int probe_prefix(const struct cli_args *args, const char *prefix, bool wi
     struct shoal_op *op =
         shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1));
     int rc = shoal_file_next(op, &first);
-    shoal_close(s);
+    cli_disconnect(args, s);
     if (rc == 0) {
         return PREFIX_IN_USE;
     }

@@ -344,6 +344,10 @@ int snapshot_list(const struct cli_args *args, const struct listing_params *para
                   bool *ret_is_incomplete) {
     struct snapshot s = {.at_ms = at_ms, .version_limit = 1};
     struct shoal *shoal;
+    if (args->stale && at_ms != SNAPSHOT_NOW) {
+        cli_error("--at cannot be used with --stale, because a replica may lack the versions of that time");
+        return CLI_USAGE;
+    }
     int exit_code = cli_connect(args, NULL, -1, &shoal);
 
     if (exit_code == CLI_DONE) {
@@ -353,7 +357,7 @@ int snapshot_list(const struct cli_args *args, const struct listing_params *para
             exit_code = list_at_time(shoal, params, &s);
         }
     }
-    shoal_close(shoal);
+    cli_disconnect(args, shoal);
     if (ret_is_incomplete) {
         *ret_is_incomplete = s.is_incomplete;
     }

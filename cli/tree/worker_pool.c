@@ -163,7 +163,7 @@ int pool_finish(struct worker_pool *pool) {
     }
     for (uint32_t i = 0; i < pool->worker_count; i++) {
         if (owns_handle(pool, i)) {
-            shoal_close(pool->workers[i].shoal);
+            cli_disconnect(pool->params.args, pool->workers[i].shoal);
         }
         free(pool->workers[i].block);
     }

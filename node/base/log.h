@@ -46,7 +46,8 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
     X(LIMIT, WARNING, LOG_LINES, "limit")              /* a system resource limit may be too low */                \
     X(UPGRADE, WARNING, LOG_LINES, "upgrade")          /* protocol versions: held, raised, or too old */           \
     X(AUDIT, INFO, UINT32_MAX, "audit")                /* an administrative change; never suppressed */            \
-    X(CLIENT, WARNING, LOG_LINES, "client")            /* a remote client was refused or disconnected */
+    X(CLIENT, WARNING, LOG_LINES, "client")            /* a remote client was refused or disconnected */           \
+    X(TOLERANCE, WARNING, LOG_LINES, "tolerance")      /* the failures that the swarm survives, and advice */
 
 enum log_kind {
 #define LOG_KIND_ENUM(id, level, lines, name) LOG_##id,

@@ -553,6 +553,17 @@ static void add_replicas(struct fetch *x, const struct raft_config *config) {
     }
 }
 
+/* A part-time learner is the last resort of a read. Its absence does not suggest that the chunk exists. */
+static void add_reachable_learners(struct fetch *x) {
+    const uint32_t *learners = NULL;
+    const unsigned count = groups_placed_learners(x->chunks->params.groups, x->group, &learners);
+    for (unsigned i = 0; i < count; i++) {
+        if (peers_reaches(x->chunks->params.peers, learners[i])) {
+            add_candidates_of(x, &learners[i], 1);
+        }
+    }
+}
+
 /* The route may be outdated, so the placed nodes are candidates too. Until the route is known, the chunk may be on any
  * other node. A repair may declare the chunk lost, and must therefore try every replica, also a learner. */
 static void add_candidates(struct fetch *x, const struct groups_info *info) {
@@ -566,6 +577,8 @@ static void add_candidates(struct fetch *x, const struct groups_info *info) {
     if (x->purpose == FETCH_REPAIR) {
         add_replicas(x, &info->config);
         add_replicas(x, &info->committed);
+    } else if (x->unreachable) {
+        add_reachable_learners(x);
     }
 }
 

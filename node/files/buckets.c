@@ -37,6 +37,7 @@ struct bucket_work {
     bool all, sets, record_only;
     struct bucket_change change; /* of the record */
     uint64_t timeout_ms;         /* for each request */
+    struct staleness *staleness;
     struct bucket_settings settings;
     struct storage_policy storage; /* if it has a time, it is set instead of the settings */
     uint32_t next, places;         /* next and total number of groups or partitions to contact */
@@ -262,8 +263,9 @@ static int take_page(struct bucket_request *request, const uint8_t *result, size
 static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
 static void send_query(struct bucket_request *request) {
-    groups_query(request->work->files->params.groups, request->group, &request->query, request->work->timeout_ms,
-                 page_received, request);
+    const struct bucket_work *w = request->work;
+    groups_read(w->files->params.groups, request->group, &request->query, w->staleness, w->timeout_ms, page_received,
+                request);
 }
 
 static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
@@ -434,8 +436,8 @@ static bool list_kept(struct bucket_work *w, const struct bucket_work *kept, fil
     return true;
 }
 
-void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size, files_buckets_cb *done,
-                   void *ctx) {
+void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size,
+                   struct staleness *staleness, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket ls", after, after_size, true);
     struct bucket_work *kept = f->kept_buckets;
     const bool continues = after_size > 0 && w->result.status == 0;
@@ -456,15 +458,17 @@ void files_buckets(struct files *f, uint64_t connection, const char *after, size
         w->connection = connection;
     }
 
+    w->staleness = staleness;
     w->next = GROUPS_ROOT + 1;
     w->places = groups_count(f->params.groups);
     list_begin(w, w->connection ? KEPT_ROWS : BUCKETS_PAGE_MAX, done, ctx);
 }
 
 void files_bucket_partition(struct files *f, const char *bucket, size_t size, unsigned partition,
-                            files_buckets_cb *done, void *ctx) {
+                            struct staleness *staleness, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
     w->places = NAME_PARTITIONS;
+    w->staleness = staleness;
     if (partition < NAME_PARTITIONS) {
         w->next = partition;
         w->places = partition + 1;
@@ -472,14 +476,17 @@ void files_bucket_partition(struct files *f, const char *bucket, size_t size, un
     list_begin(w, 1, done, ctx);
 }
 
-void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
-    files_bucket_partition(f, bucket, size, NAME_PARTITIONS, done, ctx);
+void files_bucket_stat(struct files *f, const char *bucket, size_t size, struct staleness *staleness,
+                       files_buckets_cb *done, void *ctx) {
+    files_bucket_partition(f, bucket, size, NAME_PARTITIONS, staleness, done, ctx);
 }
 
 /* One partition is enough, because a read of any partition waits for a change of the record that is in progress. */
-void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
+void files_bucket_head(struct files *f, const char *bucket, size_t size, struct staleness *staleness,
+                       files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
     w->record_only = true;
+    w->staleness = staleness;
     w->places = 1;
     list_begin(w, 1, done, ctx);
 }

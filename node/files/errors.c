@@ -9,7 +9,7 @@ const char *files_remedy(int status) {
     switch (status) {
     case ERR_UNAVAILABLE:
     case ERR_TIMEOUT:
-        return "no quorum responded before the timeout; check with 'shoal status' that enough nodes are running";
+        return "no quorum responded; check with 'shoal status' that enough nodes are running";
     case ERR_NO_SPACE:
         return "disk full: no space left on the nodes that store this data; remove files with 'shoal rm --now', or add "
                "a node";

@@ -9,6 +9,9 @@
  * - The put waits until every chunk is durable on a majority of the configuration in which its reference committed.
  * - A name_put goes to the leader of the name's group.
  *
+ * A read takes a `staleness` as groups_read does. It may be NULL, and must be valid until the read ends or is
+ * abandoned.
+ *
  * All calls run on the loop. A callback is never made from inside the call that causes it.
  */
 #ifndef SHOAL_FILES_H
@@ -193,6 +196,7 @@ struct files_get_params {
     bool verifies_inline;     /* the reader verifies a whole inline file with the digest in its head (I8) */
     bool plain_only;
     enum files_trust trust;
+    struct staleness *staleness;
     bool refuses_sse; /* its client would take the ciphertext for the content */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
@@ -289,7 +293,7 @@ struct files_stat {
 typedef void files_stat_cb(void *ctx, const struct files_stat *stat);
 /* `version` and `as_object` are as for a get. An object's chunk_replicas_min is 0. */
 void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
-                bool plain_only, files_stat_cb *done, void *ctx);
+                bool plain_only, struct staleness *staleness, files_stat_cb *done, void *ctx);
 
 /* The same for the record or a part of a multipart upload. */
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
@@ -309,6 +313,7 @@ struct files_list_params {
     bool with_times;              /* past: also when each version ended; needs FEATURE_VERSION_TIMES */
     struct version after_version; /* past: with `after` */
     uint32_t limit;               /* 1 to LISTING_PAGE_MAX */
+    struct staleness *staleness;
     files_list_cb *done;
     void *ctx;
 };
@@ -325,6 +330,7 @@ struct files_entries_params {
     uint32_t after_part;
     bool contents;   /* FILES: as in the request ENTRIES */
     bool plain_only; /* not for PARTS */
+    struct staleness *staleness;
     uint32_t limit;
     files_list_cb *done;
     void *ctx;
@@ -352,15 +358,17 @@ typedef void files_buckets_cb(void *ctx, const struct files_result *result, cons
 /* Call it once, after a rescue has given up arcs; see record_repair.c. */
 void files_repair_records(struct files *f);
 /* `connection` is not 0, and never reused. Its later pages may have been read earlier, but not before its first one. */
-void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size, files_buckets_cb *done,
-                   void *ctx);
+void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size,
+                   struct staleness *staleness, files_buckets_cb *done, void *ctx);
 /* Returns one bucket, or ERR_NOT_FOUND. */
-void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
+void files_bucket_stat(struct files *f, const char *bucket, size_t size, struct staleness *staleness,
+                       files_buckets_cb *done, void *ctx);
 /* As files_bucket_stat, from one partition, or from all if that is NAME_PARTITIONS. */
 void files_bucket_partition(struct files *f, const char *bucket, size_t size, unsigned partition,
-                            files_buckets_cb *done, void *ctx);
+                            struct staleness *staleness, files_buckets_cb *done, void *ctx);
 /* Returns its record without counts, from one partition, or ERR_NO_BUCKET. */
-void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
+void files_bucket_head(struct files *f, const char *bucket, size_t size, struct staleness *staleness,
+                       files_buckets_cb *done, void *ctx);
 /* Changes the record in all partitions atomically. A new record without a date gets the current time. */
 void files_bucket_change(struct files *f, const char *bucket, size_t size, const struct bucket_change *change,
                          files_done_cb *done, void *ctx);
@@ -378,7 +386,7 @@ void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, 
  * like FS_READ, and returns false if memory runs out. */
 typedef void files_block_cb(void *ctx, int status, const struct fs_response *response);
 typedef bool files_block_reader(void *reader, const struct name *tree, const struct fs_request *request,
-                                files_block_cb *done, void *ctx);
+                                bool may_be_stale, files_block_cb *done, void *ctx);
 void files_set_block_reader(struct files *f, files_block_reader *read, void *reader);
 
 /* Hooks for the groups; see struct groups_hooks. */

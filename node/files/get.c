@@ -65,6 +65,7 @@ struct files_get {
     struct get_queue *queue;
     TAILQ_ENTRY(files_get) queue_link;
     uint32_t refs;
+    struct staleness staleness; /* a copy, because a query outlasts an abandoned get */
     struct files_head head;
     struct pin_holder pin;
     uint32_t pins_missed;
@@ -118,6 +119,11 @@ static uint32_t count_slots(const struct files_get *g, enum slot_state state) {
 
 /* ---- protection against a removal -------------------------------------------------------------------------------- */
 
+/* A get that has read its name without a quorum cannot commit a pin. */
+static bool is_stale(const struct files_get *g) {
+    return g->staleness.age_ms != 0;
+}
+
 static void end_unpinned(struct files_get *g) {
     CHECK(g->files->unpinned_slots >= g->unpinned_slots);
     g->files->unpinned_slots -= g->unpinned_slots;
@@ -137,7 +143,7 @@ static void pin_changed(struct pin_holder *h) {
 }
 
 static void pin_version(struct files_get *g) {
-    if (!g->pin.pin && !name_is_upload(&g->name)) {
+    if (!g->pin.pin && !name_is_upload(&g->name) && !is_stale(g)) {
         pin_acquire(g->files, &g->name, &g->head.version, &g->pin);
     }
 }
@@ -155,7 +161,7 @@ static void pin_due(struct timer *t) {
  * completely before its first byte is delivered, which saves the commit of a pin. A longer one is pinned. */
 static void protect_version(struct files_get *g) {
     struct files *f = g->files;
-    if (name_is_upload(&g->name) || !groups_has_feature(f->params.groups, FEATURE_PINS)) {
+    if (is_stale(g) || name_is_upload(&g->name) || !groups_has_feature(f->params.groups, FEATURE_PINS)) {
         return;
     }
     uint64_t chunks = (g->end - 1) / CHUNK_PLAIN_MAX - g->at / CHUNK_PLAIN_MAX + 1;
@@ -456,7 +462,10 @@ static int fetch_ahead(struct files_get *g) {
 static void part_failed(struct files_get *g, int status, bool lost) {
     char remedy[FILES_MESSAGE_MAX / 2];
     uint64_t now = clock_now_ms(g->files->params.clock);
-    if (lost || now > g->progress_ms + FILES_TIMEOUT_MS) {
+    const bool is_transient = status == ERR_BUSY || status == ERR_TIMEOUT || status == ERR_CLOSED;
+    if (is_stale(g) && !lost && !is_transient) {
+        get_fail(g, ERR_UNAVAILABLE, NULL); /* the chunk may have been released since, which is no corruption */
+    } else if (lost || now > g->progress_ms + FILES_TIMEOUT_MS) {
         if (status == ERR_NOT_FOUND) {
             status = ERR_CORRUPT;
         }
@@ -772,6 +781,9 @@ static void name_read(void *ctx, int status, const struct raft_config *config, c
     g->is_querying = false;
     int rc = sequence_of_response(status, result, size, &chunks, &row);
     if (g->state != GET_OVER) {
+        if (g->params.staleness) {
+            *g->params.staleness = g->staleness;
+        }
         bool replaced = rc == 0 && !version_equal(&row.version, &g->head.version);
         bool is_recheck = g->recheck;
         g->recheck = false;
@@ -801,7 +813,7 @@ static void query_name(struct files_get *g) {
     CHECK(!g->is_querying);
     g->is_querying = true;
     g->refs++;
-    groups_query(groups, groups_of(groups, name_position(&g->name)), &q, FILES_TIMEOUT_MS, name_read, g);
+    groups_read(groups, groups_of(groups, name_position(&g->name)), &q, &g->staleness, FILES_TIMEOUT_MS, name_read, g);
 }
 
 /* ---- start and completion ---------------------------------------------------------------------------------------- */
@@ -827,6 +839,9 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     g->magic = GET_MAGIC;
     g->files = f;
     g->params = *params;
+    if (params->staleness) {
+        g->staleness = *params->staleness;
+    }
     g->timer.fire = get_fire;
     g->stall_timer.fire = stall_fire;
     g->pin.changed = pin_changed;

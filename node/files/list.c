@@ -32,6 +32,7 @@ struct list {
     struct key_bound from; /* for another attempt in a tree: the first key, or the last one of old versions */
     struct version after_version;
     bool refuses_tree;
+    struct staleness *staleness;
     uint32_t limit, open;
     struct list_stream *streams;  /* NAME_PARTITIONS of them */
     struct client_entry *entries; /* each owns one block with all that it points to */
@@ -121,9 +122,8 @@ static void query_stream(struct list *l, struct list_stream *stream, struct quer
     query->limit = likely_entries(l, stream);
     stream->list = l;
     l->open++;
-    groups_query(g,
-                 groups_of(g, name_partition_position(query->name.bucket, query->name.bucket_size, query->partition)),
-                 query, FILES_TIMEOUT_MS, page_received, stream);
+    groups_read(g, groups_of(g, name_partition_position(query->name.bucket, query->name.bucket_size, query->partition)),
+                query, l->staleness, FILES_TIMEOUT_MS, page_received, stream);
 }
 
 static void continue_stream(struct list *l, struct list_stream *stream) {
@@ -313,7 +313,7 @@ static void list_in_tree(struct list *l) {
                                       .limit = l->limit};
     request.filter.prefix = (struct key_bytes){prefix->key, prefix->key_size};
     l->result = (struct files_result){0};
-    tree_query(l->files, prefix, &request, tree_listed, l);
+    tree_query(l->files, prefix, &request, l->staleness, tree_listed, l);
 }
 
 /* ---- responses --------------------------------------------------------------------------------------------------- */
@@ -413,6 +413,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     }
     l->query.plain_only = params->plain_only;
     l->refuses_tree = params->refuses_tree;
+    l->staleness = params->staleness;
 
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
     if (rc == 0 && params->after.size != 0) {
@@ -473,6 +474,7 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
     }
     l->query.kind = params->contents ? QUERY_CONTENTS : QUERY_ENTRIES;
     l->query.scope = params->scope;
+    l->staleness = params->staleness;
     l->query.plain_only = params->plain_only;
     *filter = (struct key_filter){.prefix = {l->query.name.key, l->query.name.key_size},
                                   .delimiter = {l->delimiter, params->delimiter.size},

@@ -105,7 +105,7 @@ static void buckets_listed(void *ctx, const struct files_result *result, const s
     for (uint32_t i = 0; i < count; i++) {
         memcpy(repair->current, buckets[i].name, sizeof(repair->current));
         if (is_incomplete(&buckets[i])) {
-            files_bucket_stat(repair->files, repair->current, strlen(repair->current), bucket_read, repair);
+            files_bucket_stat(repair->files, repair->current, strlen(repair->current), NULL, bucket_read, repair);
             return;
         }
     }
@@ -118,7 +118,8 @@ static void buckets_listed(void *ctx, const struct files_result *result, const s
 
 static void list_buckets(struct timer *t) {
     struct record_repair *repair = CONTAINER(t, struct record_repair, timer);
-    files_buckets(repair->files, NO_CONNECTION, repair->finished, strlen(repair->finished), buckets_listed, repair);
+    files_buckets(repair->files, NO_CONNECTION, repair->finished, strlen(repair->finished), NULL, buckets_listed,
+                  repair);
 }
 
 void files_repair_records(struct files *f) {

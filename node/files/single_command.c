@@ -32,6 +32,7 @@ struct single_command {
 
     files_stat_cb *stat_done;
     struct version stat_version;
+    struct staleness *staleness;
 };
 
 static void single_free(struct single_command *s) {
@@ -185,7 +186,7 @@ static void stat_in_tree(struct single_command *s) {
     struct fs_path_request request = tree_request(FS_PATH_STAT, &s->name);
     request.version = tree_version(&s->stat_version);
     request.as_object = s->as_object;
-    tree_query(s->files, &s->name, &request, tree_object_read, s);
+    tree_query(s->files, &s->name, &request, s->staleness, tree_object_read, s);
 }
 
 /* ---- one command ------------------------------------------------------------------------------------------------- */
@@ -366,12 +367,13 @@ struct query files_object_query(const struct name *name, const struct version *v
 }
 
 void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
-                bool plain_only, files_stat_cb *done, void *ctx) {
+                bool plain_only, struct staleness *staleness, files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     struct single_command *s = single_new(f, "stat", ctx);
     s->stat_done = done;
     s->as_object = as_object;
     s->stat_version = *version;
+    s->staleness = staleness;
     if (set_name(s, name, name_size) != 0) {
         refuse_later(s, stat_refused);
         return;
@@ -385,7 +387,7 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
         q.kind = QUERY_OBJECT;
     }
     q.plain_only = plain_only;
-    groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, row_read, s);
+    groups_read(g, groups_of(g, name_position(&s->name)), &q, staleness, FILES_TIMEOUT_MS, row_read, s);
 }
 
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,

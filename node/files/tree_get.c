@@ -29,6 +29,7 @@ struct tree_get {
     uint64_t inode, content;
     uint64_t at, end; /* the next offset to deliver, and the end of the range */
     uint64_t kept_ms;
+    struct staleness staleness; /* a copy, because a query outlasts an abandoned get */
     struct block_slot slots[WINDOW];
     struct timer timer;
     struct files_result result;
@@ -93,7 +94,9 @@ static void take_block(struct tree_get *g, struct block_slot *slot, const struct
 static void block_read(void *ctx, int status, const struct fs_response *response) {
     struct block_slot *slot = ctx;
     struct tree_get *g = slot->get;
-    if (status != 0) {
+    if (status == ERR_CORRUPT && g->staleness.age_ms != 0) {
+        fail(g, ERR_UNAVAILABLE, NULL); /* the chunk may have been released since */
+    } else if (status != 0) {
         fail(g, status, NULL);
     } else if (!g->is_over) {
         take_block(g, slot, response);
@@ -119,7 +122,7 @@ static void read_ahead(struct tree_get *g) {
         } else if (!g->is_paused && !slot->is_used && (i == 0 || !is_crowded(f))) {
             *slot = (struct block_slot){.get = g, .is_used = true, .start = at, .end = end};
             f->tree_blocks++;
-            if (f->read_block(f->block_reader, &tree, &q, block_read, slot)) {
+            if (f->read_block(f->block_reader, &tree, &q, g->staleness.is_allowed, block_read, slot)) {
                 g->refs++;
             } else {
                 fail(g, ERR_NOMEM, NULL);
@@ -186,6 +189,9 @@ static void path_read(void *ctx, int status, const struct raft_config *config, c
     const struct tree_response r = tree_response_of(status, result, size);
     (void)config;
     tree_report(&r, "get", &g->name, &g->result);
+    if (!g->is_over && g->params->staleness) {
+        *g->params->staleness = g->staleness;
+    }
     if (g->is_over || r.status != 0) {
         finish(g);
     } else if (r.object.is_special) {
@@ -206,13 +212,16 @@ struct tree_get *tree_get_begin(struct files *f, const struct name *name, const 
     struct fs_path_request p = tree_request(FS_PATH_STAT, name);
     CHECK(g && f->read_block);
     *g = (struct tree_get){.files = f, .name = *name, .params = params, .done = done, .ctx = ctx, .refs = 1};
+    if (params->staleness) {
+        g->staleness = *params->staleness;
+    }
     g->timer.fire = get_fire;
     g->kept_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->tree_gets, g, link);
 
     p.version = tree_version(&params->version);
     p.as_object = params->as_object;
-    tree_query(f, name, &p, path_read, g);
+    tree_query(f, name, &p, &g->staleness, path_read, g);
     return g;
 }
 

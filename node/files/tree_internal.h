@@ -14,8 +14,8 @@
 struct name tree_name(const struct name *name);
 struct fs_path_request tree_request(enum fs_path_action action, const struct name *name);
 struct fs_version tree_version(const struct version *version);
-void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request, groups_cb *cb,
-                void *ctx);
+void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request,
+                struct staleness *staleness, groups_cb *cb, void *ctx);
 /* A group keeps one result for a key, which may be the ERR_LAYOUT of the flat attempt. So this first moves *key to the
  * next of a series of sessions, which is the same for every retry. NULL: no key. */
 void tree_change(struct files *f, const struct name *name, const struct fs_path_request *request,

@@ -33,13 +33,13 @@ static struct space_bytes encode(const struct fs_path_request *request, struct b
     return (struct space_bytes){out->bytes, out->size};
 }
 
-void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request, groups_cb *cb,
-                void *ctx) {
+void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request,
+                struct staleness *staleness, groups_cb *cb, void *ctx) {
     struct groups *g = f->params.groups;
     struct buf data;
     const struct query q = {
         .kind = QUERY_FS, .name = tree_name(name), .fs = {.op = FS_PATH_READ, .data = encode(request, &data)}};
-    groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, cb, ctx);
+    groups_read(g, groups_of(g, name_position(&q.name)), &q, staleness, FILES_TIMEOUT_MS, cb, ctx);
     buf_release(&data);
 }
 

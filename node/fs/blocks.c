@@ -163,14 +163,18 @@ static void reference_checked(void *ctx, int status, const struct raft_config *c
     }
 }
 
+static struct staleness *staleness_of(struct fs_call *call) {
+    return call->params.staleness.is_allowed ? &call->params.staleness : NULL;
+}
+
 /* Keeps a client with limited rights from reading the chunks of other buckets. It can write any digest into a row, but
  * only a FS_STORE in this bucket creates the reference that is checked here. */
 static void check_reference(struct fs_call *call) {
     const struct files_params *params = &call->fs->params;
     struct query query = {.kind = QUERY_REF, .digest = call->block.chunk.digest};
     fs_reference_id(&call->name, &call->block.chunk, query.version.bytes);
-    groups_query(params->groups, chunks_group_of(params->chunks, &query.digest), &query, FILES_TIMEOUT_MS,
-                 reference_checked, call);
+    groups_read(params->groups, chunks_group_of(params->chunks, &query.digest), &query, staleness_of(call),
+                FILES_TIMEOUT_MS, reference_checked, call);
 }
 
 static int decode_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
@@ -221,7 +225,8 @@ static void query_row(struct fs_call *call) {
     struct groups *groups = call->fs->params.groups;
     struct query query = {.kind = QUERY_FS, .name = call->name, .fs = call->request};
     query.fs.op = FS_BLOCK_ROW;
-    groups_query(groups, groups_of(groups, name_position(&call->name)), &query, FILES_TIMEOUT_MS, row_read, call);
+    groups_read(groups, groups_of(groups, name_position(&call->name)), &query, staleness_of(call), FILES_TIMEOUT_MS,
+                row_read, call);
 }
 
 void fs_blocks_begin(struct fs_call *call, struct space_bytes patches) {

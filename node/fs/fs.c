@@ -5,10 +5,14 @@
 #include "node/fs/internal.h"
 
 /* A client of the bucket may have written any digest into a row, and the reader may be that client. */
-static bool read_block(void *fs, const struct name *tree, const struct fs_request *request, files_block_cb *done,
-                       void *ctx) {
-    const struct fs_call_params params = {
-        .name = tree, .request = request, .is_limited = true, .done = done, .ctx = ctx};
+static bool read_block(void *fs, const struct name *tree, const struct fs_request *request, bool may_be_stale,
+                       files_block_cb *done, void *ctx) {
+    const struct fs_call_params params = {.name = tree,
+                                          .request = request,
+                                          .is_limited = true,
+                                          .staleness.is_allowed = may_be_stale,
+                                          .done = done,
+                                          .ctx = ctx};
     return fs_call(fs, &params) != NULL;
 }
 

@@ -186,7 +186,7 @@ void groups_set_placement(struct groups *g, const struct members *members, const
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
 static void (*const group_handlers[PEER_OPS])(struct groups *, struct peers_call *, const struct group_request *) = {
-    [OP_PROPOSE] = serve_propose, [OP_QUERY] = serve_query};
+    [OP_PROPOSE] = serve_propose, [OP_QUERY] = serve_query, [OP_QUERY_STALE] = serve_stale_query};
 
 static void (*const replica_handlers[PEER_OPS])(struct groups *, struct peers_call *,
                                                 const struct replica_request *) = {

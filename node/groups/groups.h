@@ -147,7 +147,7 @@ bool groups_free_space_low(const struct groups *g);
 /* Completes a proposal or query. It is called exactly once, never from inside the call, and never after groups_free.
  *
  * `status` is 0 if there is a response, in which case `result` holds the state machine's own status. Otherwise it is an
- * error such as ERR_UNAVAILABLE (the deadline passed), ERR_BUSY or ERR_NO_SPACE (the leader's disk is too full for the
+ * error such as ERR_UNAVAILABLE (no quorum responded), ERR_BUSY or ERR_NO_SPACE (the leader's disk is too full for the
  * command). `config` is the configuration in which the command was applied, and NULL for a query. */
 typedef void groups_cb(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 /* Completes a command. `status` is 0, the reason why there is no response, or the state machine's refusal. Only a
@@ -164,6 +164,15 @@ void groups_propose(struct groups *g, uint32_t group, const struct buf *command,
 /* Runs a linearizable query on the group's leader, which first obtains a read index. */
 void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
                   void *ctx);
+/* A client's permission to read without a quorum, and the greatest age of the states that it has read so. */
+struct staleness {
+    bool is_allowed;
+    uint64_t age_ms; /* 0: every read was linearizable. UINT64_MAX: unknown. */
+};
+/* Runs a client's query, as groups_query. If `staleness` allows it and no quorum responds soon, the query runs on any
+ * intact replica, preferably the local one. `staleness` must be valid until the callback, or NULL. */
+void groups_read(struct groups *g, uint32_t group, const struct query *query, struct staleness *staleness,
+                 uint64_t timeout_ms, groups_cb *cb, void *ctx);
 /* Runs a query on the local tables. It sees every entry already reported to hooks.applied, durable or not. An arc
  * without a local replica appears empty. */
 void groups_query_local(struct groups *g, uint32_t group, const struct query *query, groups_cb *cb, void *ctx);

@@ -17,6 +17,7 @@ static void deliver_message(struct groups *g, uint32_t from, uint32_t group, str
         return;
     }
 
+    r->time.message_s = (uint32_t)(clock_now_ms(g->params.clock) / 1000);
     struct raft_message taken = *message;
     taken.from_node = from;
     if (message->kind == RAFT_APPEND) {

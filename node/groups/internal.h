@@ -118,6 +118,7 @@ struct read {
     uint32_t states_changed; /* That of struct groups when the query was submitted to the disk. */
     struct machine_arc arc;
     struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
+    uint64_t age_ms;             /* Of the state, for a stale query; otherwise 0. */
     struct buf query, response;
     struct peers_call *call; /* Set for a peer's query. */
     groups_cb *cb;           /* Set for a local query. */
@@ -301,6 +302,7 @@ struct replica {
         struct machine_time last; /* Time of the last command in the log, or in the state that the log follows. */
         uint64_t at_ms;           /* Local monotonic time at which that command arrived, or of the startup. */
         bool timed;               /* The arrival time is known; false after a startup. */
+        uint32_t message_s;       /* Local monotonic time of the last Raft message. */
     } time;
     uint64_t precedents_after; /* An entry up to this index may have changed the rules of puts. */
     struct raft_config applied_config;
@@ -310,7 +312,8 @@ struct replica {
     struct snapshot_in *in;
     struct move move;
     uint64_t led_ms; /* Last sign of a leader that can commit. The Raft core of a learner never times out its leader. */
-    uint64_t removal_notice_ms; /* Time of the last removal notice to a replica that still requests votes. */
+    uint32_t removal_notice_ms; /* Wrapping time of the last removal notice to a replica that requests votes. */
+    uint32_t current_s;         /* Time at which the state was last known to be current, or 0 (contact.c). */
     TAILQ_ENTRY(replica) apply_link, reconcile_link, announce_link;
 };
 
@@ -573,7 +576,8 @@ struct groups {
     /* liveness.c */
     struct {
         struct timer led_list_timer;
-        uint64_t needs_steps; /* step.count at the last groups_update_required_peers; UINT64_MAX forces an update. */
+        uint64_t suspected_ms; /* Time of the last suspected failure of any node, or of the startup. */
+        uint64_t needs_steps;  /* step.count at the last groups_update_required_peers; UINT64_MAX forces an update. */
     } liveness;
 
     /* liveness.c: the scan that notifies groups of suspected failures */
@@ -980,9 +984,15 @@ void balance_fire(struct timer *timer);
  * is not full, no voter has caught up, or no majority has free space. */
 bool balance_give_up(struct replica *r);
 
+/* contact.c */
+void contact_note_current(struct replica *r);     /* Call before the replica learns that a node is unreachable. */
+uint64_t contact_state_age_ms(struct replica *r); /* An upper bound, which is never 0. UINT64_MAX: unknown. */
+bool contact_lacks_quorum(const struct groups *g, uint32_t group);
+
 /* serve.c */
 void serve_propose(struct groups *g, struct peers_call *call, const struct group_request *req);
 void serve_query(struct groups *g, struct peers_call *call, const struct group_request *req);
+void serve_stale_query(struct groups *g, struct peers_call *call, const struct group_request *req);
 
 /* apply.c */
 void apply_flush(struct groups *g);

@@ -462,6 +462,7 @@ bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_conn
                                      .path = PATH_DIRECT,
                                      .apart = peer->distant,
                                      .heard = peer->alive,
+                                     .one_way = reach_one_way(peer),
                                      .silent_ms = UINT64_MAX};
     if (link) {
         out->open = link->state == LINK_OPEN;

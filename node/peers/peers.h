@@ -184,6 +184,7 @@ struct peers_connection {
     uint32_t relay;       /* PATH_RELAYED: the relay's node id */
     bool apart;           /* disconnected because neither node needs the other */
     bool heard;
+    bool one_way;       /* its last ping showed that it does not receive those of this node */
     uint64_t silent_ms; /* time since its last ping or Raft message; UINT64_MAX: never */
 };
 bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_connection *out); /* false: unknown node */

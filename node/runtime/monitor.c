@@ -196,7 +196,15 @@ static void check_repair(struct monitor *m, const struct monitor_view *view) {
     const struct log_field *fields = LOG_FIELDS({"chunks", chunks}, {"bytes", bytes}, {"took_ms", took_ms});
     char span[TIME_SPAN_SIZE];
     time_span_format((int64_t)took_ms, span);
+    struct monitor_copies copies = {0};
     if (chunks > 0 && is_complete) {
+        m->count_copies(m->ctx, &copies);
+    }
+    if (copies.awaited > 0) {
+        log_event(m->log, LOG_REPAIR, fields,
+                  "fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s; %" PRIu32 " arcs have yet to move to this node",
+                  chunks, bytes >> 20, span, copies.awaited);
+    } else if (chunks > 0 && is_complete) {
         log_event(m->log, LOG_REPAIR, fields,
                   "finished: this node has all its chunks; fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
                   bytes >> 20, span);

@@ -23,6 +23,7 @@ struct monitor_copies {
     uint32_t arcs[ROUTE_NODES_MAX + 1][ROUTE_NODES_MAX + 1]; /* indexed by reachable and total replicas */
     uint32_t unled;                                          /* arcs without a reachable majority */
     bool root_unled;                                         /* the root group has no reachable majority */
+    uint32_t awaited;                                        /* arcs in which this node should vote, but does not yet */
 };
 
 /* The input of monitor_check(). Counters are totals since the start. */

@@ -7,6 +7,22 @@
 
 #define CHECK_INTERVAL_MS 1000
 
+static bool lists_self(const struct node *n, const uint32_t *nodes, unsigned count) {
+    for (unsigned i = 0; i < count; i++) {
+        if (nodes[i] == n->swarm.self) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool awaits_vote(const struct node *n, uint32_t group) {
+    const struct route *route = groups_route(n->groups, group);
+    const uint32_t *placed = NULL;
+    const unsigned count = groups_placed(n->groups, group, &placed);
+    return lists_self(n, placed, count) && !lists_self(n, route->nodes, route->count);
+}
+
 static void count_copies(void *ctx, struct monitor_copies *out) {
     const struct node *n = ctx;
     for (uint32_t group = 0; group < groups_count(n->groups); group++) {
@@ -26,6 +42,9 @@ static void count_copies(void *ctx, struct monitor_copies *out) {
             }
             if (lacks_quorum) {
                 out->unled++;
+            }
+            if (awaits_vote(n, group)) {
+                out->awaited++;
             }
         }
     }

@@ -51,7 +51,7 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
     } else if (visible == 0 && count > 0 && more && r->channel) {
         /* An empty page would give the client no name to continue from. */
         const char *last = buckets[count - 1].name;
-        files_buckets(r->node->files, r->channel->connection, last, strlen(last), buckets_found, r);
+        files_buckets(r->node->files, r->channel->connection, last, strlen(last), &r->staleness, buckets_found, r);
     } else {
         request_reply_rows(r, &(struct client_message){.kind = CLIENT_BUCKETS_REPLY, .u.list.more = more}, rows,
                            visible);
@@ -62,11 +62,12 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
 static void buckets_begin(struct service_request *r, const struct client_message *message) {
     const struct client_text *bucket = &message->u.bucket.bucket;
     if (message->u.bucket.one && message->u.bucket.record_only) {
-        files_bucket_head(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
+        files_bucket_head(r->node->files, bucket->bytes, bucket->size, &r->staleness, buckets_found, r);
     } else if (message->u.bucket.one) {
-        files_bucket_stat(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
+        files_bucket_stat(r->node->files, bucket->bytes, bucket->size, &r->staleness, buckets_found, r);
     } else {
-        files_buckets(r->node->files, r->channel->connection, bucket->bytes, bucket->size, buckets_found, r);
+        files_buckets(r->node->files, r->channel->connection, bucket->bytes, bucket->size, &r->staleness, buckets_found,
+                      r);
     }
 }
 
@@ -100,7 +101,8 @@ static void storage_found(void *ctx, const struct files_result *result, const st
 }
 
 static void storage_begin(struct service_request *r, const struct client_message *message) {
-    files_bucket_stat(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size, storage_found, r);
+    files_bucket_stat(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size, &r->staleness,
+                      storage_found, r);
 }
 
 static void storage_set_begin(struct service_request *r, const struct client_message *message) {
@@ -146,7 +148,8 @@ static void key_found(void *ctx, const struct files_result *result, const struct
 
 static void key_begin(struct service_request *r, const struct client_message *message) {
     const struct client_text bucket = message->u.bucket.bucket;
-    files_bucket_partition(r->node->files, bucket.bytes, bucket.size, message->u.bucket.partition, key_found, r);
+    files_bucket_partition(r->node->files, bucket.bytes, bucket.size, message->u.bucket.partition, &r->staleness,
+                           key_found, r);
 }
 
 static bool sets_sse(const struct bucket_change *change) {

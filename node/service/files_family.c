@@ -228,6 +228,7 @@ static void get_begin(struct service_request *r, const struct client_message *me
                                  .refuses_sse = client_misreads_sse(&r->channel->client, message),
                                  .trust =
                                      r->channel->trusts_checksums ? FILES_TRUST_ALL_CHUNKS : FILES_TRUST_PARTIAL_CHUNKS,
+                                 .staleness = &r->staleness,
                                  .head = get_head,
                                  .data = get_data,
                                  .take = get_take,
@@ -248,6 +249,7 @@ static void layout_begin(struct service_request *r, const struct client_message 
                                                                          .name_size = message->u.get.name.size,
                                                                          .version = version_of(message->u.get.version),
                                                                          .offset = message->u.get.offset,
+                                                                         .staleness = &r->staleness,
                                                                          .layout = layout_found,
                                                                          .done = get_ended,
                                                                          .ctx = r});
@@ -453,7 +455,7 @@ static void stat_begin(struct service_request *r, const struct client_message *m
                           stat_found, r);
     } else {
         files_stat(r->node->files, message->u.get.name.bytes, message->u.get.name.size, &version,
-                   message->u.get.as_object, r->channel->plain_only, stat_found, r);
+                   message->u.get.as_object, r->channel->plain_only, &r->staleness, stat_found, r);
     }
 }
 

@@ -92,6 +92,7 @@ struct service_request {
     bool may_change_space;    /* TRANSACT: the rights allow steps that write */
     bool audits_body;         /* `body` collects it for audit_steps */
     char pool[JOB_POOL_SIZE]; /* TRANSACT: the pool of jobs to which the space belongs, or "" */
+    struct staleness staleness;
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
     TAILQ_ENTRY(service_request) link;
@@ -144,6 +145,9 @@ void job_requests_pool(struct space_text space, char out[JOB_POOL_SIZE]);
 void job_requests_complete(struct buf *body);
 /* Audits the requests among the steps and returns NULL, or returns the reason why the client may not send them. */
 const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body);
+
+/* outage.c: appends the known causes of a missing quorum or of missing space to the result's message. */
+void outage_explain(const struct service_request *r, struct files_result *result);
 
 /* old_clients.c */
 void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,

@@ -37,6 +37,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .operation = operation,
                                   .began_us = clock_exact_us(node->clock),
                                   .all = all,
+                                  .staleness = channel->staleness,
                                   .channel = channel};
     buf_init(&r->body, RIGHTS_BODY_MAX);
 
@@ -55,6 +56,9 @@ void request_respond_rows(struct service_request *r, const struct client_message
     CHECK(r->magic == REQUEST_MAGIC);
     if (message->kind == CLIENT_DATA) {
         r->node->metrics->client_sent_bytes += message->u.data.size;
+    }
+    if (r->channel) {
+        r->channel->staleness = r->staleness;
     }
     respond(r->channel, message, rows, count);
 }
@@ -92,6 +96,9 @@ void request_free(struct service_request *r) {
 void request_end(struct service_request *r) {
     CHECK(r->magic == REQUEST_MAGIC);
     struct channel *channel = r->channel;
+    if (channel) {
+        channel->staleness = r->staleness;
+    }
     record_metrics(r);
     TAILQ_REMOVE(&r->all->list, r, link);
     if (r->operation->request_kind != CLIENT_WATCH) {
@@ -134,6 +141,12 @@ static struct client_message result_message(const struct channel *channel, const
 }
 
 void request_result(struct service_request *r, const struct files_result *result) {
+    struct files_result explained;
+    if (r->channel && (result->status == ERR_UNAVAILABLE || result->status == ERR_NO_SPACE)) {
+        explained = *result;
+        outage_explain(r, &explained);
+        result = &explained;
+    }
     struct client_message m = result_message(r->channel, result);
     r->status = result->status;
     request_reply(r, &m);

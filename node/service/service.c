@@ -53,6 +53,11 @@ static int admit(struct channel *channel, const struct operation *op, const stru
         log_denial(channel, op, why);
         return rc;
     }
+    const bool may_change = op->rule.access != ACCESS_READ || op->input;
+    if (channel->staleness.is_allowed && may_change) {
+        (void)snprintf(why, CLIENT_MESSAGE_MAX, "a client with the option 'stale' is read-only; connect without it");
+        return ERR_DENIED;
+    }
     if (is_displaced(channel, op)) {
         return ERR_BUSY;
     }

@@ -83,6 +83,7 @@ struct channel { /* embedded in its carrier */
     bool has_no_key;                 /* its client has stated that it has none for the request's files */
     bool plain_only;                 /* the request must fail in an encrypted bucket */
     bool as_stored;                  /* its client passes sealed files on unchanged */
+    struct staleness staleness;      /* of its request, as of the last response */
     struct client_profile client;
     size_t most; /* as last passed to events->read */
     struct clients *clients;

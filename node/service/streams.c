@@ -140,11 +140,21 @@ static void pause_all_if_full(struct connection *c) {
     }
 }
 
+static void report_age(struct request_stream *s) {
+    const uint64_t age_ms = s->channel.staleness.age_ms;
+    if (age_ms > s->reported_age_ms) {
+        const struct client_message message = {.kind = CLIENT_STALE_AGE, .u.stale.age_ms = age_ms};
+        (void)output_send(s->connection, 0, &message, NULL, 0);
+        s->reported_age_ms = age_ms;
+    }
+}
+
 static void stream_respond(struct channel *channel, const struct client_message *message, const void *rows,
                            uint32_t count) {
     struct request_stream *s = stream_of(channel);
     struct connection *c = s->connection;
     if (!s->cancelled) {
+        report_age(s);
         s->responded += output_send(c, s->id, message, rows, count);
     }
     if (!channel->request) {
@@ -306,6 +316,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     s->channel.client = c->client;
     s->channel.has_no_key = open.plain_only;
     s->channel.as_stored = open.as_stored;
+    s->channel.staleness.is_allowed = open.stale;
     if (open.key != 0 && client_request_is_keyed(message)) {
         s->channel.key = (struct idempotency_key){c->session, open.key, MIN(open.floor, open.key), open.retry};
     }

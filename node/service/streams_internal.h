@@ -27,16 +27,17 @@ struct request_stream {
     uint64_t id; /* 0: the connection is plain */
     UT_hash_handle hh;
     size_t charges[RESOURCES];
-    uint64_t window;       /* bytes of responses that the client has allowed in total */
-    uint64_t responded;    /* bytes of responses sent */
-    uint64_t credit;       /* bytes of its body that the client may still send */
-    uint64_t received;     /* bytes of its body */
-    size_t body_max;       /* that of its operation */
-    uint32_t weight;       /* a measure of its largest response, if it is a read */
-    bool has_large_window; /* it may get a whole chunk in one frame */
-    bool reading;          /* its weight counts in the connection's `reads` */
-    bool cancelled;        /* it cannot be abandoned, so it keeps its charges until it ends */
-    bool ended;            /* it is freed when the call that is using it returns */
+    uint64_t window;          /* bytes of responses that the client has allowed in total */
+    uint64_t responded;       /* bytes of responses sent */
+    uint64_t reported_age_ms; /* in its last STALE_AGE */
+    uint64_t credit;          /* bytes of its body that the client may still send */
+    uint64_t received;        /* bytes of its body */
+    size_t body_max;          /* that of its operation */
+    uint32_t weight;          /* a measure of its largest response, if it is a read */
+    bool has_large_window;    /* it may get a whole chunk in one frame */
+    bool reading;             /* its weight counts in the connection's `reads` */
+    bool cancelled;           /* it cannot be abandoned, so it keeps its charges until it ends */
+    bool ended;               /* it is freed when the call that is using it returns */
     enum upload_stage stage;
     TAILQ_ENTRY(request_stream) queue_link;
     enum stream_wait wait;

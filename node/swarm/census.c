@@ -3,8 +3,6 @@
  * depend on it. Each member reports on the groups that it leads, so the responses together cover every group that has a
  * leader.
  */
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +12,6 @@
 #include "node/swarm/internal.h"
 
 #define CENSUS_RESPONSE_MS 3000
-#define TOLERANT_REPLICAS 3 /* the smallest replica count whose quorum survives the loss of one */
 
 struct census_query {
     struct census_round *round;
@@ -155,39 +152,6 @@ void census_take(struct roster *r, struct member_domain about, census_cb *done, 
 
     if (c->waiting == 0) {
         timer_start(r->params.timers, &c->timer, clock_now_ms(r->params.clock));
-    }
-}
-
-void census_stop_remedy(const struct roster *r, struct member_domain about, char *out, size_t size) {
-    uint32_t members = 0, unreachable = 0, replicas = table_replicas(r).count;
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *member = members_at(r->members, i);
-        if (member->state != MEMBER_GONE && member->state != MEMBER_JOINING) {
-            members++;
-            bool is_down = !members_in_domain(r->members, about, member->node) && member->node != r->swarm.self &&
-                           !peers_alive(r->params.peers, member->node);
-            if (is_down && (unreachable == 0 || member->state != MEMBER_OUT)) {
-                unreachable = member->node;
-            }
-        }
-    }
-
-    if (members < TOLERANT_REPLICAS) {
-        (void)snprintf(out, size, "a swarm of %s cannot lose one: add %s with 'shoal invite'%s, or accept the outage",
-                       members == 1 ? "one node" : "two nodes", members == 1 ? "two nodes" : "a third node",
-                       replicas < TOLERANT_REPLICAS ? " and raise the replica count to 3" : "");
-    } else if (replicas < TOLERANT_REPLICAS) {
-        (void)snprintf(out, size,
-                       "with a replica count of %" PRIu32
-                       " a quorum needs every replica: raise the count to 3, drain the node, or accept the outage",
-                       replicas);
-    } else if (unreachable != 0) {
-        (void)snprintf(out, size, "node %" PRIu32 " is unreachable: start it first", unreachable);
-    } else if (about.kind != DOMAIN_NODE) {
-        (void)snprintf(out, size, "stop its nodes one at a time, or spread the swarm evenly over at least three %s",
-                       about.kind == DOMAIN_HOST ? "hosts" : "zones");
-    } else {
-        (void)snprintf(out, size, "wait until 'shoal status' reports ok");
     }
 }
 

@@ -319,9 +319,11 @@ static void census_later(struct change *c) {
 
 /* The other replicas have a quorum, but some of them lack their shards. */
 static void refuse_unreadable(struct change *c, uint32_t arcs) {
-    const char *remedy = "start the node so that the others can repair, or use --force if it is lost";
+    char remedy[PHRASE_SIZE] = "";
     if (c->action == CLIENT_MAY_STOP) {
-        remedy = "wait until 'shoal status' reports ok";
+        tolerance_remedy(c->roster, domain_of(c), remedy);
+    } else {
+        phrase_add(remedy, "start the node so that the others can repair, or use --force if it is lost");
     }
     finish(c, ERR_REFUSED, "without %s, %" PRIu32 " %s would have too few shards or copies to read every file; %s",
            c->subject, arcs, arcs == 1 ? "arc" : "arcs", remedy);
@@ -329,9 +331,11 @@ static void refuse_unreadable(struct change *c, uint32_t arcs) {
 
 static void refuse_no_quorum(struct change *c, const struct census_sum *sum) {
     char names[GROUP_NAMES_SIZE];
-    char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
+    char remedy[PHRASE_SIZE] = "";
     if (c->action == CLIENT_MAY_STOP) {
-        census_stop_remedy(c->roster, domain_of(c), remedy, sizeof(remedy));
+        tolerance_remedy(c->roster, domain_of(c), remedy);
+    } else {
+        phrase_add(remedy, "start the nodes that are down, or use --force if they are lost");
     }
     finish(c, ERR_REFUSED, "without %s, there would be no quorum for %s%s; %s", c->subject,
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);
@@ -340,10 +344,11 @@ static void refuse_no_quorum(struct change *c, const struct census_sum *sum) {
 static void refuse_halting(struct change *c, const struct census_sum *sum) {
     const uint32_t arcs = groups_count(c->roster->params.groups) - 1;
     const uint32_t halting = sum->halting + sum->unled; /* Both a leader and a follower may have counted an arc. */
+    char remedy[PHRASE_SIZE] = "";
+    tolerance_remedy(c->roster, domain_of(c), remedy);
     finish(c, ERR_REFUSED,
-           "without %s, %" PRIu32
-           " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
-           c->subject, MIN(halting, arcs));
+           "without %s, %" PRIu32 " arcs would be unavailable while other replicas are behind or full; %s", c->subject,
+           MIN(halting, arcs), remedy);
 }
 
 /* A member may be removed if no node reaches it, and every group keeps its quorum and its data. */

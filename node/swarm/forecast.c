@@ -1,5 +1,7 @@
 /* Predictions from a placement: whether the stored data would fit after a change, how much more fits, and the effect of
  * a lost zone. Keys are hashed, so all arcs are taken to be equally large. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +13,10 @@
 
 struct node_load {
     uint32_t before, after; /* arcs */
+    uint32_t learned;       /* further arcs before, in which it has no vote */
 };
+
+static const struct facts no_changes;
 
 static uint64_t multiply_saturating(uint64_t bytes, uint64_t count) {
     if (count > 0 && bytes > UINT64_MAX / count) {
@@ -25,6 +30,24 @@ static uint32_t load_index(uint32_t node) {
     return node <= MEMBERS_MAX ? node : 0;
 }
 
+static enum member_role role_after(const struct roster *r, const struct facts *changes, uint32_t node) {
+    const struct fact *role = facts_find(changes, FACT_ROLE, node);
+    return role ? (enum member_role)role->value : groups_member_role(r->params.groups, node);
+}
+
+/* Returns the voter that holds no share, or 0. A list that begins with a witness has no other nodes to hold the data.
+ */
+static uint32_t witness_of(const struct roster *r, const struct placement *placement, const struct facts *changes) {
+    const uint32_t *voters = NULL;
+    const unsigned count = placement_of(placement, 0, &voters);
+    for (unsigned k = 0; k < count; k++) {
+        if (role_after(r, changes, voters[k]) == MEMBER_WITNESS) {
+            return k > 0 ? voters[k] : 0;
+        }
+    }
+    return 0;
+}
+
 static void count_before(const struct roster *r, struct node_load *loads) {
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
         const struct route *route = groups_route(r->params.groups, group);
@@ -36,17 +59,28 @@ static void count_before(const struct roster *r, struct node_load *loads) {
         for (unsigned k = 0; k < count; k++) {
             loads[load_index(nodes[k])].before++;
         }
+        for (unsigned k = groups_placed_learners(r->params.groups, group, &nodes); k-- > 0;) {
+            loads[load_index(nodes[k])].learned++;
+        }
+    }
+    if (r->placement) {
+        loads[load_index(witness_of(r, r->placement, &no_changes))].before = 0;
     }
 }
 
-static void count_after(const struct roster *r, const struct placement *placement, struct node_load *loads) {
+static void count_after(const struct roster *r, const struct placement *placement, const struct facts *changes,
+                        struct node_load *loads) {
     for (uint32_t arc = 0; arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
         const uint32_t *nodes = NULL;
         unsigned count = placement_of(placement, arc, &nodes);
         for (unsigned k = 0; k < count; k++) {
             loads[load_index(nodes[k])].after++;
         }
+        for (unsigned k = placement_learners(placement, arc, &nodes); k-- > 0;) {
+            loads[load_index(nodes[k])].after++;
+        }
     }
+    loads[load_index(witness_of(r, placement, changes))].after = 0;
 }
 
 /* The mean size of a replica on the reachable nodes. */
@@ -89,9 +123,9 @@ static void compare_loads(const struct roster *r, const struct node_load *loads,
         const struct member *row = members_at(r->members, i);
         const struct node_load *load = &loads[load_index(row->node)];
         uint64_t needed = multiply_saturating(uncoded + coded->bytes_peak, load->after);
-        before += load->before;
+        before += load->before + load->learned;
         after += load->after;
-        const bool grows = load->after > load->before || (out->decodes && load->after > 0);
+        const bool grows = load->after > load->before + load->learned || (out->decodes && load->after > 0);
         if (!grows) {
             continue;
         }
@@ -107,11 +141,6 @@ static void compare_loads(const struct roster *r, const struct node_load *loads,
 
     out->bytes_before = multiply_saturating(bytes, before);
     out->bytes_after = multiply_saturating(uncoded + coded->bytes_after, after);
-}
-
-static enum member_role role_after(const struct roster *r, const struct facts *changes, uint32_t node) {
-    const struct fact *role = facts_find(changes, FACT_ROLE, node);
-    return role ? (enum member_role)role->value : groups_member_role(r->params.groups, node);
 }
 
 static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
@@ -156,15 +185,12 @@ static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas,
 
     *out = (struct forecast){.host_limit = placement_host_limit(placement)};
     count_before(r, loads);
-    count_after(r, placement, loads);
+    count_after(r, placement, changes, loads);
 
     const uint32_t *nodes = NULL;
     unsigned shards = placement_of(placement, 0, &nodes);
-    for (unsigned k = shards; k-- > 0;) {
-        if (role_after(r, changes, nodes[k]) == MEMBER_WITNESS && nodes[k] <= MEMBERS_MAX) {
-            loads[nodes[k]].after = 0;
-            shards = 0;
-        }
+    if (witness_of(r, placement, changes) != 0) {
+        shards = 0;
     }
     struct coded_forecast coded;
     groups_coded_forecast(r->params.groups, shards, &coded);
@@ -176,7 +202,7 @@ done:
 }
 
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out) {
-    return forecast(r, leaving, replicas, &(const struct facts){0}, out);
+    return forecast(r, leaving, replicas, &no_changes, out);
 }
 
 int forecast_role(const struct roster *r, uint32_t node, enum member_role role, struct forecast *out) {
@@ -186,6 +212,42 @@ int forecast_role(const struct roster *r, uint32_t node, enum member_role role, 
 
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out) {
     return forecast(r, 0, table_replicas(r).count, hosts, out);
+}
+
+/* A node that is still filling up has data of arcs in which it does not vote yet, so it is no measure of their size. */
+void forecast_add_small_disks(const struct roster *r, struct facts *out) {
+    if (!r->placement) {
+        return;
+    }
+    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
+    if (!loads) {
+        return;
+    }
+    count_before(r, loads);
+    count_after(r, r->placement, &no_changes, loads);
+    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
+        if (loads[node].after > loads[node].before) {
+            loads[node].before = 0;
+        }
+    }
+
+    const uint64_t bytes = replica_bytes(r, loads);
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->node > MEMBERS_MAX || loads[row->node].before > 0) {
+            continue;
+        }
+        struct fact fact = {
+            .kind = FACT_TOO_SMALL, .node = row->node, .value = multiply_saturating(bytes, loads[row->node].after)};
+        if (fact.value > row->capacity - row->capacity / FORECAST_SPARE_PARTS) {
+            (void)snprintf(fact.text, sizeof(fact.text),
+                           "node %" PRIu32 " cannot hold its share of about %" PRIu64 " MiB in its capacity of %" PRIu64
+                           " MiB",
+                           row->node, fact.value >> 20, row->capacity >> 20);
+            facts_add(out, &fact);
+        }
+    }
+    free(loads);
 }
 
 /* The bytes by which each arc can grow until this node is full. Nodes on one file system share its free space. */
@@ -213,7 +275,7 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
         return;
     }
 
-    count_after(r, r->placement, loads);
+    count_after(r, r->placement, &no_changes, loads);
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct fact *fact = &facts->items[i];
         if (fact->kind != FACT_USABLE || fact->node > MEMBERS_MAX || loads[fact->node].after == 0) {

@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"
+#include "node/base/phrase.h"
 #include "node/swarm/roster.h"
 
 #define ROSTER_ROOT_MS 10000 /* timeout of one command or query to the root group */
@@ -155,6 +156,12 @@ struct roster {
         uint32_t short_node; /* the member that lacked space at the last check; 0: none */
         uint64_t next_ms;
     } host_check;
+    struct {
+        uint64_t epoch, due_ms; /* of the table that is announced next; 0: none is due */
+        uint64_t looked_ms;
+        char logged[PHRASE_SIZE];
+        struct absences *absences; /* indexed by node; NULL until one is away */
+    } advice;
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct incarnations *incarnations;
@@ -295,7 +302,19 @@ int forecast_role(const struct roster *r, uint32_t node, enum member_role role, 
 /* For the current table with the hosts of the UNPUBLISHED_HOST facts. ERR_NOMEM; ERR_INVALID: a host is invalid. */
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out);
 void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */
+void forecast_add_small_disks(const struct roster *r, struct facts *out);
 void forecast_add_zone_loss(const struct roster *r, struct facts *out);
+
+/* tolerance.c: the failures that the swarm survives (I22) */
+void tolerance_add_facts(const struct roster *r, struct facts *facts); /* it uses the members' own facts */
+/* States the tolerance once all nodes run and all data is in place. Returns whether the swarm can then spare a node. */
+bool tolerance_of_placement(const struct roster *r, char text[PHRASE_SIZE]);
+/* Appends the reason why the swarm cannot spare these members, with the step that would help. */
+void tolerance_remedy(const struct roster *r, struct member_domain about, char text[PHRASE_SIZE]);
+
+/* advice.c */
+void advice_run(struct roster *r); /* periodically */
+void advice_add_facts(const struct roster *r, struct facts *out);
 
 /* host_check.c, host_facts.c: the start of placement by host */
 bool host_check_passed(const struct roster *r); /* space is no reason to withhold this node's host */
@@ -309,8 +328,6 @@ void replica_count_follow(struct roster *r); /* periodically */
 
 /* census.c: queries all members about one of them. `done` is called once, later, but not after roster_free. */
 void census_take(struct roster *r, struct member_domain about, census_cb *done, void *ctx);
-/* Writes the remedy for nodes that cannot be stopped without the loss of a quorum. */
-void census_stop_remedy(const struct roster *r, struct member_domain about, char *out, size_t size);
 void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
 /* unreadable.c: tracks the files that a rescue has lost */

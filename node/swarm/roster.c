@@ -252,6 +252,7 @@ void roster_free(struct roster *r) {
     placement_free(r->placement);
     members_free(r->members);
     free(r->addresses.rows);
+    free(r->advice.absences);
     free(r);
 }
 

@@ -104,6 +104,11 @@ void roster_follow_disk(struct roster *r);
 uint32_t roster_self(const struct roster *r);
 const struct members *roster_members(const struct roster *r);
 const struct node_versions *roster_versions(const struct roster *r); /* of this node */
+/* An unreachable member and one with a full disk, other than those of `except`; 0: there is none. */
+struct roster_faults {
+    uint32_t unreachable, unreachable_count, full;
+};
+struct roster_faults roster_faults(const struct roster *r, struct member_domain except);
 /* Explains in one line why a feature is off, and names the nodes to upgrade. */
 void roster_explain_feature(const struct roster *r, enum feature feature, char *out, size_t size);
 bool roster_has_us(const struct roster *r); /* this node has joined and is not removed */

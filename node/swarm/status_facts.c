@@ -148,6 +148,10 @@ static void add_coded(const struct roster *r, struct facts *out) {
     add_counts(r, FACT_CODED, coded.chunks, coded.bytes, out);
     add_counts(r, FACT_FEW_SHARDS, coded.arcs_at_k, coded.arcs_below_k, out);
     add_counts(r, FACT_DECODING, coded.outdated, 0, out);
+    const uint32_t spare = groups_spare_copies(r->params.groups);
+    if (spare < table_replicas(r).count / 2) {
+        facts_add(out, &(struct fact){.kind = FACT_SPARE_COPIES, .node = r->swarm.self, .value = spare});
+    }
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
@@ -155,8 +159,13 @@ static fact_source *const own_sources[] = {
     add_usable,           host_check_add_facts, incarnations_add_facts, add_coded,
     unreadable_add_facts, add_lost_chunks,      add_full_stores,        add_clocks};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
-static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
-                                            forecast_add_zone_loss};
+static fact_source *const view_sources[] = {add_contact,
+                                            add_refused_peers,
+                                            add_refusing_peers,
+                                            replica_count_add_facts,
+                                            forecast_add_zone_loss,
+                                            forecast_add_small_disks,
+                                            advice_add_facts};
 
 static void add_own(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < sizeof(own_sources) / sizeof(own_sources[0]); i++) {
@@ -207,6 +216,7 @@ static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     forecast_add_files_fit(p->roster, &p->facts);
     add_roles(p->roster, &p->facts);
+    tolerance_add_facts(p->roster, &p->facts);
     add_hosts(p->roster, &p->facts); /* last, so that they displace no warning */
     facts_note_omissions(&p->facts, status_rows_omitted(p->roster));
     p->done(p->ctx, &p->facts);

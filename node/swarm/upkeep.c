@@ -449,6 +449,7 @@ static void upkeep_fire(struct timer *timer) {
     note_alive(u);
     replica_count_follow(r);
     host_check_run(r);
+    advice_run(r);
     leader_task_due(u->task, GROUPS_ROOT);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }

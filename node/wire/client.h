@@ -106,7 +106,7 @@
       ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
     X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)", FIELDS(multiplex),        \
       .later = 1)                                                                                                      \
-    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 5)                                      \
+    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 6)                                      \
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
@@ -188,7 +188,8 @@
     X(BANDWIDTH_REPLY, NOTHING, "", FIELDS(bandwidth))                                                                 \
     X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))                                \
     X(SHARED_DATA, NOTHING, "as DATA, with the content in a slot of shared memory (multiplex.h)", FIELDS(shared_data)) \
-    X(FREE_SLOTS, NOTHING, "the node may write to the slots in this mask", FIELDS(free_slots))
+    X(FREE_SLOTS, NOTHING, "the node may write to the slots in this mask", FIELDS(free_slots))                         \
+    X(STALE_AGE, NOTHING, "the next response is from a state of at most this age; 2^64-1: unknown", FIELDS(stale_age))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -259,6 +260,7 @@ struct client_member {
     uint64_t silent_ms;             /* time since the last contact or the responding node's start; 0 if alive */
     uint64_t away_ms;               /* remaining maintenance time, or 0 */
     uint64_t out_ms;                /* least time until it is marked out; CLIENT_NEVER: no timeout is running */
+    enum member_role role;          /* not on the wire: a client takes it from the facts */
 };
 
 /* The effect of a change of the replica count. */
@@ -521,6 +523,9 @@ struct client_message {
         } fs;
         struct fs_response fs_response;
         struct multiplex_open open;
+        struct {
+            uint64_t age_ms;
+        } stale;
         struct {
             uint64_t id;
             uint64_t bytes;      /* CREDIT */

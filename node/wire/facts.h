@@ -35,7 +35,19 @@
     X(FILES_FIT, "`value` more bytes of replicated files fit into the swarm, until member `other` is full")      \
     X(FEW_ZONES, "`value` arcs would have no quorum without the zone `text`")                                    \
     X(CLOCKS_BEHIND, "`node` distrusts the agreed time, which is `value` ms behind its last known date")         \
-    X(ROLE, "`node` has the role `value`, an enum member_role other than MEMBER_STEADY")
+    X(ROLE, "`node` has the role `value`, an enum member_role other than MEMBER_STEADY")                         \
+    X(PLACED, "the placement gives each arc `value` replicas, including learners")                               \
+    X(SPARE_COPIES, "some arc that `node` leads can lose only `value` more of its copies or shards")             \
+    X(TOLERANCE, "all data stays readable and writable if any `value` more nodes fail; `text` states that")      \
+    X(TOLERANCE_REMEDY, "`text` is the step after which the swarm would survive the loss of a node")             \
+    X(NEEDED, "the swarm does not survive the loss of `node`")                                                   \
+    X(TOO_SMALL, "`node` cannot hold its share of `value` bytes; `text` states that")                            \
+    X(OFTEN_AWAY, "the steady `node` was recently away `value` times; `text` states that")
+
+/* The status and the log give the same remedies. */
+#define FACT_TOO_SMALL_REMEDY \
+    "enlarge it, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'"
+#define FACT_OFTEN_AWAY_REMEDY "if that is normal for this machine, run 'shoal set NODE role=part-time'"
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -36,7 +36,10 @@
  * file is stored only in a bucket with the key of its seal. With `trusts_checksums`, a GET has no CHUNK responses: the
  * node verifies its own whole copies by their checksums, and all other chunks by digest.
  *
- * A node may pass such a client on its Unix socket the descriptor of a sealed memfd, with any byte. That memory has
+ * With `stale`, files and buckets are read from any replica if their group has no quorum, and changes are refused. A
+ * STALE_AGE then precedes the response. It belongs to the connection, like a PONG.
+ *
+ * A node may pass a client of that version a sealed memfd on its Unix socket, with any byte. That memory has
  * MULTIPLEX_SLOTS slots, which at first belong to the client, so a client may ignore it. FREE_SLOTS hands slots to the
  * node. The node may then write the content of a DATA to one, and send SHARED_DATA instead, which hands the slot back.
  * The content counts against the credit. The client must also free the slots of the frames that it discards. */
@@ -67,6 +70,7 @@ struct multiplex_open {
     uint32_t protocol;
     bool as_stored;
     bool trusts_checksums;
+    bool stale;
 };
 
 #endif

@@ -205,7 +205,8 @@ struct peer_removal_notice {
     X(CODED_BUCKET, nothing, nothing, "some bucket is coded, so leaders should keep looking for chunks to convert")    \
     X(BACKLOG, backlog_piece, backlog_reply,                                                                           \
       "compacted entries for a replica that is behind; bulk lane. IN_USE: it is installing a snapshot; STALE: they "   \
-      "do not follow its log")
+      "do not follow its log")                                                                                         \
+    X(QUERY_STALE, group_request, bytes, "reads any replica's state; its age in ms (8) follows the result")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,

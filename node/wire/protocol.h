@@ -58,6 +58,7 @@
     X(LISTED_CONTENTS, 11, "listing small files with their content")       \
     X(HEADS, 11, "storing names apart from their content")                 \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
+    X(STALE_READS, 11, "stale reads from other nodes")                     \
     X(FS_HISTORY, 11, "the history of a file system")                      \
     X(ROLES, 11, "giving a node a role")
 

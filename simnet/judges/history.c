@@ -120,6 +120,16 @@ void history_acknowledge(struct history *h, uint32_t name, size_t op) {
     n->acknowledged_op = op;
 }
 
+bool history_may_have_held(const struct history *h, uint32_t name, uint64_t content) {
+    const struct history_name *n = &h->names[name];
+    for (const struct register_op *op = n->ops; op < n->ops + n->count; op++) {
+        if (op->kind == REGISTER_PUT && op->result != REGISTER_REFUSED && op->content == content) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool history_stored(const struct history *h, uint32_t name, const uint8_t version[16]) {
     const struct history_name *n = &h->names[name];
     CHECK(name < h->name_count);

@@ -36,6 +36,8 @@ size_t history_call(struct history *h, uint32_t name, const struct user_request 
 void history_return(struct history *h, uint32_t name, size_t op, const struct user_result *result);
 /* Records that the put `op` was acknowledged. */
 void history_acknowledge(struct history *h, uint32_t name, size_t op);
+/* Returns whether a put of this content may have taken effect at some time. */
+bool history_may_have_held(const struct history *h, uint32_t name, uint64_t content);
 /* Returns whether a put of this version was acknowledged. */
 bool history_stored(const struct history *h, uint32_t name, const uint8_t version[16]);
 /*

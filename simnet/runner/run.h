@@ -16,23 +16,24 @@
 #define RUN_USERS_MAX 16
 
 /* The checks that can fail a run: X(id, name) */
-#define RUN_CHECKERS(X)                                                   \
-    X(SETUP, "setup")                                                     \
-    X(GATHER, "gathering")      /* the swarm forms */                     \
-    X(RESPONSE, "responses")    /* a fault explains each error */         \
-    X(INVARIANT, "invariants")  /* hold throughout the run */             \
-    X(HEALTH, "health")         /* the swarm recovers in time */          \
-    X(RECOVERY, "recovery")     /* removals free full disks */            \
-    X(WRITING, "writing")       /* every node can store files */          \
-    X(READING, "reading back")  /* every file can be read */              \
-    X(LISTING, "listing")       /* listings are complete */               \
-    X(HISTORY, "histories")     /* are linearizable */                    \
-    X(SPACES, "spaces")         /* the checks of the space workloads */   \
-    X(AUDIT, "audit")           /* the disks become consistent in time */ \
-    X(TRAFFIC, "traffic")       /* an idle swarm sends little */          \
-    X(SCENARIO, "scenario")     /* a scenario's assertions */             \
-    X(SITUATION, "situation")   /* a scenario's preconditions */          \
-    X(TWICE, "two runs differ") /* for the same seed */                   \
+#define RUN_CHECKERS(X)                                                         \
+    X(SETUP, "setup")                                                           \
+    X(GATHER, "gathering")      /* the swarm forms */                           \
+    X(RESPONSE, "responses")    /* a fault explains each error */               \
+    X(INVARIANT, "invariants")  /* hold throughout the run */                   \
+    X(HEALTH, "health")         /* the swarm recovers in time */                \
+    X(RECOVERY, "recovery")     /* removals free full disks */                  \
+    X(WRITING, "writing")       /* every node can store files */                \
+    X(READING, "reading back")  /* every file can be read */                    \
+    X(LISTING, "listing")       /* listings are complete */                     \
+    X(HISTORY, "histories")     /* are linearizable */                          \
+    X(SPACES, "spaces")         /* the checks of the space workloads */         \
+    X(AUDIT, "audit")           /* the disks become consistent in time */       \
+    X(TOLERANCE, "tolerance")   /* the swarm survives what its status claims */ \
+    X(TRAFFIC, "traffic")       /* an idle swarm sends little */                \
+    X(SCENARIO, "scenario")     /* a scenario's assertions */                   \
+    X(SITUATION, "situation")   /* a scenario's preconditions */                \
+    X(TWICE, "two runs differ") /* for the same seed */                         \
     X(DEATH, "the process died")
 
 enum run_checker {

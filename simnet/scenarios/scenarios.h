@@ -200,6 +200,13 @@
     X(space_once, "space-once", "a transaction is retried with its id through another node")                           \
     X(space_compared, "space-compared", "a transaction that compares two absent keys")                                 \
     X(space_pages, "space-pages", "keys change between two pages, and a future revision is refused")                   \
+    X(stale_files, "stale-files", "stale reads of files and their age, at an isolated and a restarted node")           \
+    X(stale_elsewhere, "stale-elsewhere", "a node without state reads from the last replica, or fails")                \
+    X(stale_lagging, "stale-lagging", "contact with the leader does not make a lagging replica's state young")         \
+    X(outage_errors, "outage-errors", "reads outlast a restart, and fail quickly in a long outage")                    \
+    X(tolerance, "tolerance", "I22, swarms of several shapes survive the losses that their status allows")             \
+    X(tolerance_repairing, "tolerance-repairing", "I22, a swarm with a witness cannot spare a node during a repair")   \
+    X(often_away, "often-away", "the status notes a steady node that is often away")                                   \
     X(space_stale, "space-stale", "the age of stale reads at an isolated node")                                        \
     X(lock_fair, "lock-fair", "a lock is granted in order, and its tokens rise even if its space is removed")          \
     X(lock_fenced, "lock-fenced", "writers with old tokens: after a guard, a removal, and forty days")                 \

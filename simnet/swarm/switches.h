@@ -18,6 +18,7 @@ enum sim_switch {
     SWITCH_VERSIONING,
     SWITCH_FEEDS,
     SWITCH_STORAGE_POLICIES,
+    SWITCH_STALE_READS,
 };
 
 /* A scenario uses all features. */

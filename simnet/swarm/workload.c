@@ -33,6 +33,7 @@
 #define INTERRUPTED_GETS 500000  /* Among the requests that can fail over. */
 #define INTERRUPTED_PUTS 200000
 #define INTERRUPTED_GAP_US (10 * SIM_MS) /* Between the blocks of an interrupted put. */
+#define STALE_CHANCE 150000              /* A read may do without a quorum. */
 #define LINE_SIZE 320
 
 /* Random streams of the purpose PRNG_SCENARIO + 2. Stream 0 draws the workload's profile. */
@@ -360,6 +361,15 @@ static bool is_of_name(enum user_kind kind) {
     return kind != USER_LIST && kind != USER_BUCKET && kind != USER_STORAGE;
 }
 
+/* A read that reports an age stays out of the history. All others must be linearizable, even if they allowed less. */
+static void check_stale_read(struct worker *w, const struct user_result *r) {
+    struct workload *l = w->load;
+    log_line(w, "the state is at most %" PRIu64 " ms old", r->stale_age_ms);
+    if (w->request.kind == USER_GET && r->status == 0 && !history_may_have_held(l->history, w->name, r->content)) {
+        snprintf(l->failure, sizeof(l->failure), "a stale read returns content that %.60s never had", w->request.name);
+    }
+}
+
 static void on_done(void *ctx, const struct user_result *result) {
     struct worker *w = ctx;
     struct workload *l = w->load;
@@ -368,7 +378,9 @@ static void on_done(void *ctx, const struct user_result *result) {
     if (unexplained(l->swarm, &w->request, result)) {
         note_failure(l, &w->request, result);
     }
-    if (is_of_name(w->request.kind)) {
+    if (result->stale_age_ms > 0) {
+        check_stale_read(w, result);
+    } else if (is_of_name(w->request.kind)) {
         history_return(l->history, w->name, w->op, result);
     } else if (result->status == 0 && w->request.kind == USER_LIST) {
         take_listing(w, result);
@@ -395,6 +407,10 @@ static void send_request(struct worker *w) {
     w->request.cuts = is_unusual && w->request.failover;
     if (l->interrupts && w->request.failover) {
         draw_interruption(w);
+    }
+    const bool is_read = w->request.kind == USER_GET || w->request.kind == USER_STAT || w->request.kind == USER_LIST;
+    if (is_read && !w->request.plain && switch_is_on(l->swarm, SWITCH_STALE_READS)) {
+        w->request.stale = prng_chance(&w->prng, STALE_CHANCE);
     }
     if (!history_has_space(l->history, w->name)) {
         return;

@@ -288,6 +288,7 @@ struct sim_driver *sim_driver_new(struct sim *s, const struct sim_driver_params 
                               .endpoint_count = params->host_count,
                               .retry_ms = params->retry_ms,
                               .bandwidth = params->bandwidth,
+                              .stale = params->stale,
                               .now_ms = s->now_us / 1000};
     struct prng prng;
     CHECK(d && endpoints);

@@ -14,6 +14,7 @@ struct sim_driver_params {
     const struct client_endpoint *endpoints;
     uint64_t retry_ms;    /* See struct client_params. */
     uint64_t bandwidth;   /* Likewise. */
+    bool stale;           /* Likewise. */
     uint64_t plain_hosts; /* Hosts (bit number % 64) that close the connection on MULTIPLEX, as release 361ed56 does. */
     uint8_t socket_protocol; /* Unless 0, a local client sends only the fields of this version. */
     /* Called when a top-level operation can proceed. It may start and free operations, and free the driver. */

@@ -44,6 +44,9 @@ static void call_free(struct user_call *c) {
 static void call_finish(struct user_call *c, int status, bool responded) {
     c->result.status = status;
     c->result.responded = responded;
+    if (c->driver && c->request.stale) {
+        c->result.stale_age_ms = client_stale_age_ms(sim_driver_client(c->driver));
+    }
     sim_driver_free(c->driver);
     c->done(c->ctx, &c->result);
     call_free(c);
@@ -303,6 +306,12 @@ static void take_facts(struct user_call *c, const struct client_message *m, stru
     (void)m;
     while (rows_next(rows, &fact) == 0) {
         c->result.coded_chunks += fact.kind == FACT_CODED ? fact.value : 0;
+        c->result.fact_kinds |= UINT64_C(1) << fact.kind % 64;
+        if (fact.kind == FACT_TOLERANCE) {
+            c->result.spare_nodes = (uint32_t)fact.value;
+        } else if (fact.kind == FACT_NEEDED) {
+            c->result.needed |= UINT64_C(1) << fact.node % 64;
+        }
     }
     call_finish(c, 0, true);
 }
@@ -484,6 +493,7 @@ void user_call(struct sim_host *h, const struct user_request *request, user_done
                                                                  .host_count = request->failover ? 2 : 1,
                                                                  .retry_ms = request->failover ? CLIENT_RETRY_MS : 0,
                                                                  .plain_hosts = request->plain ? UINT64_MAX : 0,
+                                                                 .stale = request->stale,
                                                                  .ready = op_ready,
                                                                  .ended = world_ended,
                                                                  .ctx = c});

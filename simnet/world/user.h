@@ -54,6 +54,7 @@ struct user_request {
     uint32_t replicas; /* REPLICAS */
     uint32_t failover; /* A second host that the client may use, or 0. */
     bool plain;        /* The client treats the node as release 361ed56. */
+    bool stale;        /* The client may read without a quorum. */
     uint32_t cuts;     /* At most this many of its connections break at random. */
     /* GET, and PUT with `gap_us`: the connection breaks once during the transfer, and the client then stops for this
      * long. 0: no interruption. */
@@ -83,6 +84,10 @@ struct user_result {
     uint32_t members_full;
     uint32_t self;         /* STATUS: the responding member. */
     uint64_t coded_chunks; /* STATUS_DETAILS */
+    uint32_t spare_nodes;  /* STATUS_DETAILS: any so many nodes may fail. */
+    uint64_t needed;       /* STATUS_DETAILS: bit n % 64 is set if member n must not fail. */
+    uint64_t fact_kinds;   /* STATUS_DETAILS: a bit for each enum fact_kind that is present. */
+    uint64_t stale_age_ms;
     uint32_t arcs_total, arcs_healthy, arcs_leaderless;
     char ticket[TICKET_TEXT_MAX];
 };

@@ -19,6 +19,7 @@
     .arcs_total = 64, .arcs_healthy = (healthy), .arcs_under = (under), .arcs_leaderless = (leaderless)
 #define COPIES .replicas = 3, .copies_count = 4, .copies
 #define MINUTE 60000
+#define AWAY MUTE(MINUTE, CLIENT_NEVER), .role = MEMBER_PART_TIME
 
 struct situation {
     const char *name;
@@ -47,7 +48,21 @@ static const struct situation situations[] = {
      STATUS(ARCS(0, 64, 0), COPIES = {0, 0, 64, 0}),
      {{UP}, {UP}, {MUTE(2 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
      "ok: node 3 is in maintenance, 52 min left; end it with 'shoal maintain NODE --end' when the node is back\n"},
-    {"and another one, as nobody did",
+    {"more part-time nodes are away than an arc has replicas",
+     STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 40, 24}),
+     {{UP}, {UP}, {UP}, {AWAY}, {AWAY}, {AWAY}},
+     "ok: nodes 4, 5 and 6 are part-time and away: 40 of 64 arcs have 2 of 3 replicas\n"},
+    {"their absence hides no other missing replica",
+     STATUS(ARCS(60, 4, 0), COPIES = {0, 0, 44, 20}),
+     {{UP}, {UP}, {UP}, {AWAY}},
+     "degraded: 4 of 64 arcs are still moving to their assigned nodes, which may need a part-time node to return; "
+     "wait: rebalancing is automatic\n"
+     "ok: node 4 is part-time and away: 44 of 64 arcs have 2 of 3 replicas\n"},
+    {"a witness",
+     STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
+     {{UP}, {UP}, {UP, .role = MEMBER_WITNESS}},
+     "ok: node 3 is a witness: it counts as a replica, but keeps no copy of large files\n"},
+    {"one node is in maintenance, and another one is down",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
      {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}, {MUTE(3 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
      "degraded: 60 of 64 arcs have 2 of 3 replicas, because nodes 4 and 5 have been unreachable for 42 s or longer; "

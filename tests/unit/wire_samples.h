@@ -460,6 +460,7 @@ static inline void clear_fields_of_kinds(struct client_message *m) {
         m->u.open.protocol = 0;
         m->u.open.as_stored = false;
         m->u.open.trusts_checksums = false;
+        m->u.open.stale = false;
     } else if (m->kind == CLIENT_BUCKET_CHANGE) {
         m->u.bucket.change.kind.sse = BUCKET_SSE_OFF;
         m->u.bucket.change.sets_sse = false;

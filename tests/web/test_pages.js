@@ -717,6 +717,7 @@ function healthTests() {
         await verdictIs(page, 'Degraded');
         await ringShows(`0 healthy, ${ARCS} under-replicated`);
         await page.locator('.verdict li', { hasText: 'unreachable' }).first().waitFor();
+        await page.locator('.verdict .tolerance', { hasText: 'cannot lose' }).waitFor();
         await page.getByRole('button', { name: 'gamma unreachable' }).waitFor();
         await page.getByText('Waiting for gamma to return').waitFor();
         assert.deepEqual(await accessibilityFaults(page), []);

@@ -346,6 +346,12 @@ static void send_request(struct client_call *call) {
         return;
     }
 
+    if (call->op.client->stale && channel->conn->protocol < SOCKET_PROTOCOL_KINDS) {
+        attempt_failed(call, ERR_VERSION,
+                       "the node's release has no stale reads of files; upgrade and restart the node");
+        return;
+    }
+
     call->params.accepts_chunks &= channel->conn->protocol >= SOCKET_PROTOCOL_CHUNKS;
     struct multiplex_open open = {.window = call->params.window ? call->params.window : WINDOW_DEFAULT,
                                   .key = call->key,
@@ -357,6 +363,7 @@ static void send_request(struct client_call *call) {
     }
     if (channel->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
         open.protocol = SOCKET_PROTOCOL_NEWEST;
+        open.stale = call->op.client->stale;
         open.as_stored = !call->op.client->keyring;
         open.trusts_checksums = call->params.trusts_checksums && !call->op.client->remote;
     }

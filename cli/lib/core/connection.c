@@ -253,6 +253,10 @@ static int handle_control(struct client_conn *conn, const struct client_message 
     if (message->kind == CLIENT_PONG) {
         return 0;
     }
+    if (message->kind == CLIENT_STALE_AGE) {
+        conn->client->stale_age_ms = MAX(conn->client->stale_age_ms, message->u.stale.age_ms);
+        return 0;
+    }
     if (message->u.control.id > conn->last_id) {
         return ERR_PROTOCOL;
     }
@@ -347,7 +351,8 @@ static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
         }
     }
 
-    bool is_control = !conn->plain && (kind == CLIENT_SELECT || kind == CLIENT_CREDIT || kind == CLIENT_PONG);
+    bool is_control = !conn->plain && (kind == CLIENT_SELECT || kind == CLIENT_CREDIT || kind == CLIENT_PONG ||
+                                       kind == CLIENT_STALE_AGE);
     if (conn->state == CLIENT_CONN_READY && !is_control) {
         return queue_response(conn, frame);
     }

@@ -39,6 +39,7 @@ int client_new(const struct client_params *params, struct client **ret_client) {
 
     client->remote = remote;
     client->aesgcm = params->aesgcm;
+    client->stale = params->stale;
     client->nodes = nodes;
     client->node_count = params->endpoint_count;
     client->now_ms = params->now_ms;
@@ -133,4 +134,8 @@ size_t client_unsent(const struct client *client) {
         size += conn->out.size - conn->out_sent;
     }
     return size;
+}
+
+uint64_t client_stale_age_ms(const struct client *client) {
+    return client->stale_age_ms;
 }

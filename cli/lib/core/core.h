@@ -46,6 +46,7 @@ struct client_params {
     uint64_t bandwidth;      /* bytes per second for all request bodies and downloads together; 0: no limit */
     uint64_t now_ms;
     struct client_spool spool; /* all zeros: uploads use only memory */
+    bool stale;                /* see multiplex_open */
 };
 
 /* MULTIPLEX_SHARED_SIZE bytes that a local node has offered. The core calls `unmap` exactly once. */
@@ -101,6 +102,7 @@ struct client_output {
 int client_new(const struct client_params *params, struct client **ret_client);
 /* Frees all operations and connections without an output. The driver closes its sockets. NULL is fine. */
 void client_free(struct client *client);
+uint64_t client_stale_age_ms(const struct client *client); /* as shoal_stale_age */
 
 void client_step(struct client *client, const struct client_event *event);
 /* Returns false when there is no output. */

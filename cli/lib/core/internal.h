@@ -46,6 +46,9 @@ struct client {
     bool has_connected;        /* to any node, at any time */
     uint32_t slow_nodes;       /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
 
+    bool stale;
+    uint64_t stale_age_ms; /* the greatest that a node has reported */
+
     struct throttle throttle;
     struct timers timers;
     size_t timers_reserved;

@@ -54,6 +54,14 @@ static bool read_facts(struct rows_reader *rows, struct facts *out) {
     return rc == ERR_NOT_FOUND;
 }
 
+static void set_roles(struct client_status *status) {
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        const struct fact *role = facts_find(&status->facts, FACT_ROLE, status->members[i].node);
+        const bool is_known = role && role->value < MEMBER_ROLES;
+        status->members[i].role = is_known ? (enum member_role)role->value : MEMBER_STEADY;
+    }
+}
+
 /* `rows` is NULL if the node does not know the request. */
 static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
     struct client_status *status = &s->result;
@@ -68,6 +76,7 @@ static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
     } else if (!is_valid) {
         client_op_fail_protocol(&s->op);
     } else {
+        set_roles(status);
         verdict_reach(&status->reply, status->members, status->member_count, &status->facts, status->verdict);
         client_op_finish(&s->op);
     }

@@ -2,15 +2,11 @@
 #include "cli/lib/core/verdict.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "crypto/check.h"
-#include "node/base/time_span.h"
 #include "crypto/minmax.h"
 
-#define NAMED_MAX 4 /* entries in a list of nodes; in a longer list, the last one counts the rest */
 #define LOST_NAMES_MAX 3
 #define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
 
@@ -36,8 +32,20 @@ static bool is_unreachable(const struct client_member *member) {
 static bool in_maintenance(const struct client_member *member) {
     return member->state == MEMBER_UP && member->away_ms > 0;
 }
+static bool is_part_time_away(const struct client_member *member) {
+    return member->state == MEMBER_UP && member->role == MEMBER_PART_TIME && !member->alive;
+}
+static bool is_excused(const struct client_member *member) {
+    return is_part_time_away(member) || (in_maintenance(member) && !member->alive);
+}
+static bool is_witness(const struct client_member *member) {
+    return serves(member) && member->role == MEMBER_WITNESS && member->replicas > 0;
+}
+static bool is_idle_witness(const struct client_member *member) {
+    return serves(member) && member->role == MEMBER_WITNESS && member->replicas == 0;
+}
 static bool is_unexpectedly_down(const struct client_member *member) {
-    return is_unreachable(member) && !in_maintenance(member);
+    return is_unreachable(member) && !is_excused(member);
 }
 static bool is_out(const struct client_member *member) {
     return member->state == MEMBER_OUT;
@@ -79,66 +87,20 @@ static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
 
 /* ---- texts ------------------------------------------------------------------------------------------------------ */
 
-static void __attribute__((format(printf, 2, 3))) add_text(char text[VERDICT_TEXT_MAX], const char *format, ...) {
-    size_t at = strlen(text);
-    va_list args;
-    va_start(args, format);
-    (void)vsnprintf(text + at, VERDICT_TEXT_MAX - at, format, args);
-    va_end(args);
-}
-
-static void add_plural(char text[VERDICT_TEXT_MAX], uint64_t count, const char *one, const char *many) {
-    add_text(text, "%s", count == 1 ? one : many);
-}
-
-struct node_list {
-    uint32_t count;
-    uint32_t first[NAMED_MAX];
-};
-
-static void list_append(struct node_list *list, uint32_t node) {
-    if (list->count < NAMED_MAX) {
-        list->first[list->count] = node;
-    }
-    list->count++;
-}
-
-/* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others" */
-static void add_list(char text[VERDICT_TEXT_MAX], struct node_list list) {
-    uint32_t named = list.count <= NAMED_MAX ? list.count : NAMED_MAX - 1;
-    add_plural(text, list.count, "node", "nodes");
-    for (uint32_t i = 0; i < named; i++) {
-        if (i > 0) {
-            add_text(text, i + 1 == list.count ? " and" : ",");
-        }
-        add_text(text, " %" PRIu32, list.first[i]);
-    }
-    if (named < list.count) {
-        add_text(text, " and %" PRIu32 " others", list.count - named);
-    }
-}
-
 /* Lists the matching members, and returns their number. */
-static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *s, member_is *is) {
+static uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen *s, member_is *is) {
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {
         if (is(&s->members[i])) {
-            list_append(&list, s->members[i].node);
+            node_list_append(&list, s->members[i].node);
         }
     }
-    add_list(text, list);
+    phrase_nodes(text, list);
     return list.count;
 }
 
-static bool fits_in_list(const char text[VERDICT_TEXT_MAX], const char *name) {
-    return strlen(text) + strlen(name) + LIST_TAIL_MAX < VERDICT_TEXT_MAX;
-}
-
-static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
-    char span[TIME_SPAN_SIZE];
-    ms = MAX(ms, 1000);
-    time_span_format((int64_t)MIN(ms, INT64_MAX), span);
-    add_text(text, "%s", span);
+static bool fits_in_list(const char text[PHRASE_SIZE], const char *name) {
+    return strlen(text) + strlen(name) + LIST_TAIL_MAX < PHRASE_SIZE;
 }
 
 /* "all 64 arcs have", "1 of 64 arcs has" */
@@ -146,9 +108,9 @@ static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one
                      struct verdict_reason *out) {
     uint32_t total = s->status->u.status_reply.arcs_total;
     if (count == total && total > 1) {
-        add_text(out->problem, "all %" PRIu32 " arcs %s", total, many);
+        phrase_add(out->problem, "all %" PRIu32 " arcs %s", total, many);
     } else {
-        add_text(out->problem, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
+        phrase_add(out->problem, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
     }
 }
 
@@ -158,6 +120,10 @@ static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one
 static uint32_t copies_expected(const struct swarm_seen *s) {
     uint32_t nodes = count_members(s, serves);
     uint32_t replicas = s->status->u.status_reply.replicas;
+    const struct fact *placed = facts_find(s->facts, FACT_PLACED, 0);
+    if (placed && placed->value < nodes) {
+        nodes = (uint32_t)placed->value;
+    }
     return MIN(nodes, replicas);
 }
 
@@ -209,11 +175,11 @@ static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *o
             least_ms = member->silent_ms;
         }
     }
-    add_text(out->problem, ", because ");
+    phrase_add(out->problem, ", because ");
     uint32_t count = add_nodes(out->problem, s, is_unreachable);
-    add_plural(out->problem, count, " has been unreachable for ", " have been unreachable for ");
-    add_span(out->problem, least_ms);
-    add_plural(out->problem, count, "", " or longer");
+    phrase_plural(out->problem, count, " has been unreachable for ", " have been unreachable for ");
+    phrase_span(out->problem, least_ms);
+    phrase_plural(out->problem, count, "", " or longer");
 }
 
 /* Whether this node reaches no other. That needs two unreachable nodes, because a single one may simply be down. */
@@ -237,7 +203,7 @@ static struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind ki
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {
         if (facts_find(s->facts, kind, s->members[i].node)) {
-            list_append(&list, s->members[i].node);
+            node_list_append(&list, s->members[i].node);
         }
     }
     return list;
@@ -251,7 +217,7 @@ static struct node_list nodes_down(const struct swarm_seen *s) {
         const bool is_refused =
             facts_find(s->facts, FACT_LOST_WRITES, node) || facts_find(s->facts, FACT_REFUSES, node);
         if (is_unreachable(&s->members[i]) && !is_refused) {
-            list_append(&list, node);
+            node_list_append(&list, node);
         }
     }
     return list;
@@ -264,24 +230,25 @@ static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, st
         return false;
     }
 
-    add_text(out->problem, "%s", lead);
-    add_list(out->problem, stale);
-    add_plural(out->problem, stale.count, " runs on an old copy of its data directory, or lost writes",
-               " run on old copies of their data directories, or lost writes");
+    phrase_add(out->problem, "%s", lead);
+    phrase_nodes(out->problem, stale);
+    phrase_plural(out->problem, stale.count, " runs on an old copy of its data directory, or lost writes",
+                  " run on old copies of their data directories, or lost writes");
     if (down.count > 0) {
-        add_text(out->problem, ", and ");
-        add_list(out->problem, down);
-        add_plural(out->problem, down.count, " is unreachable", " are unreachable");
-        add_text(out->remedy, "start ");
-        add_list(out->remedy, down);
-        add_text(out->remedy, "; if that is impossible, ");
+        phrase_add(out->problem, ", and ");
+        phrase_nodes(out->problem, down);
+        phrase_plural(out->problem, down.count, " is unreachable", " are unreachable");
+        phrase_add(out->remedy, "start ");
+        phrase_nodes(out->remedy, down);
+        phrase_add(out->remedy, "; if that is impossible, ");
     } else if (!is_unavailable(s)) {
-        add_text(out->remedy, "wait: the replicas are rebuilt from the other nodes");
+        phrase_add(out->remedy, "wait: the replicas are rebuilt from the other nodes");
         return true;
     } else {
-        add_text(out->remedy, "if this persists, waiting will not help: ");
+        phrase_add(out->remedy, "if this persists, waiting will not help: ");
     }
-    add_text(out->remedy, "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
+    phrase_add(out->remedy,
+               "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
     return true;
 }
 
@@ -302,10 +269,10 @@ static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struc
     if (count_members(s, relays_now) > 0) {
         return false;
     }
-    add_text(out->problem, "%sno relay is reachable", lead);
-    add_text(out->remedy, "check this machine's network, and start ");
+    phrase_add(out->problem, "%sno relay is reachable", lead);
+    phrase_add(out->remedy, "check this machine's network, and start ");
     add_nodes(out->remedy, s, can_relay);
-    add_text(out->remedy, ", through which the nodes behind NAT connect");
+    phrase_add(out->remedy, ", through which the nodes behind NAT connect");
     return true;
 }
 
@@ -315,16 +282,16 @@ static bool explain_no_contact(const struct swarm_seen *s, const char *lead, str
         return false;
     }
 
-    add_text(out->problem, "%sthis node has reached no other node since it started", lead);
+    phrase_add(out->problem, "%sthis node has reached no other node since it started", lead);
     if (address) {
-        add_text(out->problem, " at its new address %s", address->text);
+        phrase_add(out->problem, " at its new address %s", address->text);
     }
-    add_text(out->remedy, "check that ");
+    phrase_add(out->remedy, "check that ");
     const uint32_t count = add_nodes(out->remedy, s, is_unreachable);
-    add_plural(out->remedy, count, " is running; if its address has changed",
-               " are running; if their addresses have changed");
-    add_text(out->remedy,
-             ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
+    phrase_plural(out->remedy, count, " is running; if its address has changed",
+                  " are running; if their addresses have changed");
+    phrase_add(out->remedy,
+               ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
     return true;
 }
 
@@ -341,20 +308,21 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
             is_awaited = s->facts->items[k].kind == FACT_UNCONFIRMED && s->facts->items[k].other == s->members[i].node;
         }
         if (is_awaited) {
-            list_append(&awaited, s->members[i].node);
+            node_list_append(&awaited, s->members[i].node);
         }
     }
 
-    add_text(out->problem, "%s", lead);
-    add_list(out->problem, waiting);
-    add_plural(out->problem, waiting.count, " runs on a moved or restored directory and waits for confirmation by ",
-               " run on moved or restored directories and wait for confirmation by ");
-    add_list(out->problem, awaited);
-    add_text(out->remedy, "start ");
-    add_list(out->remedy, awaited);
-    add_text(out->remedy, "; or, if the original directory has not run since it was copied and never will, run 'shoal "
-                          "vouch' on ");
-    add_list(out->remedy, waiting);
+    phrase_add(out->problem, "%s", lead);
+    phrase_nodes(out->problem, waiting);
+    phrase_plural(out->problem, waiting.count, " runs on a moved or restored directory and waits for confirmation by ",
+                  " run on moved or restored directories and wait for confirmation by ");
+    phrase_nodes(out->problem, awaited);
+    phrase_add(out->remedy, "start ");
+    phrase_nodes(out->remedy, awaited);
+    phrase_add(out->remedy,
+               "; or, if the original directory has not run since it was copied and never will, run 'shoal "
+               "vouch' on ");
+    phrase_nodes(out->remedy, waiting);
     return true;
 }
 
@@ -392,17 +360,17 @@ static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason 
         return false;
     }
 
-    add_text(out->problem, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
-             files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
+    phrase_add(out->problem, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
+               files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
     for (uint32_t i = 0; i < s->facts->count; i++) {
         const struct fact *fact = &s->facts->items[i];
         if (fact->kind == FACT_UNREADABLE_FILE && fits_in_list(out->problem, fact->text)) {
-            add_text(out->problem, "%s%s", named == 0 ? ": " : ", ", fact->text);
+            phrase_add(out->problem, "%s%s", named == 0 ? ": " : ", ", fact->text);
             named++;
         }
     }
     if (named > 0 && named < files->value) {
-        add_text(out->problem, " and %" PRIu64 " more", files->value - named);
+        phrase_add(out->problem, " and %" PRIu64 " more", files->value - named);
     }
     return true;
 }
@@ -419,13 +387,14 @@ static bool is_first_with_text(const struct facts *facts, const struct fact *fac
 static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = largest_value(s, FACT_LOST_CHUNKS);
     uint64_t named = 0;
-    add_text(out->problem, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable",
-             count, count == 1 ? "chunk" : "chunks");
+    phrase_add(out->problem,
+               "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable", count,
+               count == 1 ? "chunk" : "chunks");
     for (uint32_t i = 0; count > 0 && i < s->facts->count && named < LOST_NAMES_MAX; i++) {
         const struct fact *fact = &s->facts->items[i];
         if (fact->kind == FACT_LOST_FILE && is_first_with_text(s->facts, fact) &&
             fits_in_list(out->problem, fact->text)) {
-            add_text(out->problem, "%s%s", named == 0 ? ", such as " : ", ", fact->text);
+            phrase_add(out->problem, "%s%s", named == 0 ? ", such as " : ", ", fact->text);
             named++;
         }
     }
@@ -438,8 +407,8 @@ static bool reason_only_relay(const struct swarm_seen *s, struct verdict_reason 
         return false;
     }
     add_nodes(out->problem, s, relays_now);
-    add_text(out->problem, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
-             behind_nat);
+    phrase_add(out->problem, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
+               behind_nat);
     return true;
 }
 
@@ -453,27 +422,27 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
         add_arcs(s, (uint32_t)blocked, "has no quorum", "have no quorum", out);
     } else {
         add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
-        add_text(out->problem, " had no leader for ");
-        add_span(out->problem, s->status->u.status_reply.leaderless_ms);
+        phrase_add(out->problem, " had no leader for ");
+        phrase_span(out->problem, s->status->u.status_reply.leaderless_ms);
     }
     if (explain_outage(s, out)) {
         return true;
     }
 
     if (is_alone(s)) {
-        add_text(out->problem, ", because all %" PRIu32 " other nodes are unreachable",
-                 count_members(s, is_unreachable));
-        add_text(
+        phrase_add(out->problem, ", because all %" PRIu32 " other nodes are unreachable",
+                   count_members(s, is_unreachable));
+        phrase_add(
             out->remedy,
             "check that they are running and that this machine's network works; they may continue without this node");
     } else if (count_members(s, is_unreachable) > 0) {
         add_unreachable(s, out);
-        add_text(out->remedy, "check that ");
+        phrase_add(out->remedy, "check that ");
         uint32_t unreachable = add_nodes(out->remedy, s, is_unreachable);
-        add_plural(out->remedy, unreachable, " is running and reachable", " are running and reachable");
-        add_text(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
+        phrase_plural(out->remedy, unreachable, " is running and reachable", " are running and reachable");
+        phrase_add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
     } else {
-        add_text(out->remedy, "if this persists, check the logs of the nodes");
+        phrase_add(out->remedy, "if this persists, check the logs of the nodes");
     }
     return true;
 }
@@ -492,47 +461,38 @@ static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reaso
         }
     }
 
-    add_text(out->remedy,
-             single ? "check that it is running and reachable" : "check that they are running and reachable");
+    phrase_add(out->remedy,
+               single ? "check that it is running and reachable" : "check that they are running and reachable");
     if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
-        add_text(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
-        add_span(out->remedy, out_ms);
-        add_text(out->remedy, ", and other nodes rebuild the replicas");
+        phrase_add(out->remedy,
+                   single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
+        phrase_span(out->remedy, out_ms);
+        phrase_add(out->remedy, ", and other nodes rebuild the replicas");
     } else if (single) {
-        add_text(out->remedy,
-                 "; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the lost one");
+        phrase_add(out->remedy,
+                   "; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the lost one");
     } else {
-        add_text(
+        phrase_add(
             out->remedy,
             "; if they are permanently lost, add new nodes with 'shoal invite', then 'shoal remove' the lost ones");
     }
 }
 
-/* Whether announced maintenance explains every missing replica. */
-static bool maintenance_explains(const struct swarm_seen *s) {
+/* Whether announced maintenance and part-time nodes explain every missing replica. */
+static bool absence_explains(const struct swarm_seen *s) {
     uint32_t expected = copies_expected(s);
-    uint32_t away = 0;
-
-    for (size_t i = 0; i < s->count; i++) {
-        if (in_maintenance(&s->members[i]) && !s->members[i].alive) {
-            away++;
-        }
-    }
-    if (away == 0 || away >= expected) {
+    const uint32_t away = count_members(s, is_excused);
+    if (away == 0 || away - count_members(s, is_part_time_away) >= expected) {
         return false;
     }
     if (count_members(s, is_unexpectedly_down) > 0) {
         return false;
     }
-    return count_below(s, expected - away) == 0 && !is_unavailable(s);
+    return count_below(s, expected - MIN(away, expected - 1)) == 0 && !is_unavailable(s);
 }
 
-static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
-    uint32_t expected = copies_expected(s);
-    if (count_short(s) == 0 || maintenance_explains(s)) {
-        return false;
-    }
-
+static void add_short_arcs(const struct swarm_seen *s, struct verdict_reason *out) {
+    const uint32_t expected = copies_expected(s);
     for (uint32_t k = 0, reported = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
         uint32_t count = s->status->u.status_reply.copies[k];
         if (count == 0) {
@@ -541,11 +501,18 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
         reported++;
         if (reported == 1) {
             add_arcs(s, count, "has", "have", out);
-            add_text(out->problem, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
+            phrase_add(out->problem, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
         } else {
-            add_text(out->problem, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
+            phrase_add(out->problem, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
         }
     }
+}
+
+static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
+    if (count_short(s) == 0 || absence_explains(s)) {
+        return false;
+    }
+    add_short_arcs(s, out);
     if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
         return true; /* Another reason gives the cause. */
     }
@@ -554,7 +521,7 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
         add_unreachable(s, out);
         add_recovery_remedy(s, out);
     } else if (count_members(s, disk_is_unfit) == 0) {
-        add_text(out->remedy, "wait: the missing replicas are being rebuilt");
+        phrase_add(out->remedy, "wait: the missing replicas are being rebuilt");
     }
     return true;
 }
@@ -569,21 +536,21 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
     struct fact few = facts_sum(s->facts, FACT_FEW_SHARDS);
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
-        add_text(out->problem, " too few shards within reach, so some coded files may be unreadable");
-        add_text(out->remedy,
-                 "start the nodes that are down, and keep their disks: the missing shards may exist only there");
-    } else if (few.value > 0 && !maintenance_explains(s)) {
+        phrase_add(out->problem, " too few shards within reach, so some coded files may be unreadable");
+        phrase_add(out->remedy,
+                   "start the nodes that are down, and keep their disks: the missing shards may exist only there");
+    } else if (few.value > 0 && !absence_explains(s)) {
         add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
-        add_text(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
-        add_text(out->remedy, "stop no other node until the missing replicas are back");
+        phrase_add(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
+        phrase_add(out->remedy, "stop no other node until the missing replicas are back");
     }
     return out->problem[0] != '\0';
 }
 
 static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
-    add_text(out->problem, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
-             count == 1 ? "chunk waits" : "chunks wait");
+    phrase_add(out->problem, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
+               count == 1 ? "chunk waits" : "chunks wait");
     return count > 0;
 }
 
@@ -593,9 +560,9 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
     if (nodes >= replicas) {
         return false;
     }
-    add_text(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
-             nodes == 1 ? "node" : "nodes", replicas);
-    add_text(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
+    phrase_add(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
+               nodes == 1 ? "node" : "nodes", replicas);
+    phrase_add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
     return true;
 }
 
@@ -603,30 +570,37 @@ static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out
     uint64_t differ_ms = s->status->u.status_reply.clocks_differ_ms;
     const struct fact *behind = facts_find(s->facts, FACT_CLOCKS_BEHIND, 0);
     if (differ_ms == 0 && behind) {
-        add_text(out->problem, "the clocks are ");
-        add_span(out->problem, behind->value);
-        add_text(out->problem, " behind the swarm's last known date, and are not trusted");
+        phrase_add(out->problem, "the clocks are ");
+        phrase_span(out->problem, behind->value);
+        phrase_add(out->problem, " behind the swarm's last known date, and are not trusted");
         return true;
     }
     if (differ_ms == 0) {
         return false;
     }
 
-    add_text(out->problem, "the clocks of the nodes differ by ");
-    add_span(out->problem, differ_ms);
-    add_text(out->problem, ", and no majority agrees");
+    phrase_add(out->problem, "the clocks of the nodes differ by ");
+    phrase_span(out->problem, differ_ms);
+    phrase_add(out->problem, ", and no majority agrees");
     return true;
 }
 
 /* Arcs that lack replicas, and failed disks, are reported by earlier reasons. */
 static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t under = s->status->u.status_reply.arcs_under;
-    if (under <= count_short(s) || count_members(s, disk_is_unfit) > 0) {
+    /* Leaders do not count an arc that lacks only a part-time node. */
+    const bool only_part_time =
+        absence_explains(s) && count_members(s, is_excused) == count_members(s, is_part_time_away);
+    const uint32_t explained = only_part_time ? 0 : count_short(s);
+    if (under <= explained || count_members(s, disk_is_unfit) > 0) {
         return false;
     }
-    under -= count_short(s);
+    under -= explained;
     add_arcs(s, under, "is", "are", out);
-    add_text(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
+    phrase_add(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
+    if (count_members(s, is_part_time_away) > 0) {
+        phrase_add(out->problem, ", which may need a part-time node to return");
+    }
     return true;
 }
 
@@ -642,13 +616,39 @@ static bool reason_maintenance(const struct swarm_seen *s, struct verdict_reason
     }
 
     uint32_t count = add_nodes(out->problem, s, in_maintenance);
-    add_plural(out->problem, count, " is in maintenance, ", " are in maintenance, the first with ");
-    add_span(out->problem, least_ms);
-    add_text(out->problem, " left");
-    if (maintenance_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
-        add_text(out->problem, ", and coded files have no shard to spare meanwhile");
+    phrase_plural(out->problem, count, " is in maintenance, ", " are in maintenance, the first with ");
+    phrase_span(out->problem, least_ms);
+    phrase_add(out->problem, " left");
+    if (absence_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
+        phrase_add(out->problem, ", and coded files have no shard to spare meanwhile");
     }
     return true;
+}
+
+static bool reason_away(const struct swarm_seen *s, struct verdict_reason *out) {
+    const uint32_t count = add_nodes(out->problem, s, is_part_time_away);
+    phrase_plural(out->problem, count, " is part-time and away", " are part-time and away");
+    if (count_short(s) > 0 && absence_explains(s)) {
+        phrase_add(out->problem, ": ");
+        add_short_arcs(s, out);
+    }
+    return count > 0;
+}
+
+static bool quote_fact(const struct swarm_seen *s, enum fact_kind kind, struct verdict_reason *out) {
+    const struct fact *fact = facts_find(s->facts, kind, 0);
+    if (fact) {
+        phrase_add(out->problem, "%s", fact->text);
+    }
+    return fact != NULL;
+}
+
+static bool reason_small(const struct swarm_seen *s, struct verdict_reason *out) {
+    return quote_fact(s, FACT_TOO_SMALL, out);
+}
+
+static bool reason_absences(const struct swarm_seen *s, struct verdict_reason *out) {
+    return quote_fact(s, FACT_OFTEN_AWAY, out);
 }
 
 static bool reason_electing(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -657,7 +657,7 @@ static bool reason_electing(const struct swarm_seen *s, struct verdict_reason *o
         return false;
     }
     add_arcs(s, leaderless, "is", "are", out);
-    add_text(out->problem, " electing %s leader", leaderless == 1 ? "its" : "their");
+    phrase_add(out->problem, " electing %s leader", leaderless == 1 ? "its" : "their");
     return true;
 }
 
@@ -667,17 +667,17 @@ static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *o
     if (!changing || changing->value > total) {
         return false;
     }
-    add_text(out->problem, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
-             s->status->u.status_reply.replicas, total - changing->value, total);
+    phrase_add(out->problem, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
+               s->status->u.status_reply.replicas, total - changing->value, total);
     return true;
 }
 
 static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *small = facts_find(s->facts, FACT_HOST_TOO_SMALL, 0);
     if (small) {
-        add_text(out->problem,
-                 "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
-                 small->other);
+        phrase_add(out->problem,
+                   "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
+                   small->other);
     }
     return small != NULL;
 }
@@ -685,9 +685,9 @@ static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out
 static bool reason_omitted(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *omitted = facts_find(s->facts, FACT_OMITTED, 0);
     if (omitted) {
-        add_text(out->problem,
-                 "the status has reached its size limit, and omits %" PRIu64 " members and %" PRIu64 " details",
-                 omitted->value, omitted->other);
+        phrase_add(out->problem,
+                   "the status has reached its size limit, and omits %" PRIu64 " members and %" PRIu64 " details",
+                   omitted->value, omitted->other);
     }
     return omitted != NULL;
 }
@@ -700,13 +700,13 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
 
     uint32_t replicas = copies_expected(s);
     if (few->value >= replicas) {
-        add_text(out->problem, "all nodes are on one host, so its failure affects every replica");
+        phrase_add(out->problem, "all nodes are on one host, so its failure affects every replica");
     } else {
-        add_text(out->problem,
-                 "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
-                 " replicas, and its failure %s",
-                 few->value, replicas,
-                 2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
+        phrase_add(out->problem,
+                   "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
+                   " replicas, and its failure %s",
+                   few->value, replicas,
+                   2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
     }
     return true;
 }
@@ -730,11 +730,11 @@ static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out)
         return false;
     }
 
-    add_text(out->problem, "if zone %s fails, ", worst->text);
+    phrase_add(out->problem, "if zone %s fails, ", worst->text);
     add_arcs(s, clamp_arcs(s, arcs), "has no quorum", "have no quorum", out);
     if (count > 1) {
-        add_text(out->problem, "; %" PRIu32 " other %s also needed by some arcs", count - 1,
-                 count == 2 ? "zone is" : "zones are");
+        phrase_add(out->problem, "; %" PRIu32 " other %s also needed by some arcs", count - 1,
+                   count == 2 ? "zone is" : "zones are");
     }
     return true;
 }
@@ -749,14 +749,14 @@ static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out)
         }
         const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
         if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
-            list_append(&low, member->node);
+            node_list_append(&low, member->node);
         }
     }
 
-    add_list(out->problem, low);
-    add_plural(out->problem, low.count, " is low on space", " are low on space");
+    phrase_nodes(out->problem, low);
+    phrase_plural(out->problem, low.count, " is low on space", " are low on space");
     if (fit) {
-        add_text(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
+        phrase_add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
     }
     return low.count > 0;
 }
@@ -769,7 +769,7 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
     }
 
     uint32_t count = add_nodes(out->problem, s, disk_is_full);
-    add_plural(out->problem, count, " has a full disk", " have full disks");
+    phrase_plural(out->problem, count, " has a full disk", " have full disks");
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *member = &s->members[i];
         if (!disk_is_full(member)) {
@@ -781,16 +781,17 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
         }
     }
 
-    add_text(out->remedy, "free some space");
+    phrase_add(out->remedy, "free some space");
     if (worst) {
-        add_text(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
+        phrase_add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
     }
     if (worst && worst->value > 0) {
-        add_text(out->remedy, ": delete other programs' files there, or enlarge the file system; until then, the node "
-                              "cannot even remove files");
+        phrase_add(out->remedy,
+                   ": delete other programs' files there, or enlarge the file system; until then, the node "
+                   "cannot even remove files");
     } else {
-        add_text(out->remedy,
-                 " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+        phrase_add(out->remedy,
+                   " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
     }
     return true;
 }
@@ -856,6 +857,7 @@ static const struct verdict_row {
      .state = VERDICT_DEGRADED,
      .describe = reason_moving,
      .remedy = "wait: rebalancing is automatic"},
+    {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = FACT_TOO_SMALL_REMEDY},
     {.name = "space",
      .state = VERDICT_OK,
      .describe = reason_space,
@@ -876,6 +878,19 @@ static const struct verdict_row {
      .state = VERDICT_OK,
      .describe = reason_maintenance,
      .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
+    {.name = "away", .state = VERDICT_OK, .describe = reason_away},
+    {.name = "absences", .state = VERDICT_OK, .describe = reason_absences, .remedy = FACT_OFTEN_AWAY_REMEDY},
+    {.name = "witness",
+     .state = VERDICT_OK,
+     .is = is_witness,
+     .one = " is a witness: it counts as a replica, but keeps no copy of large files",
+     .many = " are witnesses: they count as replicas, but keep no copy of large files"},
+    {.name = "idle",
+     .state = VERDICT_OK,
+     .is = is_idle_witness,
+     .one = " is a witness without a vote",
+     .many = " are witnesses without a vote",
+     .remedy = "one witness votes, and only where it completes an odd number of voters, as beside two steady nodes"},
     {.name = "drain",
      .state = VERDICT_OK,
      .is = drains,
@@ -929,10 +944,10 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
             return false;
         }
         const uint32_t count = add_nodes(out->problem, s, row->is);
-        add_plural(out->problem, count, row->one, row->many);
+        phrase_plural(out->problem, count, row->one, row->many);
     }
     if (row->remedy) {
-        add_text(out->remedy, "%s", row->remedy);
+        phrase_add(out->remedy, "%s", row->remedy);
     }
     return true;
 }

@@ -2,11 +2,11 @@
 #ifndef SHOAL_VERDICT_H
 #define SHOAL_VERDICT_H
 
+#include "node/base/phrase.h"
 #include "node/wire/client.h"
 
 #define VERDICT_ELECTION_MS 5000 /* a shorter time without a leader counts as an election */
-#define VERDICT_TEXT_MAX 384
-#define VERDICT_REASONS_MAX 32
+#define VERDICT_REASONS_MAX 40
 
 /* A reason with the state VERDICT_OK is only informational. */
 enum swarm_health { VERDICT_OK, VERDICT_DEGRADED, VERDICT_UNAVAILABLE };
@@ -14,8 +14,8 @@ enum swarm_health { VERDICT_OK, VERDICT_DEGRADED, VERDICT_UNAVAILABLE };
 struct verdict_reason {
     const char *name; /* a stable one-word identifier, for programs */
     enum swarm_health state;
-    char problem[VERDICT_TEXT_MAX];
-    char remedy[VERDICT_TEXT_MAX]; /* "" if there is none */
+    char problem[PHRASE_SIZE];
+    char remedy[PHRASE_SIZE]; /* "" if there is none */
 };
 
 struct swarm_verdict {

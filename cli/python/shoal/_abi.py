@@ -6,6 +6,7 @@ from typing import Any
 
 FOREVER = 2**64 - 1
 RECOVERY_KEY_SIZE = 91
+AGE_UNKNOWN = 2**64 - 1
 KIND_LOCK = 0
 KIND_SEMAPHORE = 1
 KIND_ELECTION = 2
@@ -70,6 +71,7 @@ class Node(Structure):
         ("scrubbed_ms", c_uint64),
         ("usable", c_uint64),
         ("role", c_char_p),
+        ("is_needed", c_bool),
     ]
 
 
@@ -114,6 +116,9 @@ class Swarm(Structure):
         ("coded_bytes", c_uint64),
         ("usable", c_uint64),
         ("first_full", c_uint32),
+        ("tolerance", c_char_p),
+        ("tolerance_remedy", c_char_p),
+        ("spare_nodes", c_uint32),
     ]
 
 
@@ -199,6 +204,8 @@ class OpenOptions(Structure):
         ("padding", c_uint8 * 7),
         ("peer", c_char_p),
         ("bandwidth", c_uint64),
+        ("stale", c_bool),
+        ("padding_2", c_uint8 * 7),
     ]
 
 
@@ -669,6 +676,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "shoal_open": [c_int, POINTER(OpenOptions), POINTER(c_void_p)],
     "shoal_close": [None, c_void_p],
     "shoal_error": [c_char_p],
+    "shoal_stale_age": [c_uint64, c_void_p],
     "shoal_connect": [c_void_p, c_void_p],
     "shoal_wait": [c_int, c_void_p],
     "shoal_op_free": [None, c_void_p],

@@ -5,6 +5,7 @@ another thread, from a signal handler and from the garbage collector. A child of
 """
 
 import ctypes
+import math
 import os
 import threading
 import time
@@ -49,6 +50,12 @@ class Handle:
             raise ClosedError("the client belongs to the parent process; call shoal.connect() again after fork()")
         if self.closed:
             raise ClosedError("the client is closed")
+
+    def stale_age(self) -> float:
+        with self._mutex:
+            self.check()
+            age_ms: int = self.lib.shoal_stale_age(self.pointer)
+        return math.inf if age_ms == _abi.AGE_UNKNOWN else age_ms / 1000
 
     def start(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":
         """Starts an operation that may last for `timeout`. Without that, the client's timeout limits each wait."""

@@ -316,6 +316,7 @@ class Client(_Block[shoal.Client]):
     """A connection for the tasks of one event loop. That loop renews its leases, so it must not be blocked."""
 
     closed: bool
+    stale_age: float
 
     @overload
     def open(
@@ -386,6 +387,9 @@ def connect(
     retry: float | None = None,
     timeout: float | None = None,
     stall_timeout: float | None = None,
+    stale: bool = False,
 ) -> _Opening[Client]:
     """As shoal.connect(). Use it with `await` or `async with`."""
-    return _Opening(Client, lambda: open_client(LoopHandle, dirs, swarm, credentials, retry, timeout, stall_timeout))
+    return _Opening(
+        Client, lambda: open_client(LoopHandle, dirs, swarm, credentials, retry, timeout, stall_timeout, stale)
+    )

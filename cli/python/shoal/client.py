@@ -48,6 +48,11 @@ class Client(Trees, Buckets, Locks, Storage):
         return read_status(self._handle)
 
     @property
+    def stale_age(self) -> float:
+        """The greatest age in seconds of the states that a `stale` client has read; infinite if it is unknown."""
+        return self._handle.stale_age()
+
+    @property
     def closed(self) -> bool:
         return self._handle.closed
 
@@ -70,6 +75,7 @@ def connect(
     retry: float | None = None,
     timeout: float | None = None,
     stall_timeout: float | None = None,
+    stale: bool = False,
 ) -> Client:
     """Connects to a swarm, or raises UnreachableError. Without arguments it chooses one as the commands do.
 
@@ -79,8 +85,10 @@ def connect(
     `retry` is how many seconds a failed request is retried: 30 by default, and 0 with a single local node. `timeout`
     limits each request in seconds, except for transfers, listings, watches, and waits for other clients.
     `stall_timeout` limits each wait for progress in a transfer or a listing.
+
+    With `stale`, the client is read-only, and reads files from any reachable replica if there is no quorum.
     """
-    return open_client(Handle, dirs, swarm, credentials, retry, timeout, stall_timeout)
+    return open_client(Handle, dirs, swarm, credentials, retry, timeout, stall_timeout, stale)
 
 
 def open_client(
@@ -91,6 +99,7 @@ def open_client(
     retry: float | None,
     timeout: float | None,
     stall_timeout: float | None,
+    stale: bool,
 ) -> Client:
     _convert.wait_ms("timeout", timeout)
     _convert.wait_ms("stall_timeout", stall_timeout)
@@ -101,6 +110,7 @@ def open_client(
         swarm=_convert.optional_text(swarm),
         credentials=None if credentials is None else _convert.secret(credentials),
         retry_ms=_convert.option_ms("retry", retry),
+        stale=stale,
     )
     handle = handle_type(options, timeout)
     handle.stall_timeout = stall_timeout

@@ -82,6 +82,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         retry: float | None = None,
         timeout: float | None = None,
         stall_timeout: float | None = None,
+        stale: bool = False,
         **options: Any,
     ) -> None:
         if unknown := options.keys() - _FSSPEC_OPTIONS:  # a misspelt `swarm` would select another login
@@ -96,6 +97,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             retry=retry,
             timeout=timeout,
             stall_timeout=stall_timeout,
+            stale=stale,
         )
         self._client: Client | None = None
         self._connecting = threading.Lock()

@@ -33,12 +33,17 @@ class NodeInfo:
 
 @dataclass(frozen=True)
 class Status:
-    """`health` is "ok", "degraded" or "unavailable". The worst reason comes first."""
+    """`health` is "ok", "degraded" or "unavailable". The worst reason comes first.
+
+    `tolerance` states the failures that the swarm survives: those of any `spare_nodes` nodes. It is empty if unknown.
+    """
 
     health: str
     reasons: tuple[Reason, ...]
     replicas: int
     nodes: tuple[NodeInfo, ...]
+    tolerance: str = ""
+    spare_nodes: int = 0
 
 
 def _texts(*values: bytes | None) -> list[str]:
@@ -53,11 +58,14 @@ def _copy_node(node: _abi.Node) -> NodeInfo:
 
 
 def _copy_swarm(swarm: _abi.Swarm) -> Status:
+    has_tolerance = has_function("shoal_stale_age")  # the struct of an earlier library is shorter
     return Status(
         health=library().shoal_health_name(swarm.health).decode(),
         reasons=tuple(Reason(*_texts(r.name, r.text, r.remedy)) for r in swarm.reasons[: swarm.reason_count]),
         replicas=swarm.replicas,
         nodes=tuple(_copy_node(node.contents) for node in swarm.nodes[: swarm.node_count]),
+        tolerance=_texts(swarm.tolerance)[0] if has_tolerance else "",
+        spare_nodes=swarm.spare_nodes if has_tolerance else 0,
     )
 
 

@@ -74,12 +74,27 @@ static bool is_placed(const struct replica *r, const struct raft_replica *row) {
     return roles_places_learner(r->groups, r->group, row->node);
 }
 
+static bool is_excused(const struct groups *g, uint32_t node) {
+    return node != g->self && !raft_nodes_alive(g->nodes, node) && groups_member_role(g, node) == MEMBER_PART_TIME;
+}
+
+/* A learner that has left before it joined the group is not expected. */
+static unsigned count_expected(const struct replica *r) {
+    const uint32_t *nodes = NULL;
+    unsigned count = groups_placed(r->groups, r->group, &nodes);
+    for (unsigned i = groups_placed_learners(r->groups, r->group, &nodes); i-- > 0;) {
+        if (!is_excused(r->groups, nodes[i]) || raft_config_find_node(raft_config(r->raft), nodes[i])) {
+            count++;
+        }
+    }
+    return count;
+}
+
+/* The absence of a part-time node leaves an arc healthy. The status counts the reachable copies separately. */
 static bool is_healthy(const struct replica *r, bool taking_over) {
     struct raft_status status;
     const struct raft_config *config = raft_config(r->raft);
-    const uint32_t *nodes = NULL;
-    const unsigned placed =
-        groups_placed(r->groups, r->group, &nodes) + groups_placed_learners(r->groups, r->group, &nodes);
+    const unsigned placed = count_expected(r);
     raft_status(r->raft, &status);
     if (status.role != RAFT_LEADER || r->missing != RAFT_INTACT || (!status.own_term_committed && !taking_over)) {
         return false;
@@ -93,6 +108,9 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
         bool current = row->id == r->id || keeps_up(r, &status, row) || (taking_over && is_unqueried(r, &status, row));
         if (!is_placed(r, row)) {
             return false;
+        }
+        if (is_excused(r->groups, row->node)) {
+            continue;
         }
         if (groups_is_unfit(r->groups, row->node) || missing_chunks_at(r->groups, row->node, r->group)) {
             return false;

@@ -101,21 +101,43 @@ static bool is_whole(const struct groups *g, uint32_t group, uint32_t node) {
     return !missing_chunks_at(g, node, group);
 }
 
+/* The voters of the route, and the placed learners. A route has no learners, so the local replica must confirm them. */
+static struct route holders_of(const struct groups *g, uint32_t group) {
+    struct route holders = *routes_get(g->routes, group);
+    const struct replica *r = g->replicas[group];
+    const uint32_t *learners = NULL;
+    const unsigned count = groups_placed_learners(g, group, &learners);
+    for (unsigned i = 0; r && i < count && holders.count < ROUTE_NODES_MAX; i++) {
+        const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), learners[i]);
+        if (row && row->flags == RAFT_LEARNER) {
+            holders.nodes[holders.count++] = learners[i];
+        }
+    }
+    return holders;
+}
+
 void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint32_t size, uint32_t *copies,
                          uint32_t most) {
     for (uint32_t i = 0; i < g->count; i++) {
-        const struct route *route = routes_get(g->routes, i);
-        uint32_t whole = 0;
-        for (uint8_t k = 0; k < route->count; k++) {
-            uint32_t node = route->nodes[k];
+        const struct route holders = holders_of(g, i);
+        const uint32_t voters = routes_get(g->routes, i)->count;
+        uint32_t whole = 0, whole_voters = 0;
+        for (uint8_t k = 0; k < holders.count; k++) {
+            uint32_t node = holders.nodes[k];
             if (node < size) {
                 nodes[node].replicas++;
                 if (i != GROUPS_ROOT && nodes[node].readable && is_whole(g, i, node)) {
                     whole++;
                 }
             }
+            if (k < voters) {
+                whole_voters = whole;
+            }
         }
-        if (i != GROUPS_ROOT && route->count > 0) {
+        if (i != GROUPS_ROOT && holders.count > 0) {
+            /* Learners count only for vacant seats, so that they do not hide the failure of a voter. */
+            const uint32_t vacant = most - MIN(voters, most);
+            whole = MIN(whole, whole_voters + vacant);
             copies[MIN(whole, most)]++;
         }
     }
@@ -123,17 +145,17 @@ void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint
 
 void groups_view_arc(const struct groups *g, uint32_t arc, const struct groups_node *nodes, uint32_t size,
                      struct arc_view *out) {
-    const struct route *route = routes_get(g->routes, arc + 1);
-    *out = (struct arc_view){.count = route->count};
-    for (uint8_t k = 0; k < route->count; k++) {
-        const uint32_t node = route->nodes[k];
+    const struct route holders = holders_of(g, arc + 1);
+    *out = (struct arc_view){.count = holders.count};
+    for (uint8_t k = 0; k < holders.count; k++) {
+        const uint32_t node = holders.nodes[k];
         out->nodes[k] = node;
         if (node < size && nodes[node].readable) {
             out->readable++;
             if (is_whole(g, arc + 1, node)) {
                 out->copies++;
             }
-            if (node == route->leader) {
+            if (node == holders.leader) {
                 out->leader = node;
             }
         }

@@ -107,7 +107,7 @@ static uint32_t count_complete(const struct replica *r, struct member_domain wit
         if (!(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD))) {
             continue;
         }
-        if (members_in_domain(r->groups->members, without, row->node)) {
+        if (members_in_domain(r->groups->members, without, row->node) || groups_is_witness(r->groups, row->node)) {
             continue;
         }
         if (is_readable(r->groups, row->node) && !missing_chunks_at(r->groups, row->node, r->group)) {
@@ -125,6 +125,21 @@ bool coded_readable_without(const struct replica *r, struct member_domain withou
     }
     uint32_t k = mark_counts_k_max(marks_of(r));
     return count_complete(r, without) >= MAX(k, 1);
+}
+
+uint32_t groups_spare_copies(const struct groups *g) {
+    uint32_t least = UINT32_MAX;
+    for (uint32_t group = GROUPS_ROOT + 1; g->running && group < g->count; group++) {
+        const struct replica *r = g->replicas[group];
+        if (!replica_is_leader(r)) {
+            continue;
+        }
+        const uint32_t k = mark_counts_k_max(marks_of(r)), needed = MAX(k, 1);
+        const uint32_t complete = count_complete(r, (struct member_domain){0});
+        const uint32_t spare = complete - MIN(needed, complete);
+        least = MIN(least, spare);
+    }
+    return least;
 }
 
 static void summarize_arc(const struct replica *r, struct coded_summary *out) {
@@ -198,10 +213,10 @@ static uint64_t space_below_limit(const struct member *member, uint64_t used, en
     return limit - used;
 }
 
-/* The bytes by which decoding may grow the node. An unreachable node decodes nothing, so it has no limit. */
+/* The bytes by which decoding may grow the node. An unreachable node and a witness decode nothing. */
 static uint64_t space_of(const struct groups *g, uint32_t node) {
     const struct member *member = members_find(g->members, node);
-    if (!member) {
+    if (!member || member->role == MEMBER_WITNESS) {
         return UINT64_MAX;
     }
     if (node == g->self) {

@@ -16,6 +16,8 @@ struct coded_summary {
     uint32_t arcs_below_k;  /* Arcs with fewer than k such replicas. */
 };
 void groups_coded_summary(const struct groups *g, struct coded_summary *out);
+/* The fewest complete replicas that any locally led arc could lose and still be read; UINT32_MAX if none is led. */
+uint32_t groups_spare_copies(const struct groups *g);
 
 /* The mean size of a local replica's marked chunks, if each arc gets a different number of replicas. Chunks whose code
  * does not fit that number are decoded first, and coded again if there are at least three replicas. */

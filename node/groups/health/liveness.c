@@ -146,6 +146,12 @@ static void notify_broken(struct groups *g, uint32_t node) {
 }
 
 void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t contact_ms) {
+    for (uint32_t i = 0; g->running && i < g->count; i++) {
+        if (g->replicas[i]) {
+            contact_note_current(g->replicas[i]);
+        }
+    }
+    g->liveness.suspected_ms = clock_now_ms(g->params.clock);
     g->health.calm = false;
     int rc = raft_nodes_set(g->nodes, node, false, contact_ms);
     CHECK(rc == 0);

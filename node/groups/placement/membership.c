@@ -274,10 +274,10 @@ void membership_notify_removed(struct replica *r, uint32_t node, uint64_t id) {
     if (!inquiry_proves_removal(config, id) || raft_config_find(raft_config(r->raft), id)) {
         return;
     }
-    if (r->removal_notice_ms && now < r->removal_notice_ms + GROUPS_RETRY_MS) {
+    if (r->removal_notice_ms && (uint32_t)now - r->removal_notice_ms < GROUPS_RETRY_MS) {
         return;
     }
     struct replica_request req = {.group = r->group, .replica = id, .index = config->index};
-    r->removal_notice_ms = now;
+    r->removal_notice_ms = (uint32_t)now;
     replica_query_send(g, node, OP_REPLICA_REMOVE, &req, GROUPS_ATTEMPT_MS, ignore_response, NULL);
 }

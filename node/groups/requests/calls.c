@@ -7,7 +7,8 @@
  *      │   (a leader that steps down also returns a timeout; the attempt may have succeeded)
  *      │ its node is suspected, or a newer leader is known: retry elsewhere at once
  *      │ disk full, after an attempt that may have succeeded: see enum when_full
- *      └ deadline: ERR_UNAVAILABLE */
+ *      │ no quorum, and the read may be stale: try each reachable replica
+ *      └ deadline, or for a client's read an outage that has lasted too long for a restart: ERR_UNAVAILABLE */
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
@@ -20,6 +21,11 @@
 #define PROMPT_REDIRECTS_MAX 4  /* Later redirects are followed after a pause, because they may form a cycle. */
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
 #define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
+
+#define OUTAGE_MS 10000 /* A client's read stops waiting for a quorum that has been down for this long. */
+#define RETURN_MS (PEERS_REDIAL_MAX_MS + 1000) /* It still waits this long, for a node that has just returned. */
+#define STALE_AFTER_MS 2000                    /* A stale read waits this long for a quorum that seems reachable. */
+#define HOLDERS_MAX (1 + ROUTE_NODES_MAX + 2 * PLACEMENT_REPLICAS_MAX)
 
 /* How a call continues if full disks refuse its retry, while an earlier attempt may have been applied or still be. */
 enum when_full {
@@ -35,9 +41,11 @@ struct group_call {
     uint32_t group;
     enum peer_op op;
     struct buf body;
-    uint64_t deadline_ms;
-    uint64_t full_until_ms; /* A purge that full disks have refused is retried until then. */
-    uint64_t seq;           /* From groups_sequence, and released when the call ends; 0 if none. */
+    uint64_t began_ms, deadline_ms;
+    struct staleness *staleness; /* NULL unless it is a client's read. */
+    uint32_t next_holder;        /* The position in list_holders of the next stale attempt. */
+    uint64_t full_until_ms;      /* A purge that full disks have refused is retried until then. */
+    uint64_t seq;                /* From groups_sequence, and released when the call ends; 0 if none. */
     uint32_t backoff_ms;
     uint32_t attempts;
     uint32_t tried;      /* Node of the last attempt. */
@@ -311,6 +319,94 @@ static void mark_as_retry(struct group_call *c) {
     }
 }
 
+/* ---- without a quorum -------------------------------------------------------------------------------------------- */
+
+/* Only a failure takes a quorum away, so an outage began no later than the last one. */
+static bool is_hopeless(const struct group_call *c, uint64_t now) {
+    if (!c->staleness || now < c->began_ms + RETURN_MS || now < c->groups->liveness.suspected_ms + OUTAGE_MS) {
+        return false;
+    }
+    return contact_lacks_quorum(c->groups, c->group);
+}
+
+static bool may_be_stale(const struct group_call *c, uint64_t now) {
+    if (!c->staleness || !c->staleness->is_allowed) {
+        return false;
+    }
+    return now >= c->began_ms + STALE_AFTER_MS || contact_lacks_quorum(c->groups, c->group);
+}
+
+struct holders {
+    uint32_t count, nodes[HOLDERS_MAX];
+};
+
+static void add_holders(struct holders *holders, const uint32_t *nodes, unsigned count) {
+    for (unsigned i = 0; i < count; i++) {
+        CHECK(holders->count < HOLDERS_MAX);
+        holders->nodes[holders->count++] = nodes[i];
+    }
+}
+
+/* Lists the nodes that may have a replica. A node can appear more than once. */
+static struct holders list_holders(const struct groups *g, uint32_t group) {
+    const struct route *route = routes_get(g->routes, group);
+    struct holders holders = {.count = 1, .nodes = {g->self}};
+    const uint32_t *nodes = NULL;
+    if (!groups_has_feature(g, FEATURE_STALE_READS)) {
+        return holders;
+    }
+    add_holders(&holders, route->nodes, route->count);
+    unsigned count = groups_placed(g, group, &nodes);
+    add_holders(&holders, nodes, count);
+    count = groups_placed_learners(g, group, &nodes);
+    add_holders(&holders, nodes, count);
+    return holders;
+}
+
+/* Any other error is the state machine's refusal of the query. */
+static bool is_failure_of_holder(int status) {
+    return status == ERR_MOVED || status == ERR_NOT_LEADER || status == ERR_BUSY || status == ERR_NOMEM ||
+           status == ERR_UNREACHABLE || status == ERR_TIMEOUT || status == ERR_CLOSED || status == ERR_DAMAGED;
+}
+
+static void stale_reply(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct group_call *c = ctx;
+    CHECK(c->querying);
+    c->querying = false;
+    if (status != 0 && !is_failure_of_holder(status)) {
+        call_finish(c, status, NULL, NULL, 0);
+        return;
+    }
+    if (status != 0 || size < sizeof(uint64_t)) {
+        timer_start(c->groups->params.timers, &c->timer, clock_now_ms(c->groups->params.clock));
+        return;
+    }
+    size -= sizeof(uint64_t);
+    const uint64_t age_ms = MAX(get_u64(body + size), 1);
+    c->staleness->age_ms = MAX(c->staleness->age_ms, age_ms);
+    call_finish(c, 0, NULL, body, size);
+}
+
+/* Returns false after each round over the holders, so that the leader gets an attempt too. */
+static bool try_next_holder(struct group_call *c) {
+    struct peers *peers = c->groups->params.peers;
+    const struct holders holders = list_holders(c->groups, c->group);
+    while (c->next_holder < holders.count) {
+        const uint32_t node = holders.nodes[c->next_holder++];
+        if (peers_alive(peers, node)) {
+            c->tried = node;
+            c->querying = true;
+            c->request =
+                peers_request(peers, node, LANE_CONTROL, OP_QUERY_STALE, &c->body, GROUPS_ATTEMPT_MS, stale_reply, c);
+            return true;
+        }
+    }
+    c->next_holder = 0;
+    return false;
+}
+
+/* ---- starting a call --------------------------------------------------------------------------------------------- */
+
 static void call_fire(struct timer *timer) {
     struct group_call *c = CONTAINER(timer, struct group_call, timer);
     struct groups *g = c->groups;
@@ -320,7 +416,10 @@ static void call_fire(struct timer *timer) {
         call_finish(c, c->status, NULL, NULL, 0);
         return;
     }
-    if (now >= c->deadline_ms) {
+    if (may_be_stale(c, now) && try_next_holder(c)) {
+        return;
+    }
+    if (now >= c->deadline_ms || is_hopeless(c, now)) {
         call_finish(c, ERR_UNAVAILABLE, NULL, NULL, 0);
         return;
     }
@@ -355,6 +454,7 @@ static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t
     c->op = op;
     c->cb = cb;
     c->ctx = ctx;
+    c->began_ms = now;
     c->deadline_ms = now + timeout_ms;
     c->backoff_ms = GROUPS_BACKOFF_MIN_MS;
     c->timer.fire = call_fire;
@@ -432,13 +532,19 @@ void groups_command(struct groups *g, uint32_t group, const struct command *comm
     (void)command_begin(g, group, command, timeout_ms, cb, ctx);
 }
 
-void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
-                  void *ctx) {
+void groups_read(struct groups *g, uint32_t group, const struct query *query, struct staleness *staleness,
+                 uint64_t timeout_ms, groups_cb *cb, void *ctx) {
     struct buf encoded;
     buf_init(&encoded, PEER_BODY_MAX);
     query_encode(query, &encoded);
-    (void)call_begin(g, OP_QUERY, group, &encoded, timeout_ms, cb, ctx);
+    struct group_call *call = call_begin(g, OP_QUERY, group, &encoded, timeout_ms, cb, ctx);
+    call->staleness = staleness;
     buf_release(&encoded);
+}
+
+void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
+                  void *ctx) {
+    groups_read(g, group, query, NULL, timeout_ms, cb, ctx);
 }
 
 /* ---- leader changes ---------------------------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
-/* Serves proposals and linearizable queries on a group's leader, for any node including this one, and local queries. */
+/* Serves proposals and linearizable queries on a group's leader, for any node including this one. Any replica
+ * serves stale and local queries. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
@@ -118,10 +119,16 @@ done:
 
 static int query_run(struct txn *txn, struct disk_op *op) {
     struct read *read = (struct read *)op;
-    if (read->call) {
+    const bool is_stale = read->age_ms != 0;
+    if (read->call && !is_stale) {
         TRY(machine_query_waits(txn, &read->arc, read->query.bytes, read->query.size));
     }
     TRY(machine_query_at(txn, &read->arc, read->applied, read->query.bytes, read->query.size, &read->response));
+    if (is_stale) {
+        uint8_t age[sizeof(read->age_ms)];
+        put_u64(age, read->age_ms);
+        buf_append(&read->response, age, sizeof(age));
+    }
     return read->response.error;
 }
 
@@ -236,6 +243,30 @@ void serve_query(struct groups *g, struct peers_call *call, const struct group_r
     if (rc) {
         read_fail(r, read, rc);
     }
+}
+
+/* A replica that awaits its first snapshot must not pass for an empty arc. */
+void serve_stale_query(struct groups *g, struct peers_call *call, const struct group_request *req) {
+    struct replica *r = groups_replica(g, req->group);
+    if (!r || r->applied == 0 || r->missing != RAFT_INTACT) {
+        peers_reply(call, ERR_MOVED, NULL, 0);
+        return;
+    }
+    struct read *read = read_new(g, r->group);
+    if (!read) {
+        peers_reply(call, ERR_NOMEM, NULL, 0);
+        return;
+    }
+    buf_append(&read->query, req->bytes, req->size);
+    if (read->query.error) {
+        peers_reply(call, read->query.error, NULL, 0);
+        read_free(read);
+        return;
+    }
+    read->replica = r->id;
+    read->call = call;
+    read->age_ms = contact_state_age_ms(r);
+    read_submit(read);
 }
 
 void groups_query_local(struct groups *g, uint32_t group, const struct query *query, groups_cb *cb, void *ctx) {

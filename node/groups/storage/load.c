@@ -242,6 +242,7 @@ static int begin_all(struct groups *g, struct groups_load *l) {
 
 static void start_running(struct groups *g) {
     g->running = true;
+    g->liveness.suspected_ms = clock_now_ms(g->params.clock);
     timer_start(g->params.timers, &g->passive.grace, clock_now_ms(g->params.clock) + GROUPS_GRACE_MS);
     passive_review(g);
     campaign_alone(g);

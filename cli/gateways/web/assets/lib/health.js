@@ -11,7 +11,7 @@ const HIDDEN_INTERVAL_MS = 30_000;
 
 /** @type {Record<Health | 'unknown', {title: string, tone: Tone, meaning: string}>} */
 export const VERDICTS = {
-    ok: { title: 'Healthy', tone: 'good', meaning: 'Every arc has all its replicas.' },
+    ok: { title: 'Healthy', tone: 'good', meaning: 'Nothing needs attention.' },
     degraded: { title: 'Degraded', tone: 'warn', meaning: 'The swarm is serving, but needs attention.' },
     unavailable: { title: 'Unavailable', tone: 'bad', meaning: 'Some files cannot be read or written.' },
     unknown: { title: 'Unknown', tone: 'idle', meaning: 'The dashboard has no current verdict.' },

@@ -48,6 +48,7 @@
 /**
  * @typedef {object} Status
  * @property {{state: Health, reasons: {name: string, state: Health, what: string, remedy: string}[]}} verdict
+ * @property {{spare_nodes: number, what: string, remedy: string, needed: number[]} | null} tolerance
  * @property {number} self
  * @property {number} replicas
  * @property {{total: number, healthy: number, under_replicated: number, leaderless: number}} arcs

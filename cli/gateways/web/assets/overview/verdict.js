@@ -11,7 +11,7 @@ function withCommands(remedy) {
 }
 
 /** @param {Status} status */
-export function verdict({ verdict: { state, reasons }, members, replicas }) {
+export function verdict({ verdict: { state, reasons }, members, replicas, tolerance }) {
     const { title, tone, meaning } = VERDICTS[state];
     const reachable = members.filter(member => member.alive).length;
     const summary = `${reachable} of ${count(members.length, 'node')} reachable · ${count(replicas, 'replica')}`;
@@ -20,6 +20,9 @@ export function verdict({ verdict: { state, reasons }, members, replicas }) {
             h('h1', { 'aria-live': 'polite' }, title), h('p', {}, meaning), h('p', { class: 'muted' }, summary)),
         h('div', { class: 'headline if-stale' },
             h('h1', {}, 'Unknown'), h('p', {}, `The last verdict was “${title.toLowerCase()}”.`)),
+        tolerance && h('p', { class: 'tolerance if-fresh' },
+            sentence(`the swarm ${tolerance.what}`), ' ',
+            tolerance.remedy && h('span', { class: 'muted' }, withCommands(tolerance.remedy))),
         reasons.length > 0 && h('ul', {}, reasons.map(reason =>
             h('li', { class: reason.state === 'ok' ? 'idle' : VERDICTS[reason.state].tone },
                 h('p', {}, sentence(reason.what)),

@@ -1,0 +1,306 @@
+/* Determines how many more nodes may fail while all data stays readable and writable (I22).
+ *
+ * Each group needs a majority of working voters, and enough copies or shards, which its leader counts. Nodes
+ * behind NAT also need a relay. In doubt the result is too low. */
+#include <inttypes.h>
+
+#include "crypto/minmax.h"
+#include "node/swarm/internal.h"
+
+#define TOLERANT_VOTERS 3 /* the smallest number whose quorum survives the loss of one */
+
+struct tolerance {
+    int spare;                   /* negative: some group already lacks a working quorum */
+    bool works[MEMBERS_MAX + 1]; /* the input, by node */
+    bool is_needed[MEMBERS_MAX + 1];
+};
+
+/* ---- members ----------------------------------------------------------------------------------------------------- */
+
+static bool has_disk(const struct roster *r, uint32_t node, enum disk_state disk) {
+    if (node == r->swarm.self) {
+        return groups_disk_state(r->params.groups) == disk;
+    }
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
+    return ping && ping->disk == disk;
+}
+
+static bool has_joined(const struct member *member) {
+    return member->state != MEMBER_GONE && member->state != MEMBER_JOINING;
+}
+
+struct roster_faults roster_faults(const struct roster *r, struct member_domain except) {
+    struct roster_faults faults = {0};
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *member = members_at(r->members, i);
+        if (!has_joined(member) || members_in_domain(r->members, except, member->node)) {
+            continue;
+        }
+        if (has_disk(r, member->node, DISK_FULL)) {
+            faults.full = member->node;
+        }
+        if (peers_alive(r->params.peers, member->node)) {
+            continue;
+        }
+        faults.unreachable_count++;
+        const bool is_expected = member->state == MEMBER_OUT || member->role == MEMBER_PART_TIME;
+        if (faults.unreachable == 0 || !is_expected) {
+            faults.unreachable = member->node;
+        }
+    }
+    return faults;
+}
+
+static unsigned placed_voters(const struct roster *r) {
+    const uint32_t *nodes = NULL;
+    return groups_placed(r->params.groups, GROUPS_ROOT, &nodes);
+}
+
+/* Lists members that can relay, unless fewer than two are behind NAT and so none is needed. */
+static unsigned list_relays(const struct roster *r, uint32_t relays[ROUTE_NODES_MAX]) {
+    unsigned behind_nat = 0, count = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *member = members_at(r->members, i);
+        if (!has_joined(member)) {
+            continue;
+        }
+        if (member_behind_nat(member)) {
+            behind_nat++;
+        } else if (count < ROUTE_NODES_MAX) {
+            relays[count++] = member->node;
+        }
+    }
+    return behind_nat < 2 ? 0 : count;
+}
+
+/* ---- counting ---------------------------------------------------------------------------------------------------- */
+
+static bool works(const struct tolerance *t, uint32_t node) {
+    return node <= MEMBERS_MAX && t->works[node];
+}
+
+/* Records that `required` of these nodes must work. */
+static void require(struct tolerance *t, const uint32_t *nodes, unsigned count, unsigned required) {
+    int spare = -(int)required;
+    for (unsigned i = 0; i < count; i++) {
+        if (works(t, nodes[i])) {
+            spare++;
+        }
+    }
+    t->spare = MIN(t->spare, spare);
+    for (unsigned i = 0; spare <= 0 && i < count; i++) {
+        if (works(t, nodes[i])) {
+            t->is_needed[nodes[i]] = true;
+        }
+    }
+}
+
+static void require_majority(struct tolerance *t, const uint32_t *nodes, unsigned count) {
+    require(t, nodes, count, count / 2 + 1);
+}
+
+static void require_voters(struct tolerance *t, const struct raft_config *config, uint8_t flag) {
+    uint32_t voters[RAFT_REPLICAS_MAX];
+    unsigned count = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (config->replicas[i].flags & flag) {
+            voters[count++] = config->replicas[i].node;
+        }
+    }
+    if (count > 0) {
+        require_majority(t, voters, count);
+    }
+}
+
+/* A route merges the halves of a joint configuration, so the local replica's view of one counts too. */
+static void require_groups(const struct roster *r, struct tolerance *t) {
+    for (uint32_t group = 0; group < groups_count(r->params.groups); group++) {
+        const struct route *route = groups_route(r->params.groups, group);
+        struct groups_info info;
+        groups_info(r->params.groups, group, &info);
+        if (info.config.count > 0 && info.config.index >= route->config) {
+            require_voters(t, &info.config, RAFT_VOTER);
+            require_voters(t, &info.config, RAFT_VOTER_OLD);
+        } else {
+            require_majority(t, route->nodes, route->count);
+        }
+    }
+}
+
+static void require_relay(const struct roster *r, struct tolerance *t) {
+    uint32_t relays[ROUTE_NODES_MAX];
+    const unsigned count = list_relays(r, relays);
+    if (count > 0) {
+        require(t, relays, count, 1);
+    }
+}
+
+static void count_placement(const struct roster *r, bool with_part_time, struct tolerance *out) {
+    *out = (struct tolerance){.spare = PLACEMENT_REPLICAS_MAX};
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *member = members_at(r->members, i);
+        if (member->node <= MEMBERS_MAX) {
+            out->works[member->node] = with_part_time || member->role != MEMBER_PART_TIME;
+        }
+    }
+    for (uint32_t group = 0; group < groups_count(r->params.groups); group++) {
+        const uint32_t *nodes = NULL;
+        const unsigned count = groups_placed(r->params.groups, group, &nodes);
+        require_majority(out, nodes, count);
+    }
+    require_relay(r, out);
+}
+
+static void count_present(const struct roster *r, const struct facts *facts, struct tolerance *out) {
+    *out = (struct tolerance){.spare = ((int)placed_voters(r) - 1) / 2};
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const uint32_t node = members_at(r->members, i)->node;
+        const bool is_passive = facts_find(facts, FACT_UNCONFIRMED, node) || facts_find(facts, FACT_LOST_WRITES, node);
+        if (node <= MEMBERS_MAX) {
+            out->works[node] = has_disk(r, node, DISK_WORKS) && !is_passive;
+        }
+    }
+    require_groups(r, out);
+    require_relay(r, out);
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind == FACT_SPARE_COPIES && out->spare > 0) {
+            out->spare = (int)MIN((uint64_t)out->spare, fact->value);
+        }
+    }
+}
+
+/* ---- texts ------------------------------------------------------------------------------------------------------- */
+
+static void state_none(const struct tolerance *t, char text[PHRASE_SIZE]) {
+    struct node_list needed = {0};
+    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
+        if (t->is_needed[node]) {
+            node_list_append(&needed, node);
+        }
+    }
+    if (t->spare < 0) {
+        phrase_add(text, "already has too few working nodes");
+    } else if (needed.count == 0) {
+        phrase_add(text, "may not survive the loss of a node");
+    } else {
+        phrase_plural(text, needed.count, "cannot lose ", "cannot lose any of ");
+        phrase_nodes(text, needed);
+    }
+}
+
+/* Returns whether the swarm can spare a node even while its part-time nodes are away. */
+static bool state(const struct roster *r, const struct tolerance *t, char text[PHRASE_SIZE]) {
+    struct tolerance steady;
+    if (t->spare <= 0) {
+        state_none(t, text);
+        return false;
+    }
+    if (t->spare == 1) {
+        phrase_add(text, "survives the loss of any one node");
+    } else {
+        phrase_add(text, "survives the loss of any %d nodes", t->spare);
+    }
+    count_placement(r, false, &steady);
+    if (steady.spare < t->spare) {
+        phrase_add(text, ", but not while its part-time nodes are away");
+    }
+    return steady.spare > 0;
+}
+
+static uint32_t count_joined(const struct roster *r) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        if (has_joined(members_at(r->members, i))) {
+            count++;
+        }
+    }
+    return count;
+}
+
+static uint32_t find_small_disk(const struct roster *r) {
+    struct facts small = {0};
+    forecast_add_small_disks(r, &small);
+    const uint32_t node = small.count > 0 ? small.items[0].node : 0;
+    facts_release(&small);
+    return node;
+}
+
+/* Waiting is the last advice, because it helps only if no other cause is present. */
+void tolerance_remedy(const struct roster *r, struct member_domain about, char text[PHRASE_SIZE]) {
+    const uint32_t members = count_joined(r), replicas = table_replicas(r).count, small = find_small_disk(r);
+    const struct roster_faults faults = roster_faults(r, about);
+    const bool lacks_voters = placed_voters(r) < TOLERANT_VOTERS;
+    const bool is_out = groups_member_state(r->params.groups, faults.unreachable) == MEMBER_OUT;
+    uint32_t relays[ROUTE_NODES_MAX];
+
+    if (members < TOLERANT_VOTERS) {
+        phrase_plural(text, members, "a swarm of one node cannot lose it: add two nodes with 'shoal invite'",
+                      "a swarm of two nodes cannot lose one: add a third node with 'shoal invite'");
+        if (replicas < TOLERANT_VOTERS) {
+            phrase_add(text, " and raise the replica count to 3");
+        } else if (placed_voters(r) == 2) {
+            phrase_add(text, " (a small one as a witness), or give a node that is often away the role part-time");
+        }
+    } else if (replicas < TOLERANT_VOTERS) {
+        phrase_plural(text, replicas, "each file has only one copy",
+                      "with a replica count of 2 a quorum needs every replica");
+        phrase_add(text, ": run 'shoal set swarm replicas=3'");
+    } else if (lacks_voters && !is_out) {
+        phrase_add(text, "fewer than three nodes vote: add a steady node, or run 'shoal set NODE role=steady'");
+    } else if (small != 0) {
+        phrase_add(text, "node %" PRIu32 " cannot hold its share: " FACT_TOO_SMALL_REMEDY, small);
+    } else if (faults.full != 0) {
+        phrase_add(text, "node %" PRIu32 " has a full disk: free some space on it, or add a node", faults.full);
+    } else if (faults.unreachable != 0) {
+        phrase_add(text, "node %" PRIu32 " is unreachable: start it first", faults.unreachable);
+    } else if (about.kind != DOMAIN_NODE) {
+        phrase_add(text, "stop its nodes one at a time, or spread the swarm evenly over at least three %s",
+                   about.kind == DOMAIN_HOST ? "hosts" : "zones");
+    } else if (about.node == 0 && list_relays(r, relays) == 1) {
+        phrase_add(text, "node %" PRIu32 " is the only relay: add a second node that the others can reach", relays[0]);
+    } else {
+        phrase_add(text, "wait until the replicas are in place; 'shoal status' shows the progress and any obstacle");
+    }
+}
+
+bool tolerance_of_placement(const struct roster *r, char text[PHRASE_SIZE]) {
+    struct tolerance t;
+    count_placement(r, true, &t);
+    const bool has_spare = state(r, &t, text);
+    if (t.spare <= 0) {
+        phrase_add(text, "; ");
+        tolerance_remedy(r, (struct member_domain){0}, text);
+    }
+    return has_spare;
+}
+
+static void add_text_fact(struct facts *facts, struct fact fact, const char *text) {
+    fact_set_text(&fact, text);
+    facts_add(facts, &fact);
+}
+
+void tolerance_add_facts(const struct roster *r, struct facts *facts) {
+    char text[PHRASE_SIZE] = "", remedy[PHRASE_SIZE] = "";
+    const uint32_t *nodes = NULL;
+    struct tolerance t;
+    if (r->state != ROSTER_RUNNING || placed_voters(r) == 0) {
+        return;
+    }
+    const unsigned learners = groups_placed_learners(r->params.groups, GROUPS_ROOT, &nodes);
+    facts_add(facts, &(const struct fact){.kind = FACT_PLACED, .value = placed_voters(r) + learners});
+
+    count_present(r, facts, &t);
+    (void)state(r, &t, text);
+    add_text_fact(facts, (struct fact){.kind = FACT_TOLERANCE, .value = (uint64_t)MAX(t.spare, 0)}, text);
+    if (t.spare > 0) {
+        return;
+    }
+    tolerance_remedy(r, (struct member_domain){0}, remedy);
+    add_text_fact(facts, (struct fact){.kind = FACT_TOLERANCE_REMEDY}, remedy);
+    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
+        if (t.is_needed[node]) {
+            facts_add(facts, &(const struct fact){.kind = FACT_NEEDED, .node = node});
+        }
+    }
+}

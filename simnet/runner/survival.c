@@ -1,0 +1,87 @@
+#include "simnet/runner/survival.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+
+#define SURVIVAL_STREAM 56
+#define ROUNDS_MAX 3
+#define DETECTION_US (10 * SIM_SECOND)
+#define PROBE_SIZE 50000 /* It needs a chunk. */
+
+/* Returns a random running host whose member is not in the mask, or 0. */
+static uint32_t draw_host(struct stage *t, struct prng *prng, uint64_t excluded) {
+    uint32_t chosen = 0, count = 0;
+    for (uint32_t host = stage_next(t, 0); host != 0; host = stage_next(t, host)) {
+        const struct swarm_node *n = swarm_node(&t->swarm, host);
+        if (!sim_host_up(n->host) || (excluded >> n->number % 64 & 1)) {
+            continue;
+        }
+        if (prng_below(prng, ++count) == 0) {
+            chosen = host;
+        }
+    }
+    return chosen;
+}
+
+/* Returns whether any node was dispensable. */
+static bool kill_dispensable(struct stage *t, struct prng *prng, const struct user_result *claim) {
+    const uint32_t count = claim->needed != 0 ? 1 : claim->spare_nodes;
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t host = draw_host(t, prng, claim->needed);
+        if (host == 0) {
+            return i > 0;
+        }
+        sim_note(t->swarm.sim, "the status can spare node %" PRIu32, host);
+        sim_host_crash(sim_host(t->swarm.sim, host), SIM_CRASH_PROCESS);
+    }
+    return count > 0;
+}
+
+static bool serves(struct stage *t, uint32_t host, struct user_request q, const char *name,
+                   struct user_result *response) {
+    snprintf(q.name, sizeof(q.name), "%s", name);
+    if (!stage_request(t, host, &q, response)) {
+        return false;
+    }
+    if (response->status == 0 || (response->status == ERR_NOT_FOUND && q.kind == USER_GET)) {
+        return true;
+    }
+    return stage_fail(t, "after a loss that the status allowed, node %" PRIu32 " returns %s: %.100s", host,
+                      err_name(response->status), response->message);
+}
+
+static bool serves_all(struct stage *t, struct prng *prng, struct user_result *response) {
+    const uint32_t host = draw_host(t, prng, 0);
+    const struct user_request put = {.kind = USER_PUT, .size = PROBE_SIZE, .content = prng_u64(prng)};
+    if (host == 0) {
+        return stage_fail(t, "the status allowed the loss of the last node");
+    }
+    for (uint32_t name = 0; name < t->history.name_count; name++) {
+        if (!serves(t, host, (struct user_request){.kind = USER_GET}, t->history.names[name].text, response)) {
+            return false;
+        }
+    }
+    return serves(t, host, put, "survival/probe", response) &&
+           serves(t, host, (struct user_request){.kind = USER_LIST, .limit = 1}, "survival/", response) &&
+           serves(t, host, (struct user_request){.kind = USER_INVITE, .uses = 1}, "", response);
+}
+
+bool survival_check(struct stage *t, struct user_result *response) {
+    struct prng prng;
+    prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, SURVIVAL_STREAM);
+    t->checking = RUN_TOLERANCE;
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        if (!serves(t, draw_host(t, &prng, 0), (struct user_request){.kind = USER_STATUS_DETAILS}, "", response)) {
+            return false;
+        }
+        if (!kill_dispensable(t, &prng, response)) {
+            return true;
+        }
+        if (!serves_all(t, &prng, response) || !stage_run_until(t, DETECTION_US, NULL, NULL)) {
+            return false;
+        }
+    }
+    return true;
+}
