@@ -34,7 +34,7 @@ foreach(source ${unit_tests})
     shoal_test(${name} ${source} shoal_jobs unit)
   elseif(name STREQUAL "test_resources")
     shoal_test(${name} ${source} shoal_system unit)
-  elseif(name MATCHES "^test_(raft_|rights$)") # these need the disk of a bare core, or the simulated ports
+  elseif(name MATCHES "^test_(raft_|rights$|fs_holder$)") # these need the disk of a bare core, or the simulated ports
     shoal_test(${name} ${source} shoal_scenarios unit)
   else()
     shoal_test(${name} ${source} shoal_node unit)
@@ -58,7 +58,7 @@ foreach(source ${sim_tests})
   shoal_test(${name} ${source} shoal_scenarios sim)
 endforeach()
 # These start no node, so nothing else asks for the ports, which precede the node on the link line.
-foreach(name test_rights test_sim_slots)
+foreach(name test_rights test_fs_holder test_sim_slots)
   target_link_options(${name} PRIVATE LINKER:--undefined=sim_fixture_new)
 endforeach()
 
@@ -235,7 +235,7 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
 endif()
 
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
-  foreach(model incarnations references witness coding)
+  foreach(model incarnations references witness coding read_leases)
     add_test(NAME model_${model} COMMAND sh ${tests}/models/check.sh ${model})
     set_tests_properties(model_${model} PROPERTIES LABELS slow TIMEOUT 600)
   endforeach()

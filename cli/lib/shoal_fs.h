@@ -26,6 +26,10 @@ struct shoal_fs_options {
     bool is_flat;
     uint8_t padding[6];
     uint32_t uid, gid;
+    /* Caches names and attributes under read leases, so that repeated calls need no request. Other clients' changes
+     * then wait for this one: keep the handle running, and end with SHOAL_FS_UNCACHE. */
+    bool caches;
+    uint8_t padding_2[7];
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
@@ -38,7 +42,7 @@ uint64_t shoal_fs_buffered(struct shoal_op *fs);
 enum shoal_fs_kind {
     /* With the inode 0, the name is a version from shoal_lost_next in hexadecimal. It then finds the file that first
      * had the lost chunk. ESTALE: only copies of that file, or snapshots, have it now. */
-    SHOAL_FS_LOOKUP,   /* inode, name, thread -> stat */
+    SHOAL_FS_LOOKUP,   /* inode, name -> stat */
     SHOAL_FS_GETATTR,  /* inode -> stat */
     SHOAL_FS_SETATTR,  /* inode, parts, to -> stat */
     SHOAL_FS_READLINK, /* inode -> data */
@@ -48,10 +52,9 @@ enum shoal_fs_kind {
     SHOAL_FS_UNLINK,   /* inode, name */
     SHOAL_FS_RMDIR,    /* inode, name */
     SHOAL_FS_RENAME,   /* inode, name, to_inode, to_name, SHOAL_FS_NO_REPLACE, SHOAL_FS_EXCHANGE */
-    /* inode, thread, SHOAL_FS_WRITES -> stat, handle. ESTALE: the inode has lost a name since a result allowed that
-     * name to be cached, so the thread must look it up again. With SHOAL_FS_CACHED_SIZE, the same holds if another
-     * client has resized the file since its last lookup, unless this open could be a repetition. EACCES: an S3 gateway
-     * has encrypted the file; SHOAL_FS_RAW opens its stored bytes, except in a flat bucket. */
+    /* inode, SHOAL_FS_WRITES -> stat, handle. ESTALE: the inode has lost a name since a result allowed that name to be
+     * cached, so the caller must look it up again. EACCES: an S3 gateway has encrypted the file; SHOAL_FS_RAW opens its
+     * stored bytes, except in a flat bucket. */
     SHOAL_FS_OPEN,
     SHOAL_FS_READ, /* handle, offset, length -> data */
     /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_APPEND it goes to the end that the
@@ -83,7 +86,8 @@ enum shoal_fs_kind {
     SHOAL_FS_SNAPSHOTS,       /* -> snapshots, oldest first */
     /* -> number: the time, in milliseconds since 1970, from which the dates of the current and the old versions
      * describe the tree, or 0 if that is unknown. It needs rights only on a part of the bucket. */
-    SHOAL_FS_HISTORY
+    SHOAL_FS_HISTORY,
+    SHOAL_FS_UNCACHE /* ends the option `caches`, and returns the leases */
 };
 
 enum shoal_fs_flag {
@@ -95,8 +99,7 @@ enum shoal_fs_flag {
     SHOAL_FS_MUST_EXIST = 32,
     SHOAL_FS_APPEND = 64,
     SHOAL_FS_RAW = 128,
-    SHOAL_FS_CACHED_SIZE = 256,
-    SHOAL_FS_DURABLE = 512
+    SHOAL_FS_DURABLE = 256
 };
 
 enum shoal_fs_part {
@@ -142,7 +145,7 @@ struct shoal_fs_call {
     uint64_t offset, to_offset, length;
     const void *data;
     size_t data_size;
-    uint32_t thread; /* identifies the system call across its lookups */
+    uint32_t thread; /* ignored */
     uint32_t parts;
     struct shoal_fs_stat to;
     struct shoal_fs_lock lock;

@@ -38,3 +38,11 @@ void fs_call_fail_soon(struct fs_call *call, int status) {
     call->timer.fire = failure_due;
     timer_start(call->fs->params.timers, &call->timer, clock_now_ms(call->fs->params.clock));
 }
+
+void fs_reply(struct peers_call *call, const struct fs_response *response) {
+    struct buf body;
+    buf_init(&body, FS_DATA_MAX);
+    schema_encode(&fs_response_schema, response, &body);
+    peers_reply(call, body.error, body.bytes, body.error ? 0 : body.size);
+    buf_release(&body);
+}

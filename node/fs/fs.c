@@ -39,6 +39,7 @@ void fs_free(struct fs *fs) {
         return;
     }
     leader_task_free(fs->reaper);
+    fs_recalls_release(fs);
     while (!TAILQ_EMPTY(&fs->calls)) {
         fs_call_free(TAILQ_FIRST(&fs->calls));
     }
@@ -46,6 +47,7 @@ void fs_free(struct fs *fs) {
 }
 
 void fs_leader(struct fs *fs, uint32_t group, bool leading) {
+    fs_recalls_reset(fs, group);
     if (leading && group != GROUPS_ROOT) {
         leader_task_due(fs->reaper, group);
     }
@@ -95,7 +97,8 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     call->request.name = call->request.to_name = call->request.data = (struct space_bytes){0};
     TAILQ_INSERT_TAIL(&fs->calls, call, link);
     if (fs_is_query(request)) {
-        const struct query query = {.kind = QUERY_FS, .name = call->name, .fs = *request};
+        const struct query query = {
+            .kind = request->holder != 0 ? QUERY_FS_LEASED : QUERY_FS, .name = call->name, .fs = *request};
         groups_query(groups, group, &query, FILES_TIMEOUT_MS, query_responded, call);
     } else if (fs_is_change(request) && request->data.size <= FS_DATA_MAX) {
         struct command command = {.kind = COMMAND_FS, .u.fs = {.name = call->name, .request = *request}};
@@ -105,6 +108,8 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
         struct lease_name lease = {.lease = request->lease};
         fs_lease_space(&call->name, &lease.space);
         spaces_renew_lease(fs->spaces, &lease, lease_renewed, call);
+    } else if (request->op == FS_POLL && request->lease != 0 && groups_has_feature(groups, FEATURE_FS_LEASES)) {
+        fs_poll_begin(call);
     } else if (request->op == FS_READ) {
         fs_blocks_begin(call, (struct space_bytes){0});
     } else if (request->op == FS_STORE && request->data.size > 0 && fs_patches_valid(request->data)) {

@@ -12,7 +12,11 @@ struct fs;
 /* `files` also gives the ports, the groups and the chunks. ERR_NOMEM. */
 int fs_new(const struct files_params *params, struct files *files, struct spaces *spaces, struct fs **ret_fs);
 void fs_free(struct fs *fs); /* Call before files_free. Accepts NULL. */
+
+/* For struct groups_hooks. */
 void fs_leader(struct fs *fs, uint32_t group, bool leading);
+void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effects, size_t count);
+void fs_respond(struct fs *fs, const struct groups_response *response);
 
 /* `status` is 0 if there is a response, which may be a refusal. It is valid during the call. */
 typedef void fs_cb(void *ctx, int status, const struct fs_response *response);

@@ -17,6 +17,11 @@ struct fs {
     TAILQ_HEAD(, fs_call) calls;
     TAILQ_HEAD(, fs_call) waiting; /* reads that wait for a slot */
     uint32_t reading;
+
+    /* Read leases, in all groups. */
+    struct led_trees *led;
+    uint32_t holders, lease_words;
+    size_t held_bytes;
 };
 
 /* The node reads a limited number of blocks at once.
@@ -37,10 +42,10 @@ struct fs_call {
     struct fs_request request; /* without its names and data */
     struct timer timer;
     int status; /* that the timer reports */
+    uint32_t attempts;
 
     /* FS_READ and FS_STORE */
     enum fs_slot slot;
-    uint32_t attempts;
     struct buf given;      /* the patches of a FS_STORE, which count as bytes that the node is storing */
     struct buf patches;    /* of the block's row */
     struct fs_block block; /* without them */
@@ -53,9 +58,18 @@ struct fs_call {
 void fs_call_end(struct fs_call *call, int status, const struct fs_response *response);
 void fs_call_fail_soon(struct fs_call *call, int status);
 void fs_call_free(struct fs_call *call);
+void fs_reply(struct peers_call *call, const struct fs_response *response); /* to the node that has sent a poll */
 
 /* blocks.c */
 void fs_blocks_begin(struct fs_call *call, struct space_bytes patches);
+
+/* polls.c */
+struct lease_name fs_registration(const struct fs *fs, uint32_t group, uint64_t holder);
+void fs_poll_begin(struct fs_call *call);
+
+/* recalls.c */
+void fs_recalls_reset(struct fs *fs, uint32_t group); /* when its leadership begins or ends */
+void fs_recalls_release(struct fs *fs);
 
 /* reaper.c */
 int fs_reaper_new(struct fs *fs);

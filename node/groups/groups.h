@@ -33,6 +33,16 @@ struct groups_tuning {
     uint64_t compare_ms;    /* Period in which a leader compares the replicas of all its groups; 0 disables this. */
 };
 
+/* A leader's response about the tree of a file system. The leader has applied all entries of earlier terms. */
+struct groups_response {
+    struct peers_call *call;
+    uint32_t group;
+    struct space_bytes body;
+    uint64_t first_index, last_index; /* It shows the state after an entry in this range. */
+    const struct query *query;        /* NULL for a command, whose effects are reported next. */
+    uint64_t applied;                 /* With a query: the last entry whose effects have been reported. */
+};
+
 struct groups_hooks {
     /* Reports the effects of a batch of applied entries. EFFECT_CHUNK_DROPPED is omitted for entries that may have been
      * applied before a crash, because a later entry may need the chunk. */
@@ -54,6 +64,8 @@ struct groups_hooks {
     bool (*has_lost)(void *ctx, uint32_t group);
     /* Passes lease renewals to the group's leader. ERR_BUSY makes the sender retry. */
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
+    /* Takes over the call, because read leases may delay its response (node/fs/LEASES.md). */
+    void (*respond)(void *ctx, const struct groups_response *response);
     /* The local root state changed; read it with groups_query_local(QUERY_ROOT). */
     void (*root_changed)(void *ctx);
     void (*failed)(void *ctx, int status, const char *reason);

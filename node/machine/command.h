@@ -364,6 +364,7 @@ bool txn_part_of(const struct command *command, uint64_t *ret_position, bool *re
 #define COMMAND_KEEPS_PRECEDENTS 16u
 #define COMMAND_KEEPS_BYTES 32u /* It may keep an old version, so it must leave the last free space to purges. */
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
+bool command_is_of_tree(const uint8_t *bytes, size_t size); /* Whether it is a COMMAND_FS, or withdraws one. */
 /* Returns the date of the oldest chunk reference on which the command relies, or 0 if it has none. */
 uint64_t command_since_ms(const uint8_t *bytes, size_t size);
 
@@ -439,6 +440,8 @@ enum query_kind {
     QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET (FEATURE_FS) */
     QUERY_FS_DUE,          /* -> page_fs_due_next: the arc's trees. Its fields are those of QUERY_EXPIRED. */
     QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents (FEATURE_LISTED_CONTENTS). */
+    QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES). */
+    QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL (FEATURE_FS_LEASES). */
     QUERY_KINDS
 };
 
@@ -479,7 +482,9 @@ struct query {
 };
 void query_encode(const struct query *query, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
-bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* Whether it is a QUERY_RENEW. */
+bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* Whether it renews leases. */
+/* Returns whether the query concerns the tree of a file system, and decodes it if so. */
+bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out);
 /* Returns whether a lock or a deletion may depend on the result. The leader's read lease, which trusts clocks, must not
  * serve such a query. */
 bool query_needs_quorum(const uint8_t *bytes, size_t size);

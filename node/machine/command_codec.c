@@ -110,6 +110,16 @@ static const struct command_row *row_of(const uint8_t *bytes, size_t size) {
     return command_row(kind);
 }
 
+bool command_is_of_tree(const uint8_t *bytes, size_t size) {
+    struct chunk_ref none[1];
+    struct command command;
+    const struct command_row *row = row_of(bytes, size);
+    if (row != command_row(COMMAND_WITHDRAW)) {
+        return row == command_row(COMMAND_FS);
+    }
+    return command_decode(bytes, size, none, &command) == 0 && command.u.withdrawn == COMMAND_FS;
+}
+
 uint64_t command_since_ms(const uint8_t *bytes, size_t size) {
     struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
     struct command command;

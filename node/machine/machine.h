@@ -50,6 +50,10 @@ enum machine_effect_kind {
     /* Digest: a space. `version` holds a lease id (8) and its duration (8), which is 0 if the lease has ended and may
      * include EFFECT_DOUBTED. */
     EFFECT_LEASE,
+    /* `digest` begins with the position of a tree. `version` holds an inode or FS_ALL_INODES (8), and the holder of
+     * read leases that has made the change, or 0 (8). */
+    EFFECT_INODE_CHANGED,
+    EFFECT_INODE_CREATED,
     EFFECT_TXN /* an intent or a decision was stored */
 };
 #define EFFECT_DOUBTED (UINT64_C(1) << 63)

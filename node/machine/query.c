@@ -645,6 +645,12 @@ static const struct field feed_fields[] = {F_PART(struct query, feed, feed_reque
 
 static const struct field fs_fields[] = {F_OWN(struct query, name, field_name),
                                          F_PART(struct query, fs, fs_request_schema)};
+static const struct field fs_leased_fields[] = {F_OWN(struct query, name, field_name),
+                                                F_PART(struct query, fs, fs_request_schema),
+                                                F_NONZERO(struct query, fs.holder)};
+static const struct field fs_poll_fields[] = {F_OWN(struct query, name, field_name), F_NONZERO(struct query, fs.holder),
+                                              F_UINT(struct query, fs.flags), F_UINT(struct query, fs.offset),
+                                              F_BYTES(struct query, leases.bytes, leases.size, MACHINE_ROW_MAX)};
 
 static bool fs_valid(const struct query *query) {
     return fs_is_query(&query->fs) && fs_is_name_of_blocks(&query->name);
@@ -716,6 +722,8 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_MARKS] = {{0}, NULL, any_arc, .response = page_of_mark},
     [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, .response = page_of_feed},
     [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
+    [QUERY_FS_LEASED] = {FIELDS(fs_leased_fields), fs_valid, name_belongs, .response = response_of_fs},
+    [QUERY_FS_POLL] = {FIELDS(fs_poll_fields), renew_valid, renew_belongs, .response = leases_left},
     [QUERY_FS_DUE] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_fs_due},
     [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                              .response = page_of_old_versions, .reads_heads = true, .is_flat = true},
@@ -767,13 +775,22 @@ static uint64_t kind_of(const uint8_t *bytes, size_t size) {
 bool query_needs_quorum(const uint8_t *bytes, size_t size) {
     uint64_t kind = kind_of(bytes, size);
     return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW ||
-           kind == QUERY_CLIENT || kind == QUERY_MARK;
+           kind == QUERY_CLIENT || kind == QUERY_MARK || kind == QUERY_FS_POLL;
+}
+
+bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out) {
+    const uint64_t kind = kind_of(bytes, size);
+    if (kind != QUERY_FS && kind != QUERY_FS_LEASED && kind != QUERY_FS_POLL) {
+        return false;
+    }
+    return query_decode(bytes, size, out) == 0;
 }
 
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {
     struct query query;
     *ret_leases = (struct space_bytes){0};
-    if (kind_of(bytes, size) != QUERY_RENEW || query_decode(bytes, size, &query) != 0) {
+    const uint64_t kind = kind_of(bytes, size);
+    if ((kind != QUERY_RENEW && kind != QUERY_FS_POLL) || query_decode(bytes, size, &query) != 0) {
         return false;
     }
     *ret_leases = query.leases;
@@ -828,7 +845,7 @@ static bool claims_of_query(const struct query *query, struct claims *out) {
         claims_bucket(&query->name, query->partition, false, out);
         return true;
     }
-    if (query->kind == QUERY_FS) {
+    if (query->kind == QUERY_FS || query->kind == QUERY_FS_LEASED) {
         claims_bucket(&query->name, name_partition(&query->name), false, out);
         return true;
     }

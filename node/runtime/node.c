@@ -273,6 +273,12 @@ static void on_applied(void *ctx, uint32_t group, const struct machine_effect *e
     txns_applied(n->txns, group, effects, count);
     files_applied(n->files, group, effects, count);
     spaces_applied(n->spaces, group, effects, count);
+    fs_applied(n->fs, group, effects, count);
+}
+
+static void on_respond(void *ctx, const struct groups_response *response) {
+    struct node *n = ctx;
+    fs_respond(n->fs, response);
 }
 
 static int on_renewed(void *ctx, uint32_t group, struct space_bytes leases) {
@@ -289,6 +295,7 @@ static void on_installed(void *ctx, uint32_t group, uint64_t index) {
 static void on_removed(void *ctx, uint32_t group) {
     struct node *n = ctx;
     chunks_removed(n->chunks, group);
+    fs_leader(n->fs, group, false);
 }
 
 static void on_leader(void *ctx, uint32_t group, bool leading) {
@@ -503,6 +510,7 @@ static int make_parts(struct node *n) {
                                              .missing_chunks = on_missing_chunks,
                                              .has_lost = on_has_lost,
                                              .renewed = on_renewed,
+                                             .respond = on_respond,
                                              .root_changed = on_root_changed,
                                              .failed = on_failed,
                                              .retired = on_replica_retired,

@@ -88,13 +88,13 @@ static enum client_kind kind_of(const struct fs_request *request) {
     if (request->op == FS_PATH_READ || request->op == FS_PATH_CHANGE) {
         return CLIENT_NOTHING;
     }
-    if (fs_is_query(request) || request->op == FS_READ) {
+    if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL) {
         return CLIENT_FS_QUERY;
     }
     if (request->op == FS_STORE) {
         return CLIENT_FS_STORE;
     }
-    if (request->op == FS_REAP) {
+    if (request->op == FS_REAP || request->op == FS_REGISTER) {
         return CLIENT_NOTHING;
     }
     return CLIENT_FS_CHANGE;
@@ -102,6 +102,9 @@ static enum client_kind kind_of(const struct fs_request *request) {
 
 static void fs_begin(struct service_request *r, const struct client_message *message) {
     const struct fs_request *request = &message->u.fs.request;
+    if (request->holder != 0 && !request_needs(r, FEATURE_FS_LEASES)) {
+        return;
+    }
     struct fs_work *w = calloc(1, sizeof(*w));
     r->work = w;
     if (!w) {

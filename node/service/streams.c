@@ -252,6 +252,9 @@ static uint32_t read_weight(const struct operation *op, const struct client_mess
     }
     if (message->kind == CLIENT_FS_QUERY) {
         const uint8_t fs_op = message->u.fs.request.op;
+        if (fs_op == FS_POLL) {
+            return 0; /* The other reads may be waiting for it. */
+        }
         if (fs_op == FS_LOOKUP || fs_op == FS_GETATTR) {
             return 1;
         }

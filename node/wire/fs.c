@@ -10,6 +10,7 @@
 #define F_DATA(owner, member, most) F_BYTES(owner, member.bytes, member.size, most)
 #define REFERENCE_TAG "shoal fs reference"
 #define LEASES_TAG "shoal fs leases"
+#define HOLDERS_TAG "shoal fs holders"
 
 static const struct field inode_fields[] = {F_UINT(struct fs_inode, number),
                                             F_UINT(struct fs_inode, mode),
@@ -167,4 +168,9 @@ void fs_lease_space(const struct name *n, struct digest *out) {
     const struct digest_part parts[] = {{LEASES_TAG, sizeof(LEASES_TAG) - 1}, {n->bucket, n->bucket_size}};
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), out);
     put_u64(out->bytes, name_position(n));
+}
+
+void fs_holder_space(uint64_t position, struct digest *out) {
+    digest_of(HOLDERS_TAG, sizeof(HOLDERS_TAG) - 1, out);
+    put_u64(out->bytes, position);
 }

@@ -22,6 +22,13 @@
 #define FS_LEASE_MS 10000
 #define FS_ORPHAN_MS 60000 /* an inode stays for at least this long after its last link, and after each FS_KEEP */
 
+/* Read leases (FEATURE_FS_LEASES); see node/fs/LEASES.md. */
+#define FS_TERM_MS 4000       /* a mount uses its leases for this long after it has sent a successful FS_POLL */
+#define FS_TERM_MARGIN_MS 100 /* the leader waits this much longer, because its clock may be faster */
+#define FS_POLL_MS 1000       /* a poll waits this long for a recall */
+#define FS_RECALLS_MAX 512    /* in one response */
+#define FS_ALL_INODES 0       /* in a recall */
+
 #define FS_BLOCK ((uint32_t)CHUNK_PLAIN_MAX)
 #define FS_PATCH_BYTES (32 * 1024)    /* a larger change of a block is stored as a chunk */
 #define FS_ROW_PATCHES_MAX 32         /* in the row of one block */
@@ -41,7 +48,7 @@
 /* The numbers are stored in logs, so add new operations at the end of their kind. The comments name the fields of the
  * request, and after the arrow those of the response. A response has `inode` wherever an inode was found or changed. */
 enum fs_op {
-    FS_LOOKUP,    /* inode, name */
+    FS_LOOKUP,    /* inode, name. With a holder -> directory, also for a missing name */
     FS_GETATTR,   /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
     FS_READDIR,   /* inode, name: the cursor -> data, number: struct fs_entry; more, name: the next cursor */
     FS_BLOCK_ROW, /* inode, offset: a block's index -> data: struct fs_block, which is blank for a hole */
@@ -71,12 +78,16 @@ enum fs_op {
     FS_SNAPSHOT_REMOVE, /* name */
     FS_REAP,            /* FS_LOW_SPACE -> more: repeat. Only nodes send it. */
     FS_PATH_CHANGE,     /* as FS_PATH_READ */
+    FS_REGISTER,        /* holder. Only nodes send it. */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
     FS_READ = 96, /* inode, offset: a block's index -> data: its content, as patches */
     FS_RENEW,     /* lease */
-    FS_STORE      /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
+    FS_STORE,     /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
+    /* lease: the holder, in a field that older nodes can decode; offset: the last token; FS_WAITS, FS_RETURNS
+     * -> data: the recalled inodes; number: a token that acknowledges them; more: no term has begun, so repeat */
+    FS_POLL
 };
 
 enum fs_flag {
@@ -88,7 +99,9 @@ enum fs_flag {
     FS_MUST_EXIST = 32,
     FS_LOW_SPACE = 64,
     FS_WHOLE = 128, /* the patches replace all content of the block */
-    FS_NO_COUNTS = 256
+    FS_NO_COUNTS = 256,
+    FS_WAITS = 512,
+    FS_RETURNS = 1024 /* the holder has given up all its leases, and its registration ends */
 };
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
@@ -182,6 +195,9 @@ struct fs_request {
     struct fs_set set;
     struct fs_lock lock;
     struct space_bytes data; /* a client sends it as the body of its request */
+    /* Unless 0, the mount that gets read leases by this query, or keeps them through this change. The schema lacks it,
+     * because a part cannot gain a field: each message adds it at its own end. */
+    uint64_t holder;
 };
 extern const struct schema fs_request_schema;
 
@@ -269,5 +285,7 @@ bool fs_is_name_of_blocks(const struct name *n);
 void fs_reference_id(const struct name *n, const struct fs_chunk *chunk, uint8_t out[16]);
 /* The id of the space that holds the bucket's leases. It has no name, and lies at the position of the tree. */
 void fs_lease_space(const struct name *n, struct digest *out);
+/* The same for the registrations of the mounts that hold read leases in the arc with this first position. */
+void fs_holder_space(uint64_t position, struct digest *out);
 
 #endif

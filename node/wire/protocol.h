@@ -56,6 +56,7 @@
     X(DISK_LEVELS, 11, "reporting the free space of followers")            \
     X(CLOCK_JUMPS, 11, "expiry by measured time")                          \
     X(LISTED_CONTENTS, 11, "listing small files with their content")       \
+    X(FS_LEASES, 11, "read leases for mounts")                             \
     X(HEADS, 11, "storing names apart from their content")                 \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
     X(STALE_READS, 11, "stale reads from other nodes")                     \

@@ -50,7 +50,8 @@ static struct shoal_fs_result call(struct mounted *m, struct shoal_fs_call c) {
 static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool waits) {
     const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
     struct mounted m = {.d = d, .driver = sim_driver_new(d->stage.swarm.sim, &p)};
-    m.mount = mount_new(sim_driver_client(m.driver), BUCKET, &(const struct shoal_fs_options){.waits = waits});
+    m.mount = mount_new(sim_driver_client(m.driver), BUCKET,
+                        &(const struct shoal_fs_options){.waits = waits, .caches = true});
     CHECK(m.mount);
     return m;
 }
@@ -183,5 +184,155 @@ void scenario_mount_slow_uplink(struct script *s) {
                   "writes that take longer than their references last are never committed");
     limit_uplink(d, 0);
     sim_driver_free(m.driver);
+    fixture_end(d);
+}
+
+/* ---- read leases ------------------------------------------------------------------------------------------------- */
+
+static struct shoal_fs_call on_name(enum shoal_fs_kind kind, const char *name) {
+    return (struct shoal_fs_call){.kind = kind, .inode = SHOAL_FS_ROOT, .name = name, .to.mode = FS_FILE};
+}
+
+/* Returns the error of a call that needs no request, and otherwise EINPROGRESS. */
+static int call_cached(struct mounted *m, struct shoal_fs_call c) {
+    (void)sim_driver_client(m->driver);
+    struct client_op *op = mount_call(m->mount, &c);
+    CHECK(op);
+    const int error = has_ended(op) ? mount_result(op)->error : EINPROGRESS;
+    client_op_free(op);
+    return error;
+}
+
+static bool seems_absent(struct mounted *m, const char *name) {
+    return call_cached(m, on_name(SHOAL_FS_LOOKUP, name)) == ENOENT;
+}
+
+static void cache_absence(struct mounted *m, const char *name) {
+    for (int round = 0; round < 3; round++) {
+        fixture_run_for(m->d, FS_POLL_MS);
+        (void)call(m, on_name(SHOAL_FS_LOOKUP, name));
+    }
+    script_expect(m->d->script, seems_absent(m, name), "a mount does not cache an absent name");
+}
+
+/* Returns whether the creation has waited for the end of a term. */
+static bool make_waits(struct mounted *m, const char *name) {
+    const uint64_t since_us = sim_now_us(m->d->stage.swarm.sim);
+    script_require(m->d->script, call(m, on_name(SHOAL_FS_MAKE, name)).error == 0, "a name is created");
+    const uint64_t waited_ms = (sim_now_us(m->d->stage.swarm.sim) - since_us) / SIM_MS;
+    script_expect(m->d->script, waited_ms < 2 * FS_TERM_MS, "a change waits for more than one term");
+    return waited_ms > FS_TERM_MS / 2;
+}
+
+static void suspend(struct mounted *m, uint64_t ms) {
+    sim_driver_suspend(m->driver, sim_now_us(m->d->stage.swarm.sim) + ms * SIM_MS);
+}
+
+/* Creates the bucket, and returns the group of its tree. */
+static uint32_t create_tree(struct sim_fixture *d) {
+    struct mounted m = mount_through(d, 1, true);
+    (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
+    (void)create_file(&m);
+    sim_driver_free(m.driver);
+    return fixture_group(d, BUCKET "/(blocks)");
+}
+
+void scenario_mount_recall(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    cache_absence(&b, "running");
+    script_expect(s, !make_waits(&a, "running"), "a running mount delays a change");
+    script_expect(s, !seems_absent(&b, "running"), "a change returns before its recall");
+    (void)call(&b, on_name(SHOAL_FS_LOOKUP, "other"));
+    script_expect(s, !seems_absent(&b, "running"), "a new lease restores the names of an old one");
+
+    cache_absence(&b, "lost");
+    sim_driver_cut(b.driver, PRNG_MILLION, 1);
+    (void)make_waits(&a, "lost");
+    script_expect(s, !seems_absent(&b, "lost"), "a recall that was lost counts as acknowledged");
+
+    cache_absence(&b, "stopped");
+    suspend(&b, 2 * FS_TERM_MS);
+    (void)make_waits(&a, "stopped");
+    script_expect(s, !seems_absent(&b, "stopped"), "a change returns within the term of a stopped mount");
+    script_expect(s, !make_waits(&a, "again"), "a stopped mount delays a second change");
+
+    cache_absence(&b, "late");
+    suspend(&b, 2 * FS_TERM_MS);
+    fixture_run_for(d, FS_TERM_MS);
+    (void)make_waits(&a, "late");
+    fixture_pause_one(d, 2, 2 * FS_TERM_MS);
+    fixture_run_for(d, FS_TERM_MS + FS_POLL_MS);
+    script_expect(s, !seems_absent(&b, "late"), "the late response to a poll begins a term");
+
+    fixture_run_for(d, 2 * FS_LEASE_MS);
+    cache_absence(&b, "slow");
+    (void)make_waits(&a, "new term");
+    (void)call(&b, on_name(SHOAL_FS_LOOKUP, "slow"));
+    suspend(&b, FS_TERM_MS - FS_POLL_MS);
+    (void)make_waits(&a, "slow");
+    fixture_run_for(d, FS_TERM_MS);
+    (void)call(&b, on_name(SHOAL_FS_LOOKUP, "barred"));
+    script_expect(s, !seems_absent(&b, "barred"), "a mount that acknowledges slowly keeps getting leases");
+
+    fixture_run_for(d, 3 * FS_LEASE_MS);
+    cache_absence(&b, "ended");
+    (void)call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
+    sim_driver_free(b.driver);
+    script_expect(s, !make_waits(&a, "ended"), "a mount that has returned its leases delays a change");
+    sim_driver_free(a.driver);
+    fixture_end(d);
+}
+
+void scenario_mount_new_leader(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    const uint32_t group = create_tree(d);
+    for (int is_cut_off = 0; is_cut_off <= 1; is_cut_off++) {
+        const char *name = is_cut_off ? "cut off" : "connected";
+        const uint32_t leader = fixture_leader(d, group), other = fixture_other(d, leader, 0);
+        struct mounted a = mount_through(d, other, true), b = mount_through(d, is_cut_off ? leader : other, true);
+        struct mounted ended = mount_through(d, other, true);
+        cache_absence(&ended, name);
+        (void)call(&ended, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
+        sim_driver_free(ended.driver);
+        cache_absence(&b, name);
+        fixture_crash(d, leader, SIM_CRASH_PROCESS);
+        (void)fixture_other_leader(d, group, leader, CALL_MS);
+        const bool has_waited = make_waits(&a, name);
+        script_expect(s, is_cut_off || !has_waited, "a new leader waits although every holder has responded");
+        script_expect(s, !seems_absent(&b, name), "a new leader ignores the leases of the old one");
+        sim_driver_free(a.driver);
+        sim_driver_free(b.driver);
+        fixture_start(d, leader);
+        fixture_run_for(d, 3 * FS_LEASE_MS);
+    }
+    fixture_end(d);
+}
+
+void scenario_mount_own_change(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    cache_absence(&a, "own");
+    (void)make_waits(&a, "own");
+    script_expect(s, call_cached(&a, on_name(SHOAL_FS_LOOKUP, "own")) == 0, "a mount does not cache its new file");
+    const uint64_t inode = call(&b, on_name(SHOAL_FS_LOOKUP, "own")).stat.inode;
+    (void)call(&b,
+               (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_UID, .to.uid = 7});
+    script_expect(s, call(&a, on_name(SHOAL_FS_LOOKUP, "own")).stat.uid == 7,
+                  "the lease on a new file is not recalled");
+
+    cache_absence(&a, "unsure");
+    const struct shoal_fs_call make = on_name(SHOAL_FS_MAKE, "unsure");
+    struct client_op *op = mount_call(a.mount, &make);
+    script_expect(s, !seems_absent(&a, "unsure"), "a mount uses a name that it is changing");
+    client_op_free(op);
+    script_expect(s, !seems_absent(&a, "unsure"), "a mount uses its cache after a change without a response");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
     fixture_end(d);
 }

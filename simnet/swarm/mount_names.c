@@ -30,6 +30,8 @@ static struct shoal_fs_call call_of(const struct program *p, const struct tree_c
                                   .to = {.mode = FS_FILE, .uid = index + 1}}; /* The owner is the tag. */
 }
 
+enum { NAME_RETURNED = 1, NAME_OPENED, NAME_LISTED };
+
 static void namer_begin(struct program *p) {
     struct tree_history *h = &p->mounts->tree;
     struct prng *prng = &p->task.prng;
@@ -45,8 +47,21 @@ static void namer_begin(struct program *p) {
         p->s.first = h->count++;
         h->calls[p->s.first] = c;
         h->spans[p->s.first] = (struct linear_span){p->s.start_us, LINEAR_NEVER};
-        program_call(p, 1, call_of(p, &c, p->s.first), MOUNT_ANY_ERROR);
+        struct shoal_fs_call call = call_of(p, &c, p->s.first);
+        const bool lists = c.kind == TREE_LOOKUP && prng_chance(prng, PRNG_MILLION / 2);
+        call.kind = lists ? SHOAL_FS_OPENDIR : call.kind;
+        program_call(p, lists ? NAME_OPENED : NAME_RETURNED, call, MOUNT_ANY_ERROR);
     }
+}
+
+/* A listing must agree with a lookup. The name sorts before those of the new files. */
+static struct shoal_fs_result lookup_in(const struct shoal_fs_result *listing) {
+    for (uint64_t i = 0; i < listing->number; i++) {
+        if (strcmp(listing->entries[i].name, FILE_NAME) == 0) {
+            return (struct shoal_fs_result){.stat = listing->entries[i].stat};
+        }
+    }
+    return (struct shoal_fs_result){.error = ENOENT};
 }
 
 static void namer_run(struct program *p, const struct shoal_fs_result *r) {
@@ -54,6 +69,12 @@ static void namer_run(struct program *p, const struct shoal_fs_result *r) {
         namer_begin(p);
         return;
     }
+    if (p->s.step == NAME_OPENED) {
+        program_call(p, NAME_LISTED, (struct shoal_fs_call){.kind = SHOAL_FS_READDIR, .length = FS_PAGE_MAX}, 0);
+        return;
+    }
+    const struct shoal_fs_result found = p->s.step == NAME_LISTED ? lookup_in(r) : *r;
+    r = &found;
     struct tree_call *c = &p->mounts->tree.calls[p->s.first];
     p->mounts->tree.spans[p->s.first].return_us = task_now_us(&p->task);
     c->error = c->kind == TREE_LINK && r->error == ESTALE ? ENOENT : r->error; /* The orphan has been deleted. */
@@ -64,6 +85,23 @@ static void namer_run(struct program *p, const struct shoal_fs_result *r) {
 }
 
 const struct program_type namer_type = {.run = namer_run, .idle_us = 400 * SIM_MS};
+
+/* ---- reading the attributes of the root often, and changing them seldom ------------------------------------------ */
+
+static void watcher_run(struct program *p, const struct shoal_fs_result *r) {
+    struct mounts *m = p->mounts;
+    if (!r) {
+        const uint32_t kind = prng_chance(&p->task.prng, PRNG_MILLION / 16) ? SHOAL_FS_SETATTR : SHOAL_FS_GETATTR;
+        p->s.number = m->root_change;
+        program_call(p, 1, (struct shoal_fs_call){.kind = kind, .inode = SHOAL_FS_ROOT, .parts = SHOAL_FS_GID}, 0);
+    } else if (r->stat.change < p->s.number) {
+        program_judge(p, "attributes are older than those that an earlier call has returned");
+    } else if (r->stat.change > m->root_change) {
+        m->root_change = r->stat.change;
+    }
+}
+
+const struct program_type watcher_type = {.run = watcher_run, .idle_us = 60 * SIM_MS};
 
 /* ---- new files --------------------------------------------------------------------------------------------------- */
 

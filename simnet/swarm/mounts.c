@@ -22,10 +22,12 @@ const char *mounts_directory_name(uint32_t directory) {
 
 /* The mount of the task's process. Calls wait for a quorum, as those of 'shoal mount' do. */
 static struct kernel *kernel_of(struct task *t, struct client *c) {
-    struct kernel *k = &((struct mounts *)t->group)->kernels[t->process - t->group->pool->processes];
+    struct mounts *m = (struct mounts *)t->group;
+    const size_t process = (size_t)(t->process - t->group->pool->processes);
+    const struct shoal_fs_options options = {.waits = true, .caches = process != m->uncached};
+    struct kernel *k = &m->kernels[process];
     if (!k->mount || k->start != t->process->starts) {
-        *k = (struct kernel){.start = t->process->starts,
-                             .mount = mount_new(c, MOUNTS_BUCKET, &(const struct shoal_fs_options){.waits = true})};
+        *k = (struct kernel){.start = t->process->starts, .mount = mount_new(c, MOUNTS_BUCKET, &options)};
         CHECK(k->mount);
     }
     return k;
@@ -89,7 +91,6 @@ static void founder_ended(struct task *t, int status) {
 
 void program_call(struct program *p, uint32_t next_step, struct shoal_fs_call call, int allowed_error) {
     call.handle = p->s.handle;
-    call.thread = 1 + p->task.number;
     p->s.call = call;
     p->s.has_call = true;
     p->s.step = next_step;
@@ -204,9 +205,9 @@ static void mounts_init(struct task_group *g) {
     static const struct task_type program = {
         .start = program_start, .ended = program_ended, .pause_us = CALL_PAUSE_US, .background = true};
     static const struct program_type *const types[MOUNT_PROGRAMS] = {
-        &namer_type,    &namer_type,       &namer_type,       &replacer_type,    &follower_type,
-        &follower_type, &keeper_type,      &editor_type,      &editor_type,      &editor_type,
-        &editor_type,   &lock_holder_type, &lock_holder_type, &lock_holder_type, &snapshotter_type};
+        &namer_type,       &namer_type,       &namer_type,       &replacer_type, &follower_type, &follower_type,
+        &keeper_type,      &editor_type,      &editor_type,      &editor_type,   &editor_type,   &lock_holder_type,
+        &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type};
     struct mounts *m = (struct mounts *)g;
     cells_init(&m->cells);
     g->pool->needs_new_nodes = true;
@@ -216,6 +217,7 @@ static void mounts_init(struct task_group *g) {
         storage_record(g->pool->swarm, &m->policy, 0);
     }
     m->uses_flock = prng_chance(&g->prng, PRNG_MILLION / 2);
+    m->uncached = prng_below(&g->prng, 2 * TASK_PROCESSES);
     task_add(g, &m->founder, &founder);
     for (uint32_t i = 0; i < MOUNT_PROGRAMS; i++) {
         m->programs[i] = (struct program){.type = types[i], .mounts = m};

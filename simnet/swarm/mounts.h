@@ -16,7 +16,7 @@
 #include "simnet/world/user.h"
 
 #define MOUNTS_BUCKET "tree"
-#define MOUNT_PROGRAMS 15
+#define MOUNT_PROGRAMS 18
 #define MOUNT_ANY_ERROR (-1)
 
 /* The shared file has a page of cells at the start of two blocks. The cells do not touch, so each is a patch, and a
@@ -95,16 +95,18 @@ struct mounts {
     struct task founder;
     uint32_t founded, attempts; /* Steps of the setup. */
     bool is_set_up, uses_flock;
+    uint64_t uncached;          /* The process whose mount takes no read leases, if there is one with this number. */
     struct user_request policy; /* The storage policy of the bucket. */
     uint64_t directories[TREE_DIRECTORIES], files[MOUNT_FILES];
     struct kernel kernels[TASK_PROCESSES];
     struct program programs[MOUNT_PROGRAMS];
     struct tree_history tree;
     struct cells cells;
-    uint32_t names; /* Counts the unique names. */
+    uint64_t root_change; /* The highest counter of the root that any call has returned. */
+    uint32_t names;       /* Counts the unique names. */
 };
 
-extern const struct program_type namer_type;                                      /* mount_names.c */
+extern const struct program_type namer_type, watcher_type;                        /* mount_names.c */
 extern const struct program_type replacer_type, follower_type, keeper_type;       /* mount_names.c */
 extern const struct program_type editor_type, lock_holder_type, snapshotter_type; /* mount_files.c */
 

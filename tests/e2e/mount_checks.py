@@ -10,6 +10,7 @@ import os
 import random
 import signal
 import sqlite3
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -142,6 +143,34 @@ def fresh_reads(a, b, rounds):
                     os.rename(a / "file", a / "old")
                 os.rename(a / "new", a / "file")
             assert (b / "file").read_text() == text, f"a stale read in turn {turn}: {how}"
+
+
+def fresh_names(a: Path, b: Path, rounds: int) -> None:
+    """B has just used each name that A changes."""
+    for turn in range(rounds):
+        (a / "e").mkdir()
+        (b / "e/f").write_text("backup")
+        os.rename(a / "e", a / f"e{turn}")
+        (a / "e").mkdir()
+        (b / "e/f").write_text("log")
+        assert (a / f"e{turn}/f").read_text() == "backup"
+        os.rename(a / "e/f", a / "e/rotated")
+        (a / "e/f").touch()
+        os.truncate(b / "e/f", 0)
+        assert (b / "e/rotated").read_text() == "log"
+        os.rename(a / "e", a / f"claimed{turn}")
+        assert (b / f"claimed{turn}").exists()
+        fails(errno.ENOENT, os.rename, b / "e", b / f"claimed{turn}")
+
+
+def other_routes(a: Path, b: Path, _rounds: int) -> None:
+    """The commands recall leases too."""
+    name = "home/other_routes/file"
+    for content in (b"first", b"the second"):
+        subprocess.run([os.environ["SHOAL"], "put", "-d", a.parents[1] / "3", "-", name], input=content, check=True)
+        assert os.listdir(b) == ["file"] and (b / "file").read_bytes() == content
+    subprocess.run([os.environ["SHOAL"], "rm", "-d", a.parents[1] / "3", name], check=True)
+    assert not (b / "file").exists() and not os.listdir(b)
 
 
 def shortened(a, b, _rounds):

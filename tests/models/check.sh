@@ -32,7 +32,7 @@ while read -r _ rule number functions; do
     grep -q 'assertion violated' output || fail "the model holds without $rule"
     ! grep -q 'invalid array index' output || fail "the model exceeds its bounds without $rule"
     for name in $(echo "$functions" | sed 's/rule [0-9]://; s/[^a-z_]/ /g'); do
-        grep -rq "^[a-z].*[ *]$name(" "$here/../../node" || fail "$rule names $name, which is no function of the node"
+        grep -rq "^[a-z].*[ *]$name(" "$here/../../node" "$here/../../cli/lib" || fail "$rule names $name, which is no function of the node or the client"
     done
     echo "ok    violated without $rule"
 done <rules

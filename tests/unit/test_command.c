@@ -717,6 +717,8 @@ static bool is_of_name(enum query_kind kind) {
            kind == QUERY_EXPIRED || kind == QUERY_BUCKETS;
 }
 
+static struct query query_sample(enum query_kind kind);
+
 static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_OBJECT) {
         return (struct query){.kind = kind, .name = named("photos/2024"), .version = VERSION_NULL};
@@ -740,6 +742,15 @@ static struct query late_query_sample(enum query_kind kind) {
     }
     if (kind == QUERY_FS) {
         return (struct query){.kind = kind, .name = named("home/(blocks)"), .fs = {.op = FS_GETATTR, .inode = 2}};
+    }
+    if (kind == QUERY_FS_LEASED) {
+        return (struct query){.kind = kind, .name = named("home/(blocks)"), .fs = {.inode = 2, .holder = 7}};
+    }
+    if (kind == QUERY_FS_POLL) {
+        return (struct query){.kind = kind,
+                              .name = named("home/(blocks)"),
+                              .fs = {.flags = FS_WAITS, .offset = 9, .holder = 7},
+                              .leases = query_sample(QUERY_RENEW).leases};
     }
     if (kind == QUERY_FS_DUE) {
         return (struct query){.kind = kind, .name = named("home/(blocks)"), .no_room = true, .before_ms = 5};

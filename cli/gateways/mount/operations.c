@@ -41,6 +41,9 @@ static void on_init(void *ctx, struct fuse_conn_info *conn) {
     adapter = ctx;
     conn->want &= ~(unsigned)(FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_ATOMIC_O_TRUNC);
     conn->want |= conn->capable & FUSE_CAP_CACHE_SYMLINKS;
+    if (!adapter->params->is_flat && adapter->params->snapshot == 0) { /* The kernel may cache no attributes. */
+        conn->want &= ~(unsigned)(FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO);
+    }
     conn->max_write = SHOAL_FS_BLOCK;
     conn->max_background = BACKGROUND_REQUESTS_MAX;
     conn->time_gran = 1;
@@ -217,12 +220,7 @@ static void on_removexattr(fuse_req_t req, fuse_ino_t inode, const char *name) {
 /* ---- content ---- */
 
 static void on_open(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
-    const int access = file->flags & O_ACCMODE;
-    uint32_t flags = access != O_RDONLY ? SHOAL_FS_WRITES : 0;
-    /* All threads outside this PID namespace have the number 0, so their repeated opens cannot be recognized. */
-    if (access != O_WRONLY && adapter->fuse.req_ctx(req)->pid != 0) {
-        flags |= SHOAL_FS_CACHED_SIZE;
-    }
+    const uint32_t flags = (file->flags & O_ACCMODE) != O_RDONLY ? SHOAL_FS_WRITES : 0;
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode, .flags = flags});
 }

@@ -148,7 +148,6 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
         call->now_ns = (int64_t)now.tv_sec * NS_PER_SECOND + now.tv_nsec;
     }
 
-    call->thread = (uint32_t)pid;
     struct shoal_op *op = NULL;
     if (request) {
         op = shoal_fs_call(adapter->fs, call);

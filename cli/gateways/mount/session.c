@@ -24,6 +24,7 @@
 #define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
 #define LAST_SYNC_MS 30000
+#define LAST_POLL_MS 1000
 #define LAST_REQUESTS_POLL_MS 10
 
 /* ---- mounting ---- */
@@ -174,6 +175,15 @@ static int sync_files(struct fuse_adapter *adapter) {
     return exit_code;
 }
 
+/* If this fails, other clients wait until the leases have expired. */
+static void return_leases(struct fuse_adapter *adapter) {
+    const struct shoal_fs_call call = {.size = sizeof(call), .kind = SHOAL_FS_UNCACHE};
+    struct shoal_op *op = shoal_op_set_timeout(shoal_fs_call(adapter->fs, &call), LAST_POLL_MS);
+    const struct shoal_fs_result *result = NULL;
+    (void)shoal_fs_result(op, &result);
+    shoal_op_free(op);
+}
+
 static int run_mounted(struct fuse_adapter *adapter) {
     struct interrupt signals;
     interrupt_open(&signals);
@@ -197,6 +207,7 @@ static int run_mounted(struct fuse_adapter *adapter) {
     notify("READY=1");
     serve(adapter, signals.fd);
     int exit_code = sync_files(adapter);
+    return_leases(adapter);
     requests_abort(adapter);
 
     /* The thread may be waiting for a page, and so for a request that has not been read. */
@@ -220,9 +231,10 @@ int session_run(const struct mount_params *params) {
     sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
-    adapter.fs = shoal_fs_open(params->shoal, params->bucket,
-                               SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
-                                             .is_flat = params->is_flat, .uid = getuid(), .gid = getgid()));
+    adapter.fs =
+        shoal_fs_open(params->shoal, params->bucket,
+                      SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true, .caches = true,
+                                    .is_flat = params->is_flat, .uid = getuid(), .gid = getgid()));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }

@@ -1,6 +1,7 @@
 /* What the mount knows of the group's state: recent inodes, and blocks of the open files. Responses may arrive out of
  * order, so the counters in an inode decide which one is newer. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 #include "cli/lib/mount/internal.h"
@@ -111,15 +112,63 @@ struct mount_slot *slot_find(const struct mount *mount, uint64_t number) {
     return slot;
 }
 
+static bool is_undropped(const struct mount *mount, const struct mount_slot *slot, uint64_t tick) {
+    return tick > MAX(slot->dropped_tick, mount->leases.dropped_tick);
+}
+
+/* The mount's own changes recall none of its leases, and other clients may see them before their responses arrive. */
+static bool is_changing(const struct mount_call *call) {
+    return call->is_requesting && call->sent.holder != 0 && fs_is_change(&call->sent);
+}
+
+static bool changes_names(const struct mount_call *call) {
+    const uint8_t op = call->sent.op;
+    return op == FS_CREATE || op == FS_LINK || op == FS_REMOVE || op == FS_RENAME;
+}
+
+struct mount_slot *slot_current(const struct mount *mount, uint64_t number) {
+    struct mount_slot *slot = slot_find(mount, number);
+    const struct mount_call *call;
+    if (!slot || mount_now_ms(mount) < slot->valid_until_ms) {
+        return slot;
+    }
+    if (!leases_are_valid(mount) || !is_undropped(mount, slot, slot->leased_tick)) {
+        return NULL;
+    }
+    LIST_FOREACH(call, &mount->calls, link) {
+        if (is_changing(call) && !changes_names(call) && call->sent.inode == number) {
+            return NULL;
+        }
+    }
+    return slot;
+}
+
+static bool concerns(const struct mount_call *call, uint64_t directory, const char *name) {
+    const bool is_source = call->sent.inode == directory && (!name || strcmp(name, call->names[0]) == 0);
+    const bool is_target = call->sent.to_inode == directory && (!name || strcmp(name, call->names[1]) == 0);
+    return is_source || is_target;
+}
+
+struct cached_names *names_current(const struct mount *mount, uint64_t directory, const char *name) {
+    const struct mount_slot *slot = slot_current(mount, directory);
+    const struct mount_call *call;
+    if (!slot || slot->inode.links == 0) {
+        return NULL;
+    }
+    LIST_FOREACH(call, &mount->calls, link) {
+        if (is_changing(call) && concerns(call, directory, name)) {
+            return NULL;
+        }
+    }
+    return slot->names;
+}
+
 const struct fs_inode *call_cached_inode(const struct mount_call *call) {
     if (call->is_requesting) {
         return NULL;
     }
-    const struct mount_slot *slot = slot_find(call->mount, call->in.inode);
-    if (!slot || slot->valid_until_ms <= mount_now_ms(call->mount)) {
-        return NULL;
-    }
-    return &slot->inode;
+    const struct mount_slot *slot = slot_current(call->mount, call->in.inode);
+    return slot ? &slot->inode : NULL;
 }
 
 /* Updates an open file from a newer inode. `own` is the number of content changes that this mount's request has made.
@@ -134,11 +183,21 @@ static void file_learn(struct mount_file *file, const struct fs_inode *inode, un
         file->paged = inode->content; /* the caller's pages have its own writes */
     }
     file->inode = *inode;
+    file->mount->keep.has_orphans |= inode->links == 0;
     /* The commit of earlier writes must not set the change time back. */
     file->dirty->now_ns = MAX(file->dirty->now_ns, inode->changed_ns);
 }
 
-struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t sent_ms, unsigned own) {
+/* Without the inode's counters, a late response could pass for current, so this counts as a drop. */
+static void slot_evict(struct mount *mount, struct mount_slot *slot) {
+    if (slot->inode.number != 0) {
+        lease_drop(mount, slot->inode.number);
+    }
+    names_drop(mount, slot);
+    *slot = (struct mount_slot){.dropped_tick = slot->dropped_tick};
+}
+
+struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, unsigned own) {
     const struct fs_inode learned = *inode; /* dropping a block may free the response */
     struct mount_file *file = file_find(mount, learned.number);
     struct mount_slot *slot = &mount->slots[learned.number % MOUNT_SLOTS];
@@ -155,13 +214,28 @@ struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, u
     }
 
     if (slot->inode.number != learned.number) {
-        *slot = (struct mount_slot){0};
-    } else if (newest->content > slot->inode.content + own && newest->size != slot->inode.size) {
-        slot->is_resized = true;
+        slot_evict(mount, slot);
+    }
+    if (newest->content > slot->inode.content + own) {
+        names_drop(mount, slot);
     }
     if (newest->change >= slot->inode.change) {
         slot->inode = *newest;
     }
-    slot->valid_until_ms = MAX(sent_ms + MOUNT_VALID_MS, slot->valid_until_ms);
     return slot->inode;
+}
+
+/* A recall may overtake the response that carries its lease. */
+struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode) {
+    struct mount *mount = call->mount;
+    const bool is_leased =
+        call->sent.holder != 0 && is_undropped(mount, &mount->slots[inode->number % MOUNT_SLOTS], call->sent_tick);
+    const struct fs_inode newest = mount_learn(mount, inode, 0);
+    struct mount_slot *slot = slot_find(mount, newest.number);
+    if (slot && mount_is_read_only(mount)) {
+        slot->valid_until_ms = MAX(call->sent_ms + MOUNT_VALID_MS, slot->valid_until_ms);
+    } else if (slot && is_leased && newest.change == inode->change) {
+        slot->leased_tick = ++mount->leases.tick;
+    }
+    return newest;
 }

@@ -53,13 +53,52 @@ static void pass_page(struct shoal_fs_handle *handle) {
     }
 }
 
+uint64_t call_learn_page(struct mount_call *call, uint64_t names_tick) {
+    const struct fs_response *response = call->response;
+    struct rows_reader rows = fs_rows(&fs_entry_schema, response->data, response->number);
+    struct fs_entry entry;
+    (void)call_learn(call, &response->inode);
+    struct cached_names *names = names_get(call->mount, &response->inode);
+    if (names && call->sent.name.size == 0) {
+        names_tick = names->tick;
+    }
+    while (rows.left > 0) {
+        if (rows_next(&rows, &entry) != 0 || !fs_name_valid(entry.name)) {
+            return 0;
+        }
+        (void)call_learn(call, &entry.inode);
+        names_set(call->mount, &response->inode, entry.name, &entry.inode);
+    }
+
+    names = names_get(call->mount, &response->inode);
+    if (!names || names->tick != names_tick) {
+        return 0;
+    }
+    names->is_complete |= !response->more;
+    return names_tick;
+}
+
+/* Makes all names one page, if they are cached and fit. */
+static void take_cached_names(const struct mount *mount, struct shoal_fs_handle *handle) {
+    const struct cached_names *names = names_current(mount, handle->directory.number, NULL);
+    if (!names || !names->is_complete) {
+        return;
+    }
+    buf_clear(&handle->page);
+    const uint64_t count = names_encode(names, &handle->page);
+    if (handle->page.error) {
+        return;
+    }
+    handle->directory.parent = names->slot->inode.parent;
+    handle->page_count = count;
+    handle->has_page = true;
+    handle->has_more = false;
+}
+
 /* Returns false while it waits, and after a failure. */
 static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
     const struct fs_request request = {
         .op = FS_READDIR, .inode = handle->directory.number, .name = fs_bytes_of(&handle->cursor)};
-    if (!call->is_requesting) {
-        call->done = call->mount->changes;
-    }
     if (!call_get(call, &request)) {
         return false;
     }
@@ -74,8 +113,7 @@ static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
     handle->directory.parent = response->inode.parent;
     handle->page_offset += handle->page_count;
     handle->page_count = response->number;
-    handle->page_ms = call->sent_ms;
-    handle->page_changes = call->done;
+    handle->names_tick = call_learn_page(call, handle->names_tick);
     handle->has_more = response->more;
     if (!handle->has_page) {
         call_finish(call, ENOMEM);
@@ -99,7 +137,6 @@ static void add_passed(struct mount_call *call, const struct shoal_fs_handle *ha
     }
 }
 
-/* A page from before one of the mount's own changes must not restore a name or an attribute in the caller's cache. */
 static int add_entries(struct mount_call *call, const struct shoal_fs_handle *handle, uint64_t first) {
     struct mount *mount = call->mount;
     struct rows_reader rows = fs_rows(&fs_entry_schema, fs_bytes_of(&handle->page), handle->page_count);
@@ -119,11 +156,10 @@ static int add_entries(struct mount_call *call, const struct shoal_fs_handle *ha
             return EIO;
         }
         if (at >= call->in.offset) {
-            struct shoal_fs_stat stat = {.inode = entry.inode.number, .mode = entry.inode.mode};
-            if (handle->page_changes == mount->changes) {
-                const struct fs_inode inode = mount_learn(mount, &entry.inode, handle->page_ms, 0);
-                mount_describe(mount, &inode, inode.moves == entry.inode.moves, &stat);
-            }
+            const struct mount_slot *slot = slot_find(mount, entry.inode.number);
+            const struct fs_inode *inode = slot ? &slot->inode : &entry.inode;
+            struct shoal_fs_stat stat;
+            mount_describe(mount, inode, inode->links > 0, &stat);
             add_entry(call, entry.name, &stat);
         }
     }
@@ -144,6 +180,7 @@ void readdir_step(struct mount_call *call) {
         buf_clear(&handle->passed);
         buf_clear(&handle->passed_names);
         buf_clear(&handle->cursor);
+        take_cached_names(call->mount, handle);
     }
     while (!handle->has_page || (handle->has_more && wanted >= handle->page_offset + handle->page_count)) {
         if (!next_page(call, handle)) {

@@ -1,5 +1,5 @@
-/* Open files, and the calls on attributes. An open always asks the group, so it sees every write that was closed before
- * it began. */
+/* Open files, and the calls on attributes. An open has a lease or asks the group, so it sees every write that was
+ * closed before it began. */
 #include <stdlib.h>
 
 #include "crypto/check.h"
@@ -8,6 +8,7 @@
 #include "crypto/errors.h"
 
 #define NAMED_MARGIN_MS 1000 /* the caller counts a name's time from when it gets the result */
+#define REPEAT_MS 5000       /* from an open's ESTALE to the lookup of its repetition */
 
 /* ---- files ---- */
 
@@ -32,6 +33,9 @@ static void file_stop(struct client_op *op) {
     struct mount_slot *slot = slot_find(file->mount, file->inode.number);
     if (slot) {
         slot->paged = file->paged;
+    }
+    if (file->commit) {
+        leases_abandon(file->mount, file->commit_holder);
     }
     batch_clear(file, file->dirty);
     batch_clear(file, file->flushing);
@@ -134,11 +138,8 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     }
 
     out->valid_ms = (uint32_t)(slot->valid_until_ms - now);
-    /* The slot has one count of moves for all cached names. While a name with an older count may be cached, a new one
-     * must not be, because replacing the count would hide the stale name from the next open. */
-    if (is_named && (slot->named_until_ms <= now || slot->named_moves == current.moves)) {
+    if (is_named && ((current.mode & FS_TYPE) != FS_FILE || now >= mount->unnamed_until_ms)) {
         out->name_valid_ms = out->valid_ms;
-        slot->named_moves = current.moves;
         slot->named_until_ms = slot->valid_until_ms + NAMED_MARGIN_MS;
     }
 }
@@ -159,7 +160,7 @@ void getattr_step(struct mount_call *call) {
         call_describe(call, cached);
         call_finish(call, 0);
     } else if (call_get(call, &request)) {
-        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
+        const struct fs_inode inode = call_learn(call, &call->response->inode);
         call_describe(call, &inode);
         call_finish(call, 0);
     }
@@ -217,7 +218,7 @@ void setattr_step(struct mount_call *call) {
 
     while (call_get(call, &request)) {
         const bool is_own = has_size && !(request.set.parts & FS_SET_AT_LEAST); /* which may have changed nothing */
-        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, is_own);
+        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, is_own);
         if (file && has_size) {
             blocks_drop(file);
         }
@@ -230,52 +231,6 @@ void setattr_step(struct mount_call *call) {
 }
 
 /* ---- opening ---- */
-
-void mount_end_retry(struct mount *mount, uint32_t thread) {
-    if (mount->retries[thread % MOUNT_RETRIES].thread == thread) {
-        mount->retries[thread % MOUNT_RETRIES].until_ms = 0;
-    }
-    if (mount->retries[thread % MOUNT_RETRIES].create_thread == thread) {
-        mount->retries[thread % MOUNT_RETRIES].create_until_ms = 0;
-    }
-}
-
-void mount_expect_create_retry(struct mount *mount, uint32_t thread) {
-    mount->retries[thread % MOUNT_RETRIES].create_thread = thread;
-    mount->retries[thread % MOUNT_RETRIES].create_until_ms = mount_now_ms(mount) + MOUNT_RETRY_MS;
-}
-
-/* The kernel limits reads, sendfile and copy_file_range by its cached size, and the reply to an open cannot correct
- * that size. A lookup can. A second ESTALE would reach the program, so no other retry may be using this thread's entry.
- */
-static bool must_look_up_size(const struct mount_call *call) {
-    const struct mount *mount = call->mount;
-    const struct mount_slot *slot = slot_find(mount, call->in.inode);
-    if (!(call->in.flags & SHOAL_FS_CACHED_SIZE) || !slot || !slot->is_resized) {
-        return false;
-    }
-    const uint32_t at = call->in.thread % MOUNT_RETRIES;
-    return MAX(mount->retries[at].until_ms, mount->retries[at].create_until_ms) <= call->sent_ms;
-}
-
-/* Returns true if the caller may have an old size, or may have reached the inode by a name that it has lost, and then
- * remembers the thread. The kernel repeats an open only once, but looks up all names for that, so the repetition always
- * passes. */
-static bool refuse_stale_open(struct mount_call *call, const struct fs_inode *inode) {
-    struct mount *mount = call->mount;
-    const uint32_t at = call->in.thread % MOUNT_RETRIES;
-    const bool repeats = mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms;
-    const bool has_old_size = must_look_up_size(call);
-    mount_end_retry(mount, call->in.thread);
-    /* `done` is the inode's count of moves when the caller learned its name; see open_step. */
-    const bool has_lost_name = call->done < inode->moves;
-    if (repeats || !(has_lost_name || has_old_size)) {
-        return false;
-    }
-    mount->retries[at].thread = call->in.thread;
-    mount->retries[at].until_ms = mount_now_ms(mount) + MOUNT_RETRY_MS;
-    return true;
-}
 
 int call_open(struct mount_call *call, const struct fs_inode *inode) {
     struct mount *mount = call->mount;
@@ -324,20 +279,22 @@ static void keep_content(struct mount_file *file, const struct fs_response *resp
 
 /* Returns a value of errno. */
 static int open_responded(struct mount_call *call) {
-    const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
+    const struct fs_inode inode = call_learn(call, &call->response->inode);
+    struct mount_slot *slot = slot_find(call->mount, inode.number);
     if ((inode.mode & FS_TYPE) != FS_FILE) {
         return EINVAL;
     }
-    if (refuse_stale_open(call, &call->response->inode)) {
-        /* At the lookup, the kernel raises the size before it drops its pages. Other readers would meanwhile see the
-         * zeros that pad the old last page. */
-        const struct mount_file *file = file_find(call->mount, inode.number);
-        call->result.stat.inode = inode.number;
-        call->result.is_changed = file && file->paged != inode.content;
+    /* In a flat bucket, a cached name may lead to a replaced version. The kernel repeats an open only once, so the name
+     * that it then finds must not be cached. */
+    if (inode.links == 0 && slot && slot->named_until_ms > call->sent_ms) {
+        call->mount->unnamed_until_ms = mount_now_ms(call->mount) + REPEAT_MS;
         return ESTALE;
     }
     if (call->response->number != 0 && !(call->in.flags & SHOAL_FS_RAW)) {
         return EACCES;
+    }
+    if (slot && call->response->number == 0) {
+        slot->opened = call->response->inode.change;
     }
 
     TRY(call_open(call, &inode));
@@ -346,14 +303,30 @@ static int open_responded(struct mount_call *call) {
     return 0;
 }
 
+/* Whether a request would add nothing: neither the file's encryption, nor content that the caller lacks. */
+static bool opens_from_cache(const struct mount *mount, const struct fs_inode *inode) {
+    const struct mount_slot *slot = slot_find(mount, inode->number);
+    if (mount->flat || (inode->mode & FS_TYPE) != FS_FILE) {
+        return false;
+    }
+    if (slot->opened != 0 && slot->opened == inode->change) {
+        return true;
+    }
+    const bool is_small = inode->size > 0 && inode->size <= FS_PATCH_BYTES;
+    return inode->xattr_bytes == 0 && (!is_small || slot->paged == inode->content);
+}
+
 void open_step(struct mount_call *call) {
+    const struct fs_inode *cached = call_cached_inode(call);
+    if (cached && opens_from_cache(call->mount, cached)) {
+        call->sent_ms = mount_now_ms(call->mount);
+        const int error = call_open(call, cached);
+        call_describe(call, cached);
+        call_finish(call, error);
+        return;
+    }
     struct fs_request request = call_request(call, FS_GETATTR);
     request.flags = FS_WITH_DATA;
-    if (!call->is_requesting) { /* While it waits, the caller may learn another name of the inode. */
-        const struct mount_slot *slot = slot_find(call->mount, request.inode);
-        const bool is_named = slot && slot->named_until_ms > mount_now_ms(call->mount);
-        call->done = is_named ? slot->named_moves : UINT64_MAX;
-    }
     if (call_get(call, &request)) {
         const int error = open_responded(call);
         call_finish(call, error);

@@ -356,7 +356,9 @@ static void commit_begin(struct mount_file *file) {
         file->committing++;
     }
 
+    file->commit_holder = leases_are_valid(file->mount) ? file->mount->leases.holder : 0;
     const struct fs_request request = {.op = FS_WRITE,
+                                       .holder = file->commit_holder,
                                        .lease = batch->lease,
                                        .now_ns = batch->now_ns,
                                        .inode = file->inode.number,
@@ -399,7 +401,7 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
     CHECK(file->committing <= file->flushing->count);
     file->mount->expects_refusal = false;
     /* A block that was loaded after a later commit must not get these writes again. */
-    const struct fs_inode newest = mount_learn(file->mount, &response->inode, file->flushing->since_ms, 1);
+    const struct fs_inode newest = mount_learn(file->mount, &response->inode, 1);
     const bool is_last = newest.content == response->inode.content;
     for (struct dirty_block *block = TAILQ_FIRST(&file->flushing->blocks), *next; file->committing-- > 0;
          block = next) {
@@ -420,6 +422,9 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
 static void commit_ended(struct mount_file *file) {
     const struct fs_response *response = NULL;
     const int rc = mount_response(file->mount, file->commit, &response);
+    if (mount_is_unsure(rc, response)) {
+        leases_abandon(file->mount, file->commit_holder);
+    }
     if (rc != 0) {
         flush_failed(file, rc, FS_OK);
     } else if (response->refusal == FS_OK) {

@@ -1,4 +1,4 @@
-/* The state of a mount, and the functions that the files of this folder share. A file calls only those above it. */
+/* The state of a mount, and the functions that the files of this folder share. */
 #ifndef SHOAL_MOUNT_INTERNAL_H
 #define SHOAL_MOUNT_INTERNAL_H
 
@@ -8,21 +8,42 @@
 #include "cli/lib/mount/mount.h"
 #include "node/wire/fs_patches.h"
 
-#define MOUNT_VALID_MS 1000 /* for attributes and names */
+#define MOUNT_VALID_MS 1000 /* for the attributes and names of a snapshot or a flat bucket, which have no leases */
 #define MOUNT_SLOTS 65536
 #define MOUNT_FILE_BUCKETS 1024
-#define MOUNT_RETRIES 64
-#define MOUNT_RETRY_MS 5000 /* from an open's ESTALE to its repetition, without the waits for responses */
 #define MOUNT_MESSAGE_SIZE 256
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
 struct mount_slot {
     struct fs_inode inode;
+    uint64_t paged;             /* `content` of the pages that the caller may have */
+    uint64_t opened;            /* `change` when an open found that the file is not encrypted */
+    struct cached_names *names; /* of a directory; may be NULL */
+
+    /* The inode has a lease if the request for it was sent after the last drop. */
+    uint64_t leased_tick, dropped_tick;
+    uint64_t counted_until_ms;
+    uint32_t recalls; /* in the period that ends then */
+
+    /* In a snapshot or a flat bucket. */
     uint64_t valid_until_ms;
     uint64_t named_until_ms; /* the caller may have a name of it until then */
-    uint64_t named_moves;    /* `moves` when it learned that name */
-    uint64_t paged;          /* `content` of the pages that it may have */
-    bool is_resized;         /* by another client, since the last lookup */
+};
+
+struct cached_name {
+    uint64_t inode; /* 0: the name is absent */
+    uint16_t type, size;
+    uint8_t name[];
+};
+
+struct cached_names {
+    TAILQ_ENTRY(cached_names) link; /* of the mount, oldest first */
+    struct mount_slot *slot;
+    uint64_t tick;      /* of its creation */
+    struct buf entries; /* pointers to struct cached_name, sorted */
+    size_t bytes;
+    uint32_t misses;  /* lookups that have needed a request */
+    bool is_complete; /* any other name is absent */
 };
 
 /* A file that was closed after its writes had failed, without an fsync that reported it. */
@@ -91,6 +112,7 @@ struct mount_file {
     uint64_t started, ended, wanted; /* count the batches */
     uint32_t stores;
     struct client_op *commit;
+    uint64_t commit_holder;
     uint32_t committing; /* the first blocks of `flushing` that it contains */
 
     LIST_HEAD(, cached_block) cached;
@@ -113,13 +135,13 @@ struct shoal_fs_handle {
     struct fs_inode directory;
     struct buf page, cursor;
     uint64_t page_offset, page_count;
-    uint64_t page_ms, page_changes; /* when it was requested */
+    uint64_t names_tick; /* of the cached names that have all its pages so far, or 0 */
     bool has_page, has_more;
     struct buf passed, passed_names; /* the entries before the page */
 };
 
 struct mount_stats {
-    size_t dirty_bytes, cached_bytes;
+    size_t dirty_bytes, cached_bytes, name_bytes;
     uint32_t files, stores, blocks_ahead;
 };
 
@@ -132,17 +154,13 @@ struct mount {
     LIST_HEAD(, mount_file) buckets[MOUNT_FILE_BUCKETS];
     LIST_HEAD(, shoal_fs_handle) directories;
     TAILQ_HEAD(, cached_block) cached;
+    TAILQ_HEAD(, cached_names) names;
     struct mount_stats now;
-    struct flat_inodes *flat; /* NULL unless the bucket is flat */
-    struct mount_slot *slots; /* MOUNT_SLOTS, by inode number */
-    bool has_dropped_writes;  /* ever */
-    uint64_t changes;         /* counts the starts and the ends of this mount's changes */
-    uint64_t space_due_ms;    /* a full swarm has freed the files that this mount removed by this time */
-    struct {
-        uint32_t thread, create_thread;
-        uint64_t until_ms;
-        uint64_t create_until_ms;     /* that thread may be repeating a create whose name existed */
-    } retries[MOUNT_RETRIES];         /* the opens that have failed with ESTALE */
+    struct flat_inodes *flat;         /* NULL unless the bucket is flat */
+    struct mount_slot *slots;         /* MOUNT_SLOTS, by inode number */
+    bool has_dropped_writes;          /* ever */
+    uint64_t space_due_ms;            /* a full swarm has freed the files that this mount removed by this time */
+    uint64_t unnamed_until_ms;        /* the caller may cache no name of a file until then */
     char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
 
     struct incomplete_file *incomplete; /* MOUNT_SLOTS, by inode number */
@@ -155,7 +173,16 @@ struct mount {
         bool is_wanted;
         uint32_t failures; /* of grants */
         int status;        /* of the last of them */
-    } lease;
+    } lease;               /* of the locks */
+    struct {
+        uint64_t holder; /* 0: none */
+        uint64_t token;
+        struct client_op *poll, *last_poll; /* the second returns the leases of the holder before */
+        uint64_t polled_ms, due_ms, wanted_until_ms;
+        uint64_t until_ms;     /* the end of the term */
+        uint64_t tick;         /* orders requests and drops */
+        uint64_t dropped_tick; /* of the last drop of all leases */
+    } leases;                  /* the read leases */
     struct {
         struct client_op *request;
         bool is_change, has_orphans;
@@ -182,7 +209,8 @@ struct mount_call {
 
     struct client_op *request;
     bool is_requesting;
-    uint64_t sent_ms;
+    bool shuns_lease;
+    uint64_t sent_ms, sent_tick;
     struct fs_request sent;             /* without its names and data */
     const struct fs_response *response; /* of the last request that has ended */
 
@@ -193,6 +221,10 @@ typedef void mount_step(struct mount_call *call);
 
 static inline uint64_t mount_now_ms(const struct mount *mount) {
     return client_now_ms(mount->op.client);
+}
+
+static inline bool mount_is_read_only(const struct mount *mount) {
+    return mount->options.snapshot != 0 || mount->options.is_flat;
 }
 
 /* Returns NULL unless the file is open. */
@@ -210,6 +242,10 @@ static inline struct mount_file *file_find(const struct mount *mount, uint64_t n
 struct client_op *mount_request(struct mount *mount, struct client_op *parent, const struct fs_request *request);
 /* For a request that has ended, or is NULL: takes its response, or else returns its status and keeps its message. */
 int mount_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response);
+/* The same, without the message. */
+int mount_take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response);
+/* Whether a change with this result may have effects that no response describes. */
+bool mount_is_unsure(int status, const struct fs_response *response);
 int mount_errno(int status, enum fs_refusal refusal);
 void mount_wake(struct mount *mount); /* runs the calls that wait */
 /* The handles of all files that had locks under this lease return EIO from now on. The mount also gives a lease up if a
@@ -225,14 +261,44 @@ bool call_get(struct mount_call *call, const struct fs_request *request);
 /* A request with the call's time, inodes and names. */
 struct fs_request call_request(const struct mount_call *call, enum fs_op op);
 
+/* ---- read_leases.c ---- */
+
+void leases_want(struct mount *mount);     /* at each call */
+uint64_t leases_step(struct mount *mount); /* returns the time of its next work */
+bool leases_are_valid(const struct mount *mount);
+bool lease_is_wanted(const struct mount *mount, uint64_t number);
+void lease_drop(struct mount *mount, uint64_t number); /* also FS_ALL_INODES */
+/* Gives up the holder of a change whose response will not update the cache. The leader recalls the leases of the next
+ * holder if that change is applied late. */
+void leases_abandon(struct mount *mount, uint64_t holder);
+mount_step uncache_step;
+
+/* ---- name_cache.c ---- */
+
+/* Returns NULL unless this is the newest known content of the directory. The result is valid until the next call. */
+struct cached_names *names_get(struct mount *mount, const struct fs_inode *directory);
+/* Records a name as of that content. A NULL or blank inode makes it absent. */
+void names_set(struct mount *mount, const struct fs_inode *directory, struct space_bytes name,
+               const struct fs_inode *inode);
+/* Returns whether the name is known. An absent one has the inode 0. */
+bool names_find(const struct cached_names *names, struct space_bytes name, uint64_t *ret_inode);
+uint64_t names_encode(const struct cached_names *names, struct buf *out); /* as FS_READDIR; returns their number */
+void names_drop(struct mount *mount, struct mount_slot *slot);
+void names_drop_all(struct mount *mount);
+
 /* ---- cache.c: inodes and blocks ---- */
 
-struct mount_slot *slot_find(const struct mount *mount, uint64_t number); /* NULL if it is unknown */
-/* Returns the call's inode if its attributes are still valid, and the call has sent no request. Otherwise NULL. */
+struct mount_slot *slot_find(const struct mount *mount, uint64_t number);    /* NULL if it is unknown */
+struct mount_slot *slot_current(const struct mount *mount, uint64_t number); /* also NULL if it may be stale */
+/* Returns the names of a directory if they are current for this name, or for all names if it is NULL. */
+struct cached_names *names_current(const struct mount *mount, uint64_t directory, const char *name);
+/* Returns the call's inode if its attributes are current, and the call has sent no request. Otherwise NULL. */
 const struct fs_inode *call_cached_inode(const struct mount_call *call);
-/* Records an inode from a response to a request of that time, and returns the newest one known. `own` is 1 if the
- * request has changed its content. */
-struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t sent_ms, unsigned own);
+/* Records an inode from a response, and returns the newest one known. `own` is 1 if the request has changed its
+ * content. */
+struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, unsigned own);
+/* The same for an inode that the call's request has read or created, which may have granted a lease. */
+struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode);
 struct cached_block *block_find(const struct mount_file *file, uint64_t index);
 struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t cost); /* NULL if memory runs out */
 void block_used(struct cached_block *block);
@@ -269,9 +335,6 @@ void call_describe(struct mount_call *call, const struct fs_inode *inode); /* al
 void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */
-void mount_expect_create_retry(struct mount *mount, uint32_t thread);
-/* After a lookup has failed, the thread's next open is another system call. */
-void mount_end_retry(struct mount *mount, uint32_t thread);
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */
@@ -281,6 +344,10 @@ mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename
 mount_step opendir_step, readdir_step;                                                 /* directories.c */
 mount_step lock_step, test_lock_step, close_step, release_step;                        /* locks.c */
 mount_step read_xattr_step, change_xattr_step, usage_step, history_step, snapshot_step, snapshots_step; /* plain.c */
+
+/* directories.c: caches the page of FS_READDIR that the call has received. Takes and returns a handle's `names_tick`.
+ */
+uint64_t call_learn_page(struct mount_call *call, uint64_t names_tick);
 
 /* locks.c: grants and renews the lease, and returns the time of its next work. */
 uint64_t lease_step(struct mount *mount);

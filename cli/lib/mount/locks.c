@@ -240,7 +240,7 @@ static void lock_responded(struct mount_call *call) {
     } else if (response->refusal != FS_OK) {
         call_finish(call, mount_errno(0, response->refusal));
     } else {
-        const struct fs_inode inode = mount_learn(call->mount, &response->inode, call->sent_ms, 0);
+        const struct fs_inode inode = mount_learn(call->mount, &response->inode, 0);
         call_describe(call, &inode);
         const int error = owner_add(call);
         call_finish(call, error);

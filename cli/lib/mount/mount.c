@@ -15,10 +15,6 @@ _Static_assert(SHOAL_FS_ROOT == FS_ROOT && SHOAL_FS_NAME_MAX == FS_NAME_MAX && S
                    (int)SHOAL_FS_EXCLUSIVE == FS_EXCLUSIVE,
                "the public constants are those of the protocol");
 
-static bool is_read_only(const struct mount *mount) {
-    return mount->options.snapshot != 0 || mount->options.is_flat;
-}
-
 /* ---- keeping removed files that are open ---- */
 
 static void send_keep(struct mount *mount) {
@@ -72,7 +68,7 @@ static uint64_t keep_step(struct mount *mount) {
     if (mount->keep.request) {
         return CLIENT_NEVER;
     }
-    if (mount->now.files == 0 || is_read_only(mount)) {
+    if (mount->now.files == 0 || mount_is_read_only(mount)) {
         mount->keep.due_ms = 0;
         return CLIENT_NEVER;
     }
@@ -92,7 +88,9 @@ static uint64_t keep_step(struct mount *mount) {
 static void mount_run(struct client_op *op) {
     const uint64_t lease_ms = lease_step((struct mount *)op);
     const uint64_t keep_ms = keep_step((struct mount *)op);
-    client_op_schedule_at(op, MIN(lease_ms, keep_ms));
+    const uint64_t poll_ms = leases_step((struct mount *)op);
+    const uint64_t renewal_ms = MIN(lease_ms, poll_ms);
+    client_op_schedule_at(op, MIN(renewal_ms, keep_ms));
 }
 
 static void mount_stop(struct client_op *op) {
@@ -108,6 +106,7 @@ static void mount_stop(struct client_op *op) {
 
 static void mount_release(struct client_op *op) {
     flat_release((struct mount *)op);
+    names_drop_all((struct mount *)op);
     free(((struct mount *)op)->slots);
     free(((struct mount *)op)->incomplete);
 }
@@ -120,6 +119,7 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
         return NULL;
     }
     TAILQ_INIT(&mount->cached);
+    TAILQ_INIT(&mount->names);
     mount->options = *options;
     mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
     mount->incomplete = calloc(MOUNT_SLOTS, sizeof(*mount->incomplete));
@@ -189,6 +189,7 @@ static const struct {
     [SHOAL_FS_SNAPSHOT_REMOVE] = {snapshot_step, NEEDS_WRITE},
     [SHOAL_FS_SNAPSHOTS] = {snapshots_step, 0},
     [SHOAL_FS_HISTORY] = {history_step, 0},
+    [SHOAL_FS_UNCACHE] = {uncache_step, 0},
 };
 
 static bool needs(const struct shoal_fs_call *in, enum call_need need) {
@@ -237,7 +238,7 @@ static int check_call(const struct mount *mount, const struct shoal_fs_call *in)
     if (in->kind == SHOAL_FS_MAKE && in->data_size > FS_TARGET_MAX) {
         return ENAMETOOLONG;
     }
-    if (is_read_only(mount) && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
+    if (mount_is_read_only(mount) && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
         return EROFS;
     }
     return 0;
@@ -258,6 +259,9 @@ static void call_stop(struct client_op *op) {
     struct mount_call *call = (struct mount_call *)op;
     struct shoal_fs_handle *const handles[] = {call->in.handle, call->in.to_handle};
     LIST_REMOVE(call, link);
+    if (call->is_requesting && fs_is_change(&call->sent)) {
+        leases_abandon(call->mount, call->sent.holder);
+    }
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++) {
         if (!handles[i]) {
             continue;
@@ -324,6 +328,7 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
     } else if (rc != 0) {
         call_finish(c, rc);
     } else {
+        leases_want(m);
         call_take(c, call);
         call_run(&c->op);
     }

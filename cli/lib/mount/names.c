@@ -1,33 +1,99 @@
-/* The calls on names. Each is one request. A missing name is never cached. */
+/* The calls on names. Each change is one request, whose response updates the cached names. */
 #include <string.h>
 
 #include "cli/lib/mount/internal.h"
 
-/* Returns the inode of the response. */
-static struct fs_inode learn_all(struct mount_call *call) {
-    (void)mount_learn(call->mount, &call->response->directory, call->sent_ms, 0);
-    (void)mount_learn(call->mount, &call->response->replaced, call->sent_ms, 0);
-    return mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
+#define LISTING_MISSES 2 /* after the first name of a directory; more lookups are then likely to follow */
+
+/* Records a change that has given the name to the inode of its response. */
+static void name_added(struct mount_call *call, const char *name) {
+    (void)mount_learn(call->mount, &call->response->directory, 1);
+    names_set(call->mount, &call->response->directory, space_bytes_from(name), &call->response->inode);
 }
 
-/* The caller may cache the name only if the inode has lost no name since the response, because it could be this one.
- * Stale pages are left to the next open: the kernel ignores the size in a reply that an invalidation has overtaken. */
+/* Stale pages are left to the next open: the kernel ignores the size in a reply that an invalidation has overtaken. */
 static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
-    mount_describe(call->mount, inode, inode->moves == call->response->inode.moves, &call->result.stat);
+    mount_describe(call->mount, inode, true, &call->result.stat);
     call_finish(call, 0);
 }
 
+/* Returns true if it has ended the call. */
+static bool look_up_cached(struct mount_call *call) {
+    const struct cached_names *names = names_current(call->mount, call->in.inode, call->in.name);
+    const struct space_bytes name = space_bytes_from(call->in.name);
+    uint64_t number;
+    if (!names || !fs_name_valid(name) || !names_find(names, name, &number)) {
+        return false;
+    }
+    if (number == 0) {
+        call_finish(call, ENOENT);
+        return true;
+    }
+    const struct mount_slot *slot = slot_current(call->mount, number);
+    if (!slot) {
+        call->shuns_lease = !lease_is_wanted(call->mount, number);
+        return false;
+    }
+    finish_named(call, &slot->inode);
+    return true;
+}
+
+/* Counts a miss, and returns whether the directory should be listed. */
+static bool count_miss(const struct mount_call *call) {
+    struct cached_names *names = names_current(call->mount, call->in.inode, NULL);
+    if (!names || call->shuns_lease) {
+        return false;
+    }
+    names->misses++;
+    return names->misses == LISTING_MISSES;
+}
+
+/* Returns true when the listing has ended. It may fail, as at a corrupt entry, without failing the lookup. */
+static bool list_ahead(struct mount_call *call) {
+    if (call->request && call->request->status < 0) {
+        call->is_requesting = false;
+        return true;
+    }
+    if (!call_send(call, &(const struct fs_request){.op = FS_READDIR, .inode = call->in.inode})) {
+        return false;
+    }
+    if (call->response->refusal == FS_OK) {
+        (void)call_learn_page(call, 0);
+    }
+    return true;
+}
+
+static void lookup_responded(struct mount_call *call) {
+    const struct fs_response *response = call->response;
+    if (response->refusal == FS_OK || response->refusal == FS_NO_ENTRY) {
+        (void)call_learn(call, &response->directory);
+        names_set(call->mount, &response->directory, space_bytes_from(call->in.name), &response->inode);
+    }
+    if (response->refusal != FS_OK) {
+        call_finish(call, mount_errno(0, response->refusal));
+        return;
+    }
+    const struct fs_inode inode = call_learn(call, &response->inode);
+    finish_named(call, &inode);
+}
+
 void lookup_step(struct mount_call *call) {
-    const struct fs_request request = call_request(call, FS_LOOKUP);
-    if (call_get(call, &request)) {
-        const struct fs_inode inode = learn_all(call);
-        struct mount_slot *slot = slot_find(call->mount, inode.number);
-        if (slot) {
-            slot->is_resized = false;
+    enum { STARTING, LISTING, LOOKING_UP };
+    if (call->stage == STARTING) {
+        if (look_up_cached(call)) {
+            return;
         }
-        finish_named(call, &inode);
-    } else if (call->result.error != 0) {
-        mount_end_retry(call->mount, call->in.thread);
+        call->stage = count_miss(call) ? LISTING : LOOKING_UP;
+    }
+    if (call->stage == LISTING) {
+        if (!list_ahead(call) || look_up_cached(call)) {
+            return;
+        }
+        call->stage = LOOKING_UP;
+    }
+    const struct fs_request request = call_request(call, FS_LOOKUP);
+    if (call_send(call, &request)) {
+        lookup_responded(call);
     }
 }
 
@@ -61,13 +127,17 @@ void make_step(struct mount_call *call) {
     request.offset = call->in.to.device;
     request.data = (struct space_bytes){call->in.data, call->in.data_size};
     if (!call_get(call, &request)) {
-        if (opens && call->result.error == EEXIST) {
-            mount_expect_create_retry(call->mount, call->in.thread);
-        }
         return;
     }
 
-    const struct fs_inode inode = learn_all(call);
+    name_added(call, call->in.name);
+    const struct fs_inode inode = call_learn(call, &call->response->inode);
+    if ((inode.mode & FS_TYPE) == FS_DIRECTORY) {
+        struct cached_names *names = names_get(call->mount, &call->response->inode);
+        if (names) {
+            names->is_complete = true;
+        }
+    }
     if (opens) {
         const int rc = call_open(call, &inode);
         if (rc != 0) {
@@ -89,32 +159,34 @@ void link_step(struct mount_call *call) {
         }
     }
     if (call_get(call, &request)) {
-        const struct fs_inode inode = learn_all(call);
+        name_added(call, call->in.name);
+        const struct fs_inode inode = mount_learn(call->mount, &call->response->inode, 0);
         finish_named(call, &inode);
     }
-}
-
-/* The caller updates its cached names after its own rename or removal, so that one move does not make them stale. */
-static void note_own_move(struct mount *mount, const struct fs_inode *inode) {
-    struct mount_slot *slot = slot_find(mount, inode->number);
-    if (slot && slot->named_moves + 1 == inode->moves) {
-        slot->named_moves++;
-    }
-}
-
-static void finish_move(struct mount_call *call) {
-    (void)learn_all(call);
-    note_own_move(call->mount, &call->response->inode);
-    note_own_move(call->mount, &call->response->replaced);
-    call_finish(call, 0);
 }
 
 void remove_step(struct mount_call *call) {
     struct fs_request request = call_request(call, FS_REMOVE);
     request.flags = call->in.kind == SHOAL_FS_RMDIR ? FS_OF_DIRECTORY : 0;
     if (call_get(call, &request)) {
-        finish_move(call);
+        (void)mount_learn(call->mount, &call->response->inode, 0);
+        (void)mount_learn(call->mount, &call->response->directory, 1);
+        names_set(call->mount, &call->response->directory, request.name, NULL);
+        call_finish(call, 0);
     }
+}
+
+static void name_moved(struct mount_call *call) {
+    const struct fs_response *response = call->response;
+    (void)mount_learn(call->mount, &response->inode, 0);
+    (void)mount_learn(call->mount, &response->replaced, 0);
+    name_added(call, call->in.to_name);
+    if (call->in.inode != call->in.to_inode) {
+        lease_drop(call->mount, call->in.inode); /* the response has only the target directory */
+        return;
+    }
+    const struct fs_inode *left = call->sent.flags & FS_EXCHANGE ? &response->replaced : NULL;
+    names_set(call->mount, &response->directory, space_bytes_from(call->in.name), left);
 }
 
 /* A file's writes are committed before it gets its new name, because many programs rename without fsync. For the same
@@ -174,10 +246,7 @@ void rename_step(struct mount_call *call) {
     } else if (call->response->refusal != FS_OK) {
         call_finish(call, mount_errno(0, call->response->refusal));
     } else {
-        struct mount_slot *source = slot_find(call->mount, request.inode);
-        if (source && request.inode != request.to_inode) {
-            source->valid_until_ms = 0; /* the response has only the target directory */
-        }
-        finish_move(call);
+        name_moved(call);
+        call_finish(call, 0);
     }
 }

@@ -11,7 +11,7 @@ void read_xattr_step(struct mount_call *call) {
     if (cached && cached->xattr_bytes == 0) {
         call_finish(call, lists ? 0 : ENODATA);
     } else if (call_send(call, &request)) {
-        (void)mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
+        (void)call_learn(call, &call->response->inode);
         call->result.data = call->response->data.bytes;
         call->result.data_size = call->response->data.size;
         call_finish(call, mount_errno(0, call->response->refusal));
@@ -25,7 +25,7 @@ void change_xattr_step(struct mount_call *call) {
     if (request.data.size > FS_XATTR_VALUE_MAX) {
         call_finish(call, E2BIG);
     } else if (call_get(call, &request)) {
-        (void)mount_learn(call->mount, &call->response->inode, call->sent_ms, 0);
+        (void)mount_learn(call->mount, &call->response->inode, 0);
         call_finish(call, 0);
     }
 }

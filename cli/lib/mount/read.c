@@ -55,7 +55,7 @@ static void block_loaded(struct cached_block *block) {
         /* Outside the list, this block survives the drop. */
 
         LIST_REMOVE(block, file_link);
-        (void)mount_learn(file->mount, &response->inode, 0, 0);
+        (void)mount_learn(file->mount, &response->inode, 0);
         LIST_INSERT_HEAD(&file->cached, block, file_link);
     }
 }

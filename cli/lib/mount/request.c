@@ -20,7 +20,7 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
     struct client_message message = {.u.fs = {client_text_of(mount->bucket), *request}};
     struct client_call_params params = {
         .request = &message, .verb = "bucket", .borrows_body = request->op == FS_STORE, .retry_ms = retry_ms};
-    if (fs_is_query(request) || request->op == FS_READ) {
+    if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL) {
         message.kind = CLIENT_FS_QUERY;
         params.effect = CLIENT_EFFECT_NONE;
     } else {
@@ -37,18 +37,18 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
         params.failover_ms = brief.failover_ms;
         params.retry_ms = brief.retry_ms;
     }
+    if (request->op == FS_POLL) {
+        params.failover_ms = FS_TERM_MS;
+    }
     if (request->op == FS_REMOVE) {
         mount->space_due_ms = mount_now_ms(mount) + FREED_MS;
     } else {
         params.space_due_ms = mount->space_due_ms;
     }
-    if (fs_is_change(request)) {
-        mount->changes++;
-    }
     return client_call(mount->op.client, parent, &params);
 }
 
-static int take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
+int mount_take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
     if (!request) {
         return ERR_NOMEM;
     }
@@ -63,15 +63,12 @@ static int take_response(struct mount *mount, struct client_op *request, const s
     if (message->kind != CLIENT_FS_REPLY) {
         return ERR_PROTOCOL;
     }
-    if (request->changes) {
-        mount->changes++;
-    }
     *ret_response = &message->u.fs_response;
     return 0;
 }
 
 int mount_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
-    int rc = take_response(mount, request, ret_response);
+    int rc = mount_take_response(mount, request, ret_response);
     if (rc == 0) {
         return 0;
     }
@@ -84,6 +81,13 @@ int mount_response(struct mount *mount, struct client_op *request, const struct 
     }
     (void)snprintf(mount->message, sizeof(mount->message), "%s", message);
     return rc;
+}
+
+bool mount_is_unsure(int status, const struct fs_response *response) {
+    if (status == 0) {
+        return response->refusal == FS_CORRUPT;
+    }
+    return status != ERR_NO_SPACE && status != ERR_DENIED;
 }
 
 int mount_errno(int status, enum fs_refusal refusal) {
@@ -158,25 +162,24 @@ void call_fail(struct mount_call *call, int status) {
     call_finish(call, mount_errno(status, FS_OK));
 }
 
-/* The lookups before a repeated open may wait for an election. That open must still be recognized. */
-static void extend_retry(const struct mount_call *call) {
-    struct mount *mount = call->mount;
-    const uint32_t at = call->in.thread % MOUNT_RETRIES;
-    const uint64_t waited_ms = mount_now_ms(mount) - call->sent_ms;
-    if (mount->retries[at].thread == call->in.thread && mount->retries[at].until_ms > call->sent_ms) {
-        mount->retries[at].until_ms += waited_ms;
+/* Whether the request gets read leases, or keeps them. */
+static bool names_holder(const struct mount_call *call, const struct fs_request *request) {
+    if (fs_is_change(request)) {
+        return leases_are_valid(call->mount);
     }
-    if (mount->retries[at].create_thread == call->in.thread && mount->retries[at].create_until_ms > call->sent_ms) {
-        mount->retries[at].create_until_ms += waited_ms;
-    }
+    const bool caches = request->op == FS_LOOKUP || request->op == FS_GETATTR || request->op == FS_READDIR ||
+                        request->op == FS_GETXATTR || request->op == FS_LISTXATTR;
+    return caches && !call->shuns_lease && lease_is_wanted(call->mount, request->inode);
 }
 
 bool call_send(struct mount_call *call, const struct fs_request *request) {
     if (!call->is_requesting) {
         client_op_free(call->request);
-        call->request = mount_request(call->mount, &call->op, request);
-        call->is_requesting = true;
         call->sent = *request;
+        call->sent.holder = names_holder(call, request) ? call->mount->leases.holder : 0;
+        call->request = mount_request(call->mount, &call->op, &call->sent);
+        call->is_requesting = true;
+        call->sent_tick = ++call->mount->leases.tick;
         call->sent_ms = mount_now_ms(call->mount);
     }
     if (call->request && call->request->status == CLIENT_PENDING) {
@@ -184,8 +187,10 @@ bool call_send(struct mount_call *call, const struct fs_request *request) {
     }
 
     call->is_requesting = false;
-    extend_retry(call);
     int rc = mount_response(call->mount, call->request, &call->response);
+    if (fs_is_change(&call->sent) && mount_is_unsure(rc, call->response)) {
+        leases_abandon(call->mount, call->sent.holder);
+    }
     if (client_is_node_failure(rc)) {
         mount_lease_ended(call->mount, call->sent.lease);
     }

@@ -60,7 +60,7 @@ void write_step(struct mount_call *call) {
 }
 
 static void content_changed(struct mount_call *call, struct mount_file *file, bool is_changed) {
-    (void)mount_learn(call->mount, &call->response->inode, call->sent_ms, is_changed);
+    (void)mount_learn(call->mount, &call->response->inode, is_changed);
     blocks_drop(file);
 }
 

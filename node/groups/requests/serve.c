@@ -90,6 +90,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
 
     pending->call = call;
     pending->size = data.size;
+    pending->tree_group = command_is_of_tree(req->bytes, req->size) ? r->group : 0;
     pending->since_us = clock_exact_us(g->params.clock);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = data.bytes, .size = data.size}};
     int rc = replica_step(r, &ev);
@@ -157,12 +158,34 @@ static int query_status(const struct read *read, int status) {
     return status;
 }
 
+/* The query may have seen entries that the disk thread has applied, and that are not reported yet. */
+static void tree_query_respond(struct read *read, const struct query *query) {
+    struct groups *g = read->groups;
+    const struct replica *r = g->replicas[read->group];
+    if (!replica_is_leader(r) || r->applied_term != raft_hard(r->raft).term) {
+        groups_reply_route(g, read->call, ERR_NOT_LEADER, read->group);
+        return;
+    }
+    const struct groups_response response = {.call = read->call,
+                                             .group = read->group,
+                                             .body = {read->response.bytes, read->response.size},
+                                             .first_index = read->index,
+                                             .last_index =
+                                                 r->apply == APPLY_RUNNING ? replica_applicable_index(r) : r->applied,
+                                             .query = query,
+                                             .applied = r->applied};
+    g->params.hooks.respond(g->params.hooks.ctx, &response);
+}
+
 static void query_respond(struct read *read, int status) {
+    struct query query;
     const size_t size = status == 0 ? read->response.size : 0;
     if (!read->call) {
         read->cb(read->ctx, status, NULL, read->response.bytes, size);
     } else if (status == ERR_MOVED || status == ERR_NOT_LEADER) {
         groups_reply_route(read->groups, read->call, status, read->group);
+    } else if (status == 0 && query_of_tree(read->query.bytes, read->query.size, &query)) {
+        tree_query_respond(read, &query);
     } else {
         peers_reply(read->call, status, read->response.bytes, size);
     }

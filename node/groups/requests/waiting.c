@@ -24,7 +24,16 @@ void pending_reply(struct groups *g, struct pending *pending, const struct raft_
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     propose_reply_encode(&reply, &body);
-    groups_reply_body(pending->call, &body);
+    if (pending->tree_group != 0 && !body.error) {
+        const struct groups_response response = {.call = pending->call,
+                                                 .group = pending->tree_group,
+                                                 .body = {body.bytes, body.size},
+                                                 .first_index = pending->index,
+                                                 .last_index = pending->index};
+        g->params.hooks.respond(g->params.hooks.ctx, &response);
+    } else {
+        groups_reply_body(pending->call, &body);
+    }
     buf_release(&body);
     pending->call = NULL;
     pace_proposed(&g->pace, clock_now_ms(g->params.clock), clock_exact_us(g->params.clock) - pending->since_us);

@@ -62,6 +62,7 @@ struct fs_tree {
     struct buf data;    /* of the response, unless the handler sets that itself */
     struct buf patches; /* of the block that fs_block_get has read */
     uint8_t cursor[FS_NAME_MAX + 1];
+    uint32_t reported; /* counts the calls of fs_inode_report */
 };
 typedef int fs_handler(struct fs_tree *tree);
 
@@ -113,6 +114,8 @@ int fs_row_delete(struct fs_tree *tree, const struct row_key *key); /* retires i
 int fs_inode_find(const struct fs_tree *tree, uint64_t number, struct fs_inode *out); /* ERR_NOT_FOUND */
 int fs_inode_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);        /* refuses a missing one */
 int fs_file_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);         /* also all but a regular file */
+/* Adds the effect that recalls the read leases on the inode, which may be FS_ALL_INODES. */
+int fs_inode_report(struct fs_tree *tree, uint64_t number);
 int fs_inode_put(struct fs_tree *tree, const struct fs_inode *inode);
 int fs_inode_changed(struct fs_tree *tree, struct fs_inode *inode); /* counts and dates a change, and writes the row */
 static inline bool fs_is_directory(const struct fs_inode *inode) {
@@ -159,7 +162,7 @@ int fs_history_note_change(struct fs_tree *tree, const struct fs_inode *inode);
 fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
 fs_handler fs_getattr, fs_block_row, fs_seek, fs_setattr, fs_write, fs_punch, fs_clone; /* content.c */
 fs_handler fs_getxattr, fs_listxattr, fs_setxattr, fs_removexattr;                      /* xattrs.c */
-fs_handler fs_session, fs_test_lock, fs_lock;                                           /* locks.c */
+fs_handler fs_session, fs_register, fs_test_lock, fs_lock;                              /* locks.c */
 fs_handler fs_snapshots, fs_snapshot, fs_snapshot_remove;                               /* snapshots.c */
 fs_handler fs_keep, fs_reap;                                                            /* orphans.c */
 fs_handler fs_path_read, fs_path_change;                                                /* paths.c */

@@ -49,9 +49,25 @@ int fs_file_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out) {
     return 0;
 }
 
+int fs_inode_report(struct fs_tree *tree, uint64_t number) {
+    const struct fs_request *request = tree->request;
+    struct digest position = {0};
+    struct version which = {0};
+    if (request->op == FS_KEEP || tree->reported > FS_RECALLS_MAX) {
+        return 0; /* FS_KEEP changes nothing that a mount shows. */
+    }
+    tree->reported++;
+    put_u64(position.bytes, name_position(tree->name));
+    put_u64(which.bytes, tree->reported > FS_RECALLS_MAX ? FS_ALL_INODES : number);
+    put_u64(which.bytes + sizeof(number), request->holder);
+    const bool is_new = request->op == FS_CREATE && number != request->inode;
+    return apply_add_effect(tree->context, is_new ? EFFECT_INODE_CREATED : EFFECT_INODE_CHANGED, &position, &which);
+}
+
 int fs_inode_put(struct fs_tree *tree, const struct fs_inode *inode) {
     struct row_key key;
     fs_key_of(tree, FS_TAG_INODE, inode->number, &key);
+    TRY(fs_inode_report(tree, inode->number));
     TRY(fs_row_retire(tree, &key, NULL));
     schema_encode(&fs_inode_schema, inode, fs_row_begin(tree));
     return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);

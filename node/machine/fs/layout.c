@@ -52,6 +52,7 @@ static int reset_rows(struct fs_tree *tree) {
     size_t deleted = 0;
     tree->head.first_inode = tree->head.next_inode;
     tree->head.history_ms = 0;
+    TRY(fs_inode_report(tree, FS_ALL_INODES));
     fs_key(tree, FS_TAG_HEAD, &key);
     TRY(fs_plain_put(tree, &key, &fs_head_schema, &tree->head));
     fs_key_of(tree, FS_TAG_INODE, FS_ROOT, &key);

@@ -22,6 +22,21 @@ int fs_session(struct fs_tree *tree) {
     return lease_grant(tree->context, &space, FS_LEASE_MS);
 }
 
+/* The mount chooses the id at random, so that no other client can acknowledge its recalls. */
+int fs_register(struct fs_tree *tree) {
+    const struct lease_value value = {.lasts_ms = FS_LEASE_MS};
+    struct digest space;
+    if (tree->request->holder == 0) {
+        return ERR_FS_INVALID;
+    }
+    fs_holder_space(tree->context->arc->first, &space);
+    if (tree->request->flags & FS_RETURNS) {
+        return lease_end(tree->context, &space, tree->request->holder);
+    }
+    TRY(lease_put(tree->context, &space, tree->request->holder, &value));
+    return lease_add_effect(tree->context, &space, tree->request->holder, &value);
+}
+
 static struct rows_reader locks_of(struct slice value) {
     return fs_rows(&fs_lock_schema, (struct space_bytes){value.bytes, value.size}, FS_LOCKS_MAX);
 }

@@ -156,9 +156,12 @@ int fs_lookup(struct fs_tree *tree) {
     if (is_reference_id) {
         return fs_find_user(tree);
     }
-    TRY(link_expect_present(tree, &link));
+    const int rc = link_expect_present(tree, &link);
+    if (tree->request->holder != 0) {
+        tree->response.directory = link.directory;
+    }
     tree->response.inode = link.inode;
-    return 0;
+    return rc;
 }
 
 int fs_readdir(struct fs_tree *tree) {

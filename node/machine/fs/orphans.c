@@ -220,6 +220,7 @@ static int delete_inode(struct fs_tree *tree, uint64_t number) {
     TRY(apply_del_row(tree->context, TABLE_FS_IN_HARD, &key));
     fs_key_of(tree, FS_TAG_NAME, number, &key);
     TRY(apply_del_row(tree->context, TABLE_FS_IN_HARD, &key));
+    TRY(fs_inode_report(tree, number));
     fs_key_of(tree, FS_TAG_INODE, number, &key);
     return fs_row_delete(tree, &key);
 }

@@ -53,6 +53,7 @@ static const struct {
     [FS_SETXATTR] = {.run = fs_setxattr, .adds_bytes = true},
     [FS_REMOVEXATTR] = {.run = fs_removexattr, .keeps_bytes = true},
     [FS_SESSION] = {.run = fs_session, .minds_history = true},
+    [FS_REGISTER] = {.run = fs_register, .minds_history = true},
     [FS_LOCK] = {.run = fs_lock, .minds_history = true},
     [FS_KEEP] = {.run = fs_keep, .minds_history = true},
     [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true, .minds_history = true},
@@ -219,6 +220,7 @@ static int run_change(struct fs_tree *tree, bool starts_history) {
                                    rc)) { /* Earlier writes of the command stay, so the head must follow them. */
         buf_clear(&tree->context->row);
         tree->response = (struct fs_response){.refusal = FS_CORRUPT};
+        TRY(fs_inode_report(tree, FS_ALL_INODES));
     } else {
         TRY(record_refusal(tree, rc));
     }
@@ -269,6 +271,7 @@ static int fs_apply(struct apply_context *context, const struct command *command
 static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_name),
                                       F_PART(struct command, u.fs.request, fs_request_schema)};
 static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
+                                                       {F_UINT(struct command, u.fs.request.holder), NULL},
                                                        COMMAND_LATER_END};
 
 static bool valid(const struct command *command) {

@@ -1,0 +1,128 @@
+/* The mount's part in read leases (node/fs/LEASES.md). One poll at a time fetches the recalls, acknowledges those of
+ * the poll before, and begins a new term. */
+#include "cli/lib/mount/internal.h"
+
+#define IDLE_MS 60000   /* without a call; the mount then returns its leases */
+#define REFUSED_MS 2000 /* until the next poll, as in a swarm before protocol 11 */
+#define HOT_RECALLS 4   /* so many within HOT_MS leave an inode without a lease for the rest of that time */
+#define HOT_MS 1000
+
+bool leases_are_valid(const struct mount *mount) {
+    return mount_now_ms(mount) < mount->leases.until_ms;
+}
+
+bool lease_is_wanted(const struct mount *mount, uint64_t number) {
+    const struct mount_slot *slot = slot_find(mount, number);
+    const bool is_hot = slot && slot->recalls >= HOT_RECALLS && mount_now_ms(mount) < slot->counted_until_ms;
+    return leases_are_valid(mount) && !is_hot;
+}
+
+void lease_drop(struct mount *mount, uint64_t number) {
+    mount->leases.tick++;
+    if (number != FS_ALL_INODES) {
+        mount->slots[number % MOUNT_SLOTS].dropped_tick = mount->leases.tick;
+        return;
+    }
+    mount->leases.dropped_tick = mount->leases.tick;
+    names_drop_all(mount);
+    mount->slots[FS_ROOT] = (struct mount_slot){0}; /* Its counters restart if the bucket is created again. */
+}
+
+static void lease_recalled(struct mount *mount, uint64_t number) {
+    struct mount_slot *slot = slot_find(mount, number);
+    lease_drop(mount, number);
+    if (!slot) {
+        return;
+    }
+    if (mount_now_ms(mount) >= slot->counted_until_ms) {
+        slot->counted_until_ms = mount_now_ms(mount) + HOT_MS;
+        slot->recalls = 0;
+    }
+    slot->recalls++;
+}
+
+/* Ends the use of all leases and of their holder's id. Returns the request that reports this to the leader. */
+static struct fs_request end_holder(struct mount *mount) {
+    const struct fs_request request = {.op = FS_POLL, .flags = FS_RETURNS, .lease = mount->leases.holder};
+    lease_drop(mount, FS_ALL_INODES);
+    client_op_free(mount->leases.poll);
+    mount->leases.poll = NULL;
+    mount->leases.holder = mount->leases.token = mount->leases.until_ms = mount->leases.wanted_until_ms = 0;
+    return request;
+}
+
+void leases_abandon(struct mount *mount, uint64_t holder) {
+    if (holder == 0 || holder != mount->leases.holder || mount->op.status != CLIENT_PENDING) {
+        return;
+    }
+    const struct fs_request request = end_holder(mount);
+    client_op_free(mount->leases.last_poll);
+    mount->leases.last_poll = mount_request(mount, &mount->op, &request);
+}
+
+void uncache_step(struct mount_call *call) {
+    call->mount->options.caches = false;
+    const struct fs_request request = end_holder(call->mount);
+    if ((request.lease == 0 && !call->is_requesting) || call_get(call, &request)) {
+        call_finish(call, 0);
+    }
+}
+
+void leases_want(struct mount *mount) {
+    if (!mount->options.caches || mount_is_read_only(mount)) {
+        return;
+    }
+    if (mount->leases.holder == 0) {
+        client_random(mount->op.client, &mount->leases.holder, sizeof(mount->leases.holder));
+        mount->leases.holder |= 1;
+        client_op_schedule(&mount->op);
+    }
+    mount->leases.wanted_until_ms = mount_now_ms(mount) + IDLE_MS;
+}
+
+/* The term counts from the sending of the poll, so it ends before the one that the leader counts. */
+static void poll_responded(struct mount *mount) {
+    const struct fs_response *response = NULL;
+    const int rc = mount_take_response(mount, mount->leases.poll, &response);
+    if (rc == 0 && response->refusal == FS_LEASE_ENDED) {
+        leases_abandon(mount, mount->leases.holder);
+        return;
+    }
+    if (rc != 0 || response->refusal != FS_OK) {
+        mount->leases.due_ms = mount->leases.polled_ms + REFUSED_MS;
+        return;
+    }
+    for (size_t at = 0; at + sizeof(uint64_t) <= response->data.size; at += sizeof(uint64_t)) {
+        lease_recalled(mount, get_u64(response->data.bytes + at));
+    }
+    mount->leases.token = response->number;
+    if (!response->more) {
+        mount->leases.until_ms = mount->leases.polled_ms + FS_TERM_MS;
+    }
+}
+
+uint64_t leases_step(struct mount *mount) {
+    const uint64_t now = mount_now_ms(mount);
+    if (mount->leases.poll && mount->leases.poll->status != CLIENT_PENDING) {
+        poll_responded(mount);
+        client_op_free(mount->leases.poll);
+        mount->leases.poll = NULL;
+    }
+    if (now >= mount->leases.wanted_until_ms) {
+        leases_abandon(mount, mount->leases.holder);
+        return CLIENT_NEVER;
+    }
+    if (mount->leases.poll) {
+        return mount->leases.wanted_until_ms;
+    }
+    if (now < mount->leases.due_ms) {
+        return mount->leases.due_ms;
+    }
+
+    const bool has_time = mount->leases.until_ms > now + FS_TERM_MS / 2;
+    const struct fs_request request = {
+        .op = FS_POLL, .flags = has_time ? FS_WAITS : 0, .lease = mount->leases.holder, .offset = mount->leases.token};
+    mount->leases.polled_ms = now;
+    mount->leases.poll = mount_request(mount, &mount->op, &request);
+    return now + REFUSED_MS;
+}
