@@ -13,6 +13,7 @@ import sqlite3
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 MIB = 1 << 20
@@ -203,6 +204,28 @@ def lengthened(a, b, rounds):
         os.close(source)
         os.close(target)
         assert (b / f"copy{turn}").read_bytes() == content, f"a short copy in turn {turn}"
+
+
+def follow(path: Path, size: int) -> bytes:
+    seen, deadline = b"", time.monotonic() + 120
+    with open(path, "rb", buffering=0) as log:
+        while len(seen) < size and time.monotonic() < deadline:
+            seen += log.read(65536)
+            os.close(os.open(path, os.O_RDONLY))
+    return seen
+
+
+def followers(a: Path, b: Path, rounds: int) -> None:
+    """One follower makes the kernel raise the size while the others read the last page."""
+    lines = [f"line {turn}\n".encode() * 150 for turn in range(10 * rounds)]
+    content = b"".join(lines)
+    with open(a / "log", "wb", buffering=0) as log, ThreadPoolExecutor(4) as pool:
+        results = [pool.submit(follow, b / "log", len(content)) for _ in range(4)]
+        for line in lines:
+            log.write(line)
+            os.fsync(log)
+        for result in results:
+            assert result.result() == content, f"{result.result().count(0)} zeros in {len(result.result())} bytes"
 
 
 def create_all(top, _number, barrier, rounds):

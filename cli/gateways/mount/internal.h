@@ -33,11 +33,12 @@ struct kernel_request {
     struct fuse_file_info file;
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
-    bool with_attributes;
+    bool with_attributes, truncates;
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
-    uint64_t after; /* its reply waits until the invalidator has done so many */
+    uint64_t after;            /* its reply waits until the invalidator has done so many */
+    uint64_t inode, file_size; /* of a reply that waits; the size is 0 once it may be too large */
 };
 
 struct fuse_adapter {

@@ -88,20 +88,49 @@ static void request_end(struct kernel_request *request) {
     free(request);
 }
 
-/* An open or a lock promises current content, so it also waits for the invalidations that earlier calls have started.
- */
-static void call_progressed(struct shoal_op *op, void *ctx) {
-    struct kernel_request *request = ctx;
-    struct fuse_adapter *adapter = request->adapter;
-    const struct shoal_fs_result *result = NULL;
-    if (request->has_ended) {
-        return;
+static bool is_delayed(const struct fuse_adapter *adapter, uint64_t inode) {
+    const struct kernel_request *request = TAILQ_FIRST(&adapter->delayed);
+    while (request && request->inode != inode) {
+        request = TAILQ_NEXT(request, link);
     }
+    return request != NULL;
+}
 
-    const int rc = shoal_fs_result(op, &result);
-    if (rc == SHOAL_PENDING) {
-        return;
+/* An open or a lock promises current content, so it also waits for the invalidations that earlier calls have started.
+ * A larger size must wait too, or readers would see the zeros that pad the old last page. */
+static bool awaits_invalidator(const struct kernel_request *request, const struct shoal_fs_result *result) {
+    if (request->after <= request->adapter->invalidator.done) {
+        return false;
     }
+    if ((request->reply == reply_entry || request->reply == reply_attr) && !request->truncates) {
+        return result->error == 0 && (result->is_changed || is_delayed(request->adapter, result->stat.inode));
+    }
+    return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;
+}
+
+/* A truncation cannot wait for the invalidator, because it blocks the writeback of pages. */
+static void cancel_sizes(struct fuse_adapter *adapter, const struct shoal_fs_stat *stat) {
+    struct kernel_request *request;
+    TAILQ_FOREACH(request, &adapter->delayed, link) {
+        if (request->inode == stat->inode && request->file_size > stat->size) {
+            request->file_size = 0;
+        }
+    }
+}
+
+/* The kernel ignores the size in a reply that an invalidation has overtaken. Storing no bytes at the end raises it, and
+ * waits for no page. */
+static void raise_size(const struct kernel_request *request) {
+    struct fuse_bufvec nothing = FUSE_BUFVEC_INIT(0);
+    const struct fuse_adapter *adapter = request->adapter;
+    if (request->file_size > 0) {
+        (void)adapter->fuse.lowlevel_notify_store(adapter->session, request->inode, (off_t)request->file_size, &nothing,
+                                                  FUSE_BUF_NO_SPLICE);
+    }
+}
+
+static void call_ended(struct kernel_request *request, int rc, const struct shoal_fs_result *result) {
+    struct fuse_adapter *adapter = request->adapter;
     request->has_ended = true;
     TAILQ_REMOVE(&adapter->running, request, link);
     if (rc == 0 && result->is_changed) {
@@ -111,11 +140,42 @@ static void call_progressed(struct shoal_op *op, void *ctx) {
     }
 
     request->after = adapter->invalidator.sent;
-    const bool promises_current = request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;
-    if (promises_current && request->after > adapter->invalidator.done) {
+    if (rc == 0 && request->truncates) {
+        cancel_sizes(adapter, &result->stat);
+    }
+    if (rc == 0 && awaits_invalidator(request, result)) {
+        request->inode = result->stat.inode;
+        request->file_size = result->is_changed ? result->stat.size : 0;
         TAILQ_INSERT_TAIL(&adapter->delayed, request, link);
     } else {
         request_end(request);
+    }
+}
+
+/* Only the first call that sees a change reports it, and callbacks need not come in that order. */
+static void take_changes_before(const struct kernel_request *request, uint64_t inode) {
+    for (struct kernel_request *other = TAILQ_FIRST(&request->adapter->running), *next; other; other = next) {
+        const struct shoal_fs_result *result = NULL;
+        next = TAILQ_NEXT(other, link);
+        if (other != request && shoal_fs_result(other->op, &result) == 0 && result->is_changed &&
+            result->stat.inode == inode) {
+            call_ended(other, 0, result);
+        }
+    }
+}
+
+static void call_progressed(struct shoal_op *op, void *ctx) {
+    struct kernel_request *request = ctx;
+    const struct shoal_fs_result *result = NULL;
+    if (request->has_ended) {
+        return;
+    }
+    const int rc = shoal_fs_result(op, &result);
+    if (rc == 0 && S_ISREG(result->stat.mode)) {
+        take_changes_before(request, result->stat.inode);
+    }
+    if (rc != SHOAL_PENDING) {
+        call_ended(request, rc, result);
     }
 }
 
@@ -125,6 +185,7 @@ void requests_invalidated(struct fuse_adapter *adapter) {
          request && request->after <= adapter->invalidator.done; request = next) {
         next = TAILQ_NEXT(request, link);
         TAILQ_REMOVE(&adapter->delayed, request, link);
+        raise_size(request);
         request_end(request);
     }
 }
@@ -167,6 +228,7 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     request->pid = pid;
     request->started_ms = shoal_now_ms();
     request->started_ns = started_ns;
+    request->truncates = call->parts & SHOAL_FS_SIZE;
     TAILQ_INSERT_TAIL(&adapter->running, request, link);
     if (call->flags & SHOAL_FS_WAIT) {
         adapter->fuse.req_interrupt_func(request->req, request_interrupted, request);

@@ -144,25 +144,43 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
     }
 }
 
-void call_describe(struct mount_call *call, const struct fs_inode *inode) {
-    struct mount_file *file = file_find(call->mount, inode->number);
-    mount_describe(call->mount, inode, false, &call->result.stat);
+static void report_change(struct mount_call *call, struct mount_file *file) {
     if (file) {
         call->result.is_changed = file->paged != file->inode.content;
         file->paged = file->inode.content;
+        file->shown_size = call->result.stat.size;
     }
+}
+
+void call_describe(struct mount_call *call, const struct fs_inode *inode) {
+    mount_describe(call->mount, inode, false, &call->result.stat);
+    report_change(call, file_find(call->mount, inode->number));
+}
+
+/* The kernel drops the pages of a shorter file by itself, and would ignore its size after an invalidation. */
+void call_report_growth(struct mount_call *call) {
+    struct mount_file *file = file_find(call->mount, call->result.stat.inode);
+    if (file && call->result.stat.size < file->shown_size) {
+        file->shown_size = call->result.stat.size;
+    } else {
+        report_change(call, file);
+    }
+}
+
+static void finish_getattr(struct mount_call *call, const struct fs_inode *inode) {
+    mount_describe(call->mount, inode, false, &call->result.stat);
+    call_report_growth(call);
+    call_finish(call, 0);
 }
 
 void getattr_step(struct mount_call *call) {
     const struct fs_request request = call_request(call, FS_GETATTR);
     const struct fs_inode *cached = call_cached_inode(call);
     if (cached) {
-        call_describe(call, cached);
-        call_finish(call, 0);
+        finish_getattr(call, cached);
     } else if (call_get(call, &request)) {
         const struct fs_inode inode = call_learn(call, &call->response->inode);
-        call_describe(call, &inode);
-        call_finish(call, 0);
+        finish_getattr(call, &inode);
     }
 }
 

@@ -184,6 +184,7 @@ int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, 
         return ENOMEM;
     }
 
+    file->shown_size = MAX(file->shown_size, offset + size);
     batch->set.parts |= FS_SET_MODIFIED;
     batch->set.modified_ns = batch->now_ns = now_ns;
     if (file->lease) {

@@ -106,6 +106,7 @@ struct mount_file {
     LIST_HEAD(, shoal_fs_handle) handles;
     struct fs_inode inode; /* as committed */
     uint64_t paged;        /* as in its slot */
+    uint64_t shown_size;   /* as the caller knows it */
 
     struct write_batch batches[2];
     struct write_batch *dirty, *flushing;
@@ -332,6 +333,7 @@ bool call_holds(struct mount_call *call,
 /* Describes an inode from mount_learn. With `is_named`, the caller gets it under a name. */
 void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
 void call_describe(struct mount_call *call, const struct fs_inode *inode); /* also sets is_changed */
+void call_report_growth(struct mount_call *call); /* sets is_changed for the described inode, unless it has shrunk */
 void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */

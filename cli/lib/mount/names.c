@@ -11,9 +11,9 @@ static void name_added(struct mount_call *call, const char *name) {
     names_set(call->mount, &call->response->directory, space_bytes_from(name), &call->response->inode);
 }
 
-/* Stale pages are left to the next open: the kernel ignores the size in a reply that an invalidation has overtaken. */
 static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
     mount_describe(call->mount, inode, true, &call->result.stat);
+    call_report_growth(call);
     call_finish(call, 0);
 }
 
