@@ -76,8 +76,9 @@ enum shoal_fs_kind {
     SHOAL_FS_SETXATTR,    /* inode, name, data, SHOAL_FS_NO_REPLACE, SHOAL_FS_MUST_EXIST */
     SHOAL_FS_REMOVEXATTR, /* inode, name */
     SHOAL_FS_TEST_LOCK,   /* handle, lock -> lock: a conflicting one, or SHOAL_FS_UNLOCKED */
-    /* handle, lock, SHOAL_FS_WAIT. Locks hold for ten seconds after the last contact with the swarm. If they expire,
-     * the swarm refuses the writes that were made under them, and the file's handles return EIO. */
+    /* handle, lock, SHOAL_FS_WAIT. Locks hold for ten seconds after the last contact with the swarm. If they expire and
+     * cannot be reclaimed, the swarm refuses the writes that were made under them, and the file's handles return EIO.
+     */
     SHOAL_FS_LOCK,
     SHOAL_FS_USAGE,           /* -> usage */
     SHOAL_FS_SYNC,            /* commits the writes of all files */
@@ -164,7 +165,7 @@ struct shoal_fs_snapshot { /* its layout never changes */
 struct shoal_fs_result {
     int error;           /* 0, or a value of errno */
     int status;          /* if the swarm has not decided that error: its cause, such as SHOAL_ERR_NO_BUCKET */
-    const char *message; /* with a status */
+    const char *message; /* with a status, or after the handle has lost its locks */
     struct shoal_fs_stat stat;
     bool is_changed; /* another client has changed the content of stat.inode, so the caller must drop its cache */
     struct shoal_fs_handle *handle;

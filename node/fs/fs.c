@@ -96,6 +96,11 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     call->params.request = &call->request;
     call->request.name = call->request.to_name = call->request.data = (struct space_bytes){0};
     TAILQ_INSERT_TAIL(&fs->calls, call, link);
+    const bool is_gated = request->op == FS_POLL || request->op == FS_RECLAIM;
+    if (is_gated && !groups_has_feature(groups, FEATURE_FS_LEASES)) {
+        fs_call_fail_soon(call, ERR_INVALID); /* As an older node does; a mount would retry ERR_VERSION. */
+        return call;
+    }
     if (fs_is_query(request)) {
         const struct query query = {
             .kind = request->holder != 0 ? QUERY_FS_LEASED : QUERY_FS, .name = call->name, .fs = *request};
@@ -108,7 +113,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
         struct lease_name lease = {.lease = request->lease};
         fs_lease_space(&call->name, &lease.space);
         spaces_renew_lease(fs->spaces, &lease, lease_renewed, call);
-    } else if (request->op == FS_POLL && request->lease != 0 && groups_has_feature(groups, FEATURE_FS_LEASES)) {
+    } else if (request->op == FS_POLL && request->lease != 0) {
         fs_poll_begin(call);
     } else if (request->op == FS_READ) {
         fs_blocks_begin(call, (struct space_bytes){0});

@@ -79,6 +79,7 @@ enum fs_op {
     FS_REAP,            /* FS_LOW_SPACE -> more: repeat. Only nodes send it. */
     FS_PATH_CHANGE,     /* as FS_PATH_READ */
     FS_REGISTER,        /* holder. Only nodes send it. */
+    FS_RECLAIM,         /* offset: a lease; data: its locked inodes -> number: their lease now (FEATURE_FS_LEASES) */
     FS_CHANGES_END,
 
     /* A node serves these itself. */

@@ -336,3 +336,25 @@ void scenario_mount_own_change(struct script *s) {
     sim_driver_free(b.driver);
     fixture_end(d);
 }
+
+void scenario_mount_reclaim(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    open_file(&b, create_file(&a));
+    script_require(s, lock_byte(&a, 0) == 0, "a lock is taken");
+    suspend(&a, 3 * FS_LEASE_MS);
+    script_expect(s, write_byte(&a) == 0, "a pause drops a write although the lock had no rival");
+    suspend(&a, 3 * FS_LEASE_MS);
+    script_expect(s, lock_byte(&a, 1) == 0, "a pause fails the next lock");
+    script_expect(s, lock_byte(&b, 0) == EAGAIN, "a reclaimed lock does not hold");
+
+    suspend(&a, 3 * FS_LEASE_MS);
+    fixture_run_for(d, 2 * FS_LEASE_MS);
+    script_require(s, lock_byte(&b, 0) == 0, "the rival takes the lock");
+    (void)call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_CLOSE});
+    script_require(s, lock_byte(&b, 2) == 0, "the rival moves on to another range");
+    script_expect(s, write_byte(&a) == EIO, "a mount reclaims a lock that a rival has held");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}

@@ -432,6 +432,7 @@
     X(mount_recall, "mount-recall", "changes of names that a running, a stopped and an ended mount have cached")       \
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \
+    X(mount_reclaim, "mount-reclaim", "a mount with a lock pauses, without and with a rival")                          \
     X(mount_quota, "mount-quota", "a rename of a closed file whose writes a quota has refused")                        \
     X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \

@@ -42,6 +42,7 @@ for check in names content shortened lengthened fresh_reads exclusive_creation s
     MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
     ok "$check"
 done
+grep -q 'locks of an open file were lost' "$work/a.log" || fail 'a lost lock is not logged'
 
 # Each round appends to a file, syncs it, and kills the mount with the file still open.
 : >"$work/expected"

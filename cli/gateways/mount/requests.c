@@ -62,7 +62,7 @@ static int take_result(struct kernel_request *request, const struct shoal_fs_res
 
     const struct shoal_fs_result *result = *ret_result;
     const bool is_unreported = request->kind == SHOAL_FS_RELEASE && result->error != 0;
-    if (result->status != 0 || is_unreported) {
+    if (result->message || is_unreported) {
         const char *cause = result->message;
         if (!cause) {
             cause = strerror(result->error);

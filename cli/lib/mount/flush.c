@@ -372,11 +372,15 @@ static void commit_begin(struct mount_file *file) {
 }
 
 /* Marks the blocks to store again after a refusal, and returns whether there are any. FS_FOLD lists their indexes in
- * rising order. FS_CHUNK_GONE means that a chunk has expired, and discards all chunks of the batch. */
+ * rising order. FS_CHUNK_GONE means that a chunk has expired, and discards all chunks of the batch. After
+ * FS_LEASE_ENDED, the same commit may be repeated. */
 static bool prepare_retry(struct mount_file *file, const struct fs_response *response) {
     struct cbor_reader indexes;
     struct dirty_block *block;
     bool retries = false;
+    if (response->refusal == FS_LEASE_ENDED) {
+        return lease_reclaim(file->mount, file->flushing->lease);
+    }
     if (response->refusal != FS_FOLD && response->refusal != FS_CHUNK_GONE) {
         return false;
     }
@@ -454,6 +458,9 @@ void flush_step(struct mount_file *file) {
         mount_wake(file->mount);
     }
     if (file->flushing->count == 0 || file->commit) {
+        return;
+    }
+    if (file->flushing->lease != 0 && file->mount->lease.is_lapsed) {
         return;
     }
     if (!stores_step(file)) {

@@ -168,10 +168,12 @@ struct mount {
     bool expects_refusal;               /* the last commit has failed for a quota or for missing rights */
 
     struct {
-        uint64_t id; /* 0: none */
+        uint64_t id;       /* 0: none */
+        uint64_t group_id; /* takes its place in requests, and differs after FS_RECLAIM */
         struct client_op *request;
         uint64_t due_ms, used_ms;
         bool is_wanted;
+        bool is_lapsed;    /* the group has ended it, and `request` is its FS_RECLAIM */
         uint32_t failures; /* of grants */
         int status;        /* of the last of them */
     } lease;               /* of the locks */
@@ -211,6 +213,7 @@ struct mount_call {
     struct client_op *request;
     bool is_requesting;
     bool shuns_lease;
+    bool is_unsent; /* its request waits for the end of FS_RECLAIM */
     uint64_t sent_ms, sent_tick;
     struct fs_request sent;             /* without its names and data */
     const struct fs_response *response; /* of the last request that has ended */
@@ -353,5 +356,7 @@ uint64_t call_learn_page(struct mount_call *call, uint64_t names_tick);
 
 /* locks.c: grants and renews the lease, and returns the time of its next work. */
 uint64_t lease_step(struct mount *mount);
+/* After FS_LEASE_ENDED: returns true if the request should be repeated once the lease is no longer lapsed. */
+bool lease_reclaim(struct mount *mount, uint64_t lease);
 
 #endif

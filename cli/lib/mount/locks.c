@@ -21,13 +21,82 @@ static bool has_locks(const struct mount *mount) {
     return file != NULL;
 }
 
+bool lease_reclaim(struct mount *mount, uint64_t lease) {
+    if (lease == 0 || lease != mount->lease.id) {
+        return false;
+    }
+    if (!mount->lease.is_lapsed) {
+        client_op_free(mount->lease.request);
+        mount->lease.request = NULL;
+        mount->lease.is_lapsed = true;
+        client_op_schedule(&mount->op);
+    }
+    return true;
+}
+
+static bool is_locking(const struct mount *mount) {
+    const struct mount_call *call;
+    LIST_FOREACH(call, &mount->calls, link) {
+        if (call->is_requesting && !call->is_unsent && call->sent.op == FS_LOCK) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void send_reclaim(struct mount *mount) {
+    const struct mount_file *file;
+    struct buf list;
+    buf_init(&list, FS_DATA_MAX);
+    LIST_FOREACH(file, &mount->files, link) {
+        uint8_t number[sizeof(file->inode.number)];
+        put_u64(number, file->inode.number);
+        if (file->lease != 0) {
+            buf_append(&list, number, sizeof(number));
+        }
+    }
+    const struct fs_request request = {.op = FS_RECLAIM, .offset = mount->lease.group_id, .data = fs_bytes_of(&list)};
+    if (!list.error && list.size > 0) {
+        mount->lease.request = mount_request(mount, &mount->op, &request);
+    }
+    buf_release(&list);
+}
+
+/* The request must list every locked file, so it waits for the locks that are under way. Returns true at its end. */
+static bool reclaim_step(struct mount *mount) {
+    const struct fs_response *response = NULL;
+    struct mount_file *file;
+    if (!mount->lease.request) {
+        if (is_locking(mount)) {
+            return false;
+        }
+        send_reclaim(mount);
+    }
+    if (mount->lease.request && mount->lease.request->status == CLIENT_PENDING) {
+        return false;
+    }
+    if (mount_take_response(mount, mount->lease.request, &response) != 0 || response->refusal != FS_OK) {
+        mount_lease_ended(mount, mount->lease.id);
+    } else {
+        mount->lease.group_id = response->number;
+    }
+    client_op_free(mount->lease.request);
+    mount->lease.request = NULL;
+    mount->lease.is_lapsed = false;
+    mount_wake(mount);
+    LIST_FOREACH(file, &mount->files, link) {
+        client_op_schedule(&file->op);
+    }
+    return true;
+}
+
 static void lease_responded(struct mount *mount) {
     const struct fs_response *response = NULL;
     int rc = mount_response(mount, mount->lease.request, &response);
 
     if (mount->lease.is_wanted) {
         mount->lease.is_wanted = false;
-        mount->lease.id = rc == 0 ? response->number : 0;
+        mount->lease.id = mount->lease.group_id = rc == 0 ? response->number : 0;
         if (mount->lease.id == 0) {
             mount->lease.failures++;
         }
@@ -36,7 +105,7 @@ static void lease_responded(struct mount *mount) {
     } else if (rc != 0) {
         mount->lease.due_ms = mount_now_ms(mount) + RENEW_AGAIN_MS;
     } else if (response->refusal != FS_OK) {
-        mount_lease_ended(mount, mount->lease.id);
+        (void)lease_reclaim(mount, mount->lease.id);
     }
     client_op_free(mount->lease.request);
     mount->lease.request = NULL;
@@ -44,8 +113,11 @@ static void lease_responded(struct mount *mount) {
 
 uint64_t lease_step(struct mount *mount) {
     const uint64_t now = mount_now_ms(mount);
-    if (mount->lease.request && mount->lease.request->status != CLIENT_PENDING) {
+    if (!mount->lease.is_lapsed && mount->lease.request && mount->lease.request->status != CLIENT_PENDING) {
         lease_responded(mount);
+    }
+    if (mount->lease.is_lapsed && !reclaim_step(mount)) {
+        return now + RENEW_AGAIN_MS;
     }
     if (mount->lease.request) {
         return CLIENT_NEVER;
@@ -79,6 +151,10 @@ uint64_t lease_step(struct mount *mount) {
 static bool await_lease(struct mount_call *call) {
     struct mount *mount = call->mount;
     mount->lease.used_ms = mount_now_ms(mount);
+    if (mount->lease.is_lapsed) {
+        call->waits = true;
+        return false;
+    }
     if (mount->lease.id != 0) {
         return true;
     }
@@ -185,7 +261,7 @@ void test_lock_step(struct mount_call *call) {
         const struct fs_lock *lock = &call->response->lock;
         call->result.lock = (struct shoal_fs_lock){.first = lock->first,
                                                    .last = lock->last,
-                                                   .pid = lock->lease == call->sent.lock.lease ? lock->pid : 0,
+                                                   .pid = lock->lease == call->mount->lease.group_id ? lock->pid : 0,
                                                    .mode = lock->mode,
                                                    .is_flock = lock->is_flock};
         call_finish(call, 0);

@@ -11,6 +11,10 @@
 #define WAIT_MS ((uint64_t)23 * 3600 * 1000) /* a group recognizes a repeated change for a day */
 #define FREED_MS (FS_ORPHAN_MS + 15000)      /* from a removal until its space is free */
 
+static uint64_t group_lease(const struct mount *mount, uint64_t lease) {
+    return lease != 0 && lease == mount->lease.id ? mount->lease.group_id : lease;
+}
+
 struct client_op *mount_request(struct mount *mount, struct client_op *parent, const struct fs_request *request) {
     const uint64_t retry_ms = mount->options.waits ? WAIT_MS : 0;
     if (mount->flat) {
@@ -31,6 +35,8 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
 
     message.u.fs.request.data = (struct space_bytes){0};
     message.u.fs.request.snapshot = mount->options.snapshot;
+    message.u.fs.request.lease = group_lease(mount, request->lease);
+    message.u.fs.request.lock.lease = group_lease(mount, request->lock.lease);
     if (request->op == FS_RENEW) {
         const struct client_timeouts brief = client_lease_timeouts(FS_LEASE_MS);
         params.idle_timeout_ms = brief.idle_timeout_ms;
@@ -153,6 +159,8 @@ void call_finish(struct mount_call *call, int error) {
         buf_clear(&call->out);
         buf_append(&call->out, call->mount->message, strlen(call->mount->message) + 1);
         call->result.message = call->out.error ? err_text(call->result.status) : (const char *)call->out.bytes;
+    } else if (call->in.handle && call->in.handle->has_lost_locks) {
+        call->result.message = "the locks of an open file were lost while the swarm was unreachable; open it again";
     }
     client_op_finish(&call->op);
 }
@@ -174,11 +182,18 @@ static bool names_holder(const struct mount_call *call, const struct fs_request 
 
 bool call_send(struct mount_call *call, const struct fs_request *request) {
     if (!call->is_requesting) {
-        client_op_free(call->request);
         call->sent = *request;
-        call->sent.holder = names_holder(call, request) ? call->mount->leases.holder : 0;
+        call->is_requesting = call->is_unsent = true;
+    }
+    if (call->is_unsent && call->sent.lease != 0 && call->mount->lease.is_lapsed) {
+        call->waits = true;
+        return false;
+    }
+    if (call->is_unsent) {
+        client_op_free(call->request);
+        call->sent.holder = names_holder(call, &call->sent) ? call->mount->leases.holder : 0;
         call->request = mount_request(call->mount, &call->op, &call->sent);
-        call->is_requesting = true;
+        call->is_unsent = false;
         call->sent_tick = ++call->mount->leases.tick;
         call->sent_ms = mount_now_ms(call->mount);
     }
@@ -188,6 +203,10 @@ bool call_send(struct mount_call *call, const struct fs_request *request) {
 
     call->is_requesting = false;
     int rc = mount_response(call->mount, call->request, &call->response);
+    if (rc == 0 && call->response->refusal == FS_LEASE_ENDED && lease_reclaim(call->mount, call->sent.lease)) {
+        call->is_requesting = call->is_unsent = call->waits = true;
+        return false;
+    }
     if (fs_is_change(&call->sent) && mount_is_unsure(rc, call->response)) {
         leases_abandon(call->mount, call->sent.holder);
     }

@@ -161,3 +161,59 @@ int fs_lock(struct fs_tree *tree) {
     buf_clear(&tree->data);
     return rc;
 }
+
+/* Any change of an inode's locks removes those of ended leases, so one that remains shows that there was none. */
+static int check_untaken(struct fs_tree *tree, uint64_t inode, uint64_t lease) {
+    struct row_key key;
+    struct slice value = {0};
+    struct fs_lock held;
+    fs_key_of(tree, FS_TAG_LOCKS, inode, &key);
+    TRY(ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), &value)));
+    struct rows_reader rows = locks_of(value);
+    while (rows.offset < rows.size && rows_next(&rows, &held) == 0) {
+        if (held.lease == lease) {
+            return 0;
+        }
+    }
+    return ERR_FS_LEASE_ENDED;
+}
+
+static int move_locks(struct fs_tree *tree, uint64_t inode, uint64_t from, uint64_t to) {
+    struct row_key key;
+    struct slice value;
+    struct fs_lock held;
+    fs_key_of(tree, FS_TAG_LOCKS, inode, &key);
+    TRY(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), &value));
+    struct rows_reader rows = locks_of(value);
+    while (rows.offset < rows.size) {
+        if (rows_next(&rows, &held) != 0) {
+            return ERR_CORRUPT;
+        }
+        held.lease = held.lease == from ? to : held.lease;
+        schema_encode(&fs_lock_schema, &held, &tree->context->row);
+    }
+    return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
+}
+
+/* The locks get a new lease, because the expiry of the old one may be applied again. */
+int fs_reclaim(struct fs_tree *tree) {
+    const struct space_bytes inodes = tree->request->data;
+    const uint64_t lease = tree->request->offset;
+    bool exists;
+    if (inodes.size > FS_PAGE_MAX * sizeof(uint64_t) || inodes.size % sizeof(uint64_t) != 0) {
+        return ERR_FS_INVALID;
+    }
+    TRY(fs_lease_exists(tree, lease, &exists));
+    if (exists) {
+        tree->response.number = lease;
+        return 0;
+    }
+    for (size_t at = 0; at < inodes.size; at += sizeof(uint64_t)) {
+        TRY(check_untaken(tree, get_u64(inodes.bytes + at), lease));
+    }
+    TRY(fs_session(tree));
+    for (size_t at = 0; at < inodes.size; at += sizeof(uint64_t)) {
+        TRY(move_locks(tree, get_u64(inodes.bytes + at), lease, tree->response.number));
+    }
+    return 0;
+}

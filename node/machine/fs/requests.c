@@ -54,6 +54,7 @@ static const struct {
     [FS_REMOVEXATTR] = {.run = fs_removexattr, .keeps_bytes = true},
     [FS_SESSION] = {.run = fs_session, .minds_history = true},
     [FS_REGISTER] = {.run = fs_register, .minds_history = true},
+    [FS_RECLAIM] = {.run = fs_reclaim, .minds_history = true},
     [FS_LOCK] = {.run = fs_lock, .minds_history = true},
     [FS_KEEP] = {.run = fs_keep, .minds_history = true},
     [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true, .minds_history = true},
