@@ -1,13 +1,13 @@
 #!/bin/sh
 # shoal mount: two mounts of one bucket on three nodes, with ordinary programs, crashes, a quota and a full swarm.
-# ROUNDS (default 30) scales the checks that repeat.
+# ROUNDS (default 30) scales the checks that repeat, and SEED (default 1) chooses the random calls.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 rounds=${ROUNDS:-30}
 (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1 || skip 'mounting needs fuse3 and access to /dev/fuse'
 
 at_end() {
-    for name in a b; do
+    for name in a b c; do
         fusermount3 -uzq "$work/$name" 2>/dev/null
     done
 }
@@ -43,6 +43,24 @@ for check in names content shortened lengthened fresh_reads exclusive_creation s
     ok "$check"
 done
 grep -q 'locks of an open file were lost' "$work/a.log" || fail 'a lost lock is not logged'
+
+# Where that is permitted, mount C has its own PID namespace, and so cannot tell its callers apart.
+# LeakSanitizer would need a /proc of that namespace.
+set -- unshare --pid --kill-child env "ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0"
+"$@" true 2>/dev/null || set --
+mkdir "$work/c"
+"$@" "$SHOAL" mount -f -d "$work/3" home "$work/c" 2>>"$work/c.log" &
+echo $! >"$work/c.pid"
+pids="$pids $!"
+wait_for 30 'mount c' serves c
+python3 "$e2e/mount_differential.py" "${SEED:-1}" $((rounds * 100)) "$work/local" "$work/a" "$work/b" "$work/c" ||
+    fail 'the mounts differ from a local directory'
+mkdir "$work/a/sidecar"
+for check in lengthened fresh_reads; do
+    python3 "$e2e/mount_checks.py" "$check" "$work/a/sidecar" "$work/c/sidecar" "$rounds" || fail "$check in mount C"
+done
+unmount c
+ok 'random calls on three mounts equal those on a local directory'
 
 # Each round appends to a file, syncs it, and kills the mount with the file still open.
 : >"$work/expected"
