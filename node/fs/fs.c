@@ -96,7 +96,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     call->params.request = &call->request;
     call->request.name = call->request.to_name = call->request.data = (struct space_bytes){0};
     TAILQ_INSERT_TAIL(&fs->calls, call, link);
-    const bool is_gated = request->op == FS_POLL || request->op == FS_RECLAIM;
+    const bool is_gated = request->op == FS_POLL || request->op == FS_RECLAIM || request->op == FS_CONTENTS;
     if (is_gated && !groups_has_feature(groups, FEATURE_FS_LEASES)) {
         fs_call_fail_soon(call, ERR_INVALID); /* As an older node does; a mount would retry ERR_VERSION. */
         return call;

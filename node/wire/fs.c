@@ -81,6 +81,10 @@ static const struct field entry_fields[] = {F_DATA(struct fs_entry, name, FS_NAM
                                             F_STRUCT(struct fs_entry, inode, fs_inode_schema)};
 const struct schema fs_entry_schema = {SCHEMA(struct fs_entry, entry_fields)};
 
+static const struct field content_fields[] = {F_UINT(struct fs_content, inode), F_UINT(struct fs_content, change),
+                                              F_DATA(struct fs_content, patches, FS_ROW_BYTES_MAX)};
+const struct schema fs_content_schema = {SCHEMA(struct fs_content, content_fields)};
+
 static const struct field chunk_fields[] = {F_RANGE(struct fs_chunk, size, 0, FS_BLOCK),
                                             F_FIXED(struct fs_chunk, digest), F_FIXED(struct fs_chunk, nonce)};
 static const struct schema chunk_schema = {SCHEMA(struct fs_chunk, chunk_fields), .later = 2};

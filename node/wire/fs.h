@@ -59,6 +59,9 @@ enum fs_op {
     FS_USAGE,     /* -> data, unless FS_NO_COUNTS: struct fs_usage; number: the start of the history */
     FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
+    /* name: inodes -> data, number: struct fs_content of some of those that are small plain files (FEATURE_FS_LEASES)
+     */
+    FS_CONTENTS,
     FS_QUERIES,
 
     FS_CREATE = 32, /* inode, name, set: mode, uid and gid; offset: a device; data: a link's target -> directory */
@@ -228,6 +231,13 @@ struct fs_entry {
     struct fs_inode inode;
 };
 extern const struct schema fs_entry_schema;
+
+#define FS_CONTENTS_MAX ((FS_NAME_MAX + 1) / 8) /* inodes in one request */
+struct fs_content {
+    uint64_t inode, change;
+    struct space_bytes patches;
+};
+extern const struct schema fs_content_schema;
 
 /* A chunk and its reference. The reference's id is derived from the bucket and the nonce, so that a client cannot name
  * a reference of another bucket. */

@@ -174,6 +174,16 @@ def other_routes(a: Path, b: Path, _rounds: int) -> None:
     assert not (b / "file").exists() and not os.listdir(b)
 
 
+def read_ahead(a: Path, b: Path, _rounds: int) -> None:
+    """A changes some of the small files that B has read ahead."""
+    for number in range(10, 50):
+        (a / str(number)).write_text(f"old {number}")
+    for turn, name in enumerate(sorted(os.listdir(b))):
+        if turn % 5 == 4:
+            (a / name).write_text(f"new {name}")
+        assert (b / name).read_text() == f"{'new' if turn % 5 == 4 else 'old'} {name}"
+
+
 def shortened(a, b, _rounds):
     """B reads without a stat, while its kernel still has the old size."""
     for size in range(100_000, 3 * MIB, 250_000):

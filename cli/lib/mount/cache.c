@@ -218,6 +218,7 @@ struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, u
     }
     if (newest->content > slot->inode.content + own) {
         names_drop(mount, slot);
+        slot->ahead = 0;
     }
     if (newest->change >= slot->inode.change) {
         slot->inode = *newest;

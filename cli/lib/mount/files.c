@@ -275,19 +275,17 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
     return 0;
 }
 
-/* Caches the content that came with the response to an open, which saves the first read a request. */
-static void keep_content(struct mount_file *file, const struct fs_response *response) {
-    const bool is_current =
-        !response->more && response->inode.content == file->inode.content && fs_patches_valid(response->data);
-    if (!is_current || response->data.size == 0 || block_find(file, 0)) {
+/* Caches the whole current content, which saves the first read a request. */
+static void keep_content(struct mount_file *file, struct space_bytes patches) {
+    if (patches.size == 0 || !fs_patches_valid(patches) || block_find(file, 0)) {
         return;
     }
-    struct cached_block *block = block_new(file, 0, response->data.size);
+    struct cached_block *block = block_new(file, 0, patches.size);
     if (!block) {
         return;
     }
 
-    buf_append(&block->copy, response->data.bytes, response->data.size);
+    buf_append(&block->copy, patches.bytes, patches.size);
     block->patches = fs_bytes_of(&block->copy);
     block->is_loaded = true;
     if (block->copy.error) {
@@ -316,7 +314,9 @@ static int open_responded(struct mount_call *call) {
     }
 
     TRY(call_open(call, &inode));
-    keep_content(call->result.handle->file, call->response);
+    if (!call->response->more && call->response->inode.content == call->result.handle->file->inode.content) {
+        keep_content(call->result.handle->file, call->response->data);
+    }
     call_describe(call, &inode);
     return 0;
 }
@@ -334,12 +334,26 @@ static bool opens_from_cache(const struct mount *mount, const struct fs_inode *i
     return inode->xattr_bytes == 0 && (!is_small || slot->paged == inode->content);
 }
 
+/* Returns a value of errno. */
+static int open_cached(struct mount_call *call, const struct fs_inode *inode, struct space_bytes patches) {
+    call->sent_ms = mount_now_ms(call->mount);
+    slot_find(call->mount, inode->number)->opened = inode->change;
+    TRY(call_open(call, inode));
+    keep_content(call->result.handle->file, patches);
+    call_describe(call, inode);
+    return 0;
+}
+
 void open_step(struct mount_call *call) {
+    enum { READING_AHEAD, OPENING };
+    if (call->stage == READING_AHEAD && !call_read_ahead(call)) {
+        return;
+    }
+    call->stage = OPENING;
     const struct fs_inode *cached = call_cached_inode(call);
-    if (cached && opens_from_cache(call->mount, cached)) {
-        call->sent_ms = mount_now_ms(call->mount);
-        const int error = call_open(call, cached);
-        call_describe(call, cached);
+    struct space_bytes patches = {0};
+    if (cached && (small_file_find(call->mount, cached, &patches) || opens_from_cache(call->mount, cached))) {
+        const int error = open_cached(call, cached, patches);
         call_finish(call, error);
         return;
     }

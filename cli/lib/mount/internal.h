@@ -11,6 +11,7 @@
 #define MOUNT_VALID_MS 1000 /* for the attributes and names of a snapshot or a flat bucket, which have no leases */
 #define MOUNT_SLOTS 65536
 #define MOUNT_FILE_BUCKETS 1024
+#define MOUNT_BATCHES_AHEAD 32
 #define MOUNT_MESSAGE_SIZE 256
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
@@ -19,6 +20,8 @@ struct mount_slot {
     uint64_t paged;             /* `content` of the pages that the caller may have */
     uint64_t opened;            /* `change` when an open found that the file is not encrypted */
     struct cached_names *names; /* of a directory; may be NULL */
+    uint64_t directory;         /* in which it was last seen */
+    uint64_t ahead;             /* the batch that has read it ahead, or 0 */
 
     /* The inode has a lease if the request for it was sent after the last drop. */
     uint64_t leased_tick, dropped_tick;
@@ -43,6 +46,7 @@ struct cached_names {
     struct buf entries; /* pointers to struct cached_name, sorted */
     size_t bytes;
     uint32_t misses;  /* lookups that have needed a request */
+    uint32_t opens;   /* of small files that have needed one */
     bool is_complete; /* any other name is absent */
 };
 
@@ -156,6 +160,8 @@ struct mount {
     LIST_HEAD(, shoal_fs_handle) directories;
     TAILQ_HEAD(, cached_block) cached;
     TAILQ_HEAD(, cached_names) names;
+    struct buf ahead[MOUNT_BATCHES_AHEAD]; /* the last responses to FS_CONTENTS */
+    uint64_t batches_ahead;
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
     struct mount_slot *slots;         /* MOUNT_SLOTS, by inode number */
@@ -262,6 +268,8 @@ void call_fail(struct mount_call *call, int status);
 bool call_send(struct mount_call *call, const struct fs_request *request);
 /* The same, but a refusal ends the call. */
 bool call_get(struct mount_call *call, const struct fs_request *request);
+/* The same for a request that only fills the cache. After a failure or a refusal, call->response is NULL. */
+bool call_try(struct mount_call *call, const struct fs_request *request);
 /* A request with the call's time, inodes and names. */
 struct fs_request call_request(const struct mount_call *call, enum fs_op op);
 
@@ -287,6 +295,8 @@ void names_set(struct mount *mount, const struct fs_inode *directory, struct spa
 /* Returns whether the name is known. An absent one has the inode 0. */
 bool names_find(const struct cached_names *names, struct space_bytes name, uint64_t *ret_inode);
 uint64_t names_encode(const struct cached_names *names, struct buf *out); /* as FS_READDIR; returns their number */
+size_t names_count(const struct cached_names *names);
+const struct cached_name *names_at(const struct cached_names *names, size_t index);
 void names_drop(struct mount *mount, struct mount_slot *slot);
 void names_drop_all(struct mount *mount);
 
@@ -321,6 +331,12 @@ void batch_clear(struct mount_file *file, struct write_batch *batch);
 /* The inode with the buffered writes, except for `stored`, which costs more to compute. */
 struct fs_inode file_inode(const struct mount_file *file);
 uint64_t file_stored(const struct mount_file *file);
+
+/* ---- small_files.c ---- */
+
+bool call_read_ahead(struct mount_call *call); /* before an open; returns false while it waits */
+/* Finds the content of a file that was read ahead, and so is not encrypted. */
+bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches);
 
 /* ---- read.c ---- */
 

@@ -105,6 +105,9 @@ static void mount_stop(struct client_op *op) {
 }
 
 static void mount_release(struct client_op *op) {
+    for (size_t i = 0; i < MOUNT_BATCHES_AHEAD; i++) {
+        buf_release(&((struct mount *)op)->ahead[i]);
+    }
     flat_release((struct mount *)op);
     names_drop_all((struct mount *)op);
     free(((struct mount *)op)->slots);

@@ -15,8 +15,13 @@ static struct cached_name **entries_of(const struct cached_names *names) {
     return (struct cached_name **)(void *)names->entries.bytes;
 }
 
-static size_t count_of(const struct cached_names *names) {
+size_t names_count(const struct cached_names *names) {
     return names->entries.size / sizeof(struct cached_name *);
+}
+
+const struct cached_name *names_at(const struct cached_names *names, size_t index) {
+    CHECK(index < names_count(names));
+    return entries_of(names)[index];
 }
 
 void names_drop(struct mount *mount, struct mount_slot *slot) {
@@ -24,7 +29,7 @@ void names_drop(struct mount *mount, struct mount_slot *slot) {
     if (!names) {
         return;
     }
-    for (size_t i = 0; i < count_of(names); i++) {
+    for (size_t i = 0; i < names_count(names); i++) {
         free(entries_of(names)[i]);
     }
     CHECK(mount->now.name_bytes >= names->bytes);
@@ -75,7 +80,7 @@ static int compare(const struct cached_name *entry, struct space_bytes name) {
 
 /* Without such an entry, *ret_at is the place for it. */
 static struct cached_name *search(const struct cached_names *names, struct space_bytes name, size_t *ret_at) {
-    size_t low = 0, high = count_of(names);
+    size_t low = 0, high = names_count(names);
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
         const int order = compare(entries_of(names)[middle], name);
@@ -100,7 +105,7 @@ bool names_find(const struct cached_names *names, struct space_bytes name, uint6
 }
 
 static struct cached_name *insert(struct mount *mount, struct cached_names *names, struct space_bytes name, size_t at) {
-    const size_t after = count_of(names) - at;
+    const size_t after = names_count(names) - at;
     struct cached_name *entry = malloc(sizeof(*entry) + name.size);
     if (!entry || !buf_extend(&names->entries, sizeof(struct cached_name *))) {
         free(entry);
@@ -137,7 +142,7 @@ void names_set(struct mount *mount, const struct fs_inode *directory, struct spa
 uint64_t names_encode(const struct cached_names *names, struct buf *out) {
     uint64_t count = 0;
     CHECK(names->is_complete);
-    for (size_t i = 0; i < count_of(names); i++) {
+    for (size_t i = 0; i < names_count(names); i++) {
         const struct cached_name *name = entries_of(names)[i];
         const struct fs_entry entry = {{name->name, name->size}, {.number = name->inode, .mode = name->type}};
         if (name->inode != 0) {

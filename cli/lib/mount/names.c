@@ -12,6 +12,10 @@ static void name_added(struct mount_call *call, const char *name) {
 }
 
 static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
+    struct mount_slot *slot = slot_find(call->mount, inode->number);
+    if (slot) {
+        slot->directory = call->in.inode;
+    }
     mount_describe(call->mount, inode, true, &call->result.stat);
     call_report_growth(call);
     call_finish(call, 0);
@@ -50,14 +54,10 @@ static bool count_miss(const struct mount_call *call) {
 
 /* Returns true when the listing has ended. It may fail, as at a corrupt entry, without failing the lookup. */
 static bool list_ahead(struct mount_call *call) {
-    if (call->request && call->request->status < 0) {
-        call->is_requesting = false;
-        return true;
-    }
-    if (!call_send(call, &(const struct fs_request){.op = FS_READDIR, .inode = call->in.inode})) {
+    if (!call_try(call, &(const struct fs_request){.op = FS_READDIR, .inode = call->in.inode})) {
         return false;
     }
-    if (call->response->refusal == FS_OK) {
+    if (call->response) {
         (void)call_learn_page(call, 0);
     }
     return true;

@@ -229,6 +229,21 @@ bool call_get(struct mount_call *call, const struct fs_request *request) {
     return call->response->refusal == FS_OK;
 }
 
+bool call_try(struct mount_call *call, const struct fs_request *request) {
+    if (call->is_requesting && call->request->status < 0) {
+        call->is_requesting = false;
+        call->response = NULL;
+        return true;
+    }
+    if (!call_send(call, request)) {
+        return false;
+    }
+    if (call->response->refusal != FS_OK) {
+        call->response = NULL;
+    }
+    return true;
+}
+
 struct fs_request call_request(const struct mount_call *call, enum fs_op op) {
     return (struct fs_request){.op = (uint8_t)op,
                                .now_ns = call->in.now_ns,

@@ -48,6 +48,34 @@ int fs_getattr(struct fs_tree *tree) {
     return 0;
 }
 
+static int add_content(struct fs_tree *tree, uint64_t number) {
+    struct fs_inode inode;
+    struct fs_block block;
+    bool encrypted;
+    TRY(fs_file_get(tree, number, &inode));
+    TRY(find_encryption(tree, &inode, &encrypted));
+    if (encrypted || inode.size > FS_PATCH_BYTES) {
+        return 0;
+    }
+    TRY(fs_block_get(tree, number, 0, &block));
+    if (block.chunk.size == 0) {
+        schema_encode(&fs_content_schema, &(const struct fs_content){number, inode.change, block.patches}, &tree->data);
+        tree->response.number++;
+    }
+    return 0;
+}
+
+int fs_contents(struct fs_tree *tree) {
+    const struct space_bytes inodes = tree->request->name;
+    for (size_t at = 0; at + sizeof(uint64_t) <= inodes.size && tree->data.size < FS_DATA_MAX; at += sizeof(uint64_t)) {
+        const int rc = add_content(tree, get_u64(inodes.bytes + at));
+        if (rc != 0 && !fs_is_refusal(rc)) {
+            return rc;
+        }
+    }
+    return 0;
+}
+
 int fs_block_row(struct fs_tree *tree) {
     struct fs_block block;
     TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));

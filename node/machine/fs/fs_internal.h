@@ -161,6 +161,7 @@ int fs_history_note_change(struct fs_tree *tree, const struct fs_inode *inode);
 
 fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
 fs_handler fs_getattr, fs_block_row, fs_seek, fs_setattr, fs_write, fs_punch, fs_clone; /* content.c */
+fs_handler fs_contents;                                                                 /* content.c */
 fs_handler fs_getxattr, fs_listxattr, fs_setxattr, fs_removexattr;                      /* xattrs.c */
 fs_handler fs_session, fs_register, fs_reclaim, fs_test_lock, fs_lock;                  /* locks.c */
 fs_handler fs_snapshots, fs_snapshot, fs_snapshot_remove;                               /* snapshots.c */

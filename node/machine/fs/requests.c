@@ -42,6 +42,7 @@ static const struct {
     [FS_USAGE] = {.run = fs_usage},
     [FS_SNAPSHOTS] = {.run = fs_snapshots},
     [FS_PATH_READ] = {.run = fs_path_read},
+    [FS_CONTENTS] = {.run = fs_contents},
     [FS_CREATE] = {.run = fs_create, .adds_bytes = true},
     [FS_LINK] = {.run = fs_link, .adds_bytes = true},
     [FS_REMOVE] = {.run = fs_remove, .keeps_bytes = true},
