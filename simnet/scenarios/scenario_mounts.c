@@ -326,6 +326,15 @@ void scenario_mount_own_change(struct script *s) {
     script_expect(s, call(&a, on_name(SHOAL_FS_LOOKUP, "own")).stat.uid == 7,
                   "the lease on a new file is not recalled");
 
+    struct shoal_fs_call set = {.kind = SHOAL_FS_SETXATTR, .inode = inode, .name = "user.any"};
+    const struct shoal_fs_call get = {.kind = SHOAL_FS_GETXATTR, .inode = inode, .name = "security.capability"};
+    (void)call(&a, set);
+    (void)call(&a, get);
+    script_expect(s, call_cached(&a, get) == ENODATA, "each write to a file with an attribute needs a request");
+    set.name = get.name;
+    (void)call(&a, set);
+    script_expect(s, call(&a, get).error == 0, "a new attribute stays absent");
+
     cache_absence(&a, "unsure");
     const struct shoal_fs_call make = on_name(SHOAL_FS_MAKE, "unsure");
     struct client_op *op = mount_call(a.mount, &make);

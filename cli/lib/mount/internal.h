@@ -19,6 +19,7 @@ struct mount_slot {
     struct fs_inode inode;
     uint64_t paged;             /* `content` of the pages that the caller may have */
     uint64_t opened;            /* `change` when an open found that the file is not encrypted */
+    uint64_t unprivileged;      /* `change` when it had no attribute security.capability */
     struct cached_names *names; /* of a directory; may be NULL */
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */

@@ -3,14 +3,19 @@
 
 #include "cli/lib/mount/internal.h"
 
-/* The kernel asks for an attribute before every write, so an inode that has none is answered here. */
+/* The kernel reads security.capability before every write, so its absence is cached. */
 void read_xattr_step(struct mount_call *call) {
     const bool lists = call->in.kind == SHOAL_FS_LISTXATTR;
     const struct fs_request request = call_request(call, lists ? FS_LISTXATTR : FS_GETXATTR);
     const struct fs_inode *cached = call_cached_inode(call);
-    if (cached && cached->xattr_bytes == 0) {
+    const bool is_capability = !lists && strcmp(call->in.name, "security.capability") == 0;
+    struct mount_slot *slot = slot_find(call->mount, call->in.inode);
+    if (cached && (cached->xattr_bytes == 0 || (is_capability && slot->unprivileged == cached->change))) {
         call_finish(call, lists ? 0 : ENODATA);
     } else if (call_send(call, &request)) {
+        if (slot && is_capability && call->response->refusal == FS_NO_XATTR) {
+            slot->unprivileged = call->response->inode.change;
+        }
         (void)call_learn(call, &call->response->inode);
         call->result.data = call->response->data.bytes;
         call->result.data_size = call->response->data.size;
