@@ -195,6 +195,13 @@ static void request_interrupted(fuse_req_t req, void *ctx) {
     shoal_fs_interrupt(((struct kernel_request *)ctx)->op);
 }
 
+/* Most calls end in the cache, and need no turn of the loop. None may overtake a result with an invalidation. */
+static bool ends_at_once(const struct kernel_request *request) {
+    const struct shoal_fs_result *result = NULL;
+    const bool is_alone = TAILQ_FIRST(&request->adapter->running) == request;
+    return is_alone && shoal_fs_result(shoal_op_set_wait(request->op, 0), &result) != SHOAL_PENDING;
+}
+
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call) {
     struct kernel_request *request = malloc(sizeof(*request));
     pid_t pid = 0;
@@ -223,13 +230,18 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
 
     *request = *template;
     request->adapter = adapter;
-    request->op = shoal_op_notify(op, call_progressed, request);
+    request->op = op;
     request->kind = call->kind;
     request->pid = pid;
     request->started_ms = shoal_now_ms();
     request->started_ns = started_ns;
     request->truncates = call->parts & SHOAL_FS_SIZE;
     TAILQ_INSERT_TAIL(&adapter->running, request, link);
+    if (ends_at_once(request)) {
+        call_progressed(op, request);
+        return;
+    }
+    (void)shoal_op_notify(op, call_progressed, request);
     if (call->flags & SHOAL_FS_WAIT) {
         adapter->fuse.req_interrupt_func(request->req, request_interrupted, request);
     }
