@@ -4,7 +4,8 @@
 # glusterfs-server, and weed from conda-forge's seaweedfs on the PATH. Each figure is the median of RUNS.
 #
 #   SYSTEMS   default "shoal gluster seaweedfs"
-#   PARTS     default "tree synced large"; "many" compares a directory of FILES (default 1000000) with one of 1000
+#   PARTS     default "tree synced large"; "many" compares a directory of FILES (default 1000000) with one of 1000;
+#             "trips" counts the requests of Shoal's mount, which include a poll each second
 #   SIZE_MIB  of the large file (default 1024)
 #   RUNS      default 3
 set -eu
@@ -138,6 +139,46 @@ part_large() {
         drop_caches
         measure large-get 1 "$shoal" cat -d "$dir/1" "flat/large$run"
     done
+}
+
+count_trips() { # WHAT COMMAND...
+    what=$1 metric='shoal_operations_total{operation="fs'
+    shift
+    before=$(counter "$metric")
+    measure "$what" 1 "$@"
+    echo "$what: $(($(counter "$metric") - before)) requests"
+}
+
+remount() {
+    umount "$top"
+    wait "$mount_pid"
+    background mount "$shoal" mount -f -d "$dir/1" bench "$top"
+    mount_pid=$!
+    retry mountpoint -q "$top"
+}
+
+part_trips() {
+    [ "$system" = shoal ] || return 0
+    for folder in $(seq 5); do
+        mkdir -p "$top/repo/src/$folder"
+        head -c 80000 /dev/urandom | split -b 2000 - "$top/repo/src/$folder/"
+    done
+    sleep 1 # Git reads the files that are as new as its index.
+    git -C "$top/repo" init -q
+    git -C "$top/repo" add .
+    git -C "$top/repo" -c user.name=bench -c user.email=bench@example.org commit -qm first
+    remount
+    for turn in first repeated; do
+        sleep 2
+        count_trips "$turn-status" git -C "$top/repo" status
+    done
+    remount
+    for turn in first repeated; do
+        sleep 2
+        count_trips "$turn-grep" grep -rc x "$top/repo/src"
+    done
+    count_trips 100-inserts python3 -c 'import sqlite3, sys
+sqlite3.connect(sys.argv[1]).executescript("create table t (a);" + "insert into t values (1);" * 99)' "$top/db"
 }
 
 # The kernel creates one name at a time in a directory, so the rest is spread over several.
