@@ -408,6 +408,9 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
     /* A block that was loaded after a later commit must not get these writes again. */
     const struct fs_inode newest = mount_learn(file->mount, &response->inode, 1);
     const bool is_last = newest.content == response->inode.content;
+    if (!is_last) {
+        file->paged = 0; /* Reads since that commit have laid these older writes over it. */
+    }
     for (struct dirty_block *block = TAILQ_FIRST(&file->flushing->blocks), *next; file->committing-- > 0;
          block = next) {
         next = TAILQ_NEXT(block, link);
