@@ -290,8 +290,9 @@ static void rest_fire(struct timer *t) {
         p->metrics->witness_chunks = 0;
         return;
     }
-    chunks_review_role(w->chunks); /* A move that needed this node's copies may have ended. */
+    CHECK(!w->is_passing);
     w->is_passing = true;
+    chunks_review_role(w->chunks); /* A move that needed this node's copies may have ended. */
     w->began_ms = clock_now_ms(p->clock);
     w->found = w->released = 0;
     scan_page(w);
