@@ -179,12 +179,13 @@ static void tree_query_respond(struct read *read, const struct query *query) {
 
 static void query_respond(struct read *read, int status) {
     struct query query;
+    const bool is_stale = read->age_ms != 0; /* It needs no leader, and gets no read lease. */
     const size_t size = status == 0 ? read->response.size : 0;
     if (!read->call) {
         read->cb(read->ctx, status, NULL, read->response.bytes, size);
     } else if (status == ERR_MOVED || status == ERR_NOT_LEADER) {
         groups_reply_route(read->groups, read->call, status, read->group);
-    } else if (status == 0 && query_of_tree(read->query.bytes, read->query.size, &query)) {
+    } else if (status == 0 && !is_stale && query_of_tree(read->query.bytes, read->query.size, &query)) {
         tree_query_respond(read, &query);
     } else {
         peers_reply(read->call, status, read->response.bytes, size);
