@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
+#include "node/groups/placement/guards_internal.h"
 #include "node/groups/storage/stopped.h"
 #include "node/machine/jumps.h"
 

@@ -942,25 +942,6 @@ const struct raft_replica *substitute_leaver(const struct groups *g, const struc
 bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node);
 uint32_t substitute_choose(const struct groups *g, const struct raft_config *config); /* Returns 0 if no node fits. */
 
-/* shard_guard.c. All functions except the first are for a leader. */
-void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects);
-bool shard_guard_ready(struct replica *r); /* Whether the marks were read in the current configuration. */
-/* The widest code with which the group may leave its configuration. */
-unsigned shard_guard_k_max(const struct replica *r);
-/* Whether the voter may leave without a replacement. */
-bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving);
-bool shard_guard_may_promote(struct replica *r, const struct raft_replica *learner);
-bool replica_is_given_up(const struct replica *r, const struct raft_replica *row);
-bool replica_is_destroyed(const struct replica *r, const struct raft_replica *row); /* Its chunks are lost for good. */
-/* Returns whether the joint configuration may be left. Requires shard_guard_ready. */
-bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
-
-/* witness_guard.c, for the leader of a joint configuration. Both require shard_guard_ready. */
-/* Whether the replica is a witness whose chunks the change can do without. */
-bool witness_guard_spares(const struct replica *r, const struct raft_replica *row);
-/* Whether all surviving new voters but a spared witness are complete. That suffices even if they are no majority. */
-bool witness_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
-
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *timer);
 /* Returns whether the group cannot tolerate the loss of a voter. Its repair is then not throttled. */

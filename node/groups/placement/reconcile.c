@@ -15,6 +15,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/placement/guards_internal.h"
 #include "node/groups/placement/slots.h"
 
 #define THIN_VOTERS 3 /* A group with fewer voters tolerates no failure. */

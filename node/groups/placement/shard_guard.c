@@ -4,6 +4,7 @@
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/placement/guards_internal.h"
 #include "node/groups/placement/slots.h"
 #include "node/machine/files/marks.h"
 

@@ -4,6 +4,7 @@
 #include "node/base/shard.h"
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
+#include "node/groups/placement/guards_internal.h"
 
 _Static_assert(RAFT_REPLICAS_MAX < RAFT_SLOTS, "a slot is always free");
 

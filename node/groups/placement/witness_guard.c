@@ -1,5 +1,6 @@
 /* Keeps a configuration change from needing chunks on a witness (node/chunks/WITNESS.md). */
 #include "node/groups/internal.h"
+#include "node/groups/placement/guards_internal.h"
 
 bool groups_is_witness(const struct groups *g, uint32_t node) {
     if (groups_member_role(g, node) != MEMBER_WITNESS) {
