@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -233,8 +234,11 @@ const char *member_role_name(enum member_role role) {
 }
 
 int member_role_parse(const char *name, enum member_role *ret_role) {
+    if (strcasecmp(name, "parttime") == 0 || strcasecmp(name, "part_time") == 0) {
+        name = member_role_name(MEMBER_PART_TIME);
+    }
     for (enum member_role role = MEMBER_STEADY; role < MEMBER_ROLES; role++) {
-        if (strcmp(name, member_role_name(role)) == 0) {
+        if (strcasecmp(name, member_role_name(role)) == 0) {
             *ret_role = role;
             return 0;
         }

@@ -418,11 +418,31 @@ static uint32_t replicas_placed(const struct shoal_swarm *swarm) {
     return MIN(nodes, swarm->replicas);
 }
 
+/* Witnesses without any other node act as steady ones. */
+static bool has_voting_witness(const struct shoal_swarm *swarm) {
+    bool has_witness = false, has_other = false;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (node->state != SHOAL_NODE_UP) {
+            continue;
+        }
+        if (!node->role || strcmp(node->role, "witness") != 0) {
+            has_other = true;
+        } else if (node->replicas > 0) {
+            has_witness = true;
+        }
+    }
+    return has_witness && has_other;
+}
+
 /* The class is already set, so a failure to read the status only makes the note more general. */
 static void print_coded_note(struct bucket_command *c) {
-    struct shoal_op *op = shoal_status_get(c->shoal, false);
+    struct shoal_op *op = shoal_status_get(c->shoal, true);
     const struct shoal_swarm *swarm;
-    if (shoal_status_result(op, &swarm) == 0 && replicas_placed(swarm) < CODED_REPLICAS_MIN) {
+    const bool has_status = shoal_status_result(op, &swarm) == 0;
+    if (has_status && has_voting_witness(swarm)) {
+        cli_error("note: bucket %s has class=coded, but nothing will be coded while a witness votes", c->bucket);
+    } else if (has_status && replicas_placed(swarm) < CODED_REPLICAS_MIN) {
         cli_error("note: bucket %s has class=coded, but nothing will be coded until there are %d replicas, and the "
                   "swarm keeps %" PRIu32 "; %s",
                   c->bucket, CODED_REPLICAS_MIN, replicas_placed(swarm),

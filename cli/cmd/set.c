@@ -69,6 +69,31 @@ static int set_replicas(struct cli_args *args, bool dry_run) {
 
 /* ---- a member ---- */
 
+/* The status may not show the new role yet. The role is already set, so a failure only loses the warning. */
+static void warn_of_one_copy(struct shoal *shoal, uint32_t changed, const char *new_role) {
+    const struct shoal_swarm *swarm;
+    uint32_t witnesses = 0, data_nodes = 0;
+    if (shoal_status_result(shoal_status_get(shoal, true), &swarm) != 0) {
+        return;
+    }
+
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (node->state != SHOAL_NODE_UP) {
+            continue;
+        }
+        if (strcmp(node->number == changed ? new_role : node->role, "witness") == 0) {
+            witnesses++;
+        } else {
+            data_nodes++;
+        }
+    }
+    if (swarm->replicas > 1 && witnesses > 0 && data_nodes == 1) {
+        cli_error("warning: each file will have only one copy, because all nodes but one are witnesses; add a steady "
+                  "node, or run 'shoal set NODE role=steady'");
+    }
+}
+
 static int set_member(struct cli_args *args, const struct cli_member *member) {
     struct member_settings settings = {0};
     uint32_t node;
@@ -90,7 +115,14 @@ static int set_member(struct cli_args *args, const struct cli_member *member) {
                                                                                      : NULL,
                                                .set_capacity = settings.which & SETTING_ALLOWED,
                                                .capacity = settings.allowed};
-    TRY(member_change_once(args, member, SHOAL_NODE_SET, &options, &node));
+    struct shoal *shoal;
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    const int exit_code = member_change(args, shoal, member, SHOAL_NODE_SET, &options, &node);
+    if (exit_code == CLI_DONE && options.role) {
+        warn_of_one_copy(shoal, node, options.role);
+    }
+    shoal_close(shoal);
+    TRY(exit_code);
     printf("changed the settings of node %u\n", node);
     return cli_finish_output();
 }

@@ -9,6 +9,7 @@
 
 #include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/term/pasted_ticket.h"
+#include "cli/term/setting_args.h"
 #include "crypto/check.h"
 #include "node/text/text.h"
 
@@ -74,6 +75,15 @@ static int pass_on(const struct cli_value *v) {
     char *word = http_arena_printf(&s->arena, "--%s%s%s", name, v->text ? "=" : "", v->text ? v->text : "");
     if (line->count + s->init.count + LAST_WORDS >= SERVE_WORDS_MAX) {
         return cli_refuse(v->args, "serve: too many options for 'shoal %s'", source->command->name);
+    }
+
+    /* The node checks these too, but only after the swarm is founded. */
+    if (is_among(v->option->name, "name zone role capacity")) {
+        struct member_settings settings = {0};
+        const char *remedy = NULL;
+        if (settings_parse(word + strlen("--"), &settings, &remedy) != 0) {
+            return cli_refuse(v->args, "serve: --%s: %s", name, remedy);
+        }
     }
 
     add_word(line, word);

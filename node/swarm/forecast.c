@@ -35,6 +35,12 @@ static enum member_role role_after(const struct roster *r, const struct facts *c
     return role ? (enum member_role)role->value : groups_member_role(r->params.groups, node);
 }
 
+/* A change of role carries the node's new capacity in `other`. */
+static uint64_t capacity_after(const struct facts *changes, const struct member *row) {
+    const struct fact *role = facts_find(changes, FACT_ROLE, row->node);
+    return role ? role->other : row->capacity;
+}
+
 /* Returns the voter that holds no share, or 0. A list that begins with a witness has no other nodes to hold the data.
  */
 static uint32_t witness_of(const struct roster *r, const struct placement *placement, const struct facts *changes) {
@@ -114,8 +120,8 @@ static bool is_full(const struct roster *r, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
-static void compare_loads(const struct roster *r, const struct node_load *loads, const struct coded_forecast *coded,
-                          struct forecast *out) {
+static void compare_loads(const struct roster *r, const struct facts *changes, const struct node_load *loads,
+                          const struct coded_forecast *coded, struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
     uint64_t uncoded = bytes - MIN(coded->bytes_now, bytes);
     out->decodes = coded->bytes_peak > coded->bytes_now;
@@ -129,10 +135,12 @@ static void compare_loads(const struct roster *r, const struct node_load *loads,
         if (!grows) {
             continue;
         }
-        const uint64_t usable = row->capacity - row->capacity / FORECAST_SPARE_PARTS;
+        const uint64_t capacity = capacity_after(changes, row);
+        const uint64_t usable = capacity - capacity / FORECAST_SPARE_PARTS;
         if (needed > usable && out->too_small == 0) {
             out->too_small = row->node;
             out->needed_bytes = needed;
+            out->capacity = capacity;
         }
         if (is_full(r, row->node) && out->full == 0) {
             out->full = row->node;
@@ -156,6 +164,7 @@ static int place_changed(const struct roster *r, uint32_t leaving, uint32_t repl
         if (host) {
             memcpy(row.host, host->text, sizeof(row.host)); /* members_apply() checks the terminator */
         }
+        row.capacity = capacity_after(changes, &row);
         row.role = role_after(r, changes, row.node);
         if (row.node == leaving) {
             row.state = MEMBER_DRAINING;
@@ -194,7 +203,7 @@ static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas,
     }
     struct coded_forecast coded;
     groups_coded_forecast(r->params.groups, shards, &coded);
-    compare_loads(r, loads, &coded, out);
+    compare_loads(r, changes, loads, &coded, out);
 done:
     placement_free(placement);
     free(loads);
@@ -205,8 +214,9 @@ int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, 
     return forecast(r, leaving, replicas, &no_changes, out);
 }
 
-int forecast_role(const struct roster *r, uint32_t node, enum member_role role, struct forecast *out) {
-    struct fact change = {.kind = FACT_ROLE, .node = node, .value = role};
+int forecast_role(const struct roster *r, uint32_t node, enum member_role role, uint64_t capacity,
+                  struct forecast *out) {
+    struct fact change = {.kind = FACT_ROLE, .node = node, .value = role, .other = capacity};
     return forecast(r, 0, table_replicas(r).count, &(const struct facts){.items = &change, .count = 1}, out);
 }
 

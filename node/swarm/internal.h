@@ -290,15 +290,16 @@ bool ticket_walk_advance(const struct ticket *ticket, struct ticket_walk *walk, 
 struct forecast {
     uint64_t bytes_before, bytes_after; /* on all nodes together */
     uint32_t too_small;                 /* a node that would receive more than its capacity allows; 0: none */
-    uint64_t needed_bytes;              /* on that node */
+    uint64_t needed_bytes, capacity;    /* on that node */
     uint32_t full;                      /* a node that would receive data although its disk is full; 0: none */
     uint32_t host_limit;
     bool decodes; /* coded chunks would return to their full size, at least for a while */
 };
 /* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);
-/* For the current table with this role of one member. ERR_NOMEM. */
-int forecast_role(const struct roster *r, uint32_t node, enum member_role role, struct forecast *out);
+/* For the current table with this role and capacity of one member. ERR_NOMEM. */
+int forecast_role(const struct roster *r, uint32_t node, enum member_role role, uint64_t capacity,
+                  struct forecast *out);
 /* For the current table with the hosts of the UNPUBLISHED_HOST facts. ERR_NOMEM; ERR_INVALID: a host is invalid. */
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out);
 void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */

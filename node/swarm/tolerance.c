@@ -235,8 +235,11 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
     uint32_t relays[ROUTE_NODES_MAX];
 
     if (members < TOLERANT_VOTERS) {
+        const uint32_t *learners = NULL;
+        const bool has_learner = groups_placed_learners(r->params.groups, GROUPS_ROOT, &learners) > 0;
         phrase_plural(text, members, "a swarm of one node cannot lose it: add two nodes with 'shoal invite'",
-                      "a swarm of two nodes cannot lose one: add a third node with 'shoal invite'");
+                      has_learner ? "only the part-time node may be away: add a third node with 'shoal invite'"
+                                  : "a swarm of two nodes cannot lose one: add a third node with 'shoal invite'");
         if (replicas < TOLERANT_VOTERS) {
             phrase_add(text, " and raise the replica count to 3");
         } else if (placed_voters(r) == 2) {

@@ -6,7 +6,12 @@ has_role() { # ROLE
     [ "$(status_json 1 '.members[0].role')" = "$1" ]
 }
 
-found 1 --arcs 1 --replicas 1 --role part-time
+for command in serve node; do
+    refused 2 'steady, part-time or witness' "an unknown role for $command" "$SHOAL" "$command" -d "$work/9" --role Part_Timer
+    [ ! -e "$work/9" ] || fail "$command has created a directory"
+done
+
+found 1 --arcs 1 --replicas 1 --role Part_Time
 wait_for 60 "the role of the founder" has_role part-time
 stop_node 1
 start 1 --role steady
@@ -20,3 +25,5 @@ await_healthy 1 2
 refused 1 'only 1 of 2 replicas' "more replicas than the roles allow" shoal 1 set swarm replicas=2
 expect 0 "a role that moves nothing" shoal 1 set 1 role=part-time
 refused 1 'too little free space' "a small disk as the only steady one" shoal 1 set 2 role=steady
+refused 1 'of its 21 MiB' "a new capacity that is too small" shoal 1 set 2 capacity=21MiB role=steady
+expect 0 "a role with enough new capacity" shoal 1 set 2 capacity=1GiB role=STEADY

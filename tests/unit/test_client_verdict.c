@@ -62,6 +62,10 @@ static const struct situation situations[] = {
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
      {{UP}, {UP}, {UP, .role = MEMBER_WITNESS}},
      "ok: node 3 is a witness: it counts as a replica, but keeps no copy of large files\n"},
+    {"only witnesses",
+     STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
+     {{UP, .role = MEMBER_WITNESS}, {UP, .role = MEMBER_WITNESS}, {UP, .role = MEMBER_WITNESS}},
+     "ok: the swarm has only witnesses, so they store all data, as steady nodes do\n"},
     {"one node is in maintenance, and another one is down",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
      {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}, {MUTE(3 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
@@ -284,11 +288,31 @@ static void a_full_disk_names_the_directories_that_block_removals(void **state) 
     assert_non_null(strstr(verdict.reasons[0].remedy, "under log/ on node 3: delete other programs' files"));
 }
 
+static void witnesses_are_not_taken_for_data_nodes(void **state) {
+    const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
+                                          .u.status_reply = {ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}}};
+    struct client_member members[] = {{UP}, {UP}, {UP, .role = MEMBER_WITNESS, .capacity = 40 << 20}};
+    struct fact space[] = {{FACT_USABLE, 3, .value = 1}, {FACT_FILES_FIT, .value = 1 << 30, .other = 1}};
+    struct fact full = {FACT_FULL_STORES, 3, .text = "chunks/"};
+    struct swarm_verdict verdict;
+    (void)state;
+    expect_first_reason(members, 0, (struct facts){space, 2, 2, 0}, VERDICT_OK, "node 3 is low on space");
+
+    members[1].role = MEMBER_WITNESS;
+    expect_first_reason(members, 0, (struct facts){0}, VERDICT_DEGRADED,
+                        "only one node keeps data, because the others are witnesses");
+
+    members[2].disk = DISK_FULL;
+    verdict_reach(&status, members, 3, &(struct facts){&full, 1, 1, 0}, &verdict);
+    assert_non_null(strstr(verdict.reasons[0].remedy, "free some space with 'shoal rm --now'"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_situation_has_its_verdict),
                                        cmocka_unit_test(the_only_relay_is_a_note_and_its_loss_a_cause),
                                        cmocka_unit_test(shards_are_counted_over_all_leaders),
                                        cmocka_unit_test(a_full_disk_names_the_directories_that_block_removals),
+                                       cmocka_unit_test(witnesses_are_not_taken_for_data_nodes),
                                        cmocka_unit_test(a_withheld_host_is_a_note),
                                        cmocka_unit_test(a_status_at_its_size_limit_says_so),
                                        cmocka_unit_test(lost_data_is_reported_and_unknown_facts_are_ignored)};

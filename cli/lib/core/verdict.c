@@ -41,6 +41,9 @@ static bool is_excused(const struct client_member *member) {
 static bool is_witness(const struct client_member *member) {
     return serves(member) && member->role == MEMBER_WITNESS && member->replicas > 0;
 }
+static bool is_data_node(const struct client_member *member) {
+    return serves(member) && member->role != MEMBER_WITNESS;
+}
 static bool is_idle_witness(const struct client_member *member) {
     return serves(member) && member->role == MEMBER_WITNESS && member->replicas == 0;
 }
@@ -557,6 +560,11 @@ static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *o
 static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t nodes = count_members(s, serves);
     uint32_t replicas = s->status->u.status_reply.replicas;
+    if (replicas > 1 && nodes >= replicas && count_members(s, is_data_node) == 1) {
+        phrase_add(out->problem, "only one node keeps data, because the others are witnesses");
+        phrase_add(out->remedy, "add a steady node, or run 'shoal set NODE role=steady'");
+        return true;
+    }
     if (nodes >= replicas) {
         return false;
     }
@@ -632,6 +640,17 @@ static bool reason_away(const struct swarm_seen *s, struct verdict_reason *out) 
         phrase_add(out->problem, ": ");
         add_short_arcs(s, out);
     }
+    return count > 0;
+}
+
+static bool reason_witness(const struct swarm_seen *s, struct verdict_reason *out) {
+    if (count_members(s, is_data_node) == 0) {
+        phrase_add(out->problem, "the swarm has only witnesses, so they store all data, as steady nodes do");
+        return count_members(s, is_witness) > 0;
+    }
+    const uint32_t count = add_nodes(out->problem, s, is_witness);
+    phrase_plural(out->problem, count, " is a witness: it counts as a replica, but keeps no copy of large files",
+                  " are witnesses: they count as replicas, but keep no copy of large files");
     return count > 0;
 }
 
@@ -742,6 +761,7 @@ static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out)
 static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
     struct node_list low = {0};
+    bool limits_fit = false;
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *member = &s->members[i];
         if (!serves_now(member) || member->disk != DISK_WORKS) {
@@ -750,12 +770,13 @@ static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out)
         const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
         if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
             node_list_append(&low, member->node);
+            limits_fit |= fit && fit->other == member->node;
         }
     }
 
     phrase_nodes(out->problem, low);
     phrase_plural(out->problem, low.count, " is low on space", " are low on space");
-    if (fit) {
+    if (fit && limits_fit) {
         phrase_add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
     }
     return low.count > 0;
@@ -776,6 +797,9 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
             continue;
         }
         const struct fact *full = facts_find(s->facts, FACT_FULL_STORES, member->node);
+        if (full && full->value == 0 && member->role == MEMBER_WITNESS) {
+            continue; /* chunks/ is the first to refuse writes, but may be empty there */
+        }
         if (full && (!worst || full->value > worst->value)) {
             worst = full;
         }
@@ -880,11 +904,7 @@ static const struct verdict_row {
      .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
     {.name = "away", .state = VERDICT_OK, .describe = reason_away},
     {.name = "absences", .state = VERDICT_OK, .describe = reason_absences, .remedy = FACT_OFTEN_AWAY_REMEDY},
-    {.name = "witness",
-     .state = VERDICT_OK,
-     .is = is_witness,
-     .one = " is a witness: it counts as a replica, but keeps no copy of large files",
-     .many = " are witnesses: they count as replicas, but keep no copy of large files"},
+    {.name = "witness", .state = VERDICT_OK, .describe = reason_witness},
     {.name = "idle",
      .state = VERDICT_OK,
      .is = is_idle_witness,
