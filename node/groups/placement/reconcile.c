@@ -556,7 +556,8 @@ static void create_if_inactive(struct replica *r, const struct raft_status *stat
     }
 }
 
-/* Adds, creates and drops the learners of part-time nodes. An absent one needs nothing until groups_peer_alive. */
+/* Adds, creates and drops the learners of part-time nodes. An absent one needs nothing until groups_peer_alive.
+ * peers_alive() can become true later than that event, so it must not decide that the group is settled. */
 static enum replica_progress step_learners(struct replica *r, const struct raft_status *status, bool may_start) {
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
@@ -575,7 +576,7 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
             }
             return MOVING;
         }
-        if (peers_alive(g->params.peers, row->node) && !replica_caught_up(status, row->id)) {
+        if (raft_nodes_alive(g->nodes, row->node) && !replica_caught_up(status, row->id)) {
             create_if_inactive(r, status, row);
             progress = WAITING;
         }
@@ -584,7 +585,7 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
     const uint32_t *nodes = NULL;
     const unsigned count = groups_placed_learners(g, r->group, &nodes);
     for (unsigned i = 0; i < count; i++) {
-        if (!raft_config_find_node(config, nodes[i]) && peers_alive(g->params.peers, nodes[i])) {
+        if (!raft_config_find_node(config, nodes[i]) && raft_nodes_alive(g->nodes, nodes[i])) {
             return begin_addition(r, config, nodes[i], may_start);
         }
     }
