@@ -44,24 +44,6 @@ for check in names content shortened lengthened fresh_reads exclusive_creation s
 done
 grep -q 'locks of an open file were lost' "$work/a.log" || fail 'a lost lock is not logged'
 
-# Where that is permitted, mount C has its own PID namespace, and so cannot tell its callers apart.
-# LeakSanitizer would need a /proc of that namespace.
-set -- unshare --pid --kill-child env "ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0"
-"$@" true 2>/dev/null || set --
-mkdir "$work/c"
-"$@" "$SHOAL" mount -f -d "$work/3" home "$work/c" 2>>"$work/c.log" &
-echo $! >"$work/c.pid"
-pids="$pids $!"
-wait_for 30 'mount c' serves c
-python3 "$e2e/mount_differential.py" "${SEED:-1}" $((rounds * 100)) "$work/local" "$work/a" "$work/b" "$work/c" ||
-    fail 'the mounts differ from a local directory'
-mkdir "$work/a/sidecar"
-for check in lengthened fresh_reads; do
-    python3 "$e2e/mount_checks.py" "$check" "$work/a/sidecar" "$work/c/sidecar" "$rounds" || fail "$check in mount C"
-done
-unmount c
-ok 'random calls on three mounts equal those on a local directory'
-
 # Each round appends to a file, syncs it, and kills the mount with the file still open.
 : >"$work/expected"
 for round in $(seq $((rounds / 10))); do
@@ -108,6 +90,27 @@ for node in 1 2 3; do
     wait_for 300 "node $node holds no chunk or reference" holds_nothing "$node"
 done
 ok 'no chunk or reference remains after the retention time'
+
+# Random calls can abandon a stored block, which a node keeps for an hour, so they follow the check for garbage.
+mount_at b 2 home
+# Where that is permitted, mount C has its own PID namespace, and so cannot tell its callers apart.
+# LeakSanitizer would need a /proc of that namespace.
+set -- unshare --pid --kill-child env "ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0"
+"$@" true 2>/dev/null || set --
+mkdir "$work/c"
+"$@" "$SHOAL" mount -f -d "$work/3" home "$work/c" 2>>"$work/c.log" &
+echo $! >"$work/c.pid"
+pids="$pids $!"
+wait_for 30 'mount c' serves c
+python3 "$e2e/mount_differential.py" "${SEED:-1}" $((rounds * 100)) "$work/local" "$work/a" "$work/b" "$work/c" ||
+    fail 'the mounts differ from a local directory'
+mkdir "$work/a/sidecar"
+for check in lengthened fresh_reads; do
+    python3 "$e2e/mount_checks.py" "$check" "$work/a/sidecar" "$work/c/sidecar" "$rounds" || fail "$check in mount C"
+done
+unmount b
+unmount c
+ok 'random calls on three mounts equal those on a local directory'
 
 # The flush at this exec waits for the quorum, while the process holds its exec lock.
 mkfifo "$work/go"
