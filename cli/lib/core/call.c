@@ -92,8 +92,12 @@ static const char *subject_of(const struct client_call *call, char out[SUBJECT_S
     return out;
 }
 
-/* Release 0.1.0 closes the connection for a request that it does not know. */
+/* Release 0.1.0 closes the connection for a request that it does not know. Broken connections can look the same, but
+ * a swarm with a file system has no such node. */
 static bool is_unknown_to_node(const struct client_call *call) {
+    if (call->op.client->has_seen_protocol_10 || client_response_kind(call->kind) == CLIENT_FS_REPLY) {
+        return false;
+    }
     return call->opened && call->kind >= CLIENT_HELLO && call->channel.plain;
 }
 
