@@ -130,6 +130,11 @@ static void shard_kept(void *ctx, int status, bool before) {
     pull_over(ctx, status);
 }
 
+/* Such a replica may have been removed, and its references may be to chunks that were deleted since. */
+static bool lags_configuration(const struct repair *r, uint32_t group) {
+    return groups_route(r->chunks->params.groups, group)->config > repair_config_index(r, group);
+}
+
 /* All replicas have responded, and none could supply the chunk. */
 static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
     struct repair_item *it = p->item;
@@ -138,6 +143,10 @@ static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
         it->backoff_ms = REPAIR_BACKOFF_MIN_MS; /* A change of the group may be waiting for the verdict. */
     }
     if (!it->settled || !repair_lost_is_certain(it, fetch_reported_lost(fetch))) {
+        pull_over(p, ERR_UNAVAILABLE);
+        return;
+    }
+    if (it->presence != PRESENCE_LOST && lags_configuration(p->repair, it->group)) {
         pull_over(p, ERR_UNAVAILABLE);
         return;
     }
