@@ -84,6 +84,7 @@ static void give_consent(struct operator_task *a, const struct user_result *resu
 static void on_response(void *ctx, const struct user_result *result) {
     struct operator_task *a = ctx;
     struct prng prng;
+    const bool has_ticket = a->requested == USER_INVITE && result->status == 0;
     a->requesting = false;
     if (result->broken) {
         swarm_fail(a->sim_operator->swarm, "a membership request for node %u: %s", (unsigned)a->number,
@@ -94,9 +95,9 @@ static void on_response(void *ctx, const struct user_result *result) {
         a->dismiss = result->status == 0 ? 0 : a->dismiss;
     } else if (a->requests) {
         a->requests = !result->responded;
-    } else if (operator_joining(a->sim_operator, a->number) && result->status == 0) {
+    } else if (operator_joining(a->sim_operator, a->number) && has_ticket) {
         let_in(a, result);
-    } else if (is_returning(a) && result->status == 0) {
+    } else if (is_returning(a) && has_ticket) {
         give_consent(a, result);
     }
     if (!idle(a)) {
