@@ -92,10 +92,14 @@ static const char *subject_of(const struct client_call *call, char out[SUBJECT_S
     return out;
 }
 
+static bool is_of_file_system(const struct client_call *call) {
+    return call->kind < CLIENT_KINDS && client_response_kind(call->kind) == CLIENT_FS_REPLY;
+}
+
 /* Release 0.1.0 closes the connection for a request that it does not know. Broken connections can look the same, but
  * a swarm with a file system has no such node. */
 static bool is_unknown_to_node(const struct client_call *call) {
-    if (call->op.client->has_seen_protocol_10 || client_response_kind(call->kind) == CLIENT_FS_REPLY) {
+    if (call->op.client->has_seen_protocol_10 || is_of_file_system(call)) {
         return false;
     }
     return call->opened && call->kind >= CLIENT_HELLO && call->channel.plain;
@@ -442,8 +446,8 @@ static void handle_refusal(struct client_call *call) {
 
     /* The swarm is known to support this request, so this node has missed the upgrade or lost its member table. It will
      * soon catch up, so its refusal is retried as a temporary failure. */
-    const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_protocol_10 &&
-                      client_response_kind(call->kind) == CLIENT_FS_REPLY;
+    const bool lags =
+        m->u.result.status == ERR_VERSION && call->op.client->has_seen_protocol_10 && is_of_file_system(call);
     attempt_failed(call, lags ? ERR_UNAVAILABLE : m->u.result.status, message[0] ? message : NULL);
 }
 
