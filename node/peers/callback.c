@@ -101,12 +101,16 @@ static bool reaches_directly(const struct peer *peer) {
     return out && out->path == PATH_DIRECT;
 }
 
-/* For how long the peer has failed to connect to this node, although this node reaches it directly. */
+/* For how long the peer has failed to connect to this node, although this node reaches it directly. The session to
+ * a silent peer is reopened every few seconds, which must not restart this time. */
 static uint64_t uncalled_ms(struct peer *peer, uint64_t now) {
     const struct link *in = peer->in[LANE_CONTROL];
     bool is_called = in && in->path != PATH_RELAYED;
-    if (!reaches_directly(peer) || is_called) {
+    if (is_called || peer->distant || !peer->path.direct_works) {
         peer->uncalled_since_ms = 0;
+        return 0;
+    }
+    if (!reaches_directly(peer)) {
         return 0;
     }
     if (peer->uncalled_since_ms == 0) {
@@ -193,23 +197,12 @@ static bool is_dead_callback(const struct peer *peer, const struct link *out) {
            clock_now_ms(peer->peers->params.clock) >= out->opened_ms + PEERS_SETTLED_MS;
 }
 
-/* Returns whether a direct dial should give way to the peer's offer. If a router drops dials silently, each lasts until
- * its timeout and the next begins at once, so the lane would never be free for an offer. */
-static bool is_futile_dial(const struct peer *peer, const struct link *out) {
-    const struct peers *p = peer->peers;
-    if (out->path != PATH_DIRECT || out->state != LINK_CONNECTING || peer->path.direct_works) {
-        return false;
-    }
-    return peer->path.failing_since_ms != 0 &&
-           clock_now_ms(p->params.clock) >= peer->path.failing_since_ms + p->params.detour_ms;
-}
-
 int callback_take(struct link *link, struct peer *peer, enum lane lane) {
     if (!peer || peer->gone) {
         return ERR_AUTH;
     }
     const struct link *out = peer->out[lane];
-    if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out) || is_futile_dial(peer, out))) {
+    if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out))) {
         link_close(peer->out[lane], NULL); /* the peer's next offer takes its place */
     }
 

@@ -262,6 +262,16 @@ static void probe_direct(struct peer *peer, uint64_t now) {
     }
 }
 
+/* If a router drops dials silently, each lasts until its timeout, and keeps its lane from taking another path. */
+static void end_direct_dials(struct peer *peer) {
+    for (int lane = 0; lane < LANES; lane++) {
+        struct link *out = peer->out[lane];
+        if (out && out->path == PATH_DIRECT && out->state == LINK_CONNECTING) {
+            link_close(out, NULL);
+        }
+    }
+}
+
 void path_tick(struct peer *peer) {
     struct peer_path *path = &peer->path;
     uint64_t now = clock_now_ms(peer->peers->params.clock);
@@ -286,6 +296,7 @@ void path_tick(struct peer *peer) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
     if (direct_is_given_up(peer)) {
+        end_direct_dials(peer);
         probe_direct(peer, now);
     }
 }
