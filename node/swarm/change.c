@@ -41,6 +41,7 @@ struct change {
     bool replied; /* the client has its response, and the change only waits for its last callback */
     bool current; /* this node has the table that the root group returned, or a newer one */
     uint32_t attempts, censuses, waits;
+    uint32_t reported_dependants;    /* members that can dial no other relay than the target */
     struct timer timer;              /* for the next census, or the next read of the table */
     struct member row;               /* the target's row, on which the decision is based */
     struct member_settings settings; /* for CLIENT_SET */
@@ -479,16 +480,20 @@ static void decide_replicas(struct change *c) {
     }
 }
 
-/* Returns the number of nodes behind NAT whose only relay the change would take away. */
+static bool takes_away(const struct change *c) {
+    return c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
+}
+
+/* Returns the number of nodes whose only relay the change would take away. */
 static uint32_t count_relay_dependants(const struct change *c) {
-    const bool takes_away = c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
-    if (!takes_away) {
+    if (!takes_away(c)) {
         return 0;
     }
     if (c->domain == DOMAIN_NODE && c->row.state != MEMBER_UP) {
         return 0;
     }
-    return nat_dependants(c->roster, domain_of(c));
+    const uint32_t listed = nat_dependants(c->roster, domain_of(c));
+    return MAX(listed, c->reported_dependants);
 }
 
 /* Decides on a change of the member's state. Repeating a completed change succeeds. */
@@ -523,7 +528,7 @@ static void decide(struct change *c) {
     const uint32_t dependants = count_relay_dependants(c);
     if (dependants > 0) {
         finish(c, ERR_REFUSED,
-               "%s is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
+               "%s is the only relay, and %" PRIu32 " nodes cannot reach each other without "
                "it; start or add another reachable node first",
                c->subject, dependants);
         return;
@@ -581,6 +586,14 @@ static void read_table(struct change *c) {
     table_query_root(c->roster, table_received, c);
 }
 
+static void facts_received(void *ctx, struct facts *facts) {
+    struct change *c = ctx;
+    c->reported_dependants = nat_reported_dependants(c->roster, facts, domain_of(c));
+    if (c->roster->state == ROSTER_RUNNING) {
+        read_table(c);
+    }
+}
+
 /* Responds early when this node has left the swarm. The other members no longer respond to this node, so the change
  * would wait until the process ends. */
 static void node_left(struct waiter *waiter) {
@@ -627,7 +640,11 @@ void roster_change(struct roster *r, const struct client_message *message, roste
     c->settings = message->u.member.settings;
     c->revokes = c->action == CLIENT_DISMISS && !message->u.member.keep_tickets;
     c->done = done;
-    read_table(c);
+    if (takes_away(c)) {
+        roster_facts(r, facts_received, c);
+    } else {
+        read_table(c);
+    }
 }
 
 void roster_set_replicas(struct roster *r, uint32_t count, bool dry_run, roster_replicas_cb *done, void *ctx) {

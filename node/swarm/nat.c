@@ -50,3 +50,85 @@ uint32_t nat_dependants(const struct roster *r, struct member_domain about) {
     }
     return serves && behind_nat > 1 ? behind_nat : 0;
 }
+
+/* ---- the relays that members can dial ---- */
+
+static bool has_path(const struct roster *r, uint32_t node, enum peers_path path, struct peers_connection *out) {
+    return peers_connection_to(r->params.peers, node, out) && out->open && out->heard && out->path == path;
+}
+
+static uint32_t find_used_relay(const struct roster *r) {
+    struct peers_connection connection;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        if (has_path(r, members_at(r->members, i)->node, PATH_RELAYED, &connection)) {
+            return connection.relay;
+        }
+    }
+    return 0;
+}
+
+void nat_add_facts(const struct roster *r, struct facts *out) {
+    const uint32_t used = find_used_relay(r);
+    if (used == 0) {
+        return;
+    }
+    facts_add(out, &(const struct fact){.kind = FACT_RELAY, .node = r->swarm.self, .value = used});
+
+    unsigned count = 1;
+    for (size_t i = 0; i < members_count(r->members) && count < NAT_RELAYS_MAX; i++) {
+        const struct member *row = members_at(r->members, i);
+        struct peers_connection connection;
+        if (row->node != used && !member_behind_nat(row) && has_path(r, row->node, PATH_DIRECT, &connection)) {
+            facts_add(out, &(const struct fact){.kind = FACT_RELAY, .node = r->swarm.self, .value = row->node});
+            count++;
+        }
+    }
+}
+
+static bool is_report(const struct roster *r, const struct fact *fact, struct member_domain except) {
+    return fact->kind == FACT_RELAY && fact->value <= MEMBERS_MAX && !members_in_domain(r->members, except, fact->node);
+}
+
+static uint32_t count_reports(const struct roster *r, const struct facts *facts, struct member_domain except,
+                              uint64_t relay) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        if (facts->items[i].value == relay && is_report(r, &facts->items[i], except)) {
+            count++;
+        }
+    }
+    return count;
+}
+
+/* The facts of one member are adjacent. A common relay is among those of the last one. */
+struct nat_relays nat_common_relays(const struct roster *r, const struct facts *facts, struct member_domain except) {
+    struct nat_relays relays = {0};
+    uint32_t last = 0;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        if (facts->items[i].node != last && is_report(r, &facts->items[i], except)) {
+            last = facts->items[i].node;
+            relays.dependants++;
+        }
+    }
+
+    for (uint32_t i = 0; i < facts->count && relays.count < NAT_RELAYS_MAX; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->node != last || !is_report(r, fact, except)) {
+            continue;
+        }
+        if (count_reports(r, facts, except, fact->value) == relays.dependants) {
+            relays.nodes[relays.count++] = (uint32_t)fact->value;
+        }
+    }
+    return relays;
+}
+
+uint32_t nat_reported_dependants(const struct roster *r, const struct facts *facts, struct member_domain about) {
+    const struct nat_relays relays = nat_common_relays(r, facts, about);
+    for (unsigned i = 0; i < relays.count; i++) {
+        if (!members_in_domain(r->members, about, relays.nodes[i])) {
+            return 0;
+        }
+    }
+    return relays.count > 0 && relays.dependants > 1 ? relays.dependants : 0;
+}

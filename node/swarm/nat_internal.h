@@ -13,4 +13,20 @@ bool nat_check_own(struct roster *r);
  * two. */
 uint32_t nat_dependants(const struct roster *r, struct member_domain about);
 
+#define NAT_RELAYS_MAX 8 /* that one node reports */
+
+/* The table does not show a published address that works only within a LAN, or a broken path. Each node with a relayed
+ * session therefore reports the relays that it can dial. */
+void nat_add_facts(const struct roster *r, struct facts *out);
+
+struct nat_relays {
+    uint32_t dependants; /* members with a relayed session */
+    unsigned count;      /* relays that all of them can dial */
+    uint32_t nodes[NAT_RELAYS_MAX];
+};
+/* Evaluates the reports of the members outside `except`. */
+struct nat_relays nat_common_relays(const struct roster *r, const struct facts *facts, struct member_domain except);
+/* Like nat_dependants, but by those reports. */
+uint32_t nat_reported_dependants(const struct roster *r, const struct facts *facts, struct member_domain about);
+
 #endif

@@ -11,7 +11,7 @@
 #include "node/groups/health/coded.h"
 #include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/nat_internal.h"
 
 #define FACTS_TIMEOUT_MS 1000
 
@@ -156,8 +156,9 @@ static void add_coded(const struct roster *r, struct facts *out) {
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {
-    add_usable,           host_check_add_facts, incarnations_add_facts, add_coded,
-    unreadable_add_facts, add_lost_chunks,      add_full_stores,        add_clocks};
+    add_usable, nat_add_facts,        host_check_add_facts, incarnations_add_facts,
+    add_coded,  unreadable_add_facts, add_lost_chunks,      add_full_stores,
+    add_clocks};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact,
                                             add_refused_peers,

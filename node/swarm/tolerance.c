@@ -1,11 +1,11 @@
 /* Determines how many more nodes may fail while all data stays readable and writable (I22).
  *
  * Each group needs a majority of working voters, and enough copies or shards, which its leader counts. Nodes
- * behind NAT also need a relay. In doubt the result is too low. */
+ * that cannot dial each other also need a relay. In doubt the result is too low. */
 #include <inttypes.h>
 
 #include "crypto/minmax.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/nat_internal.h"
 
 #define TOLERANT_VOTERS 3 /* the smallest number whose quorum survives the loss of one */
 
@@ -132,6 +132,29 @@ static void require_relay(const struct roster *r, struct tolerance *t) {
     const unsigned count = list_relays(r, relays);
     if (count > 0) {
         require(t, relays, count, 1);
+    }
+}
+
+/* These relays are running, and can relay even with a full disk. */
+static void require_one_relay(struct tolerance *t, const uint32_t *relays, unsigned count) {
+    t->spare = MIN(t->spare, (int)count - 1);
+    if (count == 1) {
+        t->is_needed[relays[0]] = true;
+    }
+}
+
+/* Without a relay that serves all pairs, any reported one may be the last of some pair. */
+static void require_reported_relay(const struct roster *r, const struct facts *facts, struct tolerance *t) {
+    const struct nat_relays common = nat_common_relays(r, facts, (struct member_domain){0});
+    if (common.count > 0) {
+        require_one_relay(t, common.nodes, common.count);
+        return;
+    }
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind == FACT_RELAY && fact->value <= MEMBERS_MAX) {
+            require_one_relay(t, &(const uint32_t){(uint32_t)fact->value}, 1);
+        }
     }
 }
 
@@ -294,12 +317,18 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     facts_add(facts, &(const struct fact){.kind = FACT_PLACED, .value = placed_voters(r) + learners});
 
     count_present(r, facts, &t);
+    const bool has_spare_replicas = t.spare > 0;
+    require_reported_relay(r, facts, &t);
     (void)state(r, &t, text);
     add_text_fact(facts, (struct fact){.kind = FACT_TOLERANCE, .value = (uint64_t)MAX(t.spare, 0)}, text);
     if (t.spare > 0) {
         return;
     }
-    tolerance_remedy(r, (struct member_domain){0}, remedy);
+    if (has_spare_replicas) {
+        phrase_add(remedy, "some nodes depend on one relay: open the port of a second node to all others");
+    } else {
+        tolerance_remedy(r, (struct member_domain){0}, remedy);
+    }
     add_text_fact(facts, (struct fact){.kind = FACT_TOLERANCE_REMEDY}, remedy);
     for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
         if (t.is_needed[node]) {

@@ -42,7 +42,8 @@
     X(TOLERANCE_REMEDY, "`text` is the step after which the swarm would survive the loss of a node")             \
     X(NEEDED, "the swarm does not survive the loss of `node`")                                                   \
     X(TOO_SMALL, "`node` cannot hold its share of `value` bytes; `text` states that")                            \
-    X(OFTEN_AWAY, "the steady `node` was recently away `value` times; `text` states that")
+    X(OFTEN_AWAY, "the steady `node` was recently away `value` times; `text` states that")                       \
+    X(RELAY, "`node` reaches some member only through a relay, and can use member `value` as one")
 
 /* The status and the log give the same remedies. */
 #define FACT_TOO_SMALL_REMEDY \

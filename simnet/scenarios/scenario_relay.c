@@ -266,6 +266,34 @@ void scenario_relay_detour(struct script *s) {
     fixture_end(d);
 }
 
+static uint64_t needed_nodes(struct sim_fixture *d, uint32_t host) {
+    struct user_request details = {.kind = USER_STATUS_DETAILS};
+    script_expect(d->script, stage_request(&d->stage, host, &details, d->response), "no status");
+    return d->response->needed;
+}
+
+/* Node 2 has a published address, but nodes 3 and 4 cannot dial it. */
+void scenario_relay_needed(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 2, .behind_nat = HOST(3) | HOST(4), .detours = true});
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, needed_nodes(d, 1) == 0, "one of two relays is needed");
+    script_expect(s, fixture_member(d, 1, CLIENT_MAY_STOP, 1, false) == 0, "one of two relays may not stop");
+
+    sim_host_set_router(fixture_host(d, 2), 2);
+    sim_host_reset(fixture_host(d, 2));
+    expect_path(d, 3, 2, PATH_RELAYED, PROBED_MS);
+    fixture_run_for(d, SOON_MS);
+    script_require(s, !is_listed_behind_nat(d, 2), "node 2 keeps its address");
+    for (uint32_t host = 1; host <= 4; host++) {
+        script_expect(s, needed_nodes(d, host) == HOST(1), "node %" PRIu32 " can spare the only relay", host);
+        script_expect(s, fixture_member(d, host, CLIENT_MAY_STOP, 1, false) == ERR_REFUSED, "the only relay may stop");
+    }
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 1, false) == ERR_REFUSED, "the only relay is drained");
+    script_expect(s, fixture_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a useless relay may not stop");
+    fixture_end(d);
+}
+
 void scenario_relay_old_session(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .detours = true});
     expect_path(d, 1, 3, PATH_DIRECT, SOON_MS);

@@ -292,6 +292,7 @@
     X(relay_unusable, "relay-unusable", "the callee cannot dial the relay that the caller prefers")                    \
     X(relay_direct_appears, "relay-direct-appears", "I12, a shared LAN and an open port replace a relay")              \
     X(relay_detour, "relay-detour", "a broken path and a firewall between nodes that have addresses")                  \
+    X(relay_needed, "relay-needed", "I22, of two published addresses only one can be dialled")                         \
     X(relay_old_session, "relay-old-session", "a firewall that keeps established sessions and blocks new ones")        \
     X(relay_slow_receiver, "relay-slow-receiver", "I14, bulk data for a narrow link does not delay pings")             \
     X(relay_before_upgrade, "relay-before-upgrade", "I16, one node behind NAT until protocol 8")                       \
