@@ -100,6 +100,7 @@ void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effec
             swap_restart(c, &effects[i].digest);
             repair_referenced(c, group, effects[i].index, &effects[i].digest);
         } else if (effects[i].kind == EFFECT_CHUNK_DROPPED) {
+            store_chunk_dropped(c, &effects[i].digest);
             repair_dropped(c, &effects[i].digest);
             if (!drops_add(c, &effects[i].digest)) {
                 sweep_soon(c);

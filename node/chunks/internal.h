@@ -98,6 +98,7 @@ void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form f
                 store_chunk_cb *cb, void *ctx);
 void store_chunk_effect(struct chunks *c, const struct machine_effect *effect);
 bool store_chunk_fits(const struct chunks *c, uint64_t size); /* ignores the writes that are still queued */
+void store_chunk_dropped(struct chunks *c, const struct digest *digest);
 void store_chunk_release(struct chunks *c);
 
 /* serve.c: requests from other nodes */

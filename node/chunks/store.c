@@ -11,6 +11,9 @@
  * empty disk_read_latest therefore follows as a barrier. It completes in order with the writes, so by then every
  * transaction that the query could see has been reported.
  *
+ * If a removal is reported meanwhile, the query is repeated. Otherwise the write would cancel that deletion, and the
+ * chunk would take space until the next sweep.
+ *
  * A claim, which states that the chunk is already stored, takes the same path: the chunk writer looks for the chunk
  * instead of writing it. A claim thus also runs after every such deletion, and the chunk is durable when it completes.
  */
@@ -42,6 +45,7 @@ struct arrival {
     enum arrival_state state;
     bool is_reading; /* a query or the barrier is running */
     bool seen;       /* the reference was reported to the loop */
+    bool dropped;    /* the chunk has lost its last reference since the query began */
     bool wait;
     uint32_t group;
     struct digest digest;
@@ -130,6 +134,7 @@ static int write_run(struct txn *t, struct disk_op *op) {
 }
 
 static void arrival_write(struct arrival *a);
+static void read_reference(struct arrival *a);
 
 static void write_done(struct disk_op *op, int status) {
     struct arrival *a = arrival_of(op), *next;
@@ -168,6 +173,10 @@ static void queue_write(struct arrival *a) {
 static void arrival_write(struct arrival *a) {
     struct chunks *c = a->chunks;
     CHECK(a->state != ARRIVAL_WRITING);
+    if (a->dropped) {
+        read_reference(a);
+        return;
+    }
     if (a->bytes && !store_chunk_fits(c, c->writing_bytes + a->size)) {
         a->state = ARRIVAL_CROWDED;
         if (c->writing_bytes == 0 || !store_chunk_fits(c, a->size)) {
@@ -239,6 +248,8 @@ static void arrival_fire(struct timer *t) {
 
 static void read_reference(struct arrival *a) {
     struct query q = {.kind = a->any_version ? QUERY_USED : QUERY_REF, .digest = a->digest, .version = a->version};
+    a->state = ARRIVAL_QUERYING;
+    a->seen = a->dropped = false;
     a->is_reading = true;
     groups_query_local(a->chunks->params.groups, a->group, &q, reference_read, a);
 }
@@ -308,6 +319,15 @@ void store_chunk_effect(struct chunks *c, const struct machine_effect *effect) {
             if (!a->is_reading) {
                 arrival_write(a);
             }
+        }
+    }
+}
+
+void store_chunk_dropped(struct chunks *c, const struct digest *digest) {
+    struct arrival *a;
+    TAILQ_FOREACH(a, &c->arrivals, link) {
+        if (digest_equal(&a->digest, digest)) {
+            a->dropped = true;
         }
     }
 }

@@ -229,3 +229,23 @@ void scenario_old_half_goes(struct script *s) {
     fixture_run_for(d, 60000);
     fixture_end(d);
 }
+
+/* A chunk reaches a follower late. Its reference is still in the table, but the removal is queued for the disk. */
+void scenario_chunk_after_removal(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .unique = true});
+    for (int round = 0; round < 10 && !s->failed; round++) {
+        const uint32_t leader = fixture_leader(d, fixture_group(d, "brief"));
+        const uint32_t writer = fixture_other(d, leader, leader), follower = fixture_other(d, leader, writer);
+        fixture_block(d, writer, follower, true);
+        script_require(s, fixture_put(d, writer, "brief", 100000) == 0, "the file is stored");
+        fixture_run_for(d, 50);
+        const struct fixture_call *removal = fixture_send(d, leader, USER_REMOVE, "brief", 0, CLIENT_ANY);
+        fixture_hang_one(d, follower, DISK_META, 1500);
+        script_require(s, fixture_wait_response(d, removal, 10000), "the file is removed");
+        fixture_block(d, writer, follower, false);
+        fixture_run_for(d, 3000);
+        script_require(s, fixture_rows(d, follower, DISK_META, TABLE_REFS) == 0, "the reference is released");
+        script_expect(s, fixture_rows(d, follower, DISK_CHUNKS, TABLE_CHUNKS) == 0, "a chunk waits for the sweep");
+    }
+    fixture_end(d);
+}

@@ -246,6 +246,7 @@
     X(quota, "quota", "a bucket reaches its quota")                                                                    \
     X(truncated, "truncated", "a node restarts after its uncommitted entries were truncated")                          \
     X(outbox_alone, "outbox-alone", "I7, files are removed while their chunks' groups are unavailable for a minute")   \
+    X(chunk_after_removal, "chunk-after-removal", "I21, a chunk arrives while its last reference is removed")          \
     X(sweep_unrecovered, "sweep-unrecovered", "I6, a sweep must not delete chunks whose references await log replay")  \
     X(slow_newcomer, "slow-newcomer", "I6, a new node's disk is slow to store the chunks of its groups")               \
     X(old_half_goes, "old-half-goes", "I6, a node with new chunks drains while the remaining disks are slow")          \

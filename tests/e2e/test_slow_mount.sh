@@ -79,15 +79,24 @@ touch "$work/b/new" 2>/dev/null && fail 'a snapshot accepts a write'
 unmount b
 ok 'a snapshot keeps its content'
 
-holds_nothing() { # NODE
-    mdb_stat -s refs "$work/$1/meta" | grep -q 'Entries: 0$' && mdb_stat -s chunks "$work/$1/chunks" | grep -q 'Entries: 0$'
+is_empty() { # TABLE DIRECTORY...
+    local table="$1" directory
+    shift
+    for directory; do
+        [ ! -d "$directory" ] || mdb_stat -s "$table" "$directory" | grep -q 'Entries: 0$' || return 1
+    done
 }
-holds_nothing 1 && fail 'the check for garbage does not see the files'
+holds_no_chunk() { # NODE
+    is_empty chunks "$work/$1/chunks" "$work/$1/chunks"/[0-9]*
+}
+is_empty refs "$work/1/meta" && fail 'the check for garbage does not see the references'
+holds_no_chunk 1 && fail 'the check for garbage does not see the chunks'
 shoal 1 bucket set home keep=1s || fail 'the retention cannot be set'
 shoal 1 snapshot rm home before || fail 'the snapshot cannot be removed'
 find "$work/a" -mindepth 1 -delete || fail 'the tree cannot be removed'
 for node in 1 2 3; do
-    wait_for 300 "node $node holds no chunk or reference" holds_nothing "$node"
+    wait_for 300 "node $node holds no reference" is_empty refs "$work/$node/meta"
+    wait_for 60 "node $node holds no chunk" holds_no_chunk "$node"
 done
 ok 'no chunk or reference remains after the retention time'
 
