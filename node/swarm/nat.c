@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "crypto/minmax.h"
+
 /* `required` is enough: a member raises it only when all members support the version, which then becomes active. */
 uint32_t nat_conflict(const struct roster *r, const uint8_t id[32]) {
     const struct member *own = members_find_id(r->members, id);
@@ -123,12 +125,36 @@ struct nat_relays nat_common_relays(const struct roster *r, const struct facts *
     return relays;
 }
 
+/* Returns whether some member outside the domain has reported only relays inside it. */
+static bool has_sole_relays(const struct roster *r, const struct facts *facts, struct member_domain about) {
+    uint32_t reporter = 0;
+    bool has_other = true;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (!is_report(r, fact, about)) {
+            continue;
+        }
+        if (fact->node != reporter) {
+            if (!has_other) {
+                return true;
+            }
+            reporter = fact->node;
+            has_other = false;
+        }
+        has_other |= !members_in_domain(r->members, about, (uint32_t)fact->value);
+    }
+    return !has_other;
+}
+
 uint32_t nat_reported_dependants(const struct roster *r, const struct facts *facts, struct member_domain about) {
     const struct nat_relays relays = nat_common_relays(r, facts, about);
+    if (has_sole_relays(r, facts, about)) {
+        return MAX(relays.dependants, 2); /* The other end of its session may not have reported. */
+    }
     for (unsigned i = 0; i < relays.count; i++) {
         if (!members_in_domain(r->members, about, relays.nodes[i])) {
             return 0;
         }
     }
-    return relays.count > 0 && relays.dependants > 1 ? relays.dependants : 0;
+    return relays.count > 0 ? relays.dependants : 0;
 }
