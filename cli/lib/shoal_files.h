@@ -277,6 +277,32 @@ struct shoal_list_options {
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);
 int shoal_file_next(struct shoal_op *op, const struct shoal_file **ret_file); /* or SHOAL_DONE */
 
+/* A reader's place among the changes of one folder. It begins as zeros, may be stored, and works on every node. */
+struct shoal_cursor {
+    uint8_t bytes[256];
+};
+enum shoal_changed_kind {
+    SHOAL_CHANGED_FILE,   /* the current version of `path` may have appeared, changed or ended */
+    SHOAL_CHANGED_FOLDER, /* the same for every path that begins with `path` */
+    SHOAL_CHANGED_VERSION /* the same for every path that was listed with `version`; only with the layout fs */
+};
+struct shoal_changed {
+    enum shoal_changed_kind kind;
+    const char *path; /* relative to the folder; NULL with a version */
+    struct shoal_version version;
+};
+struct shoal_changed_page {
+    struct shoal_cursor cursor; /* for the next request, once all changes of this one are taken */
+    bool more;                  /* further changes are waiting */
+};
+/* Requests the paths in `folder`, which ends with a slash, that the caller must list again. It does not wait for a
+ * change. Paths come in any order, and may repeat. Nodes remember only recent changes, so a new or outdated cursor
+ * yields SHOAL_CHANGED_FOLDER with the path "". It needs the rights of a listing, and yields only the paths that they
+ * cover. Versions come from the whole bucket. */
+struct shoal_op *shoal_changed_since(struct shoal *s, const char *folder, const struct shoal_cursor *cursor);
+int shoal_changed_next(struct shoal_op *op, const struct shoal_changed **ret_changed); /* or SHOAL_DONE */
+int shoal_changed_result(struct shoal_op *op, const struct shoal_changed_page **ret_page);
+
 struct shoal_bucket_settings {
     uint64_t changed_ms;           /* since 1970; 0 means the default settings */
     uint32_t versions;             /* old versions kept for each name */

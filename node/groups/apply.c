@@ -36,6 +36,11 @@ struct apply_op {
 
 #define APPLY_RESULTS_MAX (64 * 1024 * 1024)
 #define APPLY_RESULTS_FULL (APPLY_RESULTS_MAX - PEER_BODY_MAX) /* Beyond this size, another result may not fit. */
+#define NOTES_SHARE 16 /* The change notes of all groups may take this fraction of the memory of their logs. */
+
+static size_t notes_bytes_max(const struct groups *g) {
+    return g->params.tuning.logs_bytes_max / NOTES_SHARE;
+}
 
 /* Moves the group's time to that of the entry, and records a change of the date that the stamps do not explain. */
 static int advance_time(struct txn *txn, struct apply_op *batch, const struct raft_entry *entry,
@@ -226,6 +231,8 @@ static void advance_replica(struct replica *r, struct apply_op *batch) {
     r->applied = batch->row.index;
     r->applied_term = batch->row.term;
     r->applied_time = (struct machine_time){batch->row.stamp_ms, batch->row.wall_ms};
+    change_log_add(&r->groups->changes, &r->changes, &batch->effects.notes, r->applied);
+    change_pool_trim(&r->groups->changes, notes_bytes_max(r->groups));
 
     for (uint32_t i = 0; i < batch->count; i++) {
         respond(r, batch, i);
@@ -327,6 +334,7 @@ static void apply_start(struct replica *r) {
                                       .config = r->applied_config};
 
     buf_init(&batch->results, APPLY_RESULTS_MAX);
+    buf_init(&batch->effects.notes, notes_bytes_max(g));
     for (uint32_t i = 0; i < count; i++) {
         struct raft_entry *entry = raft_entry_at(r->raft, r->applied + 1 + i);
         CHECK(entry && entry->index == r->applied + 1 + i);

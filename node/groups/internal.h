@@ -12,6 +12,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"
+#include "node/groups/change_log_internal.h"
 #include "node/groups/groups.h"
 #include "node/machine/snapshot.h"
 #include "node/groups/storage/backlog_rows_internal.h"
@@ -184,7 +185,8 @@ struct snapshot_in {
     struct machine_diff diff;
 };
 
-struct removed_replica {
+/* Packed because of QUIESCED_GROUP_BYTES. */
+struct __attribute__((packed)) removed_replica {
     uint64_t id;
     uint32_t node;
 };
@@ -307,6 +309,7 @@ struct replica {
     } time;
     uint64_t precedents_after; /* An entry up to this index may have changed the rules of puts. */
     struct raft_config applied_config;
+    struct change_log changes;
     struct persist_list held;
     TAILQ_HEAD(pending_list, pending) pending;
     TAILQ_HEAD(, read) reads; /* Queries that wait for a read index or for the state. */
@@ -439,6 +442,7 @@ struct groups {
     struct routes *routes;
     struct raft_nodes *nodes; /* Reachability of nodes, shared by all Raft cores. */
     struct pace pace;
+    struct change_pool changes;
     struct timer flush;
 
     struct replica **replicas; /* Indexed by group; NULL without a local replica. */

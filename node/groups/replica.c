@@ -61,6 +61,7 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
     r->applied_config = applied->config;
     r->commit = applied->index;
     r->saved = applied->index;
+    r->changes.floor = applied->index;
     r->missing = applied->missing;
     r->base = hard->base_index;
     r->stored_last = r->recovered = hard->base_index + count;
@@ -106,6 +107,7 @@ void replica_free(struct replica *r) {
     }
     persist_held(r, true);
     count_log(r, 0);
+    change_log_restart(&r->groups->changes, &r->changes, r->applied);
     free(r->in);
     raft_free(r->raft);
     free(r);

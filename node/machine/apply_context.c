@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/apply_internal.h"
+#include "node/machine/change_notes.h"
 
 #define EFFECTS_FIRST 64
 
@@ -71,8 +72,21 @@ int apply_add_effect(struct apply_context *context, enum machine_effect_kind kin
     return 0;
 }
 
+void apply_note(struct apply_context *context, const struct name *name, struct changed_row row) {
+    const struct change_note note = {
+        context->index, (uint8_t)name_partition(name), {name->bucket, name->bucket_size}, row};
+    change_note_put(&note, &context->effects->notes);
+}
+
+void apply_note_name(struct apply_context *context, const struct name *name) {
+    if (!name_is_upload(name)) {
+        apply_note(context, name, (struct changed_row){CHANGED_KEY, {name->key, name->key_size}});
+    }
+}
+
 void machine_effects_release(struct machine_effects *effects) {
     CHECK(effects->count <= effects->capacity);
     free(effects->items);
+    buf_release(&effects->notes);
     *effects = (struct machine_effects){0};
 }

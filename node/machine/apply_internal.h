@@ -44,6 +44,9 @@ int apply_put_row(struct apply_context *context, enum txn_table table, const str
 int apply_del_row(struct apply_context *context, enum txn_table table, const struct row_key *key);
 int apply_add_effect(struct apply_context *context, enum machine_effect_kind kind, const struct digest *digest,
                      const struct version *version);
+/* Notes a change in the partition of `name`. Every change of a current version needs a note (change_notes.h). */
+void apply_note(struct apply_context *context, const struct name *name, struct changed_row row);
+void apply_note_name(struct apply_context *context, const struct name *name);
 
 typedef int machine_handler(struct apply_context *context, const struct command *command,
                             struct command_result *result);

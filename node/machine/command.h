@@ -16,6 +16,7 @@
 #include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
+#include "node/wire/changed.h"
 #include "node/wire/feed.h"
 #include "node/wire/fs.h"
 #include "node/wire/listing.h"
@@ -442,6 +443,7 @@ enum query_kind {
     QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents (FEATURE_LISTED_CONTENTS). */
     QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES). */
     QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL (FEATURE_FS_LEASES). */
+    QUERY_CHANGED, /* Like QUERY_ERA; node/groups turns the response into a changed_page (FEATURE_CHANGED_NAMES). */
     QUERY_KINDS
 };
 
@@ -477,7 +479,8 @@ struct query {
     struct key_filter filter;
     struct key_bytes from; /* The first key. Unless `version` is zero, only its rows after that version are listed. */
     struct feed_request feed;
-    struct fs_request fs; /* with `name` from fs_name_of */
+    struct changed_place changed_after; /* CHANGED, with `name` and `partition` as for LIST */
+    struct fs_request fs;               /* with `name` from fs_name_of */
     bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
 };
 void query_encode(const struct query *query, struct buf *out);
@@ -485,6 +488,7 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out);
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* Whether it renews leases. */
 /* Returns whether the query concerns the tree of a file system, and decodes it if so. */
 bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out);
+bool query_of_changed(const uint8_t *bytes, size_t size, struct query *out); /* The same for QUERY_CHANGED. */
 /* Returns whether a lock or a deletion may depend on the result. The leader's read lease, which trusts clocks, must not
  * serve such a query. */
 bool query_needs_quorum(const uint8_t *bytes, size_t size);

@@ -82,6 +82,7 @@ struct machine_effects {
     bool alone;                   /* Input: no other replica has an intact state; see machine_apply. */
     bool generalizes;             /* Input: the next command may get VERDICT_GENERAL, which takes more reads. */
     enum machine_verdict verdict; /* Of the last command. */
+    struct buf notes;             /* See change_notes.h. The caller sets the limit; an error here fails no command. */
 };
 void machine_effects_release(struct machine_effects *effects);
 

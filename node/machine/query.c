@@ -533,6 +533,9 @@ static int check_flat(const struct query_context *context, const struct query_ro
     if (context->query->plain_only) {
         TRY(bucket_kind_refusal(&kind, BUCKET_OP_PLAIN_NAMES));
     }
+    if (context->query->kind == QUERY_CHANGED) {
+        return 0; /* Both layouts note their changes. */
+    }
     if (name_is_upload(name) || (context->query->kind == QUERY_ENTRIES && context->query->scope == LISTING_UPLOADS)) {
         return 0; /* Multipart uploads are flat in any bucket. */
     }
@@ -642,6 +645,9 @@ static const struct field entries_fields[] = {F_OWN(struct query, name, field_bu
                                               F_UINT(struct query, limit)};
 static const struct field parts_fields[] = {F_OWN(struct query, name, field_any_name), F_UINT(struct query, limit)};
 static const struct field feed_fields[] = {F_PART(struct query, feed, feed_request_schema)};
+static const struct field changed_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, partition),
+                                              F_UINT(struct query, changed_after.era),
+                                              F_UINT(struct query, changed_after.index)};
 
 static const struct field fs_fields[] = {F_OWN(struct query, name, field_name),
                                          F_PART(struct query, fs, fs_request_schema)};
@@ -721,6 +727,8 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, .response = page_of_mark},
     [QUERY_MARKS] = {{0}, NULL, any_arc, .response = page_of_mark},
     [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, .response = page_of_feed},
+    [QUERY_CHANGED] = {FIELDS(changed_fields), partition_valid, partition_belongs, .response = page_of_era,
+                       .is_flat = true},
     [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
     [QUERY_FS_LEASED] = {FIELDS(fs_leased_fields), fs_valid, name_belongs, .response = response_of_fs},
     [QUERY_FS_POLL] = {FIELDS(fs_poll_fields), renew_valid, renew_belongs, .response = leases_left},
@@ -784,6 +792,10 @@ bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out) {
         return false;
     }
     return query_decode(bytes, size, out) == 0;
+}
+
+bool query_of_changed(const uint8_t *bytes, size_t size, struct query *out) {
+    return kind_of(bytes, size) == QUERY_CHANGED && query_decode(bytes, size, out) == 0;
 }
 
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {

@@ -107,7 +107,7 @@ bool rights_next_listed(const struct access_rights *rights, struct client_text l
     return false;
 }
 
-static bool overlaps(const struct access_rights *rights, struct client_text listed) {
+bool rights_overlap(const struct access_rights *rights, struct client_text listed) {
     return rights_next_listed(rights, listed, (struct client_text){0}, &(struct access_prefix){0});
 }
 
@@ -122,7 +122,7 @@ enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, str
     if (access_covers_all(rights, all.bytes, all.size)) {
         return BUCKET_COVERED;
     }
-    if (overlaps(rights, all)) {
+    if (rights_overlap(rights, all)) {
         return BUCKET_PARTLY_COVERED;
     }
     return BUCKET_HIDDEN;
@@ -195,7 +195,7 @@ static bool bucket_allowed(struct rights_check *c, struct client_text bucket, en
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
 static bool listing_allowed(struct rights_check *c, const struct client_message *message) {
     bool is_prefix = message->u.ls.scope != LISTING_PARTS;
-    if (is_prefix && (message->u.ls.prefix.size == 0 || overlaps(c->rights, message->u.ls.prefix))) {
+    if (is_prefix && (message->u.ls.prefix.size == 0 || rights_overlap(c->rights, message->u.ls.prefix))) {
         return true;
     }
     return file_allowed(c, message->u.ls.prefix);

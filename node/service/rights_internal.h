@@ -69,5 +69,7 @@ enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, str
  * have keys from the key `last` on. Start with a zeroed `at`. Returns false at the end. */
 bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text last,
                         struct access_prefix *at);
+/* Whether one of the prefixes lies within `listed`. */
+bool rights_overlap(const struct access_rights *rights, struct client_text listed);
 
 #endif

@@ -17,6 +17,7 @@
 #include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
+#include "node/wire/changed.h"
 #include "node/wire/facts.h"
 #include "node/wire/feed.h"
 #include "node/wire/frame.h"
@@ -190,7 +191,9 @@
     X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))                                \
     X(SHARED_DATA, NOTHING, "as DATA, with the content in a slot of shared memory (multiplex.h)", FIELDS(shared_data)) \
     X(FREE_SLOTS, NOTHING, "the node may write to the slots in this mask", FIELDS(free_slots))                         \
-    X(STALE_AGE, NOTHING, "the next response is from a state of at most this age; 2^64-1: unknown", FIELDS(stale_age))
+    X(STALE_AGE, NOTHING, "the next response is from a state of at most this age; 2^64-1: unknown", FIELDS(stale_age)) \
+    X(CHANGED, CHANGED_REPLY, "the names that have changed since a cursor (changed.h)", FIELDS(changed))               \
+    X(CHANGED_REPLY, NOTHING, "lost: list everything again", FIELDS(changed_reply))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -352,8 +355,13 @@ struct client_message {
             enum listing_scope scope;
             struct key_bytes delimiter;
             uint32_t after_part;
-            bool contents; /* with LISTING_FILES: of small files (FEATURE_LISTED_CONTENTS) */
+            bool contents;             /* with LISTING_FILES: of small files (FEATURE_LISTED_CONTENTS) */
+            struct space_bytes cursor; /* CHANGED, which otherwise has only a prefix */
         } ls;
+        struct {
+            struct space_bytes cursor;
+            struct changed_rows rows;
+        } changed;
         struct {
             struct client_text bucket; /* BUCKETS: list after this one, or only this one if `one` */
             bool one;

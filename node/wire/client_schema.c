@@ -100,6 +100,13 @@ static const struct field ls_fields[] = {
     F_TEXT(message, u.ls.prefix, CLIENT_NAME_MAX), F_TEXT(message, u.ls.after, CLIENT_NAME_MAX),
     F_RANGE(message, u.ls.limit, 1, CLIENT_LIST_MAX), F_BOOL(message, u.ls.past), F_FIXED(message, u.ls.after_version)};
 
+static const struct field changed_fields[] = {
+    F_TEXT(message, u.ls.prefix, CLIENT_NAME_MAX),
+    F_BYTES(message, u.ls.cursor.bytes, u.ls.cursor.size, CHANGED_CURSOR_SIZE)};
+static const struct field changed_reply_fields[] = {
+    F_BYTES(message, u.changed.cursor.bytes, u.changed.cursor.size, CHANGED_CURSOR_SIZE),
+    F_PART(message, u.changed.rows, changed_rows_schema)};
+
 static const struct field list_fields[] = {F_BOOL(message, u.list.more)};
 static const struct field entry_fields[] = {F_TEXT(struct client_entry, name, CLIENT_NAME_MAX),
                                             F_UINT(struct client_entry, size),

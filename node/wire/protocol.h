@@ -61,6 +61,7 @@
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
     X(STALE_READS, 11, "stale reads from other nodes")                     \
     X(FS_HISTORY, 11, "the history of a file system")                      \
+    X(CHANGED_NAMES, 11, "watching a folder")                              \
     X(ROLES, 11, "giving a node a role")
 
 enum feature {

@@ -72,6 +72,14 @@ void scenario_client_kinds(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_KINDS_WORKLOAD);
 }
 
+void scenario_client_followers(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_FOLLOWERS | 1u << SPACE_LOAD_VERSIONING_WORKLOAD | 1u << SPACE_LOAD_KINDS_WORKLOAD);
+}
+
+void scenario_client_tree_followers(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_FOLLOWERS | 1u << SPACE_LOAD_MOUNTS);
+}
+
 void scenario_client_barriers(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_PARTIES);
 }

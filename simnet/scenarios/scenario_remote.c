@@ -269,6 +269,31 @@ static void remove_files(struct sim_fixture *d, struct sim_driver *c, const char
     }
 }
 
+static void expect_changed_names(struct sim_fixture *d, struct sim_driver *owner) {
+    static const char *const files[] = {"watched/mine/a", "watched/other"};
+    struct sim_driver *c = remote_client(d, log_in(d, "watcher", "watched/mine/\n"), 2);
+    uint8_t cursor[CHANGED_CURSOR_SIZE] = {0};
+    const struct client_message request = {
+        .kind = CLIENT_CHANGED, .u.ls = {.prefix = client_text_of("watched/"), .cursor = {cursor, sizeof(cursor)}}};
+    const struct client_message *m;
+    struct changed_rows rows = {0};
+    char names[NAMES_SIZE] = "";
+    if (client_call_next(run(d, c, &request, NULL), &m, NULL) == 0) {
+        memcpy(cursor, m->u.changed.cursor.bytes, sizeof(cursor));
+    }
+    for (size_t i = 0; i < 2; i++) {
+        expect_status(d, send_file(d, owner, CLIENT_PUT, files[i], cursor, 1), 0, "a put");
+    }
+    if (client_call_next(run(d, c, &request, NULL), &m, NULL) == 0) {
+        rows = m->u.changed.rows;
+    }
+    for (struct changed_row row; changed_rows_next(&rows, &row) == 0;) {
+        append_name(names, (struct client_text){row.subject.bytes, row.subject.size});
+    }
+    script_expect(d->script, strcmp(names, "mine/a ") == 0, "the changed names are '%s'", names);
+    remove_files(d, owner, files, 2);
+}
+
 static void expect_unreadable_output(struct sim_fixture *d, struct sim_driver *owner) {
     static const char *const files[] = {"jobs/p/j/1/task/1/0123456789abcdef/log",
                                         "jobs/p/j/1/task/1/0123456789abcdef/out/a"};
@@ -299,6 +324,7 @@ void scenario_remote_rights(struct script *s) {
     expect_buckets(d, c);
     expect_contents(d, c, "shared/", "shared/b/1 shared/b/2 shared/b/3 ");
     expect_unreadable_output(d, owner);
+    expect_changed_names(d, owner);
     expect_status(d, put_small(d, c, "shared/b/4"), 0, "a put within the prefixes");
     expect_status(d, put_small(d, c, "shared/c/1"), ERR_DENIED, "a put outside the prefixes");
     expect_status(d, send_file(d, c, CLIENT_COMPOSE, "app/2", "app/1\nshared/e/1\n", 17), 0, "a compose of own files");

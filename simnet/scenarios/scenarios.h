@@ -422,6 +422,8 @@
     X(client_versions, "client-versions", "versions and object locks, under every kind of removal")                    \
     X(client_buckets, "client-buckets", "a bucket that is created and deleted while objects are stored")               \
     X(client_kinds, "client-kinds", "a bucket that changes its kind under old and new clients (I20)")                  \
+    X(client_followers, "client-followers", "no change of a flat bucket is missing from its changed names")            \
+    X(client_tree_followers, "client-tree-followers", "no change of a mount is missing from the changed names")        \
     X(client_barriers, "client-barriers", "barriers whose parties time out, crash and fail over")                      \
     X(client_queue, "client-queue", "a queue whose producers and workers crash and fail over")                         \
     X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                  \

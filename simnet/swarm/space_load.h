@@ -22,7 +22,8 @@
     X(SUBMITTERS, submitters)                   \
     X(RETRIERS, retriers)                       \
     X(MOUNTS, mounts)                           \
-    X(KINDS_WORKLOAD, kinds_workload)
+    X(KINDS_WORKLOAD, kinds_workload)           \
+    X(FOLLOWERS, followers)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

@@ -737,6 +737,10 @@ static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_FENCES) {
         return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};
     }
+    if (kind == QUERY_CHANGED) {
+        return (struct query){
+            .kind = kind, .name = {.bucket = "photos", .bucket_size = 6}, .partition = 3, .changed_after = {1, 9}};
+    }
     if (kind == QUERY_FEED) {
         return (struct query){.kind = kind, .feed = {FEED_READ, "photos", 5, 6, 3, 7}};
     }

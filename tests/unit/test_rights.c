@@ -45,6 +45,7 @@ static const struct row {
     [CLIENT_COPY] = {NAMED, ACCESS_WRITE, {FIELD(copy.from), FIELD(copy.to)}},
     [CLIENT_COMPOSE] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_ENTRIES] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
+    [CLIENT_CHANGED] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
     [CLIENT_COMPOSE_PIECES] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_UPLOAD_BEGIN] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_UPLOAD_ABORT] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},

@@ -24,6 +24,7 @@ static const struct {
     [CLIENT_UPDATE] = {"update", CLIENT_EFFECT_ONCE, 0},
     [CLIENT_BUCKET_CHANGE] = {"bucket", CLIENT_EFFECT_ONCE, 0},
     [CLIENT_GUARD] = {"guard", CLIENT_EFFECT_IDEMPOTENT, 0},
+    [CLIENT_CHANGED] = {"changed", CLIENT_EFFECT_NONE, 0},
 };
 
 const char *stored_verb(const struct client_message *request) {
@@ -51,6 +52,8 @@ struct client_text *stored_name_of(struct client_message *request) {
         return &request->u.get.name;
     case CLIENT_COPY:
         return &request->u.copy.from;
+    case CLIENT_CHANGED:
+        return &request->u.ls.prefix;
     case CLIENT_UPDATE:
         return &request->u.update.name;
     default:

@@ -5,6 +5,7 @@
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
 #include "crypto/errors.h"
+#include "crypto/name_cipher.h"
 
 struct sealed_request {
     struct sealed s;
@@ -12,6 +13,7 @@ struct sealed_request {
     struct sealed_name to; /* of a copy */
     bool reads_source;
     uint8_t user[ATTRIBUTES_USER_MAX];
+    struct buf rows; /* of a CHANGED_REPLY */
 };
 
 static bool send_request(struct sealed_request *r, const struct client_message *message) {
@@ -28,6 +30,27 @@ static bool open_stat(struct sealed_request *r, struct seal *ret_seal) {
         return sealed_fail(&r->s, ERR_CORRUPT, SEALED_FORGED);
     }
     return true;
+}
+
+static int open_changed_row(struct sealed_request *r, struct changed_rows *rows) {
+    char plain[NAME_CIPHER_MAX + 1];
+    struct changed_row row;
+    TRY(changed_rows_next(rows, &row));
+    TRY(name_cipher_decrypt(r->s.key, row.subject.bytes, row.subject.size, plain));
+    row.subject = (struct key_bytes){plain, strlen(plain)};
+    schema_encode(&changed_row_schema, &row, &r->rows);
+    return r->rows.error;
+}
+
+/* A name that cannot be decrypted counts as lost. The reader's listing then reports the cause. */
+static void open_changed(struct sealed_request *r) {
+    struct changed_rows *rows = &r->response.u.changed.rows;
+    buf_init(&r->rows, CHANGED_ROWS_MAX);
+    while (rows->size > 0 && !rows->lost) {
+        rows->lost = open_changed_row(r, rows) != 0;
+    }
+    rows->bytes = r->rows.bytes;
+    rows->size = rows->lost ? 0 : r->rows.size;
 }
 
 static void send_copy(struct sealed_request *r, const struct seal *seal) {
@@ -60,6 +83,9 @@ static void request_step(struct client_op *op) {
         r->response.u.result.size = sealed_plain_size(message->u.result.size);
         r->response.u.result.before = sealed_plain_size(message->u.result.before);
     }
+    if (message->kind == CLIENT_CHANGED_REPLY) {
+        open_changed(r);
+    }
     if (message->kind == CLIENT_STAT_REPLY) {
         if (!open_stat(r, &seal)) {
             return;
@@ -70,6 +96,10 @@ static void request_step(struct client_op *op) {
     } else {
         client_op_finish(op);
     }
+}
+
+static void request_release(struct client_op *op) {
+    buf_release(&((struct sealed_request *)op)->rows);
 }
 
 int sealed_request_response(struct client_op *op, const struct client_message **ret_response) {
@@ -89,7 +119,7 @@ static const char *refusal_of(const struct client_message *message) {
 
 struct client_op *sealed_request(struct client_op *gate, const struct bucket_key *key,
                                  const struct client_message *request) {
-    static const struct client_op_type type = {.step = request_step};
+    static const struct client_op_type type = {.step = request_step, .release = request_release};
     struct sealed_request *r = client_op_new(gate->client, gate, &type, sizeof(*r));
     if (!r) {
         return NULL;

@@ -21,6 +21,7 @@ static void take_row(struct replica *r, const struct applied_row *row) {
     r->applied_time = (struct machine_time){row->stamp_ms, row->wall_ms};
     stamps_installed(r, r->applied_time);
     r->applied_config = row->config;
+    change_log_restart(&r->groups->changes, &r->changes, row->index);
 }
 
 static void report_missing(struct replica *r, enum raft_missing missing) {

@@ -177,6 +177,18 @@ static void tree_query_respond(struct read *read, const struct query *query) {
     g->params.hooks.respond(g->params.hooks.ctx, &response);
 }
 
+/* The state has supplied the era. The names come from memory. */
+static void changed_query_respond(struct read *read, const struct query *query) {
+    const struct replica *r = read->groups->replicas[read->group];
+    struct changed_place now = {.index = r->applied};
+    struct page_reader page;
+    CHECK(page_open(read->response.bytes, read->response.size, &page) == 0);
+    CHECK(page_number_next(&page, &now.era) == 0);
+    buf_clear(&read->response);
+    change_log_read(&r->changes, now, query, &read->response);
+    groups_reply_body(read->call, &read->response);
+}
+
 static void query_respond(struct read *read, int status) {
     struct query query;
     const bool is_stale = read->age_ms != 0; /* It needs no leader, and gets no read lease. */
@@ -187,6 +199,8 @@ static void query_respond(struct read *read, int status) {
         groups_reply_route(read->groups, read->call, status, read->group);
     } else if (status == 0 && !is_stale && query_of_tree(read->query.bytes, read->query.size, &query)) {
         tree_query_respond(read, &query);
+    } else if (status == 0 && !is_stale && query_of_changed(read->query.bytes, read->query.size, &query)) {
+        changed_query_respond(read, &query);
     } else {
         peers_reply(read->call, status, read->response.bytes, size);
     }

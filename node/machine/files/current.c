@@ -142,5 +142,6 @@ int current_set(struct apply_context *context, const struct command *command, co
     result->modified_ms = head.modified_ms;
     row_key_name(name, &key);
     name_head_encode(&head, &context->row);
+    apply_note_name(context, name);
     return apply_put_row(context, TABLE_NAMES, &key);
 }

@@ -38,6 +38,7 @@ static int write_name(struct apply_context *context, const struct command *comma
     row.attributes.system = *system;
     memcpy(row.key, name->key, name->key_size);
     name_row_encode(&row, &context->row);
+    apply_note_name(context, name);
     return apply_put_row(context, TABLE_NAMES, key);
 }
 

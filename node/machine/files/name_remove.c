@@ -134,6 +134,7 @@ static int name_rm(struct apply_context *context, const struct command *command,
     } else {
         TRY(remove_current(context, command, &now, &partition, result));
     }
+    apply_note_name(context, name);
     TRY(apply_del_row(context, TABLE_NAMES, &key));
     TRY(machine_fence_see(context, name, &command->u.rm.fence));
     return machine_partition_put(context, &partition);

@@ -120,6 +120,7 @@ static int name_update(struct apply_context *context, const struct command *comm
 
     merge(&command->u.update.change, &row.head.attributes);
     name_head_encode(&row.head, &context->row);
+    apply_note_name(context, name);
     return apply_put_row(context, row.table, &row.key);
 }
 

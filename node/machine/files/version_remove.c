@@ -94,6 +94,7 @@ static int remove_current(struct apply_context *context, const struct command *c
     } else {
         TRY(current_discard(context, name, &removal->now, &removal->partition));
     }
+    apply_note_name(context, name);
     return apply_del_row(context, TABLE_NAMES, &removal->key);
 }
 

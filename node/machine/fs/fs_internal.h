@@ -62,7 +62,8 @@ struct fs_tree {
     struct buf data;    /* of the response, unless the handler sets that itself */
     struct buf patches; /* of the block that fs_block_get has read */
     uint8_t cursor[FS_NAME_MAX + 1];
-    uint32_t reported; /* counts the calls of fs_inode_report */
+    uint32_t reported;        /* counts the calls of fs_inode_report */
+    uint64_t noted_directory; /* its key has a note already */
 };
 typedef int fs_handler(struct fs_tree *tree);
 
@@ -197,6 +198,19 @@ int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t dire
                struct row_key *ret_key);
 int fs_old_remove(struct fs_tree *tree, const struct row_key *key);
 bool fs_old_row_valid(struct slice rest, struct slice value);
+/* It grows from `end`, which the caller sets, towards its start. */
+struct reversed_path {
+    uint8_t bytes[NAME_KEY_MAX];
+    size_t start, end;
+};
+/* Finds the path of a name in a directory. ERR_NOT_FOUND if it is too long. */
+int fs_path_of(const struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory,
+               struct reversed_path *out);
+
+/* changed.c. The first notes a directory and, unless `name` is empty, its entry. Call the second before the write. */
+void fs_note_entry(struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory);
+void fs_note_inode(struct fs_tree *tree, const struct fs_inode *inode);
+void fs_note_everything(struct fs_tree *tree);
 
 /* locks.c */
 int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists);

@@ -53,6 +53,9 @@ int fs_inode_report(struct fs_tree *tree, uint64_t number) {
     const struct fs_request *request = tree->request;
     struct digest position = {0};
     struct version which = {0};
+    if (number == FS_ALL_INODES) {
+        fs_note_everything(tree);
+    }
     if (request->op == FS_KEEP || tree->reported > FS_RECALLS_MAX) {
         return 0; /* FS_KEEP changes nothing that a mount shows. */
     }
@@ -68,6 +71,7 @@ int fs_inode_put(struct fs_tree *tree, const struct fs_inode *inode) {
     struct row_key key;
     fs_key_of(tree, FS_TAG_INODE, inode->number, &key);
     TRY(fs_inode_report(tree, inode->number));
+    fs_note_inode(tree, inode);
     TRY(fs_row_retire(tree, &key, NULL));
     schema_encode(&fs_inode_schema, inode, fs_row_begin(tree));
     return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);

@@ -123,6 +123,7 @@ static int entry_add(struct fs_tree *tree, struct fs_inode *directory, struct sp
         TRY(fs_directory_named(tree, inode, name));
     }
     entry_key(tree, directory->number, name, fs_is_directory(inode), &key);
+    fs_note_entry(tree, directory->number, name, fs_is_directory(inode));
     put_u64(number, inode->number);
     buf_append(fs_row_begin(tree), number, sizeof(number));
     return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
@@ -136,6 +137,7 @@ static int entry_remove(struct fs_tree *tree, struct fs_inode *directory, struct
         directory->links--;
     }
     inode->moves++;
+    fs_note_entry(tree, directory->number, name, fs_is_directory(inode));
     entry_key(tree, directory->number, name, fs_is_directory(inode), &key);
     return fs_row_delete(tree, &key);
 }

@@ -19,12 +19,6 @@ int fs_directory_named(struct fs_tree *tree, const struct fs_inode *directory, s
     return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
 }
 
-/* It grows towards its start. */
-struct reversed_path {
-    uint8_t bytes[PATH_BYTES_MAX];
-    size_t start;
-};
-
 /* ERR_NOT_FOUND if the path becomes too long. */
 static int prepend(struct reversed_path *path, const uint8_t *name, size_t size, bool of_directory) {
     const size_t slash_size = of_directory ? 1 : 0;
@@ -37,10 +31,9 @@ static int prepend(struct reversed_path *path, const uint8_t *name, size_t size,
     return 0;
 }
 
-/* Finds the path of a name in a directory. ERR_NOT_FOUND if it cannot be the key of an old version. */
-static int path_of(const struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory,
-                   struct reversed_path *out) {
-    out->start = PATH_BYTES_MAX;
+int fs_path_of(const struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory,
+               struct reversed_path *out) {
+    out->start = out->end;
     TRY(prepend(out, name.bytes, name.size, of_directory));
     while (directory != FS_ROOT) {
         struct row_key key;
@@ -52,16 +45,12 @@ static int path_of(const struct fs_tree *tree, uint64_t directory, struct space_
         TRY(fs_inode_find(tree, directory, &inode));
         directory = inode.parent;
     }
-
-    if (!cbor_is_text(out->bytes + out->start, PATH_BYTES_MAX - out->start)) {
-        return ERR_NOT_FOUND;
-    }
     return 0;
 }
 
 int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
                struct row_key *ret_key) {
-    struct reversed_path path;
+    struct reversed_path path = {.end = PATH_BYTES_MAX};
     struct fs_description description = {0};
     uint8_t value[VALUE_SIZE];
     CHECK(inode->links == 0);
@@ -72,9 +61,12 @@ int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t dire
     if (description.standing == FS_IMPLIED || tree->partition.value.settings.versions == 0) {
         return 0;
     }
-    const int rc = path_of(tree, directory, name, fs_is_directory(inode), &path);
+    const int rc = fs_path_of(tree, directory, name, fs_is_directory(inode), &path);
     if (rc != 0) {
         return apply_ignore_corruption(tree->context, ignore_not_found(rc));
+    }
+    if (!cbor_is_text(path.bytes + path.start, PATH_BYTES_MAX - path.start)) {
+        return 0;
     }
 
     fs_key(tree, FS_TAG_OLD, ret_key);
