@@ -173,6 +173,7 @@ static int create_temporary(struct name_job *j, const char *temporary, uint64_t 
                                  .data_size = j->target.size};
     if (is_new) {
         call.kind = S_ISREG(j->stat.mode) ? SHOAL_FS_CREATE : SHOAL_FS_MAKE;
+        call.flags |= SHOAL_FS_NO_INHERITANCE;
     }
     if (access_call(access, call, &reply) == EEXIST) {
         const struct shoal_fs_call unlink_leftover = {.kind = SHOAL_FS_UNLINK, .inode = j->inode, .name = temporary};
@@ -393,6 +394,7 @@ static int ensure_directory(const struct name_job *j, bool is_root, struct fs_re
             return CLI_DONE;
         }
         call.kind = SHOAL_FS_MAKE;
+        call.flags = SHOAL_FS_NO_INHERITANCE;
         (void)access_call(&l->access, call, reply);
     }
 

@@ -1,4 +1,5 @@
 /* shoal mount: makes a bucket a directory of this machine. */
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,9 +22,16 @@ struct mount_command {
     bool waits;
 };
 
+static int call_source(const struct mount_params *params, enum shoal_fs_kind kind,
+                       const struct shoal_fs_result **ret_result) {
+    const struct shoal_fs_options options = {
+        .size = sizeof(options), .snapshot = params->snapshot, .directory = params->subdirectory};
+    return fs_call_or_report(params->shoal, params->bucket, &options, (struct shoal_fs_call){.kind = kind}, ret_result);
+}
+
 static int find_snapshot(struct mount_params *params, const char *name) {
     const struct shoal_fs_result *result = NULL;
-    TRY(fs_call_or_report(params->shoal, params->bucket, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &result));
+    TRY(call_source(params, SHOAL_FS_SNAPSHOTS, &result));
     for (uint64_t i = 0; i < result->number; i++) {
         if (strcmp(result->snapshots[i].name, name) == 0) {
             params->snapshot = result->snapshots[i].number;
@@ -55,11 +63,12 @@ static int check_key(const struct mount_params *params) {
     return cli_report_last(rc);
 }
 
-static bool may_write(const struct shoal_client *rights, const char *bucket) {
-    char folder[SHOAL_BUCKET_MAX + 2];
-    (void)snprintf(folder, sizeof(folder), "%s/", bucket);
+static bool may_write(const struct shoal_client *rights, const struct mount_params *params) {
+    char folder[SHOAL_BUCKET_MAX + SHOAL_KEY_MAX + 2];
+    (void)snprintf(folder, sizeof(folder), "%s/%s%s", params->bucket, params->subdirectory ? params->subdirectory : "",
+                   params->subdirectory ? "/" : "");
     for (size_t i = 0; i < rights->write_prefix_count; i++) {
-        if (strcmp(rights->write_prefixes[i], folder) == 0) {
+        if (strncmp(rights->write_prefixes[i], folder, strlen(rights->write_prefixes[i])) == 0) {
             return true;
         }
     }
@@ -73,7 +82,7 @@ static void follow_rights(struct mount_params *params) {
     }
     const struct shoal_client *rights = NULL;
     struct shoal_op *op = shoal_rights(params->shoal);
-    if (shoal_rights_result(op, &rights) == 0 && !may_write(rights, params->bucket)) {
+    if (shoal_rights_result(op, &rights) == 0 && !may_write(rights, params)) {
         params->notice = "this login has only read access, so the bucket is mounted read-only";
         params->read_only = true;
     }
@@ -117,15 +126,36 @@ static int find_bucket(struct mount_params *params) {
     return CLI_DONE;
 }
 
+static int find_subdirectory(struct mount_params *params) {
+    const struct shoal_fs_result *result = NULL;
+    TRY(call_source(params, SHOAL_FS_ATTACH, &result));
+    if (result->error != 0) {
+        cli_error("mount: %s/%s: %s; name a directory that exists, without '.', '..' or symbolic links", params->bucket,
+                  params->subdirectory, strerror(result->error));
+        return result->error == ENOENT ? CLI_NOT_FOUND : CLI_FAILED;
+    }
+    params->top = result->stat.inode;
+    follow_rights(params);
+    return CLI_DONE;
+}
+
+static int try_source(struct mount_command *c) {
+    if (c->snapshot) {
+        TRY(find_snapshot(&c->session, c->snapshot));
+    }
+    if (c->session.subdirectory) {
+        return find_subdirectory(&c->session);
+    }
+    if (c->snapshot) {
+        return CLI_DONE;
+    }
+    return find_bucket(&c->session);
+}
+
 /* When all machines start together, the node is reachable before the bucket has a quorum. */
 static int find_source(struct mount_command *c) {
     for (;;) {
-        int exit_code;
-        if (c->snapshot) {
-            exit_code = find_snapshot(&c->session, c->snapshot);
-        } else {
-            exit_code = find_bucket(&c->session);
-        }
+        const int exit_code = try_source(c);
         if (exit_code != CLI_UNAVAILABLE || !c->waits) {
             return exit_code;
         }
@@ -155,8 +185,17 @@ static void warn_of_plain_text(const struct mount_params *params) {
     }
 }
 
+static void split_source(char *source, struct mount_params *params) {
+    const size_t size = strlen(source);
+    if (size > 1 && source[size - 1] == '/') {
+        source[size - 1] = '\0';
+    }
+    params->bucket = strsep(&source, "/");
+    params->subdirectory = source;
+}
+
 static int mount_run(struct cli_args *args) {
-    struct mount_command c = {0};
+    struct mount_command c = {.session.top = SHOAL_FS_ROOT};
     struct mount_params *params = &c.session;
     if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
@@ -165,11 +204,7 @@ static int mount_run(struct cli_args *args) {
         return args->exit;
     }
 
-    const size_t size = strlen(args->operands[0]);
-    if (size > 1 && args->operands[0][size - 1] == '/') {
-        args->operands[0][size - 1] = '\0';
-    }
-    params->bucket = args->operands[0];
+    split_source(args->operands[0], params);
     params->directory = args->operands[1];
     if (!params->foreground) {
         make_absolute(args->dir);
@@ -202,6 +237,7 @@ static const struct cli_option options[] = {
      CLI_FLAG(struct mount_command, session.foreground)},
     {"read-only", 'r', NULL, "Refuse all changes.", CLI_FLAG(struct mount_command, session.read_only)},
     {"snapshot", 0, "NAME", "Mount this snapshot, read-only.", CLI_TEXT(struct mount_command, snapshot)},
+    {"no-acl", 0, NULL, "Ignore ACLs, and check only modes.", CLI_FLAG(struct mount_command, session.no_acls)},
     {"wait", 0, NULL, "Wait for a node and a quorum, instead of failing.", CLI_FLAG(struct mount_command, waits)},
     {"metrics-listen", 0, "ADDRESS", "Serve Prometheus metrics at http://HOST:PORT/_shoal/metrics.",
      CLI_TEXT(struct mount_command, session.metrics_listen)},
@@ -212,7 +248,7 @@ static const struct cli_option options[] = {
 const struct cli_command command_mount = {
     .name = "mount",
     .summary = "mount a bucket as a file system",
-    .synopsis = "  shoal mount [-d DIR] [-f] [-r] [--snapshot NAME] [OPTION...] BUCKET DIRECTORY\n",
+    .synopsis = "  shoal mount [-d DIR] [-f] [-r] [--snapshot NAME] [OPTION...] BUCKET[/PATH] DIRECTORY\n",
     .options = options,
     .nonempty_values = true,
     .description =
@@ -221,6 +257,7 @@ const struct cli_command command_mount = {
         "root with 'fusermount3 -u DIRECTORY'.\n\n"
         "close and fsync return once a majority of the replicas has the data. A later open on any machine sees\n"
         "it. flock and fcntl locks hold between machines. Without a quorum, calls wait.\n\n"
+        "With a PATH, only that directory is mounted, and a login needs rights only on BUCKET/PATH/.\n"
         "An ordinary bucket is mounted read-only. In /etc/fstab, the source is shoal:BUCKET and the type is shoal.\n\n"
         "Example:\n\n"
         "    shoal mount home /mnt/home\n",

@@ -41,6 +41,8 @@ static const char *reason_of(int error) {
         return "a snapshot has this name; choose another, or remove it";
     case ENOENT:
         return "no such snapshot; see 'shoal snapshot ls'";
+    case EAGAIN:
+        return "the bucket is being rolled back to this snapshot; retry afterwards";
     case ENOSPC:
         return "the bucket has 1024 snapshots; remove one";
     case EINVAL:
@@ -62,6 +64,23 @@ static int refuse(const struct cli_args *args, int error) {
     return CLI_FAILED;
 }
 
+static bool find_kind(const char *verb, uint32_t *ret_kind) {
+    static const struct {
+        const char *verb;
+        enum shoal_fs_kind kind;
+    } actions[] = {{"create", SHOAL_FS_SNAPSHOT},
+                   {"ls", SHOAL_FS_SNAPSHOTS},
+                   {"rm", SHOAL_FS_SNAPSHOT_REMOVE},
+                   {"rollback", SHOAL_FS_ROLLBACK}};
+    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
+        if (strcmp(verb, actions[i].verb) == 0) {
+            *ret_kind = actions[i].kind;
+            return true;
+        }
+    }
+    return false;
+}
+
 static int snapshot_run(struct cli_args *args) {
     const struct shoal_fs_result *result = NULL;
     struct shoal *shoal = NULL;
@@ -73,29 +92,32 @@ static int snapshot_run(struct cli_args *args) {
     }
 
     const char *verb = args->operands[0];
-    const bool lists = strcmp(verb, "ls") == 0;
-    const bool creates = strcmp(verb, "create") == 0;
-    if (!lists && !creates && strcmp(verb, "rm") != 0) {
-        return cli_refuse(args, "snapshot: unknown action '%s': use create, ls or rm", verb);
+    struct shoal_fs_call call = {0};
+    if (!find_kind(verb, &call.kind)) {
+        return cli_refuse(args, "snapshot: unknown action '%s': use create, ls, rm or rollback", verb);
     }
+    const bool lists = call.kind == SHOAL_FS_SNAPSHOTS;
     const int operands = lists ? 2 : 3;
     if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
     }
 
-    struct shoal_fs_call call = {.kind = SHOAL_FS_SNAPSHOTS};
     if (!lists) {
-        call.kind = creates ? SHOAL_FS_SNAPSHOT : SHOAL_FS_SNAPSHOT_REMOVE;
         call.name = args->operands[2];
     }
     TRY(cli_connect(args, NULL, -1, &shoal));
-    int exit_code = fs_call_or_report(shoal, args->operands[1], call, &result);
+    int exit_code = fs_call_or_report(shoal, args->operands[1], NULL, call, &result);
     if (exit_code != CLI_DONE) {
         goto done;
     }
 
     if (result->error != 0) {
         exit_code = refuse(args, result->error);
+    } else if (call.kind == SHOAL_FS_ROLLBACK && result->number > 0) {
+        cli_error("snapshot rollback %s: %" PRIu64
+                  " corrupt records were not rolled back; compare the bucket with a backup",
+                  args->operands[1], result->number);
+        exit_code = CLI_FAILED;
     } else if (lists) {
         print_snapshots(result, cli_given(args, "json"));
         exit_code = cli_finish_output();
@@ -110,15 +132,18 @@ static const struct cli_option options[] = {{"json", 0, NULL, "Print [{name, cre
 
 const struct cli_command command_snapshot = {
     .name = "snapshot",
-    .summary = "take, list and remove snapshots of a file system",
+    .summary = "take, list, remove and roll back to snapshots of a file system",
     .synopsis = "  shoal snapshot [-d DIR] create BUCKET NAME\n"
                 "  shoal snapshot [-d DIR] [--json] ls BUCKET\n"
-                "  shoal snapshot [-d DIR] rm BUCKET NAME\n",
+                "  shoal snapshot [-d DIR] rm BUCKET NAME\n"
+                "  shoal snapshot [-d DIR] rollback BUCKET NAME\n",
     .options = options,
     .description =
         "A snapshot keeps a bucket with layout=fs as it is at one moment, with every write that was closed or\n"
         "synced by then. Taking one copies nothing. It uses space as files change, and that does not count\n"
         "against the bucket's quota. Read it with 'shoal mount --snapshot NAME'.\n\n"
+        "'rollback' discards every change since the snapshot, and keeps all snapshots. To be able to return,\n"
+        "take another one first. Mounts wait meanwhile, and the swarm finishes an interrupted rollback.\n\n"
         "'ls' prints the time, the number of files and directories, their size, and the name.\n",
     .run = snapshot_run,
 };

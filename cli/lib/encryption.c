@@ -200,6 +200,13 @@ int shoal_bucket_sse_result(struct shoal_op *op, int *ret_sse) {
     return rc;
 }
 
+int shoal_bucket_layout_result(struct shoal_op *op, int *ret_layout) {
+    struct bucket_kind kind = {0};
+    const int rc = lib_wait(op, &key_id_family, take_kind, &kind);
+    *ret_layout = kind.layout;
+    return rc;
+}
+
 struct shoal_op *shoal_check_plain(struct shoal *s, const char *name) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (!op) {

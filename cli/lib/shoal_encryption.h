@@ -32,8 +32,10 @@ int shoal_set_encryption(struct shoal *s, int encryption);
  * it needs only the arc of that name, and as BUCKET/ only one arc. */
 struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket);
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out);
-/* The same operation reads the bucket's enum shoal_sse. */
+/* The same operation reads the bucket's enum shoal_sse, and its enum shoal_layout. A node of release 0.4.0 reports
+ * neither. */
 int shoal_bucket_sse_result(struct shoal_op *op, int *ret_sse);
+int shoal_bucket_layout_result(struct shoal_op *op, int *ret_layout);
 /* Fails with SHOAL_ERR_ENCRYPTED if this machine has a key for the bucket of this file, or if the swarm has it as
  * encrypted. It needs only the arc of that name, and does not send the name. */
 struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);

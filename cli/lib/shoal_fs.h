@@ -2,7 +2,10 @@
  * requests to these calls. This header is not included by shoal.h, but follows its conventions.
  *
  * The caller plays the part of the kernel. It checks permissions, may cache attributes, names and content as the
- * results allow, and starts no write of a file while it changes that file's size. */
+ * results allow, and starts no write of a file while it changes that file's size.
+ *
+ * ACLs are the extended attributes of Linux. A call that sets one has the user's IDs in `to`. With the option `caches`,
+ * an ACL is as recent as the last `stat` of its inode. */
 #ifndef LIBSHOAL_FS_H
 #define LIBSHOAL_FS_H
 
@@ -30,6 +33,9 @@ struct shoal_fs_options {
      * then wait for this one: keep the handle running, and end with SHOAL_FS_UNCACHE. */
     bool caches;
     uint8_t padding_2[7];
+    /* NULL, or the path of a directory, such as "a/b". Calls then need rights only on that prefix, and inodes outside
+     * it give ESTALE. Begin with SHOAL_FS_ATTACH. Not for a flat bucket. */
+    const char *directory;
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
@@ -88,7 +94,9 @@ enum shoal_fs_kind {
     /* -> number: the time, in milliseconds since 1970, from which the dates of the current and the old versions
      * describe the tree, or 0 if that is unknown. It needs rights only on a part of the bucket. */
     SHOAL_FS_HISTORY,
-    SHOAL_FS_UNCACHE /* ends the option `caches`, and returns the leases */
+    SHOAL_FS_UNCACHE, /* ends the option `caches`, and returns the leases */
+    SHOAL_FS_ATTACH,  /* -> stat: of the option `directory`, or else of the root */
+    SHOAL_FS_ROLLBACK /* name: a snapshot -> number: the corrupt rows that it has skipped. It needs admin access. */
 };
 
 enum shoal_fs_flag {
@@ -100,7 +108,8 @@ enum shoal_fs_flag {
     SHOAL_FS_MUST_EXIST = 32,
     SHOAL_FS_APPEND = 64,
     SHOAL_FS_RAW = 128,
-    SHOAL_FS_DURABLE = 256
+    SHOAL_FS_DURABLE = 256,
+    SHOAL_FS_NO_INHERITANCE = 512 /* a new inode ignores the default ACL of its directory */
 };
 
 enum shoal_fs_part {
@@ -150,6 +159,7 @@ struct shoal_fs_call {
     uint32_t parts;
     struct shoal_fs_stat to;
     struct shoal_fs_lock lock;
+    uint64_t umask; /* for a new inode, unless its directory has a default ACL */
 };
 
 struct shoal_fs_entry { /* its layout never changes */

@@ -13,10 +13,10 @@ static int report(const char *bucket, int status, const char *message) {
     return cli_exit_of(status);
 }
 
-int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call call,
-                      const struct shoal_fs_result **ret_result) {
+int fs_call_or_report(struct shoal *s, const char *bucket, const struct shoal_fs_options *options,
+                      struct shoal_fs_call call, const struct shoal_fs_result **ret_result) {
     call.size = sizeof(call);
-    struct shoal_op *op = shoal_fs_call(shoal_fs_open(s, bucket, NULL), &call);
+    struct shoal_op *op = shoal_fs_call(shoal_fs_open(s, bucket, options), &call);
     int rc = shoal_fs_result(op, ret_result);
     if (rc != 0) {
         return report(bucket, rc, shoal_op_error(op));

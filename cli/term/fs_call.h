@@ -6,8 +6,8 @@
 
 /* Prints a failure, and returns an exit code. A refusal is in the result's `error` instead. The result lasts until the
  * handle is closed. */
-int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call call,
-                      const struct shoal_fs_result **ret_result);
+int fs_call_or_report(struct shoal *s, const char *bucket, const struct shoal_fs_options *options,
+                      struct shoal_fs_call call, const struct shoal_fs_result **ret_result);
 /* Returns an exit code. Buckets that do not exist, and those of an earlier release, are flat. */
 int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs);
 /* Returns "fs" or "flat", or NULL if the client may not know or the request fails. It prints nothing. */

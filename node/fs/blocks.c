@@ -223,7 +223,7 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
 
 static void query_row(struct fs_call *call) {
     struct groups *groups = call->fs->params.groups;
-    struct query query = {.kind = QUERY_FS, .name = call->name, .fs = call->request};
+    struct query query = {.kind = fs_query_kind(&call->request), .name = call->name, .fs = call->request};
     query.fs.op = FS_BLOCK_ROW;
     groups_read(groups, groups_of(groups, name_position(&call->name)), &query, staleness_of(call), FILES_TIMEOUT_MS,
                 row_read, call);

@@ -82,6 +82,21 @@ static void lease_renewed(void *ctx, int status) {
     fs_call_end(ctx, status, &(const struct fs_response){0});
 }
 
+static bool is_gated(const struct groups *groups, enum fs_op op) {
+    switch (op) {
+    case FS_POLL:
+    case FS_RECLAIM:
+    case FS_CONTENTS:
+        return !groups_has_feature(groups, FEATURE_FS_LEASES);
+    case FS_SET_ACL:
+        return !groups_has_feature(groups, FEATURE_FS_ACLS);
+    case FS_INDEX:
+        return !groups_has_feature(groups, FEATURE_FS_SCOPES);
+    default:
+        return false;
+    }
+}
+
 struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     const struct fs_request *request = params->request;
     struct groups *groups = fs->params.groups;
@@ -96,14 +111,12 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     call->params.request = &call->request;
     call->request.name = call->request.to_name = call->request.data = (struct space_bytes){0};
     TAILQ_INSERT_TAIL(&fs->calls, call, link);
-    const bool is_gated = request->op == FS_POLL || request->op == FS_RECLAIM || request->op == FS_CONTENTS;
-    if (is_gated && !groups_has_feature(groups, FEATURE_FS_LEASES)) {
+    if (is_gated(groups, request->op)) {
         fs_call_fail_soon(call, ERR_INVALID); /* As an older node does; a mount would retry ERR_VERSION. */
         return call;
     }
     if (fs_is_query(request)) {
-        const struct query query = {
-            .kind = request->holder != 0 ? QUERY_FS_LEASED : QUERY_FS, .name = call->name, .fs = *request};
+        const struct query query = {.kind = fs_query_kind(request), .name = call->name, .fs = *request};
         groups_query(groups, group, &query, FILES_TIMEOUT_MS, query_responded, call);
     } else if (fs_is_change(request) && request->data.size <= FS_DATA_MAX) {
         struct command command = {.kind = COMMAND_FS, .u.fs = {.name = call->name, .request = *request}};

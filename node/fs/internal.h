@@ -54,6 +54,10 @@ struct fs_call {
     struct fs_extent stored;
 };
 
+static inline enum query_kind fs_query_kind(const struct fs_request *request) {
+    return request->holder != 0 || fs_has_scope(request) ? QUERY_FS_LEASED : QUERY_FS;
+}
+
 /* call.c: both report the result, and free the call. The second does so from the loop. */
 void fs_call_end(struct fs_call *call, int status, const struct fs_response *response);
 void fs_call_fail_soon(struct fs_call *call, int status);

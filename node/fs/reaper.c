@@ -1,4 +1,5 @@
-/* The leader of an arc deletes the orphans whose time is over, and the rows that only removed snapshots needed. */
+/* The leader of an arc deletes the orphans whose time is over, and the rows that only removed snapshots needed.
+ * It also finishes rollbacks. */
 #include <stdlib.h>
 
 #include "crypto/errors.h"
@@ -11,7 +12,7 @@
 struct reaped_tree {
     struct leader_task_item item; /* the first member */
     struct name name;
-    bool is_done;
+    bool is_done, rolls_back;
 };
 
 static bool has_feature(void *ctx, uint32_t group) {
@@ -53,13 +54,24 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     *group = item->page->group;
     out->kind = COMMAND_FS;
     out->u.fs.name = tree->name;
-    out->u.fs.request = (struct fs_request){.op = FS_REAP, .flags = is_low ? FS_LOW_SPACE : 0};
+    out->u.fs.request =
+        (struct fs_request){.op = tree->rolls_back ? FS_ROLLBACK_STEP : FS_REAP, .flags = is_low ? FS_LOW_SPACE : 0};
     return !tree->is_done && item->waiting == 0;
 }
 
 static void tree_reaped(void *ctx, struct leader_task_item *item, const struct command_result *result) {
+    struct reaped_tree *tree = (struct reaped_tree *)item;
+    struct fs_response response;
     (void)ctx;
-    ((struct reaped_tree *)item)->is_done = !result->live;
+    if (tree->rolls_back) {
+        tree->rolls_back = result->live;
+        return;
+    }
+    tree->is_done = !result->live;
+    if (result->live &&
+        schema_decode(&fs_response_schema, result->response.bytes, result->response.size, &response) == 0) {
+        tree->rolls_back = response.number != 0;
+    }
 }
 
 int fs_reaper_new(struct fs *fs) {

@@ -305,7 +305,7 @@ void fs_respond(struct fs *fs, const struct groups_response *response) {
     }
 
     led->applied = response->applied;
-    if (query->kind == QUERY_FS_LEASED) {
+    if (query->kind == QUERY_FS_LEASED && query->fs.holder != 0) {
         lease_response(led, query, response);
     }
     if (query->kind == QUERY_FS_POLL) {
@@ -323,6 +323,9 @@ static void inode_changed(struct led_trees *led, const struct machine_effect *ef
     const uint64_t author = get_u64(effect->version.bytes + sizeof(inode));
     struct fs_holder *holder;
     led->recent[inode % RECENT_CHANGES] = effect->index;
+    if (inode == FS_ALL_INODES) { /* A rollback may have begun, and its client may not finish it. */
+        leader_task_due(led->fs->reaper, led->group);
+    }
     LIST_FOREACH(holder, &led->holders, link) {
         if (holder->tree != tree) {
             continue;

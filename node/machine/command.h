@@ -441,7 +441,7 @@ enum query_kind {
     QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET (FEATURE_FS) */
     QUERY_FS_DUE,          /* -> page_fs_due_next: the arc's trees. Its fields are those of QUERY_EXPIRED. */
     QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents (FEATURE_LISTED_CONTENTS). */
-    QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES). */
+    QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES) or a scope. */
     QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL (FEATURE_FS_LEASES). */
     QUERY_CHANGED, /* Like QUERY_ERA; node/groups turns the response into a changed_page (FEATURE_CHANGED_NAMES). */
     QUERY_KINDS

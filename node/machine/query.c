@@ -653,7 +653,7 @@ static const struct field fs_fields[] = {F_OWN(struct query, name, field_name),
                                          F_PART(struct query, fs, fs_request_schema)};
 static const struct field fs_leased_fields[] = {F_OWN(struct query, name, field_name),
                                                 F_PART(struct query, fs, fs_request_schema),
-                                                F_NONZERO(struct query, fs.holder)};
+                                                F_UINT(struct query, fs.holder), F_STRING(struct query, fs.scope)};
 static const struct field fs_poll_fields[] = {F_OWN(struct query, name, field_name), F_NONZERO(struct query, fs.holder),
                                               F_UINT(struct query, fs.flags), F_UINT(struct query, fs.offset),
                                               F_BYTES(struct query, leases.bytes, leases.size, MACHINE_ROW_MAX)};
@@ -742,6 +742,7 @@ static const struct query_row rows[QUERY_KINDS] = {
 void query_encode(const struct query *query, struct buf *out) {
     CHECK(query->kind < QUERY_KINDS);
     const struct schema *schema = &rows[query->kind].schema;
+    CHECK(query->kind != QUERY_FS || !fs_has_scope(&query->fs)); /* The query would escape from it. */
     CHECK(!query->plain_only || rows[query->kind].is_flat);
     cbor_put_array(out, 1u + schema_items(schema) + (query->plain_only ? 1u : 0u));
     cbor_put_uint(out, query->kind);

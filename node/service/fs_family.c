@@ -88,7 +88,7 @@ static enum client_kind kind_of(const struct fs_request *request) {
     if (request->op == FS_PATH_READ || request->op == FS_PATH_CHANGE) {
         return CLIENT_NOTHING;
     }
-    if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL) {
+    if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL || request->op == FS_INDEX) {
         return CLIENT_FS_QUERY;
     }
     if (request->op == FS_STORE) {
@@ -103,6 +103,12 @@ static enum client_kind kind_of(const struct fs_request *request) {
 static void fs_begin(struct service_request *r, const struct client_message *message) {
     const struct fs_request *request = &message->u.fs.request;
     if (request->holder != 0 && !request_needs(r, FEATURE_FS_LEASES)) {
+        return;
+    }
+    if (fs_has_scope(request) && !request_needs(r, FEATURE_FS_SCOPES)) {
+        return;
+    }
+    if (fs_is_rollback(request) && !request_needs(r, FEATURE_FS_ROLLBACK)) {
         return;
     }
     struct fs_work *w = calloc(1, sizeof(*w));
@@ -149,7 +155,8 @@ static size_t fs_held(const struct service_request *r) {
 
 /* A snapshot keeps data beyond the quota, and its removal may destroy the only way back. */
 static bool changes_snapshots(const struct client_message *message) {
-    return message->u.fs.request.op == FS_SNAPSHOT || message->u.fs.request.op == FS_SNAPSHOT_REMOVE;
+    const struct fs_request *request = &message->u.fs.request;
+    return request->op == FS_SNAPSHOT || request->op == FS_SNAPSHOT_REMOVE || request->op == FS_ROLLBACK;
 }
 
 static const struct operation operations[] = {
@@ -157,7 +164,7 @@ static const struct operation operations[] = {
      .release = free_work},
     {OPERATION(CLIENT_FS_CHANGE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
      .held = fs_held, .body_max = FS_DATA_MAX, .abandon = abandon, .release = free_work,
-     .rule.needs_admin = changes_snapshots, AUDIT("add or remove a snapshot of bucket", u.fs.bucket)},
+     .rule.needs_admin = changes_snapshots, AUDIT("add, remove or roll back to a snapshot of bucket", u.fs.bucket)},
     {OPERATION(CLIENT_FS_STORE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
      .held = fs_held, .abandon = abandon, .release = free_work},
 };

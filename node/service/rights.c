@@ -192,6 +192,22 @@ static bool bucket_allowed(struct rights_check *c, struct client_text bucket, en
     return true;
 }
 
+/* The tree's group confines a request to its scope. It would not hide the copies of jobs. */
+static bool tree_allowed(struct rights_check *c, struct client_text bucket, const struct fs_request *request) {
+    char path[NAME_BUCKET_MAX + 1 + FS_SCOPE_MAX + 1];
+    if (!fs_has_scope(request) || bucket.size == 0) {
+        return bucket_allowed(c, bucket, fs_reads_only_history(request) ? BUCKET_PARTLY_COVERED : BUCKET_COVERED);
+    }
+    (void)snprintf(path, sizeof(path), "%.*s/%s", (int)bucket.size, bucket.bytes, request->scope);
+    if (begins_with((struct space_text){path, strlen(path)}, JOB_COPY_BUCKET "/")) {
+        return bucket_allowed(c, bucket, BUCKET_COVERED);
+    }
+    if (!access_covers_all(c->target, path, strlen(path))) {
+        return deny_name(c, path, strlen(path));
+    }
+    return true;
+}
+
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
 static bool listing_allowed(struct rights_check *c, const struct client_message *message) {
     bool is_prefix = message->u.ls.scope != LISTING_PARTS;
@@ -235,8 +251,7 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
     case NAMES_BUCKET:
         return bucket_allowed(c, message->u.bucket.bucket, BUCKET_COVERED);
     case NAMES_FS:
-        return bucket_allowed(c, message->u.fs.bucket,
-                              fs_reads_only_history(&message->u.fs.request) ? BUCKET_PARTLY_COVERED : BUCKET_COVERED);
+        return tree_allowed(c, message->u.fs.bucket, &message->u.fs.request);
     case NAMES_IN_BUCKET:
         return bucket_allowed(c, message->u.bucket.bucket, BUCKET_PARTLY_COVERED);
     case NAMES_BUCKETS:

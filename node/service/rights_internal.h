@@ -27,7 +27,7 @@ enum rights_names {
     NAMES_BUCKET,    /* all names in u.bucket.bucket */
     NAMES_IN_BUCKET, /* some names in u.bucket.bucket */
     NAMES_BUCKETS,   /* the same, if the request selects one bucket */
-    NAMES_FS,        /* all names in u.fs.bucket */
+    NAMES_FS,        /* all names in u.fs.bucket, or in the request's scope */
     NAMES_SPACE,     /* u.space.name */
     NAMES_STEPS,     /* u.space.name; steps in the body that write also need the write class */
     NAMES_COMMIT,    /* the parts in the body */

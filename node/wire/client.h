@@ -176,10 +176,10 @@
     X(FEED, FEED_REPLY, "action: 0 reads a page, 1 trims, 2 starts, 3 stops the feed of a bucket (feed.h)",            \
       FIELDS(feed))                                                                                                    \
     X(FEED_REPLY, NOTHING, "blank except after a read", FIELDS(feed_reply), ROWS(feed_change, FEED_PAGE_MAX))          \
-    X(FS_QUERY, FS_REPLY, "a query, FS_READ or FS_POLL in a bucket with the layout fs (fs.h)", FIELDS(fs), .later = 1) \
-    X(FS_CHANGE, FS_REPLY, "a change or FS_RENEW; followed by DATA with its `data`, and END", FIELDS(fs), .later = 1)  \
+    X(FS_QUERY, FS_REPLY, "a query, FS_READ or FS_POLL in a bucket with the layout fs (fs.h)", FIELDS(fs), .later = 2) \
+    X(FS_CHANGE, FS_REPLY, "a change or FS_RENEW; followed by DATA with its `data`, and END", FIELDS(fs), .later = 2)  \
     X(FS_STORE, FS_REPLY, "stores a block as a chunk; followed by DATA with its patches, and END", FIELDS(fs),         \
-      .later = 1)                                                                                                      \
+      .later = 2)                                                                                                      \
     X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))                                                                         \
     X(BUCKET_KEY, BUCKET_KEY_REPLY, "reads the id of a bucket's key; partition 16: from all", FIELDS(bucket_key))      \
     X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket has no key. sse: 0 off, 1 default, 2 required", FIELDS(key_reply), \

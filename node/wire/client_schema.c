@@ -186,7 +186,7 @@ static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket
 static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};
 static const struct field fs_fields[] = {F_TEXT(message, u.fs.bucket, NAME_BUCKET_MAX),
                                          F_PART(message, u.fs.request, fs_request_schema),
-                                         F_UINT(message, u.fs.request.holder)};
+                                         F_UINT(message, u.fs.request.holder), F_STRING(message, u.fs.request.scope)};
 static const struct field fs_reply_fields[] = {F_PART(message, u.fs_response, fs_response_schema)};
 static const struct field feed_reply_fields[] = {F_PART(message, u.feed_state, feed_state_schema)};
 static const struct field bucket_storage_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX)};

@@ -9,6 +9,8 @@
 
 #define FS_ROOT 1 /* the inode of the root directory */
 #define FS_NAME_MAX 255
+#define FS_SCOPE_MAX 255
+#define FS_TOP_OF_SCOPE 0  /* as the inode of FS_GETATTR */
 #define FS_TARGET_MAX 4095 /* of a symbolic link */
 #define FS_LINKS_MAX 65000
 #define FS_INODES_MAX 10000000
@@ -64,6 +66,7 @@ enum fs_op {
     FS_CONTENTS,
     FS_QUERIES,
 
+    /* length: the permissions that a umask has removed, which a default ACL may grant unless FS_NO_INHERITANCE */
     FS_CREATE = 32, /* inode, name, set: mode, uid and gid; offset: a device; data: a link's target -> directory */
     FS_LINK,        /* inode, name, to_inode: the file -> directory */
     FS_REMOVE,      /* inode, name, FS_OF_DIRECTORY -> directory */
@@ -79,10 +82,14 @@ enum fs_op {
     FS_KEEP,        /* data: inodes that are open -> number: how many have no link */
     FS_SNAPSHOT,    /* name -> number: its epoch */
     FS_SNAPSHOT_REMOVE, /* name */
-    FS_REAP,            /* FS_LOW_SPACE -> more: repeat. Only nodes send it. */
+    FS_REAP,            /* FS_LOW_SPACE -> more: repeat; number: a rollback needs steps. Only nodes send it. */
     FS_PATH_CHANGE,     /* as FS_PATH_READ */
     FS_REGISTER,        /* holder. Only nodes send it. */
     FS_RECLAIM,         /* offset: a lease; data: its locked inodes -> number: their lease now (FEATURE_FS_LEASES) */
+    FS_SET_ACL,         /* inode, name; data: fs_acl.h, or none to remove it; set: the caller's IDs (FEATURE_FS_ACLS) */
+    FS_INDEX,           /* after FS_UNINDEXED -> more: repeat. It needs only read access (FEATURE_FS_SCOPES). */
+    FS_ROLLBACK,        /* name: a snapshot -> more: continue with the next (FEATURE_FS_ROLLBACK) */
+    FS_ROLLBACK_STEP,   /* -> more: repeat; number: the corrupt rows that the last rollback has skipped */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
@@ -105,7 +112,8 @@ enum fs_flag {
     FS_WHOLE = 128, /* the patches replace all content of the block */
     FS_NO_COUNTS = 256,
     FS_WAITS = 512,
-    FS_RETURNS = 1024 /* the holder has given up all its leases, and its registration ends */
+    FS_RETURNS = 1024, /* the holder has given up all its leases, and its registration ends */
+    FS_NO_INHERITANCE = 65536
 };
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
@@ -130,7 +138,8 @@ enum fs_flag {
     X(CORRUPT, EIO)       /* a row is corrupt on every replica; a part of the change may be applied */ \
     X(CHUNK_GONE, EIO)    /* a chunk was stored too long ago, and must be stored again */              \
     X(FOLD, EOPNOTSUPP)   /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */           \
-    X(PLAIN_TEXT, EACCES) /* only by path, because a mount of release 0.4.0 cannot decode it */
+    X(PLAIN_TEXT, EACCES) /* only by path, because a mount of release 0.4.0 cannot decode it */        \
+    X(UNINDEXED, ESTALE)  /* only with a scope */
 
 enum fs_refusal {
     FS_OK,
@@ -139,6 +148,11 @@ enum fs_refusal {
 #undef FS_REFUSAL_ENUM
         FS_REFUSAL_KINDS
 };
+
+/* An inode's ACLs are flags in `xattr_bytes`, because a mount of release 0.4.0 cannot decode another field. */
+#define FS_ACCESS_ACL (1u << 30)
+#define FS_DEFAULT_ACL (1u << 31)
+#define FS_ACL_FLAGS (FS_ACCESS_ACL | FS_DEFAULT_ACL)
 
 /* Times are in nanoseconds since 1970, by the clock of the client that made the change. */
 struct fs_inode {
@@ -152,7 +166,7 @@ struct fs_inode {
     uint64_t content; /* counts the changes of the content */
     uint64_t moves;   /* counts the names that it has lost */
     uint32_t xattr_bytes;
-    uint64_t parent;      /* of a directory */
+    uint64_t parent;      /* of a directory; of a removed file, the scope in which it is open */
     uint64_t orphaned_ms; /* without links: the group's time of the removal, or of the last FS_KEEP */
 };
 extern const struct schema fs_inode_schema;
@@ -202,11 +216,20 @@ struct fs_request {
     /* Unless 0, the mount that gets read leases by this query, or keeps them through this change. The schema lacks it,
      * because a part cannot gain a field: each message adds it at its own end. */
     uint64_t holder;
+    /* Unless empty, the path of the directory that confines the request, with a slash after each name. It is sent like
+     * `holder` (FEATURE_FS_SCOPES). */
+    char scope[FS_SCOPE_MAX + 1];
 };
 extern const struct schema fs_request_schema;
 
 static inline bool fs_is_query(const struct fs_request *q) {
     return q->op < FS_QUERIES;
+}
+static inline bool fs_has_scope(const struct fs_request *q) {
+    return q->scope[0] != '\0';
+}
+static inline bool fs_is_rollback(const struct fs_request *q) {
+    return q->op == FS_ROLLBACK || q->op == FS_ROLLBACK_STEP;
 }
 /* This request needs rights only on a part of the bucket. */
 static inline bool fs_reads_only_history(const struct fs_request *q) {

@@ -60,6 +60,9 @@
     X(HEADS, 11, "storing names apart from their content")                 \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \
     X(STALE_READS, 11, "stale reads from other nodes")                     \
+    X(FS_ACLS, 11, "ACLs in a file system")                                \
+    X(FS_SCOPES, 11, "mounting a subdirectory")                            \
+    X(FS_ROLLBACK, 11, "rolling back to a snapshot")                       \
     X(FS_HISTORY, 11, "the history of a file system")                      \
     X(CHANGED_NAMES, 11, "watching a folder")                              \
     X(ROLES, 11, "giving a node a role")

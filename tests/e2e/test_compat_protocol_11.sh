@@ -23,3 +23,11 @@ check_swarm 2
 export SHOAL_S3_SSE_KEYS_FILE="$work/sse.keys" MALLOC_PERTURB_=85 GLIBC_TUNABLES=glibc.malloc.tcache_count=0
 expect 0 "an encrypted folder at a time" shoal 1 get -r --at now required/ "$work/at"
 [ "$(cat "$work/at/file")" = secret ] || fail "the object of that time differs"
+
+stop_node 1
+stop_node 2
+unpack "$compat/protocol-11/tree.tar.xz"
+start_unpacked
+[ "$(shoal 1 cat tree/in/file)" = first ] || fail "the file that was rolled back differs"
+expect 0 "another rollback" shoal 1 snapshot rollback tree second
+[ "$(shoal 1 cat tree/in/file)" = second ] || fail "the file of the later snapshot differs"

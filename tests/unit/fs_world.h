@@ -31,7 +31,8 @@ static inline int tree_try(struct world *w, struct fs_request q, struct fs_respo
     struct command_result r = {0};
     *out = (struct fs_response){0};
     if (fs_is_query(&q)) {
-        r.status = world_query(w, &(const struct query){.kind = QUERY_FS, .name = named(TREE), .fs = q});
+        const enum query_kind kind = fs_has_scope(&q) ? QUERY_FS_LEASED : QUERY_FS;
+        r.status = world_query(w, &(const struct query){.kind = kind, .name = named(TREE), .fs = q});
         r.response = fs_bytes_of(&w->response);
     } else {
         r = world_apply(w, &(const struct command){.kind = COMMAND_FS, .u.fs = {named(TREE), q, true}});

@@ -522,6 +522,76 @@ static void change_the_settings(struct run *r) {
     assert_int_equal(world_apply(&r->world, &c).status, 0);
 }
 
+/* ---- scopes and rollbacks ---- */
+
+static bool lies_within(const struct model_tree *t, uint64_t inode, uint64_t top) {
+    EACH(e, t->entries) {
+        for (uint64_t at = e->directory; e->inode == inode && at != FS_ROOT; at = parent_of(t, at)) {
+            if (at == top) {
+                return true;
+            }
+        }
+    }
+    return inode == top;
+}
+
+static void check_scopes(struct run *r, struct model_tree *t, uint64_t epoch) {
+    EACH(e, t->entries) {
+        struct fs_request q = {FS_GETATTR, .snapshot = epoch};
+        if (e->directory != FS_ROOT || e->name.size >= FS_SCOPE_MAX || !cbor_is_text(e->name.bytes, e->name.size)) {
+            continue;
+        }
+        (void)snprintf(q.scope, sizeof(q.scope), "%.*s/", (int)e->name.size, (const char *)e->name.bytes);
+        EACH(i, t->inodes) {
+            if (i->number != 0 && !i->orphaned_ms) {
+                const bool is_in = has_type(inode_of(t, e->inode), FS_DIRECTORY) && lies_within(t, i->number, e->inode);
+                q.inode = i->number;
+                assert_int_equal(tree_run(&r->world, q).refusal, is_in ? FS_OK : FS_NO_INODE);
+            }
+        }
+    }
+}
+
+static void use_scopes(struct run *r) {
+    (void)tree_repeat(&r->world, (struct fs_request){.op = FS_INDEX});
+    check_scopes(r, &r->model.tree, 0);
+    for (uint32_t s = 0; s < SNAPSHOTS; s++) {
+        if (r->model.epochs[s] != 0) {
+            check_scopes(r, &r->model.snapshots[s], r->model.epochs[s]);
+        }
+    }
+}
+
+static void delete_the_orphans(struct run *r) {
+    const struct command c = bucket_of(TREE, (struct bucket_settings){.changed_ms = ++r->world.stamp_ms});
+    assert_int_equal(world_apply(&r->world, &c).status, 0);
+    r->world.stamp_ms += HOUR_MS;
+    (void)tree_repeat(&r->world, (struct fs_request){.op = FS_REAP});
+}
+
+/* The model follows only the tree. It does not predict the times of changes, nor the holds. */
+static void roll_back(struct run *r, uint8_t name) {
+    struct model *m = &r->model;
+    struct fs_usage usage;
+    (void)tree_ok(&r->world, (struct fs_request){FS_ROLLBACK, .name = {&name, 1}});
+    (void)tree_repeat(&r->world, (struct fs_request){.op = FS_ROLLBACK_STEP});
+    delete_the_orphans(r);
+    m->tree = m->snapshots[name - '0'];
+    EACH(i, m->tree.inodes) {
+        if (i->number == 0 || i->orphaned_ms) {
+            *i = (struct model_inode){0};
+        } else {
+            i->changed_ns = tree_ok(&r->world, (struct fs_request){FS_GETATTR, .inode = i->number}).inode.changed_ns;
+        }
+    }
+    check_tree(r, &m->tree, 0);
+    use_scopes(r);
+    check_rows(&r->world, TABLE_FS_IN_HARD);
+    const struct fs_response got = tree_ok(&r->world, (struct fs_request){.op = FS_USAGE});
+    assert_int_equal(schema_decode(&fs_usage_schema, got.data.bytes, got.data.size, &usage), 0);
+    assert_true(usage.inodes == count_of(&m->tree).names && usage.bytes == count_of(&m->tree).bytes);
+}
+
 /* ---- a bucket's life ---- */
 
 static void delete_the_bucket(struct run *r) {
@@ -575,7 +645,7 @@ static void step(struct run *r) {
     }
 }
 
-static void run_seed(struct run *r, uint64_t seed) {
+static void begin_seed(struct run *r, uint64_t seed) {
     print_message("seed %llu\n", (unsigned long long)seed);
     memset(&r->model, 0, sizeof(r->model));
     r->model.next_inode = FS_ROOT + 1;
@@ -588,6 +658,10 @@ static void run_seed(struct run *r, uint64_t seed) {
     assert_int_equal(bucket_change(&r->world, BUCKET_CREATE, LAYOUT_FS), 0);
     replace_lease(r, 0);
     replace_lease(r, 1);
+}
+
+static void run_seed(struct run *r, uint64_t seed) {
+    begin_seed(r, seed);
     for (uint32_t i = 1; i <= STEPS; i++) {
         step(r);
         if (i == STEPS / 2) {
@@ -597,6 +671,9 @@ static void run_seed(struct run *r, uint64_t seed) {
         if (i % AUDIT_EVERY == 0) {
             audit(r);
         }
+        if (i % (10 * AUDIT_EVERY) == 0) {
+            use_scopes(r);
+        }
     }
     delete_the_bucket(r);
     reap(r);
@@ -604,6 +681,24 @@ static void run_seed(struct run *r, uint64_t seed) {
     empty_the_outbox(r);
     assert_int_equal(world_rows(&r->world, TABLE_OUTBOX), 0);
     assert_int_equal(world_rows(&r->world, TABLE_FS_IN_HARD), 1); /* the head */
+    world_close(&r->world);
+}
+
+/* A wrong count of a chunk's uses leaves a row at the end. */
+static void run_rollbacks(struct run *r, uint64_t seed) {
+    begin_seed(r, seed);
+    for (uint32_t i = 0; i < STEPS / 5; i++) {
+        step(r);
+    }
+    for (uint32_t round = 0; round < 2 * SNAPSHOTS; round++) {
+        if (r->model.epochs[round % SNAPSHOTS] != 0) {
+            roll_back(r, (uint8_t)('0' + round % SNAPSHOTS));
+        }
+    }
+    r->model.kept_count = 0;
+    delete_the_bucket(r);
+    delete_the_orphans(r);
+    assert_int_equal(world_rows(&r->world, TABLE_FS_IN_HARD), 1);
     world_close(&r->world);
 }
 
@@ -619,6 +714,7 @@ static void the_tree_behaves_like_the_model(void **state) {
     buf_init(&r->data, FS_DATA_MAX);
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         run_seed(r, seed);
+        run_rollbacks(r, ~seed);
     }
     EACH(refusal, elsewhere) {
         r->refusals[*refusal]++;

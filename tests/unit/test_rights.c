@@ -203,6 +203,7 @@ static void only_an_admin_weakens_or_imposes_protection(void **state) {
         {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.action = BUCKET_DELETE}},
         {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.created_ms = 1}},
         {.kind = CLIENT_FS_CHANGE, .u.fs = {.bucket = bucket, .request.op = FS_SNAPSHOT}},
+        {.kind = CLIENT_FS_CHANGE, .u.fs = {.bucket = bucket, .request.op = FS_ROLLBACK}},
         {.kind = CLIENT_FS_CHANGE, .u.fs = {.bucket = bucket, .request.op = FS_SNAPSHOT_REMOVE}}};
     (void)state;
     for (size_t i = 0; i < COUNT(requests); i++) {
@@ -211,6 +212,23 @@ static void only_an_admin_weakens_or_imposes_protection(void **state) {
     }
     assert_false(allows(&(const struct access_rights){ACCESS_WRITE, "app/part/\n"},
                         &(const struct client_message){.kind = CLIENT_BUCKET_CHANGE, .u.bucket.bucket = bucket}));
+}
+
+static void a_scope_must_lie_within_a_prefix(void **state) {
+    static const struct {
+        const char *bucket, *scope;
+        bool reads, writes;
+    } cases[] = {{"app", "", false, false},     {"app", "ab/", false, false},  {"app", "a/", true, false},
+                 {"app", "a/w/x/", true, true}, {"other", "a/", false, false}, {"jobs", "pool/", false, false}};
+    const struct access_rights rights = {ACCESS_READ, "app/a/\njobs/pool/\nwrite:app/a/w/\n"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct client_message m = {.kind = CLIENT_FS_QUERY, .u.fs.bucket = client_text_of(cases[i].bucket)};
+        memcpy(m.u.fs.request.scope, cases[i].scope, strlen(cases[i].scope) + 1);
+        assert_int_equal(allows(&rights, &m), cases[i].reads);
+        m.kind = CLIENT_FS_CHANGE;
+        assert_int_equal(allows(&rights, &m), cases[i].writes);
+    }
 }
 
 static void prefixes_cover_files_and_spaces(void **state) {
@@ -485,6 +503,7 @@ int main(void) {
         cmocka_unit_test(a_writer_may_remove_its_own_empty_space),
         cmocka_unit_test(only_an_admin_weakens_or_imposes_protection),
         cmocka_unit_test(prefixes_cover_files_and_spaces),
+        cmocka_unit_test(a_scope_must_lie_within_a_prefix),
         cmocka_unit_test(transaction_ids_are_private_to_equal_prefixes),
         cmocka_unit_test(prefixes_are_sorted_and_merged),
         cmocka_unit_test(listings_visit_the_remaining_prefixes_in_order),

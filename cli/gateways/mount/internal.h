@@ -54,9 +54,15 @@ struct fuse_adapter {
         uint64_t bytes, read_ms;
     } usable;
     uint64_t size_blocks; /* as statfs last reported it */
+    bool has_acls;        /* the kernel enforces them */
     bool logs_to_syslog;
     uint64_t logged_ms;
 };
+
+/* The kernel calls the mounted directory FUSE_ROOT_ID. No name leads to it, so replies need no conversion. */
+static inline uint64_t adapter_inode(const struct fuse_adapter *adapter, fuse_ino_t id) {
+    return id == FUSE_ROOT_ID ? adapter->params->top : id;
+}
 
 /* invalidator.c. The first returns false with errno set. */
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
@@ -86,8 +92,9 @@ void requests_abort(struct fuse_adapter *adapter);
 /* replies.c */
 reply_function reply_entry, reply_attr, reply_open, reply_write, reply_data, reply_xattr, reply_directory, reply_lock,
     reply_offset, reply_statfs, reply_xattr_names;
-/* The attributes that hold the metadata of the file commands and S3 are hidden from programs. */
-bool xattr_is_reserved(const char *name);
+/* The attributes that hold the metadata of the file commands and S3 are hidden from programs, and so are ACLs that
+ * nothing would enforce. */
+bool xattr_is_hidden(const struct fuse_adapter *adapter, const char *name);
 
 /* operations.c */
 void operations_get(struct fuse_lowlevel_ops *out, bool with_locks);

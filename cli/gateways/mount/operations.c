@@ -40,7 +40,11 @@ static void fail(fuse_req_t req, int error) {
 static void on_init(void *ctx, struct fuse_conn_info *conn) {
     adapter = ctx;
     conn->want &= ~(unsigned)(FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_ATOMIC_O_TRUNC);
-    conn->want |= conn->capable & FUSE_CAP_CACHE_SYMLINKS;
+    conn->want |= conn->capable & (FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_DONT_MASK);
+    adapter->has_acls = (conn->capable & FUSE_CAP_POSIX_ACL) && !adapter->params->no_acls && !adapter->params->is_flat;
+    if (adapter->has_acls) {
+        conn->want |= FUSE_CAP_POSIX_ACL;
+    }
     if (!adapter->params->is_flat && adapter->params->snapshot == 0) { /* The kernel may cache no attributes. */
         conn->want &= ~(unsigned)(FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO);
     }
@@ -55,13 +59,13 @@ static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
     CALL(req, reply_entry, .kind = SHOAL_FS_LOOKUP, .inode = parent, .name = name);
 }
 
-static struct shoal_fs_stat new_inode(fuse_req_t req, mode_t mode, dev_t device) {
+static struct shoal_fs_stat of_caller(fuse_req_t req, mode_t mode, dev_t device) {
     const struct fuse_ctx *caller = adapter->fuse.req_ctx(req);
     return (struct shoal_fs_stat){.mode = mode, .uid = caller->uid, .gid = caller->gid, .device = device};
 }
 
 static void on_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t device) {
-    CALL(req, reply_entry, .kind = SHOAL_FS_MAKE, .inode = parent, .name = name, .to = new_inode(req, mode, device));
+    CALL(req, reply_entry, .kind = SHOAL_FS_MAKE, .inode = parent, .name = name, .to = of_caller(req, mode, device));
 }
 
 static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode) {
@@ -70,13 +74,13 @@ static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 
 static void on_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name) {
     CALL(req, reply_entry, .kind = SHOAL_FS_MAKE, .inode = parent, .name = name, .data = target,
-         .data_size = strlen(target), .to = new_inode(req, S_IFLNK | 0777, 0));
+         .data_size = strlen(target), .to = of_caller(req, S_IFLNK | 0777, 0));
 }
 
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *file) {
     request_start(
         adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
-        &(struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = new_inode(req, mode, 0)});
+        &(struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)});
 }
 
 static void on_link(fuse_req_t req, fuse_ino_t inode, fuse_ino_t parent, const char *name) {
@@ -173,10 +177,9 @@ static void on_readlink(fuse_req_t req, fuse_ino_t inode) {
     CALL(req, reply_data, .kind = SHOAL_FS_READLINK, .inode = inode);
 }
 
-/* Replies with EOPNOTSUPP and returns true for a reserved name, or for an ACL, which nothing would enforce. */
+/* Replies with EOPNOTSUPP and returns true for a hidden name. */
 static bool refuses_xattr(fuse_req_t req, const char *name) {
-    const bool is_acl = strncmp(name, "system.", strlen("system.")) == 0;
-    const bool is_refused = is_acl || xattr_is_reserved(name);
+    const bool is_refused = xattr_is_hidden(adapter, name);
     if (is_refused) {
         fail(req, EOPNOTSUPP);
     }
@@ -208,7 +211,7 @@ static void on_setxattr(fuse_req_t req, fuse_ino_t inode, const char *name, cons
         call_flags |= SHOAL_FS_MUST_EXIST;
     }
     CALL(req, NULL, .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = name, .data = value, .data_size = size,
-         .flags = call_flags);
+         .to = of_caller(req, 0, 0), .flags = call_flags);
 }
 
 static void on_removexattr(fuse_req_t req, fuse_ino_t inode, const char *name) {

@@ -91,7 +91,12 @@ void reply_xattr(struct kernel_request *request, const struct shoal_fs_result *r
     }
 }
 
-bool xattr_is_reserved(const char *name) {
+bool xattr_is_hidden(const struct fuse_adapter *adapter, const char *name) {
+    if (strncmp(name, "system.", strlen("system.")) == 0) {
+        const bool is_acl =
+            strcmp(name, "system.posix_acl_access") == 0 || strcmp(name, "system.posix_acl_default") == 0;
+        return !is_acl || !adapter->has_acls;
+    }
     return strncmp(name, "shoal.", strlen("shoal.")) == 0;
 }
 
@@ -106,7 +111,7 @@ void reply_xattr_names(struct kernel_request *request, const struct shoal_fs_res
 
     for (size_t at = 0, size; at < result->data_size; at += size) {
         size = strnlen(all + at, result->data_size - at) + 1;
-        if (size <= result->data_size - at && !xattr_is_reserved(all + at)) {
+        if (size <= result->data_size - at && !xattr_is_hidden(request->adapter, all + at)) {
             memcpy(names + shown.data_size, all + at, size);
             shown.data_size += size;
         }

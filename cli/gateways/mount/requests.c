@@ -207,11 +207,14 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     pid_t pid = 0;
     if (template->req) {
         pid = adapter->fuse.req_ctx(template->req)->pid;
+        call->umask = adapter->fuse.req_ctx(template->req)->umask;
     }
     const uint64_t started_ns = uv_hrtime();
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
+    call->inode = adapter_inode(adapter, call->inode);
+    call->to_inode = adapter_inode(adapter, call->to_inode);
     if (!call->now_ns) {
         call->now_ns = (int64_t)now.tv_sec * NS_PER_SECOND + now.tv_nsec;
     }

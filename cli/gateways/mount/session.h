@@ -7,11 +7,13 @@
 struct mount_params {
     struct shoal *shoal; /* opened with `no_thread` */
     const char *bucket, *directory;
+    const char *subdirectory; /* of the bucket, or NULL */
+    uint64_t top;             /* the inode of the mounted directory */
     uint64_t snapshot;
     const char *options;        /* further ones for the kernel, separated by commas; may be NULL */
     const char *metrics_listen; /* HOST:PORT, or NULL */
     const char *notice;         /* printed and logged once it is mounted; may be NULL */
-    bool is_flat, read_only, foreground;
+    bool is_flat, read_only, foreground, no_acls;
 };
 
 /* Returns an exit code when the file system has been unmounted. Unless `foreground` is set, the process exits once it

@@ -37,6 +37,7 @@ struct client_call {
     struct buf copy;
     struct space_bytes body; /* in `copy`, or borrowed */
     bool has_body;
+    bool needs_new_tree; /* a node of release 0.4.0 would take the request for a malformed one */
     size_t body_sent;
     struct client_channel channel;
     struct client_frame *taken; /* the response that the caller is reading */
@@ -357,6 +358,11 @@ static void send_request(struct client_call *call) {
     if (call->op.client->stale && channel->conn->protocol < SOCKET_PROTOCOL_KINDS) {
         attempt_failed(call, ERR_VERSION,
                        "the node's release has no stale reads of files; upgrade and restart the node");
+        return;
+    }
+
+    if (call->needs_new_tree && channel->conn->protocol < SOCKET_PROTOCOL_KINDS) {
+        attempt_failed(call, ERR_VERSION, "the node's release cannot mount a subdirectory or roll back; upgrade it");
         return;
     }
 
@@ -720,6 +726,10 @@ struct client_op *client_call(struct client *client, struct client_op *parent,
     call->params.body_bytes = NULL;
     call->params.resumes |= params->streams;
     call->kind = params->request ? params->request->kind : CLIENT_NOTHING;
+    if (params->request && is_of_file_system(call)) {
+        const struct fs_request *request = &params->request->u.fs.request;
+        call->needs_new_tree = fs_has_scope(request) || fs_is_rollback(request);
+    }
     call->has_body = params->body || params->body_bytes;
     client_channel_init(&call->channel, &call->op);
     buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);

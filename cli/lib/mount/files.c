@@ -132,7 +132,7 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
                                   .changed_ns = current.changed_ns,
                                   .change = current.change,
                                   .content = current.content,
-                                  .xattr_bytes = current.xattr_bytes};
+                                  .xattr_bytes = current.xattr_bytes & ~FS_ACL_FLAGS};
     if (!slot || slot->valid_until_ms <= now) {
         return;
     }

@@ -10,6 +10,7 @@
 
 #define MOUNT_VALID_MS 1000 /* for the attributes and names of a snapshot or a flat bucket, which have no leases */
 #define MOUNT_SLOTS 65536
+#define MOUNT_ACLS 4096
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
 #define MOUNT_MESSAGE_SIZE 256
@@ -154,7 +155,9 @@ struct mount_stats {
 struct mount {
     struct client_op op;
     char bucket[NAME_BUCKET_MAX + 1];
+    char scope[FS_SCOPE_MAX + 1];
     struct shoal_fs_options options;
+    struct cached_acl *acls[MOUNT_ACLS];
     LIST_HEAD(, mount_call) calls;
     LIST_HEAD(, mount_file) files;
     LIST_HEAD(, mount_file) buckets[MOUNT_FILE_BUCKETS];
@@ -366,6 +369,12 @@ mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename
 mount_step opendir_step, readdir_step;                                                 /* directories.c */
 mount_step lock_step, test_lock_step, close_step, release_step;                        /* locks.c */
 mount_step read_xattr_step, change_xattr_step, usage_step, history_step, snapshot_step, snapshots_step; /* plain.c */
+
+mount_step attach_step, rollback_step; /* long_changes.c */
+
+/* acls.c */
+mount_step read_acl_or_xattr_step, change_acl_or_xattr_step;
+void acls_release(struct mount *mount);
 
 /* directories.c: caches the page of FS_READDIR that the call has received. Takes and returns a handle's `names_tick`.
  */

@@ -108,10 +108,21 @@ static void mount_release(struct client_op *op) {
     for (size_t i = 0; i < MOUNT_BATCHES_AHEAD; i++) {
         buf_release(&((struct mount *)op)->ahead[i]);
     }
+    acls_release((struct mount *)op);
     flat_release((struct mount *)op);
     names_drop_all((struct mount *)op);
     free(((struct mount *)op)->slots);
     free(((struct mount *)op)->incomplete);
+}
+
+static bool set_scope(struct mount *mount, const char *directory) {
+    const size_t size = strlen(directory);
+    if (mount->options.is_flat || size >= FS_SCOPE_MAX || !cbor_is_text((const uint8_t *)directory, size)) {
+        return false;
+    }
+    memcpy(mount->scope, directory, size + 1);
+    mount->scope[size] = '/';
+    return true;
 }
 
 struct client_op *mount_new(struct client *client, const char *bucket, const struct shoal_fs_options *options) {
@@ -135,6 +146,8 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
         client_op_fail_as(&mount->op, NULL);
     } else if (name_set_bucket(&name, bucket, strlen(bucket)) != 0) {
         client_op_fail(&mount->op, ERR_INVALID, "invalid bucket name: use at most 63 of a-z, 0-9, '.' and '-'");
+    } else if (options->directory && !set_scope(mount, options->directory)) {
+        client_op_fail(&mount->op, ERR_INVALID, "invalid directory: use at most 254 bytes of UTF-8, and the layout fs");
     } else {
         memcpy(mount->bucket, name.bucket, name.bucket_size);
     }
@@ -180,10 +193,10 @@ static const struct {
     [SHOAL_FS_SEEK] = {seek_step, NEEDS_FILE},
     [SHOAL_FS_OPENDIR] = {opendir_step, 0},
     [SHOAL_FS_READDIR] = {readdir_step, NEEDS_HANDLE},
-    [SHOAL_FS_GETXATTR] = {read_xattr_step, 0},
+    [SHOAL_FS_GETXATTR] = {read_acl_or_xattr_step, 0},
     [SHOAL_FS_LISTXATTR] = {read_xattr_step, 0},
-    [SHOAL_FS_SETXATTR] = {change_xattr_step, NEEDS_WRITE},
-    [SHOAL_FS_REMOVEXATTR] = {change_xattr_step, NEEDS_WRITE},
+    [SHOAL_FS_SETXATTR] = {change_acl_or_xattr_step, NEEDS_WRITE},
+    [SHOAL_FS_REMOVEXATTR] = {change_acl_or_xattr_step, NEEDS_WRITE},
     [SHOAL_FS_TEST_LOCK] = {test_lock_step, NEEDS_FILE},
     [SHOAL_FS_LOCK] = {lock_step, NEEDS_WRITE | NEEDS_FILE},
     [SHOAL_FS_USAGE] = {usage_step, 0},
@@ -193,6 +206,8 @@ static const struct {
     [SHOAL_FS_SNAPSHOTS] = {snapshots_step, 0},
     [SHOAL_FS_HISTORY] = {history_step, 0},
     [SHOAL_FS_UNCACHE] = {uncache_step, 0},
+    [SHOAL_FS_ATTACH] = {attach_step, 0},
+    [SHOAL_FS_ROLLBACK] = {rollback_step, NEEDS_WRITE},
 };
 
 static bool needs(const struct shoal_fs_call *in, enum call_need need) {

@@ -124,6 +124,9 @@ void make_step(struct mount_call *call) {
         request.set.mode = FS_FILE | (call->in.to.mode & FS_PERMISSIONS);
     }
 
+    request.length = request.set.mode & call->in.umask & FS_PERMISSIONS;
+    request.set.mode &= ~(uint32_t)request.length;
+    request.flags = call->in.flags & SHOAL_FS_NO_INHERITANCE ? FS_NO_INHERITANCE : 0;
     request.offset = call->in.to.device;
     request.data = (struct space_bytes){call->in.data, call->in.data_size};
     if (!call_get(call, &request)) {

@@ -24,7 +24,7 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
     struct client_message message = {.u.fs = {client_text_of(mount->bucket), *request}};
     struct client_call_params params = {
         .request = &message, .verb = "bucket", .borrows_body = request->op == FS_STORE, .retry_ms = retry_ms};
-    if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL) {
+    if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL || request->op == FS_INDEX) {
         message.kind = CLIENT_FS_QUERY;
         params.effect = CLIENT_EFFECT_NONE;
     } else {
@@ -34,7 +34,8 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
     }
 
     message.u.fs.request.data = (struct space_bytes){0};
-    message.u.fs.request.snapshot = mount->options.snapshot;
+    message.u.fs.request.snapshot = request->op == FS_INDEX ? 0 : mount->options.snapshot;
+    memcpy(message.u.fs.request.scope, mount->scope, sizeof(mount->scope));
     message.u.fs.request.lease = group_lease(mount, request->lease);
     message.u.fs.request.lock.lease = group_lease(mount, request->lock.lease);
     if (request->op == FS_RENEW) {

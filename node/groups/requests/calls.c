@@ -159,13 +159,23 @@ static bool is_blocked_by_txn(const struct group_call *c, const struct propose_r
     return (command_traits(req.bytes, req.size) & COMMAND_OF_TXN) == 0;
 }
 
+/* A rollback blocks its tree for long, and each attempt costs a log entry (I14). */
+static void pause_blocked(struct group_call *c, const struct propose_reply *reply) {
+    struct command_result result;
+    if (command_result_decode(reply->result, reply->result_size, &result) == 0 && result.live) {
+        call_pause(c);
+    } else {
+        call_pause_briefly(c);
+    }
+}
+
 static void finish_propose(struct group_call *c, const uint8_t *body, size_t size) {
     struct propose_reply reply;
     int rc = propose_reply_decode(body, size, &reply);
     if (rc) {
         call_finish(c, rc, NULL, NULL, 0);
     } else if (is_blocked_by_txn(c, &reply)) {
-        call_pause_briefly(c);
+        pause_blocked(c, &reply);
     } else {
         call_finish(c, 0, &reply.config, reply.result, reply.result_size);
     }

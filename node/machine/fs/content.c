@@ -31,7 +31,8 @@ int fs_getattr(struct fs_tree *tree) {
     struct fs_inode *inode = &tree->response.inode;
     struct fs_block block = {0};
     bool encrypted;
-    TRY(fs_inode_get(tree, tree->request->inode, inode));
+    TRY(fs_scope_resolve(tree));
+    TRY(fs_inode_get(tree, tree->request->inode == FS_TOP_OF_SCOPE ? tree->scope : tree->request->inode, inode));
     if (!(tree->request->flags & FS_WITH_DATA)) {
         return 0;
     }

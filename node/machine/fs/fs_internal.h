@@ -13,6 +13,8 @@ enum fs_tag {
     FS_TAG_ENTRY = 'e',
     FS_TAG_HEAD = 'h',
     FS_TAG_INODE = 'i',
+    FS_TAG_INDEXING = 'j',
+    FS_TAG_BACKLINK = 'k',
     FS_TAG_LOCKS = 'l',
     FS_TAG_NAME = 'n',
     FS_TAG_ORPHAN = 'o',
@@ -20,10 +22,13 @@ enum fs_tag {
     FS_TAG_HOLD = 'r',
     FS_TAG_SNAPSHOT = 's',
     FS_TAG_OLD = 'u',
+    FS_TAG_ROLLBACK = 'v',
     FS_TAG_SWEEP = 'w',
     FS_TAG_XATTR = 'x',
     FS_TAG_END = UINT8_MAX
 };
+
+enum fs_backlinks { FS_BACKLINKS_NONE, FS_BACKLINKS_SOME, FS_BACKLINKS_ALL };
 
 struct fs_head {
     uint64_t next_inode;
@@ -33,6 +38,11 @@ struct fs_head {
     uint64_t epoch;           /* of the rows that are written now */
     uint64_t newest_snapshot; /* its epoch, or 0 */
     uint64_t history_ms;      /* the versions describe the tree from this wall time on, or 0; see history.c */
+    uint64_t backlinks;       /* enum fs_backlinks */
+    uint64_t rollbacks;       /* counts them */
+    uint64_t rollback_epoch;  /* of the snapshot to which the tree is being rolled back, or 0 */
+    uint64_t rollback_skips;  /* the corrupt rows that the last one has skipped */
+    uint64_t rolled_back_ms;  /* the stamp of its end */
 };
 
 struct fs_hold {
@@ -64,6 +74,8 @@ struct fs_tree {
     uint8_t cursor[FS_NAME_MAX + 1];
     uint32_t reported;        /* counts the calls of fs_inode_report */
     uint64_t noted_directory; /* its key has a note already */
+    uint32_t scope_rows;      /* counts the reads of scopes.c */
+    uint64_t scope;           /* the directory of the request's scope, after fs_scope_resolve */
 };
 typedef int fs_handler(struct fs_tree *tree);
 
@@ -89,6 +101,14 @@ void fs_key(const struct fs_tree *tree, enum fs_tag tag, struct row_key *out);
 void fs_key_of(const struct fs_tree *tree, enum fs_tag tag, uint64_t number, struct row_key *out);
 void fs_key_add(struct row_key *key, const void *bytes, size_t size);
 void fs_key_add_number(struct row_key *key, uint64_t number);
+/* Whether a key from the disk leaves space for the keys that are derived from it, as every valid one does. */
+bool fs_key_can_grow(const struct row_key *key);
+
+/* A cursor is a row with the key at which a walk continues. Without an intact one, *out is the key of that row itself,
+ * and so has a tag that no walk visits. ERR_NOT_FOUND. */
+int fs_cursor_get(const struct fs_tree *tree, enum fs_tag tag, struct row_key *out);
+int fs_cursor_put(struct fs_tree *tree, enum fs_tag tag, const struct row_key *at);
+int fs_cursor_delete(struct fs_tree *tree, enum fs_tag tag);
 
 /* Rows that snapshots do not keep. The first finds the first row at or after *at whose key begins with the first
  * `prefix_size` bytes of it, and moves *at there. Both return ERR_NOT_FOUND. */
@@ -96,7 +116,7 @@ int fs_plain_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key
 int fs_plain_get(const struct fs_tree *tree, const struct row_key *key, const struct schema *schema, void *out);
 int fs_plain_put(struct fs_tree *tree, const struct row_key *key, const struct schema *schema, const void *value);
 
-/* Rows that snapshots keep: inodes, entries, blocks and extended attributes. A query reads them as of its snapshot.
+/* Rows that snapshots keep: inodes, entries, backlinks, blocks and attributes. A query reads them as of its snapshot.
  * fs_row_seek may then find a key for which fs_row_get returns ERR_NOT_FOUND. */
 #define FS_EPOCH_SIZE 8
 #define FS_PAST_TAIL (1 + FS_EPOCH_SIZE) /* of a past row's key: a zero, which no name contains, and the epoch */
@@ -113,8 +133,8 @@ int fs_row_delete(struct fs_tree *tree, const struct row_key *key); /* retires i
 /* ---- inodes.c ---- */
 
 int fs_inode_find(const struct fs_tree *tree, uint64_t number, struct fs_inode *out); /* ERR_NOT_FOUND */
-int fs_inode_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);        /* refuses a missing one */
-int fs_file_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);         /* also all but a regular file */
+int fs_inode_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);        /* for a number from a client */
+int fs_file_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out); /* refuses all but a regular file */
 /* Adds the effect that recalls the read leases on the inode, which may be FS_ALL_INODES. */
 int fs_inode_report(struct fs_tree *tree, uint64_t number);
 int fs_inode_put(struct fs_tree *tree, const struct fs_inode *inode);
@@ -158,6 +178,14 @@ void fs_history_restart(struct fs_tree *tree);
 /* Restarts it for an inode that no put has stored, because any change replaces the date of such a version. */
 int fs_history_note_change(struct fs_tree *tree, const struct fs_inode *inode);
 
+/* ---- scopes.c: each does nothing for a request without a scope ---- */
+
+int fs_scope_resolve(struct fs_tree *tree);
+int fs_scope_check(struct fs_tree *tree, const struct fs_inode *inode); /* ERR_NOT_FOUND: it lies elsewhere */
+/* The same after fs_scope_resolve, without refusals. It ties the orphan to the scope, because its last directory may be
+ * deleted before it. The caller writes it. */
+int fs_scope_keep(struct fs_tree *tree, struct fs_inode *orphan);
+
 /* ---- the handlers ---- */
 
 fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
@@ -168,6 +196,27 @@ fs_handler fs_session, fs_register, fs_reclaim, fs_test_lock, fs_lock;          
 fs_handler fs_snapshots, fs_snapshot, fs_snapshot_remove;                               /* snapshots.c */
 fs_handler fs_keep, fs_reap;                                                            /* orphans.c */
 fs_handler fs_path_read, fs_path_change;                                                /* paths.c */
+fs_handler fs_set_acl;                                                                  /* acls.c */
+fs_handler fs_index;                                                                    /* backlinks.c */
+fs_handler fs_rollback, fs_rollback_step;                                               /* rollback.c */
+
+static inline bool fs_is_rolling_back(const struct fs_tree *tree) {
+    return tree->head.rollback_epoch != 0;
+}
+
+/* xattrs.c. A missing attribute has a value without bytes. The caller writes the inode. */
+int fs_xattr_get(const struct fs_tree *tree, const struct fs_inode *inode, struct space_bytes name, struct slice *out);
+int fs_xattr_put(struct fs_tree *tree, struct fs_inode *inode, struct space_bytes name, struct space_bytes value);
+int fs_xattr_delete(struct fs_tree *tree, struct fs_inode *inode, struct space_bytes name);
+
+/* acls.c. The caller writes the inode. `masked` has the permissions that a umask has removed from its mode. */
+int fs_acls_inherit(struct fs_tree *tree, const struct fs_inode *directory, uint32_t masked, struct fs_inode *inode);
+int fs_acls_copy(struct fs_tree *tree, const struct fs_inode *from, struct fs_inode *to);
+int fs_get_access_acl(struct fs_tree *tree); /* of the response's inode, which has one */
+
+/* backlinks.c: these add and delete the row of an entry, with its backlink. */
+int fs_entry_put(struct fs_tree *tree, const struct row_key *key, uint64_t inode);
+int fs_entry_delete(struct fs_tree *tree, const struct row_key *key, uint64_t inode);
 
 /* namespace.c */
 int fs_entry_get(const struct fs_tree *tree, const struct row_key *key, struct fs_inode *out); /* ERR_NOT_FOUND */
@@ -215,16 +264,20 @@ void fs_note_everything(struct fs_tree *tree);
 /* locks.c */
 int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists);
 int fs_locks_check(struct slice value);
+/* Removes and counts the inode's locks, and ends their leases, so that their holders can write no more. */
+int fs_locks_break(struct fs_tree *tree, uint64_t inode, uint32_t *count);
 
 /* snapshots.c: deletes a batch of the rows that only removed snapshots needed. */
 int fs_sweep(struct fs_tree *tree);
+int fs_snapshot_find(const struct fs_tree *tree, uint64_t *ret_epoch); /* by the request's name */
 
-/* orphans.c: records that the inode has lost its last link. The caller writes the inode. */
+/* orphans.c: records that the inode has lost its last link, in a directory or 0. The caller writes the inode. */
 int fs_orphan_add(struct fs_tree *tree, struct fs_inode *inode, uint64_t directory, struct space_bytes name);
 /* These two write an orphan that undo cannot restore, and that therefore lasts only FS_ORPHAN_MS. */
 int fs_orphan_create(struct fs_tree *tree, uint32_t mode, struct fs_inode *out);
 int fs_orphan_discard(struct fs_tree *tree, struct fs_inode *inode);
 bool fs_orphan_is_discarded(const struct fs_inode *inode);
+int fs_orphan_get(const struct fs_tree *tree, const struct fs_inode *inode, struct fs_orphan *out);
 /* Finds the directory `levels` above the orphan's last link, even if it was moved or removed. ERR_NOT_FOUND. */
 int fs_orphan_ancestor(const struct fs_tree *tree, const struct fs_inode *inode, uint32_t levels, struct fs_inode *out);
 /* Gives an orphan one link. The caller adds the entry, and writes the inode. */

@@ -31,7 +31,13 @@ int fs_inode_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out) {
     if (number != FS_ROOT && number < tree->head.first_inode) {
         return ERR_FS_NO_INODE;
     }
-    const int rc = fs_inode_find(tree, number, out);
+    int rc = fs_inode_find(tree, number, out);
+    if (rc == 0) {
+        rc = fs_scope_check(tree, out);
+    }
+    if (rc != 0 && fs_has_scope(tree->request)) {
+        *out = (struct fs_inode){0}; /* It may be a part of the response. */
+    }
     if (rc == ERR_NOT_FOUND) {
         return ERR_FS_NO_INODE;
     }
@@ -62,7 +68,8 @@ int fs_inode_report(struct fs_tree *tree, uint64_t number) {
     tree->reported++;
     put_u64(position.bytes, name_position(tree->name));
     put_u64(which.bytes, tree->reported > FS_RECALLS_MAX ? FS_ALL_INODES : number);
-    put_u64(which.bytes + sizeof(number), request->holder);
+    /* The response to a rollback does not update its author's cache. */
+    put_u64(which.bytes + sizeof(number), fs_is_rollback(request) ? 0 : request->holder);
     const bool is_new = request->op == FS_CREATE && number != request->inode;
     return apply_add_effect(tree->context, is_new ? EFFECT_INODE_CREATED : EFFECT_INODE_CHANGED, &position, &which);
 }

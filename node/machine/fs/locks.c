@@ -162,11 +162,38 @@ int fs_lock(struct fs_tree *tree) {
     return rc;
 }
 
+int fs_locks_break(struct fs_tree *tree, uint64_t inode, uint32_t *count) {
+    uint64_t leases[FS_LOCKS_MAX];
+    struct row_key key;
+    struct slice value = {0};
+    struct fs_lock held;
+    struct digest space;
+    fs_key_of(tree, FS_TAG_LOCKS, inode, &key);
+    TRY(ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), &value)));
+    struct rows_reader rows = locks_of(value);
+    for (*count = 0; rows.offset < rows.size && rows_next(&rows, &held) == 0; ++*count) {
+        leases[*count] = held.lease;
+    }
+
+    fs_lease_space(tree->name, &space);
+    for (uint32_t i = 0; i < *count; i++) {
+        bool exists;
+        TRY(fs_lease_exists(tree, leases[i], &exists));
+        if (exists) {
+            TRY(lease_end(tree->context, &space, leases[i]));
+        }
+    }
+    return apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
+}
+
 /* Any change of an inode's locks removes those of ended leases, so one that remains shows that there was none. */
 static int check_untaken(struct fs_tree *tree, uint64_t inode, uint64_t lease) {
     struct row_key key;
     struct slice value = {0};
     struct fs_lock held;
+    if (fs_has_scope(tree->request)) {
+        TRY(fs_inode_get(tree, inode, &(struct fs_inode){0}));
+    }
     fs_key_of(tree, FS_TAG_LOCKS, inode, &key);
     TRY(ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), &value)));
     struct rows_reader rows = locks_of(value);

@@ -113,7 +113,6 @@ static int link_expect_absent(struct fs_tree *tree, struct fs_link *out) {
 static int entry_add(struct fs_tree *tree, struct fs_inode *directory, struct space_bytes name,
                      struct fs_inode *inode) {
     struct row_key key;
-    uint8_t number[sizeof(inode->number)];
     CHECK(fs_is_directory(directory));
     CHECK(fs_name_valid(name));
     inode->parent = 0;
@@ -124,9 +123,7 @@ static int entry_add(struct fs_tree *tree, struct fs_inode *directory, struct sp
     }
     entry_key(tree, directory->number, name, fs_is_directory(inode), &key);
     fs_note_entry(tree, directory->number, name, fs_is_directory(inode));
-    put_u64(number, inode->number);
-    buf_append(fs_row_begin(tree), number, sizeof(number));
-    return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
+    return fs_entry_put(tree, &key, inode->number);
 }
 
 static int entry_remove(struct fs_tree *tree, struct fs_inode *directory, struct space_bytes name,
@@ -139,7 +136,7 @@ static int entry_remove(struct fs_tree *tree, struct fs_inode *directory, struct
     inode->moves++;
     fs_note_entry(tree, directory->number, name, fs_is_directory(inode));
     entry_key(tree, directory->number, name, fs_is_directory(inode), &key);
-    return fs_row_delete(tree, &key);
+    return fs_entry_delete(tree, &key, inode->number);
 }
 
 static int directory_changed(struct fs_tree *tree, struct fs_inode *directory) {
@@ -259,6 +256,9 @@ int fs_create(struct fs_tree *tree) {
     }
 
     link.inode = inode_new(tree, &link.directory);
+    if (!(tree->request->flags & FS_NO_INHERITANCE)) {
+        TRY(fs_acls_inherit(tree, &link.directory, (uint32_t)tree->request->length, &link.inode));
+    }
     tree->head.next_inode++;
     bucket->count.names++;
     if (target.size > 0) {

@@ -58,7 +58,7 @@ int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t dire
     if (fs_is_directory(inode)) {
         TRY(fs_description_get(tree, inode, &description));
     }
-    if (description.standing == FS_IMPLIED || tree->partition.value.settings.versions == 0) {
+    if (directory == 0 || description.standing == FS_IMPLIED || tree->partition.value.settings.versions == 0) {
         return 0;
     }
     const int rc = fs_path_of(tree, directory, name, fs_is_directory(inode), &path);

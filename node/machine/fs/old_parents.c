@@ -10,6 +10,7 @@ static int copy_directory(struct fs_tree *tree, const struct fs_inode *from, str
     to->mode = from->mode;
     to->uid = from->uid;
     to->gid = from->gid;
+    TRY(fs_acls_copy(tree, from, to));
     buf_init(&space, FS_XATTR_VALUE_MAX);
     int rc = fs_description_copy(tree, from, &space, &description);
     if (rc != 0) {

@@ -79,12 +79,16 @@ bool fs_orphan_is_discarded(const struct fs_inode *inode) {
     return inode->orphaned_ms & DISCARDED;
 }
 
+int fs_orphan_get(const struct fs_tree *tree, const struct fs_inode *inode, struct fs_orphan *out) {
+    struct row_key key;
+    orphan_key(tree, inode, &key);
+    return fs_plain_get(tree, &key, &fs_orphan_schema, out);
+}
+
 int fs_orphan_ancestor(const struct fs_tree *tree, const struct fs_inode *inode, uint32_t levels,
                        struct fs_inode *out) {
     struct fs_orphan orphan;
-    struct row_key key;
-    orphan_key(tree, inode, &key);
-    TRY(fs_plain_get(tree, &key, &fs_orphan_schema, &orphan));
+    TRY(fs_orphan_get(tree, inode, &orphan));
     TRY(fs_inode_find(tree, orphan.directory, out));
     for (uint32_t level = 1; level < levels; level++) {
         TRY(fs_inode_find(tree, out->parent, out));
@@ -97,7 +101,6 @@ int fs_orphan_ancestor(const struct fs_tree *tree, const struct fs_inode *inode,
 
 int fs_orphan_adopt(struct fs_tree *tree, struct fs_inode *inode) {
     struct bucket_count *count = &tree->partition.value.count;
-    CHECK(!fs_is_directory(inode));
     TRY(dequeue(tree, inode));
     machine_count_subtract(&count->old_versions, 1);
     machine_count_subtract(&count->old_bytes, inode->stored);
@@ -117,6 +120,7 @@ static int renew(struct fs_tree *tree, uint64_t number) {
     if (inode.links > 0 || number < tree->head.first_inode) {
         return 0;
     }
+    TRY(fs_scope_keep(tree, &inode));
     tree->response.number++;
 
     orphan_key(tree, &inode, &key);
@@ -137,6 +141,7 @@ int fs_keep(struct fs_tree *tree) {
     if (list.size % sizeof(uint64_t) != 0) {
         return ERR_FS_INVALID;
     }
+    TRY(fs_scope_resolve(tree));
     for (size_t at = 0; at < list.size; at += sizeof(uint64_t)) {
         const int rc = renew(tree, get_u64(list.bytes + at));
         TRY(apply_ignore_corruption(tree->context, ignore_not_found(rc)));
@@ -149,7 +154,8 @@ int fs_keep(struct fs_tree *tree) {
 static bool is_expired(const struct fs_tree *tree, uint64_t orphaned_ms, uint64_t stamp_ms) {
     const struct bucket_settings *settings = &tree->partition.value.settings;
     const uint64_t age_ms = saturating_sub(stamp_ms, orphaned_ms & ~DISCARDED);
-    if (age_ms <= FS_ORPHAN_MS) {
+    /* No mount can renew its orphans during a rollback. */
+    if (age_ms <= FS_ORPHAN_MS || saturating_sub(stamp_ms, tree->head.rolled_back_ms) <= FS_ORPHAN_MS) {
         return false;
     }
     if ((orphaned_ms & DISCARDED) || settings->versions == 0) {
@@ -195,7 +201,7 @@ int fs_reap_is_due(struct fs_tree *tree, uint64_t stamp_ms, bool *ret_due) {
         fs_key(tree, FS_TAG_SWEEP, &key);
         rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), NULL);
     }
-    *ret_due = rc == 0;
+    *ret_due = rc == 0 || fs_is_rolling_back(tree);
     return ignore_not_found(rc);
 }
 
@@ -241,7 +247,28 @@ static int delete_part(struct fs_tree *tree, uint64_t number) {
     return fs_row_delete(tree, &at);
 }
 
+/* Deletes one part of an orphan. ERR_NOT_FOUND if none is left, or if a rollback has restored the inode after its
+ * deletion had begun. */
+static int reap_part(struct fs_tree *tree, const struct row_key *key, uint64_t number) {
+    struct fs_inode inode;
+    TRY(forget_path(tree, key));
+    if (tree->head.rollbacks > 0) {
+        const int rc = fs_inode_find(tree, number, &inode);
+        TRY(apply_ignore_corruption(tree->context, ignore_not_found(rc)));
+        if (rc == 0 && inode.orphaned_ms != get_u64(key->bytes + tree->base.size + 1)) {
+            return ERR_NOT_FOUND;
+        }
+    }
+    TRY(delete_inode(tree, number));
+    return delete_part(tree, number);
+}
+
 int fs_reap(struct fs_tree *tree) {
+    if (fs_is_rolling_back(tree)) {
+        TRY(fs_sweep(tree)); /* It may free the space that the rollback needs. */
+        tree->response = (struct fs_response){.more = true, .number = !tree->response.more};
+        return 0;
+    }
     for (uint32_t rows = 0; rows < FS_PAGE_MAX; rows++) {
         struct row_key key;
         uint64_t number = 0;
@@ -252,10 +279,8 @@ int fs_reap(struct fs_tree *tree) {
         if (rc != 0) {
             return rc;
         }
-        TRY(forget_path(tree, &key));
-        TRY(delete_inode(tree, number));
         /* Each round deletes one part. The orphan's row goes last, so the next round or command finds it again. */
-        rc = delete_part(tree, number);
+        rc = reap_part(tree, &key, number);
         if (rc == ERR_NOT_FOUND) {
             rc = apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
         }

@@ -90,6 +90,7 @@ int fs_place_make_one(struct fs_tree *tree, struct fs_place *at, const struct at
                (struct fs_request){.op = FS_CREATE,
                                    .inode = at->directory.number,
                                    .name = name,
+                                   .length = FS_DEFAULT_UMASK,
                                    .set = {.mode = FS_DEFAULT_DIRECTORY, .uid = like.uid, .gid = like.gid}}));
     at->directory = tree->response.inode;
     at->rest += name.size + 1;

@@ -216,8 +216,10 @@ static int put_file(struct fs_tree *tree, const struct fs_path_request *request,
         inode.mode = FS_SYMLINK;
     } else if ((at->inode.mode & FS_TYPE) == FS_FILE) { /* A private file stays private. */
         inode.mode = at->inode.mode & (FS_TYPE | 0777u);
+        TRY(fs_acls_copy(tree, &at->inode, &inode));
     } else {
         inode.mode = FS_DEFAULT_FILE;
+        TRY(fs_acls_inherit(tree, &at->directory, FS_DEFAULT_UMASK, &inode));
     }
     inode.accessed_ns = inode.modified_ns = tree->request->now_ns;
     fs_attributes_apply(&request->attributes, &inode);
@@ -275,6 +277,7 @@ static int put_directory(struct fs_tree *tree, const struct fs_path_request *req
         inode.mode = old->mode;
         inode.uid = old->uid;
         inode.gid = old->gid;
+        TRY(fs_acls_copy(tree, old, &inode));
     }
     TRY(fs_description_set(tree, &inode, description));
     TRY(fs_inode_changed(tree, &inode));

@@ -9,6 +9,7 @@
 
 #define FS_DEFAULT_FILE (FS_FILE | 0644u)
 #define FS_DEFAULT_DIRECTORY (FS_DIRECTORY | 0755u)
+#define FS_DEFAULT_UMASK 022u
 
 /* A directory that is not FS_NAMED vanishes with its last key, and is a key itself only while it is empty. */
 enum fs_standing {

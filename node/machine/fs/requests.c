@@ -13,14 +13,26 @@ static int bucket_get(struct fs_tree *tree) {
     return ignore_not_found(bucket_value_get(tree->txn, row_key_slice(&tree->base), &tree->partition.value));
 }
 
+/* Turns a quota into its unused part. That is at least 1, because 0 means no quota. */
+static void hide_count(uint64_t *count, uint64_t *quota) {
+    if (*quota != 0) {
+        *quota = *quota > *count ? *quota - *count : 1;
+    }
+    *count = 0;
+}
+
 static int fs_usage(struct fs_tree *tree) {
     const struct bucket_value *bucket = &tree->partition.value;
     TRY(bucket_get(tree));
-    const struct fs_usage usage = {.inodes = bucket->count.names,
-                                   .bytes = bucket->count.bytes,
-                                   .inodes_max = bucket->settings.names_max,
-                                   .bytes_max = bucket->settings.bytes_max,
-                                   .orphanings = tree->head.orphanings};
+    struct fs_usage usage = {.inodes = bucket->count.names,
+                             .bytes = bucket->count.bytes,
+                             .inodes_max = bucket->settings.names_max,
+                             .bytes_max = bucket->settings.bytes_max,
+                             .orphanings = tree->head.orphanings};
+    if (fs_has_scope(tree->request)) {
+        hide_count(&usage.inodes, &usage.inodes_max);
+        hide_count(&usage.bytes, &usage.bytes_max);
+    }
     tree->response.number = tree->head.history_ms;
     schema_encode(&fs_usage_schema, &usage, &tree->data);
     return 0;
@@ -30,6 +42,7 @@ static const struct {
     fs_handler *run;
     bool adds_bytes, keeps_bytes;
     bool minds_history; /* it changes no file, or calls history.c itself */
+    bool runs_in_rollback;
 } operations[FS_CHANGES_END] = {
     [FS_LOOKUP] = {.run = fs_lookup},
     [FS_GETATTR] = {.run = fs_getattr},
@@ -39,8 +52,8 @@ static const struct {
     [FS_GETXATTR] = {.run = fs_getxattr},
     [FS_LISTXATTR] = {.run = fs_listxattr},
     [FS_TEST_LOCK] = {.run = fs_test_lock},
-    [FS_USAGE] = {.run = fs_usage},
-    [FS_SNAPSHOTS] = {.run = fs_snapshots},
+    [FS_USAGE] = {.run = fs_usage, .runs_in_rollback = true},
+    [FS_SNAPSHOTS] = {.run = fs_snapshots, .runs_in_rollback = true},
     [FS_PATH_READ] = {.run = fs_path_read},
     [FS_CONTENTS] = {.run = fs_contents},
     [FS_CREATE] = {.run = fs_create, .adds_bytes = true},
@@ -53,22 +66,39 @@ static const struct {
     [FS_CLONE] = {.run = fs_clone, .adds_bytes = true},
     [FS_SETXATTR] = {.run = fs_setxattr, .adds_bytes = true},
     [FS_REMOVEXATTR] = {.run = fs_removexattr, .keeps_bytes = true},
-    [FS_SESSION] = {.run = fs_session, .minds_history = true},
-    [FS_REGISTER] = {.run = fs_register, .minds_history = true},
+    [FS_SESSION] = {.run = fs_session, .runs_in_rollback = true, .minds_history = true},
+    [FS_REGISTER] = {.run = fs_register, .runs_in_rollback = true, .minds_history = true},
     [FS_RECLAIM] = {.run = fs_reclaim, .minds_history = true},
     [FS_LOCK] = {.run = fs_lock, .minds_history = true},
     [FS_KEEP] = {.run = fs_keep, .minds_history = true},
     [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true, .minds_history = true},
-    [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove, .minds_history = true},
-    [FS_REAP] = {.run = fs_reap, .minds_history = true},
+    [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove, .runs_in_rollback = true, .minds_history = true},
+    [FS_REAP] = {.run = fs_reap, .runs_in_rollback = true, .minds_history = true},
     [FS_PATH_CHANGE] = {.run = fs_path_change, .minds_history = true},
+    [FS_SET_ACL] = {.run = fs_set_acl, .keeps_bytes = true},
+    [FS_INDEX] = {.run = fs_index, .adds_bytes = true, .minds_history = true},
+    [FS_ROLLBACK] = {.run = fs_rollback, .adds_bytes = true},
+    [FS_ROLLBACK_STEP] = {.run = fs_rollback_step,
+                          .runs_in_rollback = true,
+                          .keeps_bytes = true,
+                          .minds_history = true},
 };
 
-/* Returns the reason why the bucket has no tree in *ret_status. */
+/* No client sees a tree that is partly rolled back. */
+static bool awaits_rollback(const struct fs_tree *tree) {
+    const struct fs_request *request = tree->request;
+    if (!fs_is_rolling_back(tree) || request->snapshot != 0) {
+        return false;
+    }
+    return !operations[request->op].runs_in_rollback;
+}
+
+/* Returns the reason why the bucket has no usable tree in *ret_status. The node retries after ERR_BUSY. */
 static int check_layout(struct fs_tree *tree, int *ret_status) {
     bool is_marked;
     TRY(row_exists(tree->txn, TABLE_FS_IN_HARD, &tree->base, &is_marked));
     if (is_marked || tree->request->op == FS_REAP) {
+        *ret_status = awaits_rollback(tree) ? ERR_BUSY : 0;
         return 0;
     }
     TRY(bucket_get(tree));
@@ -249,6 +279,7 @@ static int serve_change(struct fs_tree *tree, bool starts_history, struct comman
     const struct name *name = tree->name;
     TRY(check_layout(tree, &result->status));
     if (result->status != 0) {
+        result->live = result->status == ERR_BUSY; /* The proposer backs off. */
         return 0;
     }
     TRY(machine_partition_get(tree->context, name->bucket, name->bucket_size, name_partition(name), &tree->partition));
@@ -274,6 +305,7 @@ static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_nam
                                       F_PART(struct command, u.fs.request, fs_request_schema)};
 static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
                                                        {F_UINT(struct command, u.fs.request.holder), NULL},
+                                                       {F_STRING(struct command, u.fs.request.scope), NULL},
                                                        COMMAND_LATER_END};
 
 static bool valid(const struct command *command) {
@@ -299,7 +331,7 @@ static bool adds_bytes(const struct command *command) {
     if (decode_path_change(request, &by_path)) {
         return by_path.action == FS_PATH_BEGIN || by_path.action == FS_PATH_PUT;
     }
-    return operations[request->op].adds_bytes;
+    return operations[request->op].adds_bytes || (request->op == FS_SET_ACL && request->data.size > 0);
 }
 
 static bool keeps_bytes(const struct command *command) {

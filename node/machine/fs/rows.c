@@ -10,10 +10,13 @@
 #include "node/machine/fs/fs_internal.h"
 
 static const struct field head_fields[] = {
-    F_NONZERO(struct fs_head, next_inode), F_UINT(struct fs_head, first_inode), F_UINT(struct fs_head, patch_bytes),
-    F_UINT(struct fs_head, orphanings),    F_NONZERO(struct fs_head, epoch),    F_UINT(struct fs_head, newest_snapshot),
-    F_UINT(struct fs_head, history_ms)};
-const struct schema fs_head_schema = {SCHEMA(struct fs_head, head_fields), .later = 1};
+    F_NONZERO(struct fs_head, next_inode),  F_UINT(struct fs_head, first_inode),
+    F_UINT(struct fs_head, patch_bytes),    F_UINT(struct fs_head, orphanings),
+    F_NONZERO(struct fs_head, epoch),       F_UINT(struct fs_head, newest_snapshot),
+    F_UINT(struct fs_head, history_ms),     F_RANGE(struct fs_head, backlinks, 0, FS_BACKLINKS_ALL),
+    F_UINT(struct fs_head, rollbacks),      F_UINT(struct fs_head, rollback_epoch),
+    F_UINT(struct fs_head, rollback_skips), F_UINT(struct fs_head, rolled_back_ms)};
+const struct schema fs_head_schema = {SCHEMA(struct fs_head, head_fields), .later = 6};
 
 static const struct field hold_fields[] = {F_FIXED(struct fs_hold, digest), F_RANGE(struct fs_hold, size, 1, FS_BLOCK),
                                            F_NONZERO(struct fs_hold, blocks), F_UINT(struct fs_hold, inode)};
@@ -38,6 +41,10 @@ void fs_key_add_number(struct row_key *key, uint64_t number) {
     uint8_t bytes[sizeof(number)];
     put_u64(bytes, number);
     fs_key_add(key, bytes, sizeof(bytes));
+}
+
+bool fs_key_can_grow(const struct row_key *key) {
+    return key->size + 1 + sizeof(uint64_t) + FS_PAST_TAIL < sizeof(key->bytes);
 }
 
 void fs_key(const struct fs_tree *tree, enum fs_tag tag, struct row_key *out) {
@@ -117,12 +124,39 @@ int fs_plain_put(struct fs_tree *tree, const struct row_key *key, const struct s
     return apply_put_row(tree->context, TABLE_FS_IN_HARD, key);
 }
 
+/* ---- cursors: the value is a key without its bucket ---- */
+
+int fs_cursor_get(const struct fs_tree *tree, enum fs_tag tag, struct row_key *out) {
+    struct slice rest;
+    fs_key(tree, tag, out);
+    const int rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(out), &rest);
+    if (rc == 0 && rest.size > 0 && rest.size < sizeof(out->bytes) - tree->base.size) {
+        *out = tree->base;
+        fs_key_add(out, rest.bytes, rest.size);
+    }
+    return apply_ignore_corruption(tree->context, rc);
+}
+
+int fs_cursor_put(struct fs_tree *tree, enum fs_tag tag, const struct row_key *at) {
+    struct row_key key;
+    fs_key(tree, tag, &key);
+    buf_append(&tree->context->row, at->bytes + tree->base.size, at->size - tree->base.size);
+    return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
+}
+
+int fs_cursor_delete(struct fs_tree *tree, enum fs_tag tag) {
+    struct row_key key;
+    fs_key(tree, tag, &key);
+    return apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
+}
+
 /* ---- rows that snapshots keep ---- */
 
 static bool is_kept_by_snapshots(const struct fs_tree *tree, const struct row_key *key) {
     CHECK(key->size > tree->base.size);
     const uint8_t tag = key->bytes[tree->base.size];
-    return tag == FS_TAG_INODE || tag == FS_TAG_ENTRY || tag == FS_TAG_BLOCK || tag == FS_TAG_XATTR;
+    return tag == FS_TAG_INODE || tag == FS_TAG_ENTRY || tag == FS_TAG_BLOCK || tag == FS_TAG_XATTR ||
+           tag == FS_TAG_BACKLINK;
 }
 
 int fs_row_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at) {

@@ -26,6 +26,9 @@ int fs_snapshots(struct fs_tree *tree) {
         if (rc != 0) {
             return ignore_not_found(rc);
         }
+        if (fs_has_scope(tree->request)) {
+            snapshot.inodes = snapshot.bytes = 0;
+        }
         schema_encode(&fs_snapshot_schema, &snapshot, &tree->data);
         tree->response.number++;
     }
@@ -86,13 +89,11 @@ int fs_snapshot(struct fs_tree *tree) {
     return fs_plain_put(tree, &key, &fs_snapshot_schema, &snapshot);
 }
 
-/* The sweep's row holds the key at which it continues, without the bucket. */
-static int sweep_from(struct fs_tree *tree, const struct row_key *at) {
-    struct row_key key;
-    CHECK(at->bytes[tree->base.size] == FS_TAG_PAST);
-    fs_key(tree, FS_TAG_SWEEP, &key);
-    buf_append(&tree->context->row, at->bytes + tree->base.size, at->size - tree->base.size);
-    return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
+int fs_snapshot_find(const struct fs_tree *tree, uint64_t *ret_epoch) {
+    struct snapshot_survey all;
+    TRY(survey(tree, &all));
+    *ret_epoch = all.named;
+    return all.named == 0 ? ERR_FS_NO_ENTRY : 0;
 }
 
 int fs_snapshot_remove(struct fs_tree *tree) {
@@ -102,11 +103,14 @@ int fs_snapshot_remove(struct fs_tree *tree) {
     if (all.named == 0) {
         return ERR_FS_NO_ENTRY;
     }
+    if (all.named == tree->head.rollback_epoch) {
+        return ERR_FS_LOCKED;
+    }
     tree->head.newest_snapshot = all.newest_other;
     fs_key_of(tree, FS_TAG_SNAPSHOT, all.named, &key);
     TRY(apply_del_row(tree->context, TABLE_FS_IN_HARD, &key));
     fs_key(tree, FS_TAG_PAST, &key);
-    return sweep_from(tree, &key);
+    return fs_cursor_put(tree, FS_TAG_SWEEP, &key);
 }
 
 /* A past row is needed if a snapshot lies between its two epochs. *ret_block is set only for the row of a block. */
@@ -146,35 +150,27 @@ static int sweep_row(struct fs_tree *tree, const struct row_key *key, uint32_t *
 }
 
 int fs_sweep(struct fs_tree *tree) {
-    struct row_key sweep, at = tree->base;
-    struct slice cursor;
+    struct row_key at;
     uint32_t deleted = 0;
-    fs_key(tree, FS_TAG_SWEEP, &sweep);
-    int rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&sweep), &cursor);
-    if (rc == ERR_NOT_FOUND) {
-        return 0;
+    int rc = fs_cursor_get(tree, FS_TAG_SWEEP, &at);
+    if (rc != 0) {
+        return ignore_not_found(rc);
     }
-
-    TRY(apply_ignore_corruption(tree->context, rc));
-    const bool has_cursor =
-        rc == 0 && cursor.size > 0 && cursor.bytes[0] == FS_TAG_PAST && cursor.size < sizeof(at.bytes) - at.size;
-    if (has_cursor) {
-        fs_key_add(&at, cursor.bytes, cursor.size);
-    } else {
+    if (at.bytes[tree->base.size] != FS_TAG_PAST) {
         fs_key(tree, FS_TAG_PAST, &at);
     }
 
     for (uint32_t rows = 0;; rows++) {
         rc = fs_plain_seek(tree, tree->base.size + 1, &at, NULL);
         if (rc == ERR_NOT_FOUND) {
-            return apply_del_row(tree->context, TABLE_FS_IN_HARD, &sweep);
+            return fs_cursor_delete(tree, FS_TAG_SWEEP);
         }
         if (rc != 0) {
             return rc;
         }
         if (rows == SWEEP_ROWS_MAX || deleted == FS_PAGE_MAX) {
             tree->response.more = true;
-            return sweep_from(tree, &at);
+            return fs_cursor_put(tree, FS_TAG_SWEEP, &at);
         }
         if (at.size >= sizeof(at.bytes)) {
             return ERR_CORRUPT;

@@ -50,6 +50,11 @@ static int check_kept_row(uint8_t tag, struct slice rest, struct slice value) {
             return ERR_PROTOCOL;
         }
         return 0;
+    case FS_TAG_BACKLINK:
+        if (name.size <= number_size || name.size > number_size + FS_NAME_MAX || value.size != 0) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     case FS_TAG_XATTR:
         if (name.size == 0 || name.size > FS_NAME_MAX || value.size > FS_XATTR_VALUE_MAX) {
             return ERR_PROTOCOL;
@@ -103,6 +108,8 @@ int fs_row_check(struct slice key, struct slice value) {
             return ERR_PROTOCOL;
         }
         return 0;
+    case FS_TAG_INDEXING:
+    case FS_TAG_ROLLBACK:
     case FS_TAG_SWEEP:
         if (rest.size != 0 || value.size > TXN_KEY_MAX - base) {
             return ERR_PROTOCOL;

@@ -1,0 +1,120 @@
+#!/bin/sh
+# shoal mount with ACLs, with a login that is limited to a subdirectory, and during a rollback.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+[ "$(id -u)" = 0 ] || skip 'acting as other users needs root'
+(: <>/dev/fuse && command -v fusermount3 && command -v setfacl) >/dev/null 2>&1 || skip 'it needs fuse3, acl and /dev/fuse'
+
+at_end() {
+    for name in a b; do
+        fusermount3 -uzq "$work/$name" 2>/dev/null
+    done
+}
+
+mount_at() { # NAME COMMAND...
+    local name="$1"
+    shift
+    "$@" -f "$work/$name" 2>>"$name.log" &
+    echo $! >"$name.pid"
+    pids="$pids $!"
+    wait_for 60 "mount $name" grep -q " $work/$name " /proc/mounts
+}
+
+unmount() { # NAME
+    fusermount3 -u "$work/$1" || fail "$1 cannot be unmounted"
+    wait "$(pid_of "$1")" || fail "mount $1 ends with a failure"
+}
+
+as_user() { # ID COMMAND...
+    local id="$1"
+    shift
+    setpriv --reuid "$id" --regid "$id" --clear-groups "$@"
+}
+
+make_acls() ( # DIRECTORY
+    mkdir "$1" && cd "$1" && umask 027 &&
+        mkdir shared minimal && touch plain &&
+        setfacl -m u:1001:rwx,d:u:1001:rwx,d:g:1002:rx shared && setfacl -m d:o::rwx minimal &&
+        mkdir shared/directory && mkfifo shared/fifo && ln -s file shared/link &&
+        echo text | tee shared/file shared/masked shared/stripped minimal/file >shared/directory/deep &&
+        chmod 604 shared/masked && setfacl -b shared/stripped && setfacl -k shared/directory && touch shared/directory/late
+)
+
+describe() ( # DIRECTORY
+    cd "$1" && find . -printf '%p %M\n' | sort && find . ! -type l | sort | getfacl -n -
+)
+
+same_acls() { # DIRECTORY
+    describe "$1" | diff expected - || fail "$1 has other ACLs than the local directory"
+}
+
+cd "$work" || exit 1
+umask 022
+chmod 755 .
+mkdir a b
+make_acls local || skip 'the local file system has no ACLs'
+describe local >expected
+swarm 1 --arcs 4
+shoal 1 bucket create home layout=fs || fail 'no bucket'
+mount_at a "$SHOAL" mount -d "$work/1" home
+mount_at b "$SHOAL" mount -d "$work/1" home
+
+make_acls a/made || fail 'ACLs cannot be set'
+same_acls b/made
+cp -a local a/copied || fail 'cp -a'
+same_acls b/copied
+if command -v rsync >/dev/null; then
+    rsync -aA b/made/ a/synced || fail 'rsync -A'
+    same_acls b/synced
+fi
+expect 0 'an ACL grants access' as_user 1001 cp b/copied/shared/file b/copied/shared/new
+expect 1 'it grants none to other users' as_user 1003 cat b/copied/shared/file
+setfacl -m u:1001:- a/copied/shared/file
+expect 1 'its change holds on another mount at once' as_user 1001 cat b/copied/shared/file
+shoal 1 backup "$work/backup" >/dev/null || fail 'no backup'
+rm -r a/made/minimal a/made/shared/*
+expect 0 'a restore sets ACLs, and inherits none' shoal 1 restore "$work/backup" home/made/
+same_acls b/made
+unmount b
+
+mkdir -p a/users/alice a/users/bob
+random_file large 1200000
+cp large a/users/alice/
+echo linked >a/users/bob/file
+ln a/users/bob/file a/users/alice/link
+shoal 1 snapshot create home first || fail 'no snapshot'
+alice=SHOAL_CREDENTIALS=$(shoal 1 invite --client --prefix home/users/alice/ | "$SHOAL" login --print) || fail 'no login'
+for source in home home/users home/users/bob; do
+    refused 1 'permission denied' "a limited login cannot mount $source" env "$alice" "$SHOAL" mount $source b
+done
+refused 1 'directory that exists' 'nor leave its prefix' env "$alice" "$SHOAL" mount home/users/alice/../bob b
+refused 3 'directory that exists' 'a file cannot be mounted' shoal 1 mount home/users/bob/file b
+refused 1 'admin access' 'a rollback needs admin access' env "$alice" "$SHOAL" snapshot rollback home first
+mount_at b env "$alice" "$SHOAL" mount --snapshot first home/users/alice
+cmp large b/large || fail 'a limited login cannot read its part of a snapshot'
+unmount b
+mount_at b env "$alice" "$SHOAL" mount home/users/alice/
+[ "$(echo b/*) $(cat b/link)" = 'b/large b/link linked' ] || fail 'the subdirectory has other files'
+make_acls b/made || fail 'a limited login cannot write'
+same_acls a/users/alice/made
+exec 3>>b/link
+rm a/users/alice/link
+echo more | dd conv=fsync >&3 2>/dev/null && fail 'a file that has left the subdirectory can be written'
+exec 3>&-
+ok 'a limited login mounts its subdirectory'
+
+echo changed | dd of=b/large conv=notrunc 2>/dev/null
+cp b/large changed
+rm -r a/made
+shoal 1 snapshot create home second || fail 'no snapshot'
+exec 3<b/large
+expect 0 'a rollback succeeds under open mounts' shoal 1 snapshot rollback home first
+cmp large - <&3 || fail 'an open file keeps its later content'
+exec 3<&-
+[ "$(echo b/*) $(cat b/link)" = 'b/large b/link linked' ] || fail 'the names are not rolled back'
+same_acls a/made
+expect 0 'a later snapshot stays' shoal 1 snapshot rollback home second
+cmp changed b/large || fail 'the later content does not return'
+refused 3 'no such snapshot' 'a missing snapshot' shoal 1 snapshot rollback home third
+unmount a
+unmount b
