@@ -108,6 +108,10 @@ void scenario_client_mounts(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_MOUNTS);
 }
 
+void scenario_client_rollbacks(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_ROLLBACKS);
+}
+
 void scenario_client_uploads(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_UPLOADERS);
 }

@@ -346,6 +346,31 @@ void scenario_mount_own_change(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_rollback(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted a = mount_through(d, 1, true), admin = mount_through(d, 2, true);
+    const struct shoal_fs_call rollback = on_name(SHOAL_FS_ROLLBACK, "empty");
+    (void)create_file(&a);
+    (void)call(&admin, on_name(SHOAL_FS_SNAPSHOT, "empty"));
+    script_require(s, lock_byte(&a, 0) == 0 && write_byte(&a) == 0, "a file is written under a lock");
+    (void)call(&admin, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
+
+    /* The paused node holds the request, so that its client is stopped before the response. */
+    fixture_pause_one(d, 2, FS_POLL_MS);
+    (void)sim_driver_client(admin.driver);
+    CHECK(mount_call(admin.mount, &rollback));
+    fixture_run_for(d, FS_POLL_MS / 2);
+    suspend(&admin, 2 * CALL_MS);
+    fixture_run_for(d, FS_LEASE_MS);
+    const struct shoal_fs_result r = call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR});
+    script_expect(s, r.error == 0 && r.stat.size == 0, "the leader does not finish a rollback");
+    script_expect(s, write_byte(&a) == EIO, "a lock survives the rollback of its file");
+    sim_driver_free(a.driver);
+    sim_driver_free(admin.driver);
+    fixture_end(d);
+}
+
 void scenario_mount_reclaim(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);

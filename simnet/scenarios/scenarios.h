@@ -432,6 +432,8 @@
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \
     X(client_mounts, "client-mounts", "I5, I6, names, data, locks and snapshots of mounts that crash and pause")       \
+    X(client_rollbacks, "client-rollbacks", "rollbacks under mounts of a subdirectory with a default ACL")             \
+    X(mount_rollback, "mount-rollback", "a rollback of a locked file, whose client ends after the first step")         \
     X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
     X(mount_recall, "mount-recall", "changes of names that a running, a stopped and an ended mount have cached")       \
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \

@@ -23,7 +23,8 @@
     X(RETRIERS, retriers)                       \
     X(MOUNTS, mounts)                           \
     X(KINDS_WORKLOAD, kinds_workload)           \
-    X(FOLLOWERS, followers)
+    X(FOLLOWERS, followers)                     \
+    X(ROLLBACKS, rollbacks)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

@@ -154,6 +154,7 @@ static const char *read_row(struct audited_tree *a, struct slice key, size_t bas
         return NULL;
     case 'i':
         return read_inode(a, rest, after(value, NUMBER));
+    case 'k':
     case 'l':
     case 'n':
     case 'x':
@@ -167,6 +168,8 @@ static const char *read_row(struct audited_tree *a, struct slice key, size_t bas
     case 'r':
         hold_of(a, rest.bytes)->counted = count_in(value, true);
         return NULL;
+    case 'v':
+        return "a rollback has not ended";
     case 'w':
         return "a removed snapshot has not been swept";
     default:
