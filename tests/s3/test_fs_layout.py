@@ -76,3 +76,31 @@ def test_what_a_tree_cannot_hold_is_refused(s3, tree):
     assert error_of(read, s3, tree, "a") == (404, "NoSuchKey")
     versioning = {"Bucket": tree, "VersioningConfiguration": {"Status": "Enabled"}}
     assert error_of(s3.put_bucket_versioning, **versioning) == (501, "NotImplemented")
+
+
+def test_a_file_without_a_content_type_gets_that_of_its_extension(s3, swarm, tree, bucket):
+    for name, key, expected in [
+        (tree, "site/index.HTML", "text/html"),
+        (tree, "a.css/unknown", "binary/octet-stream"),
+        (bucket, "index.html", "binary/octet-stream"),
+    ]:
+        swarm.shoal("put", __file__, f"{name}/{key}")
+        assert s3.head_object(Bucket=name, Key=key)["ContentType"] == expected
+    s3.put_object(Bucket=tree, Key="typed.html", ContentType="a/b")
+    assert s3.head_object(Bucket=tree, Key="typed.html")["ContentType"] == "a/b"
+
+
+def test_older_content_that_returns_counts_as_modified(s3, swarm, tree):
+    s3.put_object(Bucket=tree, Key="page", Body=b"old")
+    s3.put_object(Bucket=tree, Key="spare", Body=b"spare")
+    swarm.shoal("snapshot", "create", tree, "first")
+    for command, body in [
+        (("mv", f"{tree}/spare", f"{tree}/page"), b"spare"),
+        (("snapshot", "rollback", tree, "first"), b"old"),
+    ]:
+        s3.put_object(Bucket=tree, Key="page", Body=b"new")
+        cached = s3.head_object(Bucket=tree, Key="page")
+        assert error_of(read, s3, tree, "page", IfNoneMatch=cached["ETag"])[0] == 304
+        swarm.shoal(*command)
+        assert read(s3, tree, "page", IfModifiedSince=cached["LastModified"]) == body
+        assert read(s3, tree, "page", IfNoneMatch=cached["ETag"]) == body

@@ -40,6 +40,7 @@ struct s3_bucket {
     const struct s3_lifecycle *lifecycle;
     bool encrypts;     /* new objects get SSE-S3 by default; also if that document is unreadable */
     bool is_encrypted; /* by its clients, so the gateway sees only ciphertext */
+    bool is_fs;        /* it has the layout fs */
 };
 
 /* Returns a bucket without settings, with one reference. */

@@ -153,13 +153,15 @@ static void kind_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_bucket *b = l->bucket;
     struct shoal_key_id id;
     struct s3_refusal why;
-    int sse;
+    int sse, layout;
     status = shoal_bucket_sse_result(op, &sse);
     if (status != 0) {
         s3_fail_op(r, op, status);
         return;
     }
     CHECK(shoal_bucket_key_id_result(op, &id) == 0);
+    CHECK(shoal_bucket_layout_result(op, &layout) == 0);
+    b->is_fs = layout == SHOAL_LAYOUT_FS;
     b->is_encrypted = memcmp(&id, &(const struct shoal_key_id){0}, sizeof(id)) != 0;
     if (sse != SHOAL_SSE_OFF && !b->encrypts) {
         CHECK(s3_bucket_apply(b, S3_SETTING_ENCRYPTION, S3_ENCRYPTION_DOCUMENT, strlen(S3_ENCRYPTION_DOCUMENT), &why));

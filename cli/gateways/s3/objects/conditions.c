@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/gateways/http/etag.h"
+#include "cli/gateways/s3/buckets/bucket.h"
 
 #define SOURCE_PREFIX "x-amz-copy-source-"
 
@@ -42,7 +43,8 @@ static enum s3_outcome not_modified(struct s3_request *r, const char *header, bo
     return S3_NOT_MODIFIED;
 }
 
-enum s3_outcome s3_check_read_conditions(struct s3_request *r, const struct s3_object *object, bool is_source) {
+enum s3_outcome s3_check_read_conditions(struct s3_request *r, const struct s3_bucket *bucket,
+                                         const struct s3_object *object, bool is_source) {
     const char *match = condition(r, SOURCE_PREFIX "if-match", is_source);
     const char *none_match = condition(r, SOURCE_PREFIX "if-none-match", is_source);
     if (match && !s3_etag_matches(match, &object->summary, false)) {
@@ -54,7 +56,11 @@ enum s3_outcome s3_check_read_conditions(struct s3_request *r, const struct s3_o
     if (none_match && s3_etag_matches(none_match, &object->summary, true)) {
         return not_modified(r, "If-None-Match", is_source);
     }
-    if (!none_match && !is_modified_since(object, condition(r, SOURCE_PREFIX "if-modified-since", is_source), true)) {
+    /* In a file system, a date proves nothing: a rename or a rollback gives a key other content with an earlier one. */
+    if (none_match || bucket->is_fs) {
+        return S3_PROCEED;
+    }
+    if (!is_modified_since(object, condition(r, SOURCE_PREFIX "if-modified-since", is_source), true)) {
         return not_modified(r, "If-Modified-Since", is_source);
     }
     return S3_PROCEED;
@@ -64,7 +70,7 @@ bool s3_range_applies(const struct s3_request *r, const struct s3_object *object
     const char *validator = s3_header(r, "if-range");
     uint64_t time_ms = 0;
     if (validator && http_parse_date(validator, &time_ms)) {
-        return time_ms / 1000 == object->modified_ms / 1000;
+        return !r->settings->is_fs && time_ms / 1000 == object->modified_ms / 1000;
     }
     return !validator || s3_etag_matches(validator, &object->summary, false);
 }

@@ -309,7 +309,7 @@ static void source_found(struct s3_request *r, struct s3_object *object) {
     if (!s3_cipher_unlock(r, object, true, &c->source_cipher)) {
         return;
     }
-    if (s3_check_read_conditions(r, object, true) != S3_PROCEED) {
+    if (s3_check_read_conditions(r, c->from.bucket, object, true) != S3_PROCEED) {
         return;
     }
     s3_cipher_mask_checksum(c->source_cipher, &object->summary);

@@ -144,7 +144,7 @@ static bool accept_object(struct s3_request *r, struct s3_get *g, struct s3_obje
         return false;
     }
     s3_cipher_mask_checksum(g->cipher, &object->summary);
-    enum s3_outcome outcome = s3_check_read_conditions(r, object, false);
+    enum s3_outcome outcome = s3_check_read_conditions(r, r->settings, object, false);
     if (outcome == S3_NOT_MODIFIED) {
         add_validators(r, object);
         s3_add_cache_headers(r, object);

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/http/media_type.h"
+#include "cli/gateways/s3/buckets/bucket.h"
 #include "node/base/codec.h"
 
 #define META_PREFIX "x-amz-meta-"
@@ -174,6 +176,9 @@ static const char *response_value(struct s3_request *r, const struct s3_object *
     }
     if (!value && header->override) {
         value = header_from_user_metadata(r, object, header->name);
+    }
+    if (!value && strcmp(header->name, "content-type") == 0 && r->settings->is_fs) {
+        value = http_media_type(r->key); /* A mount cannot store one. */
     }
     if (!value && strcmp(header->name, "content-type") == 0) {
         bool is_folder = object->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
