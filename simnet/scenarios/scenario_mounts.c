@@ -346,6 +346,28 @@ void scenario_mount_own_change(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_busy_inode(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    const struct shoal_fs_call stat = on_name(SHOAL_FS_GETATTR, NULL);
+    bool is_leased = true;
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    cache_absence(&b, "quiet");
+    for (int round = 0; round < 100 && is_leased; round++) {
+        (void)call(&a, on_name(SHOAL_FS_SETXATTR, "user.any"));
+        (void)call(&b, stat);
+        is_leased = call_cached(&b, stat) == 0;
+    }
+    script_expect(s, !is_leased, "an inode that changes often keeps getting leases");
+    script_expect(s, call_cached(&b, on_name(SHOAL_FS_GETXATTR, "system.posix_acl_access")) == ENODATA,
+                  "the absence of an ACL costs a request");
+    cache_absence(&b, "quiet again");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
 void scenario_mount_rollback(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
@@ -381,6 +403,10 @@ void scenario_mount_reclaim(struct script *s) {
     suspend(&a, 3 * FS_LEASE_MS);
     script_expect(s, lock_byte(&a, 1) == 0, "a pause fails the next lock");
     script_expect(s, lock_byte(&b, 0) == EAGAIN, "a reclaimed lock does not hold");
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 3 * FS_LEASE_MS);
+    fixture_start(d, 1);
+    script_expect(s, write_byte(&a) == 0, "a restart of the node drops a write although the lock had no rival");
 
     suspend(&a, 3 * FS_LEASE_MS);
     fixture_run_for(d, 2 * FS_LEASE_MS);

@@ -1,5 +1,5 @@
 #!/bin/sh
-# shoal mount with ACLs, with a login that is limited to a subdirectory, and during a rollback.
+# shoal mount with ACLs, with a login that is limited to a subdirectory, beside S3 and Python, and in a rollback.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 [ "$(id -u)" = 0 ] || skip 'acting as other users needs root'
@@ -75,6 +75,32 @@ shoal 1 backup "$work/backup" >/dev/null || fail 'no backup'
 rm -r a/made/minimal a/made/shared/*
 expect 0 'a restore sets ACLs, and inherits none' shoal 1 restore "$work/backup" home/made/
 same_acls b/made
+
+secret=$(shoal 1 key --json new site | jq -r '"\(.access_key):\(.secret_key)"')
+shoal 1 key allow site home --read --write >/dev/null || fail 'no S3 key'
+"$SHOAL" s3 -d "$work/1" --listen 127.0.0.1:0 >s3.out 2>s3.log &
+pids="$pids $!"
+wait_for 60 'the gateway' grep -qs ^ready: s3.out
+page() { # CURL-OPTION...
+    curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$secret" \
+        -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$@" "$(grep -o 'http://[0-9.:]*' s3.out)/home/page.html"
+}
+printf one >a/page.html
+[ "$(page -D headers -w ' %{content_type}')" = 'one text/html' ] || fail 'S3 gives a mounted file no content type'
+printf two >a/page.html
+for condition in 's/^last-modified/If-Modified-Since/Ip' 's/^etag/If-None-Match/Ip'; do
+    [ "$(page -H "$(tr -d '\r' <headers | sed -n "$condition")")" = two ] || fail 'S3 takes new content for unchanged'
+done
+[ "$(cat b/page.html && page -X PUT -d three && cat b/page.html)" = twothree ] || fail 'S3 recalls no lease'
+if [ -z "${SANITIZE:-}" ]; then
+    PYTHONPATH=$e2e/../../cli/python SHOAL_LIBRARY=$TOOLS/libshoal.so.0 SHOAL_DATA=$work/1 python3 -B -c '
+import pathlib, shoal
+with shoal.connect() as client:
+    for content in b"four", b"five":
+        client.put("home/page.html", content)
+        assert pathlib.Path("b/page.html").read_bytes() == content' || fail 'Python recalls no lease'
+fi
+ok 'S3, Python and mounts see the changes of each other'
 unmount b
 
 mkdir -p a/users/alice a/users/bob

@@ -1,4 +1,5 @@
 /* ACLs, scopes and rollbacks in node/machine/fs. test_machine_fs.c also compares the last two with its model. */
+#include "node/machine/change_notes.h"
 #include "node/wire/fs_acl.h"
 #include "node/wire/fs_path.h"
 #include "tests/unit/fs_world.h"
@@ -240,6 +241,17 @@ static void a_rollback_restores_a_file_that_is_partly_deleted(void **state) {
     assert_int_equal(tree_rows(w, FS_TAG_ORPHAN), 0);
 }
 
+static void a_rollback_makes_mirrors_list_again(void **state) {
+    struct world *w = *state;
+    struct change_note note;
+    (void)tree_ok(w, on(FS_SNAPSHOT, 0, "s"));
+    buf_release(&w->effects.notes);
+    buf_init(&w->effects.notes, FS_DATA_MAX);
+    (void)tree_ok(w, on(FS_ROLLBACK, 0, "s"));
+    assert_true(change_note_next(&(struct slice){w->effects.notes.bytes, w->effects.notes.size}, &note));
+    assert_true(note.row.kind == CHANGED_FOLDER && note.row.subject.size == 0);
+}
+
 int main(void) {
 #define TREE_TEST(test) cmocka_unit_test_setup_teardown(test, tree_setup, world_teardown)
     const struct CMUnitTest tests[] = {TREE_TEST(a_malformed_acl_is_refused),
@@ -248,6 +260,7 @@ int main(void) {
                                        TREE_TEST(no_request_reaches_beyond_its_scope),
                                        TREE_TEST(an_open_file_outlives_its_directory_in_a_scope),
                                        TREE_TEST(the_index_includes_the_changes_between_its_steps),
+                                       TREE_TEST(a_rollback_makes_mirrors_list_again),
                                        TREE_TEST(a_long_rollback_is_never_seen_in_part),
                                        TREE_TEST(a_rollback_restores_a_file_that_is_partly_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
