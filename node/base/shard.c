@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include <isa-l/crc64.h>
 #include <isa-l/erasure_code.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/crc64.h"
 #include "node/base/buf.h"
 
 #define SHARD_MAGIC "SHS1"
@@ -65,9 +65,9 @@ int shard_parse(const uint8_t *bytes, size_t size, struct shard_info *out) {
 
 static uint64_t checksum(const struct digest *digest, const uint8_t *bytes, size_t size) {
     CHECK(size > SHARD_HEADER_SIZE);
-    uint64_t sum = crc64_ecma_refl(0, digest->bytes, DIGEST_SIZE);
-    sum = crc64_ecma_refl(sum, bytes, CHECKSUM_OFFSET);
-    return crc64_ecma_refl(sum, bytes + SHARD_HEADER_SIZE, size - SHARD_HEADER_SIZE);
+    uint64_t sum = crc64_add(0, digest->bytes, DIGEST_SIZE);
+    sum = crc64_add(sum, bytes, CHECKSUM_OFFSET);
+    return crc64_add(sum, bytes + SHARD_HEADER_SIZE, size - SHARD_HEADER_SIZE);
 }
 
 int shard_check(const struct digest *digest, const uint8_t *bytes, size_t size, struct shard_info *out) {

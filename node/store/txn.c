@@ -1,11 +1,11 @@
 /* The part of a transaction that all stores share: argument checks, row checksums and the sticky error. */
 #include "node/store/txn.h"
 
-#include <isa-l/crc64.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/crc64.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/bulk_read_internal.h"
@@ -55,9 +55,9 @@ uint64_t store_row_sum(unsigned table, struct slice key, struct slice value) {
     head[0] = (uint8_t)table;
     put_u16(head + 1, (uint16_t)key.size);
     memcpy(head + ROW_HEAD, key.bytes, key.size);
-    uint64_t sum = crc64_ecma_refl(0, head, ROW_HEAD + key.size);
+    uint64_t sum = crc64_add(0, head, ROW_HEAD + key.size);
     if (value.size > 0) {
-        return crc64_ecma_refl(sum, value.bytes, value.size);
+        return crc64_add(sum, value.bytes, value.size);
     }
     return sum;
 }

@@ -1,13 +1,13 @@
 /* Writes, reads and recovers the write-ahead log. wal_internal.h has its format. */
 #include "node/store/wal_internal.h"
 
-#include <isa-l/crc64.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/crc64.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
@@ -107,9 +107,9 @@ static struct log_segment *find_segment(const struct wal *w, uint64_t number) {
 }
 
 static uint64_t checksum(const uint8_t *head, size_t head_size, const uint8_t *body, size_t size) {
-    uint64_t sum = crc64_ecma_refl(0, head, head_size);
+    uint64_t sum = crc64_add(0, head, head_size);
     if (size > 0) {
-        return crc64_ecma_refl(sum, body, size);
+        return crc64_add(sum, body, size);
     }
     return sum;
 }

@@ -5,13 +5,13 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <isa-l/crc64.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <uthash.h>
 
+#include "node/base/crc64.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
@@ -103,7 +103,7 @@ static bool read_segment_header(const struct old_journal *j, struct old_segment 
     if (!got || memcmp(header, MAGIC, sizeof(MAGIC)) != 0) {
         return false;
     }
-    if (get_u64(header + SEGMENT_CHECKSUM) != crc64_ecma_refl(0, header, SEGMENT_HEADER - CHECKSUM_SIZE)) {
+    if (get_u64(header + SEGMENT_CHECKSUM) != crc64_add(0, header, SEGMENT_HEADER - CHECKSUM_SIZE)) {
         return false;
     }
     segment->number = get_u64(header + SEGMENT_NUMBER);
@@ -224,9 +224,9 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
         return 0;
     }
 
-    uint64_t sum = crc64_ecma_refl(0, header, RECORD_HEADER - CHECKSUM_SIZE);
+    uint64_t sum = crc64_add(0, header, RECORD_HEADER - CHECKSUM_SIZE);
     if (size > 0) {
-        sum = crc64_ecma_refl(sum, j->buffer.bytes, size);
+        sum = crc64_add(sum, j->buffer.bytes, size);
     }
     if (sum != get_u64(header + RECORD_HEADER - CHECKSUM_SIZE)) {
         return 0;
