@@ -89,7 +89,8 @@ static int restore_entry(struct rollback *r, struct slice present, const struct 
     if (r->at.size == inode_prefix_size(r) || (wanted && wanted->size != sizeof(uint64_t))) {
         return ERR_CORRUPT;
     }
-    TRY(fs_entry_delete(r->tree, &r->at, present.size == sizeof(uint64_t) ? get_u64(present.bytes) : 0));
+    const bool has_child = present.bytes && present.size == sizeof(uint64_t);
+    TRY(fs_entry_delete(r->tree, &r->at, has_child ? get_u64(present.bytes) : 0));
     if (!wanted) {
         return 0;
     }
