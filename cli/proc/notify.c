@@ -11,7 +11,7 @@
 
 #include "crypto/check.h"
 
-void notify(const char *state) {
+static void send_state(const char *state, int flags) {
     CHECK(state);
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -33,10 +33,21 @@ void notify(const char *state) {
     }
 
     socklen_t address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
-    while (sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&address, address_size) < 0) {
+    while (sendto(fd, state, strlen(state), MSG_NOSIGNAL | flags, (const struct sockaddr *)&address, address_size) <
+           0) {
         if (errno != EINTR) {
             break;
         }
     }
     close(fd);
+}
+
+void notify(const char *state) {
+    send_state(state, 0);
+}
+
+void notify_alive(void) {
+    if (getenv("WATCHDOG_USEC")) {
+        send_state("WATCHDOG=1", MSG_DONTWAIT);
+    }
 }

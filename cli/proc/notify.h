@@ -7,5 +7,7 @@
  * missing listener must not fail the service.
  */
 void notify(const char *state);
+/* Sends "WATCHDOG=1" if $WATCHDOG_USEC requests it. It never waits for the listener. */
+void notify_alive(void);
 
 #endif

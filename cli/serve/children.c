@@ -26,10 +26,12 @@
 #define RESTART_DELAY_MIN_MS 250
 #define RESTART_DELAY_MAX_MS 8000 /* a child that has run for longer gets the shortest delay again */
 #define KILL_AFTER_MS 35000       /* a gateway gives its requests 30 seconds */
+#define HUNG_AFTER_MS 10000
 #define NEVER UINT64_MAX
 
 struct serve_process {
     const struct serve_child *child;
+    struct serve_watchdog *watchdog;
     pid_t pid; /* 0 while it does not run */
     bool up, was_up, terminated;
     uint64_t started_ms, delay_ms;
@@ -53,6 +55,16 @@ struct serve_status *serve_status_new(void) {
     return status;
 }
 
+const char *serve_status_hung(const struct serve_status *status) {
+    for (size_t i = 0; i < SERVE_CHILDREN_MAX; i++) {
+        const uint64_t alive_ms = status->watchdogs[i].alive_ms;
+        if (alive_ms != 0 && sys_monotonic_ms() > alive_ms + HUNG_AFTER_MS) {
+            return status->watchdogs[i].title;
+        }
+    }
+    return NULL;
+}
+
 static struct serve_process *find(struct serve_parent *s, pid_t pid) {
     for (struct serve_process *process = s->processes; process < s->end; process++) {
         if (pid > 0 && process->pid == pid) {
@@ -67,6 +79,9 @@ static struct serve_process *find(struct serve_parent *s, pid_t pid) {
 /* Its own session keeps a terminal's Ctrl-C from the child, which would stop it out of order. */
 static _Noreturn void become_child(struct serve_parent *s, const struct serve_child *child, pid_t parent) {
     sigset_t none;
+    char timeout_us[sizeof("2147483647")];
+    (void)snprintf(timeout_us, sizeof(timeout_us), "%d", HUNG_AFTER_MS * 1000);
+    CHECK(setenv("WATCHDOG_USEC", timeout_us, 1) == 0);
     s->notify_address.sun_path[0] = '@';
     CHECK(setenv("NOTIFY_SOCKET", s->notify_address.sun_path, 1) == 0);
     CHECK(setsid() > 0);
@@ -179,6 +194,7 @@ static void child_exited(struct serve_parent *s, struct serve_process *process, 
     const int exit_code = process_exit_code(wait_status);
     const bool essential = process->child->role == SERVE_ESSENTIAL;
     process->pid = 0;
+    process->watchdog->alive_ms = 0;
     process->up = process->child->role == SERVE_TASK && exit_code == 0;
     const bool cannot_start = !process->was_up && (exit_code == CLI_FAILED || exit_code == CLI_USAGE);
     if (s->status->stopping) {
@@ -245,11 +261,17 @@ static void take_notification(struct serve_parent *s) {
     }
 
     struct serve_process *process = find(s, sender.pid);
-    if (process && strcmp(text, ready) == 0) {
+    if (!process) {
+        return;
+    }
+    if (strcmp(text, ready) == 0) {
         process->up = process->was_up = true;
         if (process->child->role == SERVE_ESSENTIAL) {
             s->status->essential_up = true;
         }
+    }
+    if (process->up && process->child->role == SERVE_HELPER) {
+        process->watchdog->alive_ms = sys_monotonic_ms();
     }
 }
 
@@ -311,7 +333,8 @@ int serve_children_run(const struct serve_child *children, size_t count, struct 
     CHECK(count <= SERVE_CHILDREN_MAX);
     for (size_t i = 0; i < count; i++) {
         if (children[i].run) {
-            *s.end++ = (struct serve_process){.child = &children[i]};
+            status->watchdogs[i].title = children[i].title;
+            *s.end++ = (struct serve_process){.child = &children[i], .watchdog = &status->watchdogs[i]};
         }
     }
 

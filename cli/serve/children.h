@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define SERVE_CHILDREN_MAX 8
 
@@ -30,10 +31,16 @@ struct serve_child {
 struct serve_status {
     _Atomic bool essential_up, stopping;
     const char *_Atomic awaited; /* the title of the first child that is not up, or NULL */
+    struct serve_watchdog {
+        const char *title;
+        _Atomic uint64_t alive_ms; /* the time of a helper's last notification; 0 unless it is up */
+    } watchdogs[SERVE_CHILDREN_MAX];
 };
 
 /* Returns memory that is shared with later children, and lasts as long as the process. */
 struct serve_status *serve_status_new(void);
+/* Returns the title of a helper that is up but has stopped calling notify_alive, or NULL. */
+const char *serve_status_hung(const struct serve_status *status);
 /* `children` are in the order of their stages. Returns when all have exited, with the status of the first failure. */
 int serve_children_run(const struct serve_child *children, size_t count, struct serve_status *status);
 

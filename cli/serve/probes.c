@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "cli/coord/http_check.h"
+#include "cli/gateways/http/encoding.h"
 #include "cli/gateways/http/server.h"
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/lib/shoal_gateway.h"
@@ -17,6 +18,7 @@
 #define CLIENT_TIMEOUT_MS 10000
 #define NODE_TIMEOUT_MS 3000
 #define URL_SIZE 300
+#define MEMBER_PATH "/member/"
 
 struct probe_server {
     const struct serve_status *status;
@@ -50,6 +52,29 @@ static void quorum_responded(struct shoal_op *op, void *request) {
     conclude(request, rc == SHOAL_ERR_NOT_FOUND ? 0 : rc, "the node reaches no quorum");
 }
 
+/* A renamed member still has its host's name as the first label of its address. */
+static bool has_member(const struct shoal_swarm *swarm, const char *name) {
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        const bool has_label = http_starts_with(node->address, name) && strcspn(node->address, ".:") == strlen(name);
+        if (node->state != SHOAL_NODE_GONE && (has_label || strcmp(node->name, name) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void members_arrived(struct shoal_op *op, void *ctx) {
+    struct http_request *request = ctx;
+    const struct shoal_swarm *swarm;
+    const int rc = shoal_status_result(op, &swarm);
+    if (rc != 0) {
+        conclude(request, rc, "the node does not respond");
+    } else if (request->status == 0) {
+        respond(request, 200, has_member(swarm, request->target + strlen(MEMBER_PATH)) ? "yes" : "no", "");
+    }
+}
+
 static void follow(struct http_request *request, struct shoal_op *op, shoal_callback *callback) {
     request->data = shoal_op_notify(shoal_op_set_timeout(op, NODE_TIMEOUT_MS), callback, request);
     CHECK(request->data);
@@ -57,20 +82,26 @@ static void follow(struct http_request *request, struct shoal_op *op, shoal_call
 
 /* A node that recovers its store or waits for its swarm is alive, because a restart would not help it. */
 static void probe_alive(const struct probe_server *p, struct http_request *request) {
-    if (p->status->essential_up && !p->status->stopping) {
-        follow(request, shoal_rights(p->shoal), node_responded);
-    } else {
+    const char *hung = serve_status_hung(p->status);
+    if (!p->status->essential_up || p->status->stopping) {
         respond(request, 200, "ok", "");
+    } else if (hung) {
+        respond(request, 503, hung, " does not respond");
+    } else {
+        follow(request, shoal_rights(p->shoal), node_responded);
     }
 }
 
 /* Every S3 request depends on the space of the access keys, so any read in it is a fair sample. */
 static void probe_ready(const struct probe_server *p, struct http_request *request) {
     const char *awaited = p->status->awaited;
+    const char *hung = serve_status_hung(p->status);
     if (p->status->stopping) {
         respond(request, 503, "stopping", "");
     } else if (awaited) {
         respond(request, 503, "waiting for ", awaited);
+    } else if (hung) {
+        respond(request, 503, hung, " does not respond");
     } else {
         follow(request, shoal_kv_get(p->shoal, S3_CONFIG_SPACE, "probe", NULL), quorum_responded);
     }
@@ -81,13 +112,16 @@ static bool has_path(const struct http_request *request, const char *path) {
 }
 
 static void head_arrived(struct http_request *request, void *ctx) {
+    const struct probe_server *p = ctx;
     const bool reads = strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0;
     if (reads && has_path(request, "/healthz")) {
-        probe_alive(ctx, request);
+        probe_alive(p, request);
     } else if (reads && has_path(request, "/readyz")) {
-        probe_ready(ctx, request);
+        probe_ready(p, request);
+    } else if (reads && http_starts_with(request->target, MEMBER_PATH)) {
+        follow(request, shoal_status_get(p->shoal, false), members_arrived);
     } else {
-        respond(request, 404, "this port serves only GET /healthz and GET /readyz", "");
+        respond(request, 404, "this port serves only GET /healthz, /readyz and " MEMBER_PATH "NAME", "");
     }
 }
 
@@ -101,6 +135,7 @@ int serve_probes_run(const struct serve_probes *probes) {
     const struct http_options options = {.listen = probes->listen,
                                          .connections_max = CONNECTIONS_MAX,
                                          .timeout_ms = CLIENT_TIMEOUT_MS,
+                                         .alive = notify_alive,
                                          .handlers = &handlers,
                                          .ctx = &p};
     char error[HTTP_ERROR_SIZE];

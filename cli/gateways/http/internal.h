@@ -89,7 +89,8 @@ struct http_lingering {
 
 struct http_worker {
     struct http_server *server;
-    uv_async_t wake; /* A connection has arrived, or the server drains. */
+    uv_async_t wake;       /* A connection has arrived, or the server drains. */
+    atomic_bool has_swept; /* since the last call of `alive` */
 
     /* Under the server's mutex: */
     STAILQ_HEAD(, http_connection) arrivals;

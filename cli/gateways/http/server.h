@@ -63,6 +63,7 @@ struct http_options {
     uint64_t timeout_ms;              /* for a silent client, and for the whole head of a request */
     FILE *access_log;                 /* or NULL */
     void (*log)(const char *format, ...) __attribute__((format(printf, 1, 2))); /* required with TLS */
+    void (*alive)(void); /* optional; the first loop calls it every second or two, unless some loop hangs */
     const struct http_handlers *handlers;
     void *ctx;
 };

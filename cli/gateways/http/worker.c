@@ -117,6 +117,18 @@ static void sockets_ready(uv_poll_t *poll, int status, int events) {
     work_pending(&((struct http_worker *)poll->data)->idle);
 }
 
+static void report_alive(struct http_server *server) {
+    for (size_t i = 0; i < server->worker_count; i++) {
+        if (!server->workers[i]->has_swept) {
+            return;
+        }
+    }
+    for (size_t i = 0; i < server->worker_count; i++) {
+        server->workers[i]->has_swept = false;
+    }
+    server->options.alive();
+}
+
 /* The library's timeout restarts with every byte, so it does not end a head that arrives slowly. */
 static void sweep_due(uv_timer_t *timer) {
     struct http_worker *w = timer->data;
@@ -132,6 +144,11 @@ static void sweep_due(uv_timer_t *timer) {
     http_linger_expire(&w->lingering, now_ms);
     work_pending(&w->idle);
     http_connections_evict(w); /* after the library has read the requests that have arrived */
+
+    w->has_swept = true;
+    if (w == w->server->workers[0] && w->server->options.alive) {
+        report_alive(w->server);
+    }
 }
 
 /* The library reports the start of the connection during the call, and closes the socket after a failure. */

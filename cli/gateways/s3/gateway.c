@@ -193,6 +193,7 @@ static struct http_server *open_server(struct s3_gateway *g, const char *listen,
                                        char error[HTTP_ERROR_SIZE]) {
     struct http_options http = g->shared.options->http;
     http.listen = listen;
+    http.alive = notify_alive;
     http.handlers = handlers;
     http.ctx = &g->threads[0].service;
     struct http_server *server = http_server_open(&g->threads[0].loop, &http, error);

@@ -126,6 +126,7 @@ done:
 
 static int open_http(struct web_server *w, struct http_options http) {
     char error[HTTP_ERROR_SIZE];
+    http.alive = notify_alive;
     http.handlers = &web_http_handlers;
     http.ctx = &w->service;
     w->http = http_server_open(&w->loop, &http, error);
