@@ -48,7 +48,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
     const bool founds = !s->joins && !datadir_is_node(args->dir);
-    const bool declares = s->access_key || s->buckets;
+    const bool declares = s->access_key || s->keys || s->buckets;
     const bool web = is_on(s->web_listen);
     const bool s3 = is_on(s->s3_listen);
     const bool probed = is_on(s->probe_listen);
@@ -56,7 +56,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
         {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes},
         {"shoal-init", "the founding of the swarm", NULL, SERVE_TASK, 1, founds ? run_command : NULL, &s->init},
         {"shoal-node", "the node", NULL, SERVE_ESSENTIAL, 2, run_command, &s->node},
-        {"shoal-declare", "the creation of the key and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
+        {"shoal-declare", "the creation of the keys and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
          declared},
         {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
         {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s},
@@ -102,6 +102,10 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct serve_settings, access_key)},
     {"access-key-file", 0, "FILE", "Read the access key from FILE.", CLI_TEXT(struct serve_settings, access_key_file)},
     {"secret-key-file", 0, "FILE", "Read the secret key from FILE.", CLI_TEXT(struct serve_settings, secret_key_file)},
+    {"keys-file", 0, "FILE",
+     "Create a key and its buckets for each line of FILE or of $SHOAL_KEYS: ACCESS_KEY SECRET_KEY "
+     "BUCKET[/PREFIX][:read|write|owner],...",
+     CLI_TEXT(struct serve_settings, keys_file)},
     {"buckets", 0, "NAME,...", "Create these buckets, unless they exist.", CLI_TEXT(struct serve_settings, buckets)},
     {"s3-listen", 0, "HOST:PORT", "Serve S3 here (default " S3_ADDRESS ").",
      CLI_TEXT(struct serve_settings, s3_listen)},

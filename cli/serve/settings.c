@@ -15,13 +15,13 @@
 
 #define PREFIX "SHOAL_"
 #define SEPARATORS ", \t\r\n"
-#define SECRET_FILE_MAX 4096
+#define SECRET_FILE_MAX 65536
 #define LAST_WORDS 2 /* --listen and --data */
 
 /* Lists of words, for is_among(). */
 #define JOINING_OPTIONS "join join-file peer peers expect swarm-secret-file"
 #define OTHER_VARIABLES \
-    "DATA SECRET_KEY S3_SSE_KEYS SWARM_SECRET SWARM CREDENTIALS CREDENTIALS_FILE CGROUP JOB_KEY LIBRARY"
+    "DATA SECRET_KEY KEYS S3_SSE_KEYS SWARM_SECRET SWARM CREDENTIALS CREDENTIALS_FILE CGROUP JOB_KEY LIBRARY"
 
 /* The `data` of a row that belongs to another command. */
 static const struct serve_source {
@@ -226,10 +226,12 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
         out->joins = true;
     }
     out->secret_key = read_variable(out, PREFIX "SECRET_KEY");
+    out->keys = read_variable(out, PREFIX "KEYS");
     out->sse_keys = read_variable(out, S3_KEYS_VARIABLE);
 
     /* The node passes its environment on to health checks. */
     CHECK(unsetenv(PREFIX "SECRET_KEY") == 0);
+    CHECK(unsetenv(PREFIX "KEYS") == 0);
     CHECK(unsetenv(PREFIX "JOIN") == 0);
     CHECK(unsetenv(S3_KEYS_VARIABLE) == 0);
     return rc;
@@ -267,5 +269,5 @@ int serve_settings_load_key(struct cli_args *args, struct serve_settings *s) {
     if (!s->access_key != !s->secret_key) {
         return cli_refuse(args, "serve: a key needs both " PREFIX "ACCESS_KEY and " PREFIX "SECRET_KEY");
     }
-    return CLI_END;
+    return load_secret(args, s, PREFIX "KEYS", s->keys_file, &s->keys);
 }

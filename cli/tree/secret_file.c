@@ -88,6 +88,10 @@ static bool assigns_secret(char *line) {
     if (is_variable(name, "SHOAL_SWARM_SECRET")) {
         return has_key_after(value, "");
     }
+    if (is_variable(name, "SHOAL_KEYS")) { /* A quoted list may begin with an empty line or a comment. */
+        const bool opens_quote = strchr("\"'", value[-1]) && value[-2] != value[-1];
+        return !strchr(opens_quote ? "$<{`" : "$<{`# \n", *value);
+    }
     if (is_variable(name, "SHOAL_SECRET_KEY")) {
         return strcspn(value, "\n") >= S3_SECRET_MIN && !strchr("$<{#`", *value);
     }

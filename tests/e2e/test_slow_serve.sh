@@ -79,6 +79,13 @@ bad '8 to 128' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY=short
 run env SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY='padded secret ' SHOAL_BUCKETS=_ "$SHOAL" serve -d unused
 grep -q 'ends with a blank' "$work/stderr" || fail "a padded secret causes no warning: $(cat "$work/stderr")"
 bad 'not a bucket name' SHOAL_BUCKETS=photos,Backups
+bad 'line 2: expected three words' SHOAL_KEYS="$(printf '# comment\nwiki a long secret wiki')"
+bad 'declared twice' SHOAL_KEYS='admin long-secret wiki'
+bad 'after a colon' SHOAL_KEYS='wiki long-secret wiki:all'
+bad 'whole bucket' SHOAL_KEYS='wiki long-secret wiki/a:owner'
+bad 'third word' SHOAL_KEYS='wiki long-secret wiki,'
+bad 'line 1' SHOAL_KEYS='wiki wiki-files Misplaced_Secret'
+! grep -q Misplaced stderr || fail "an error quotes a secret"
 bad 'true or false' SHOAL_WEB_OPEN_METRICS=maybe
 expect 2 "a bad ticket" env SHOAL_JOIN=mistyped timeout 60 "$SHOAL" serve -d bad
 [ ! -e bad ] || fail "a node with a ticket has founded a swarm"
@@ -112,6 +119,18 @@ kill -CONT "$(child 1 node)"
 wait_for 30 "the node responds again" probe 1 /readyz 200
 [ "$(grep -c 'has exited' 1.log)" -eq 1 ] || fail "SIGHUP has ended a process"
 ok "a killed gateway, SIGHUP and a hung node"
+
+for process in 's3:S3 gateway' web:dashboard; do
+    kill -STOP "$(child 1 "${process%:*}")"
+    for path in /healthz /readyz; do
+        wait_for 60 "$path notices a hung ${process#*:}" probe 1 $path 503 "${process#*:} does not respond"
+    done
+    kill -CONT "$(child 1 "${process%:*}")"
+    wait_for 60 "the ${process#*:} responds again" probe 1 /readyz 200
+done
+wait_for 30 "a member" probe 1 "/member/$(status_json 1 '.members[0].name')" 200 yes
+wait_for 30 "no member" probe 1 /member/nobody 200 no
+ok "hung gateways"
 
 revision=$(shoal 1 kv ls s3-system/config --json)
 gateway=$(child 1 s3)
@@ -172,9 +191,53 @@ has_exited() { # PID
 }
 wait_for 30 "the node stops when its parent is killed" has_exited "$node"
 
-# --- identical nodes with one secret ---
+# --- keys for applications, and outdated settings ---
+
+declare_keys() { # N LINES [VARIABLE=VALUE...]: starts or restarts the node
+    local n=$1 lines=$2
+    shift 2
+    [ ! -e "$n.pid" ] || stop_node "$n"
+    serve "$n" SHOAL_KEYS="$lines" SHOAL_WEB_LISTEN=off SHOAL_S3_LISTEN=off SHOAL_LISTEN="$host:1745$n" "$@"
+}
+
+key_is() { # NAME TEXT WHAT
+    shown=$(shoal 8 key show --secret --json "$1" |
+        jq -r '[.secret_key, (.rights[] | "\(.bucket)/\(.prefix):\(.allow | join("+"))")] | join(" ")')
+    [ "$shown" = "$2" ] || fail "$3: $shown"
+    ok "$3"
+}
 
 host=127.$((128 + $$ / 65536 % 64)).$(($$ / 256 % 256)).$(($$ % 256)) # apart from the addresses of other tests
+wide='wiki secret-one wiki,photos/a/:read' narrow='wiki secret-one wiki'
+declare_keys 8 "$(printf '%s\r\n\n  shop\tsecret-shop shop:owner' "$wide")"
+key_is wiki 'secret-one wiki/:read+write photos/a/:read' "a key with two buckets"
+key_is shop 'secret-shop shop/:read+write+owner' "a second key"
+[ "$(shoal 8 bucket ls | grep -cE '\<(wiki|shop)\>')" -eq 2 ] || fail "the buckets of the keys are missing"
+shoal 8 key deny wiki wiki/private/ >/dev/null || fail "no denial"
+declare_keys 8 "$narrow"
+declare_keys 9 "$wide" SHOAL_JOIN="$(shoal 8 invite)"
+declare_keys 9 "$wide"
+key_is wiki 'secret-one wiki/:read+write wiki/private/:' "outdated settings return no right, and a denial stays"
+grep -q 'wiki has other rules' 9.log || fail "ignored rights cause no warning"
+declare_keys 8 "$wide"
+key_is wiki 'secret-one wiki/:read+write photos/a/:read wiki/private/:' "a change back to earlier rights"
+
+shoal 8 kv rm --prefix s3-system/config key-used/ >/dev/null || fail "the marks, which 0.4.0 does not write, remain"
+declare_keys 8 'wiki secret-two wiki' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY=third-secret
+declare_keys 9 "$wide"
+key_is wiki 'secret-two wiki/:read+write wiki/private/:' "a replaced secret does not return"
+key_is admin 'third-secret */:read+write+owner' "nor does that of the main key"
+grep -q 'ignoring the declared key admin' 9.log || fail "an outdated secret causes no warning"
+shoal 8 key rm wiki >/dev/null || fail "the key is not removed"
+declare_keys 9 'wiki secret-two wiki'
+refused 3 'no key named' "a removed key does not return" shoal 8 key show wiki
+declare_keys 9 'admin third-secret photos:read' SHOAL_ACCESS_KEY=root
+grep -q 'admin owns the bucket photos' 9.log || fail "the rights of a former main key cause no warning"
+stop_node 9
+stop_node 8
+
+# --- identical nodes with one secret ---
+
 head -c 32 /dev/urandom | od -An -v -tx1 | tr -d ' \n' >swarm-secret
 replica() { # N
     mkdir "$1"

@@ -120,8 +120,9 @@ printf 'SHOAL_ACCESS_KEY=admin\nSHOAL_SWARM_SECRET=%064d\n' 0 >home/.env
 printf 'motd="two\nlines"\n export SHOAL_SWARM_SECRET = "%064d" # mine' 0 | in_utf16 >home/edited.env
 { seq -f 'OTHER_%g=value' 1000 && cat home/.env; } >home/long.env
 echo SHOAL_SECRET_KEY=password >home/key.env
+printf 'SHOAL_KEYS="\nwiki password wiki\n"\n' >home/keys.env
 echo "SHOAL_JOIN='$(cat ticket)'" >home/join.env
-printf 'SHOAL_SECRET_KEY=%s\nSHOAL_SWARM_SECRET=\nSHOAL_SECRET_KEY_FILE=/run/secret\n' "\${THE_KEY}" >home/template
+printf 'SHOAL_SECRET_KEY=%s\nSHOAL_SWARM_SECRET=\nSHOAL_KEYS=""\nSHOAL_KEYS=\nSHOAL_SECRET_KEY_FILE=/run/secret\n' "\${THE_KEY}" >home/template
 printf 'The file starts with\nshoal-job-secret %064d\n' 0 >home/notes
 find home -type f -exec cksum {} + | sort >before
 expect 0 "a backup of the home directory" shoal 1 sync home home/me/

@@ -10,6 +10,7 @@ x-node: &node
     SHOAL_ACCESS_KEY: ${SHOAL_ACCESS_KEY:?choose an access key}
     SHOAL_SECRET_KEY: ${SHOAL_SECRET_KEY:?choose a secret key of at least 8 characters}
     SHOAL_BUCKETS: ${SHOAL_BUCKETS:-}
+    SHOAL_KEYS: ${SHOAL_KEYS:-}
     SHOAL_S3_SSE_KEYS: ${SHOAL_S3_SSE_KEYS:-}
   networks:
     default:

@@ -16,6 +16,8 @@
 #define S3_KEY_CHANGE_ROW "change/"       /* a summary of the latest change, for the audit event */
 /* Every import changes this row, so that two of them cannot store one access key under two names. */
 #define S3_KEY_IMPORT_ROW "key-import"
+/* It is followed by a digest of credentials that 'shoal serve' has stored, found or replaced, and outlives the key. */
+#define S3_KEY_USED_ROW "key-used/"
 
 #define S3_USER_MAX 64        /* bytes of a key's name, which is also its canonical user ID */
 #define S3_SWARM_USER "shoal" /* owns the buckets that no key has created */

@@ -25,6 +25,7 @@ struct s3_key_change {
     const char *bucket, *prefix;
     bool imports; /* for key_import.c: the change also requires that S3_KEY_IMPORT_ROW has this revision */
     uint64_t import_revision;
+    const char *grants; /* for the audit event of an import that replaces the rules; or NULL */
 };
 void s3_key_apply(struct s3_key *key, const struct s3_key_change *change);
 

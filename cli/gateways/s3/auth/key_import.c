@@ -8,9 +8,12 @@
 
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
+#include "crypto/digest.h"
+#include "crypto/errors.h"
 #include "node/text/text.h"
 
 #define IMPORT_ATTEMPTS_MAX 100
+#define USED_ROW_SIZE (sizeof(S3_KEY_USED_ROW) + HEX_SIZE(DIGEST_SIZE))
 
 /* The stored rows that decide an import. */
 struct found_keys {
@@ -18,6 +21,8 @@ struct found_keys {
     uint64_t revision; /* of that key; 0 if there is none */
     uint64_t import_revision;
     bool name_is_taken;
+    char used_row[USED_ROW_SIZE]; /* of the imported credentials */
+    bool was_used;
 };
 
 const char *s3_key_import_problem(const char *access_key, const char *secret_key) {
@@ -59,10 +64,21 @@ static void choose_name(const struct s3_key_import *import, char out[S3_USER_MAX
     }
 }
 
+static void name_used_row(const char *access_key, const char *secret_key, char out[USED_ROW_SIZE]) {
+    const struct digest_part parts[] = {{S3_KEY_USED_ROW, strlen(S3_KEY_USED_ROW)},
+                                        {access_key, strlen(access_key) + 1},
+                                        {secret_key, strlen(secret_key)}};
+    struct digest digest;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    hex_encode(digest.bytes, DIGEST_SIZE, stpcpy(out, S3_KEY_USED_ROW));
+}
+
 static void note_row(const struct shoal_key *row, const char *access_key, const char *name, struct found_keys *found) {
     struct s3_key key;
     if (strcmp(row->key, S3_KEY_IMPORT_ROW) == 0) {
         found->import_revision = row->revision;
+    } else if (strcmp(row->key, found->used_row) == 0) {
+        found->was_used = true;
     } else if (http_starts_with(row->key, S3_KEY_ROW)) {
         found->name_is_taken |= strcmp(row->key + strlen(S3_KEY_ROW), name) == 0;
         if (s3_key_decode(row->value, row->value_size, &key) && strcmp(key.access_key, access_key) == 0) {
@@ -113,31 +129,71 @@ static int check_conflicts(const struct s3_key_import *import, const struct foun
     return 0;
 }
 
+static bool has_same_rules(const struct s3_key *a, const struct s3_key *b) {
+    bool same = a->rule_count == b->rule_count;
+    for (size_t i = 0; same && i < a->rule_count; i++) {
+        const struct s3_key_rule *x = &a->rules[i], *y = &b->rules[i];
+        same = strcmp(x->bucket, y->bucket) == 0 && strcmp(x->prefix, y->prefix) == 0 && x->allowed == y->allowed;
+    }
+    return same;
+}
+
+/* Returns whether the rules have changed. */
+static bool replace_grants(struct s3_key *key, const struct s3_key_grants *grants) {
+    struct s3_key old = *key;
+    key->rules = NULL;
+    key->rule_count = 0;
+    for (size_t i = 0; i < grants->count; i++) {
+        s3_key_apply(key, &grants->items[i]);
+    }
+    for (size_t i = 0; i < old.rule_count; i++) {
+        if (old.rules[i].denied != 0) {
+            s3_key_set_rights(key, old.rules[i].bucket, old.rules[i].prefix, old.rules[i].denied, false);
+        }
+    }
+    const bool changed = !has_same_rules(key, &old);
+    s3_key_release(&old);
+    return changed;
+}
+
 /* Returns SHOAL_PENDING if the keys have changed since they were read. */
 static int store_key(struct shoal *shoal, const struct s3_key_import *import, struct found_keys *found,
                      struct s3_key_imported *out) {
+    TRY(check_conflicts(import, found, out));
     struct s3_key *key = &found->key;
     const bool is_new = found->revision == 0;
+    const bool has_new_secret = strcmp(key->secret_key, import->secret_key) != 0;
+    const bool grants = import->grants && (has_new_secret || import->regrants);
     const struct s3_key_change change = {.allows = true,
                                          .creates_buckets = import->creates_buckets && !key->creates_buckets,
                                          .rights = is_new ? import->rights : 0,
                                          .bucket = S3_ALL_BUCKETS,
                                          .prefix = "",
                                          .imports = true,
-                                         .import_revision = found->import_revision};
+                                         .import_revision = found->import_revision,
+                                         .grants = grants ? import->grants->text : NULL};
     if (is_new) {
         key->created_ms = (uint64_t)time(NULL) * 1000;
         memcpy(key->name, out->name, sizeof(key->name));
         (void)snprintf(key->access_key, sizeof(key->access_key), "%s", import->access_key);
     }
     memcpy(out->name, key->name, sizeof(out->name));
-    out->changed = change.creates_buckets || strcmp(key->secret_key, import->secret_key) != 0;
+    out->changed = change.creates_buckets || has_new_secret || grants;
     if (!out->changed) {
+        if (import->grants) {
+            out->keeps_other_rules = replace_grants(key, import->grants); /* only in memory */
+        }
         return 0;
     }
 
     (void)snprintf(key->secret_key, sizeof(key->secret_key), "%s", import->secret_key);
     s3_key_apply(key, &change);
+    if (grants) {
+        (void)replace_grants(key, import->grants);
+    }
+    if (key->rule_count > S3_KEY_RULES_MAX) {
+        return fail(out, SHOAL_ERR_PRECONDITION, "a key can have %d rules; use fewer buckets", S3_KEY_RULES_MAX);
+    }
     char *record = s3_key_encode(key);
     CHECK(record);
     int rc;
@@ -157,18 +213,51 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
     return 0;
 }
 
+static int mark_used(struct shoal *shoal, const struct s3_key *key, struct s3_key_imported *out) {
+    char row[USED_ROW_SIZE];
+    name_used_row(key->access_key, key->secret_key, row);
+    const int rc = shoal_finish(shoal_kv_put(shoal, S3_CONFIG_SPACE, row, "", 0, NULL));
+    if (rc != 0) {
+        return fail(out, rc, "%s", shoal_error());
+    }
+    return 0;
+}
+
+/* Credentials are marked only after they were stored, and a listing has the marks before the keys. So marked
+ * credentials that the listing lacks were retired, and are not those of a concurrent or interrupted import. */
+static int store_key_once(struct shoal *shoal, const struct s3_key_import *import, struct found_keys *found,
+                          struct s3_key_imported *out) {
+    const bool is_current = strcmp(found->key.secret_key, import->secret_key) == 0;
+    if (found->was_used && !is_current) {
+        out->retired = true;
+        memcpy(out->name, found->key.name, sizeof(out->name));
+        return 0;
+    }
+    if (found->revision != 0 && !is_current) {
+        TRY(mark_used(shoal, &found->key, out)); /* Release 0.4.0 has stored keys without marks. */
+    }
+    TRY(store_key(shoal, import, found, out));
+    if (found->was_used) {
+        return 0;
+    }
+    const int rc = mark_used(shoal, &found->key, out);
+    return rc == SHOAL_ERR_NO_SPACE ? 0 : rc; /* The key works, and the next import marks it. */
+}
+
 static int try_import(struct shoal *shoal, const struct s3_key_import *import, struct s3_key_imported *out) {
     struct found_keys found = {0};
+    *out = (struct s3_key_imported){0};
     choose_name(import, out->name);
+    name_used_row(import->access_key, import->secret_key, found.used_row);
     int rc = find_keys(shoal, import->access_key, &found, out);
     if (rc != 0) {
         goto done;
     }
-    rc = check_conflicts(import, &found, out);
-    if (rc != 0) {
-        goto done;
+    if (import->once) {
+        rc = store_key_once(shoal, import, &found, out);
+    } else {
+        rc = store_key(shoal, import, &found, out);
     }
-    rc = store_key(shoal, import, &found, out);
 done:
     s3_key_release(&found.key);
     return rc;

@@ -6,6 +6,12 @@
 
 #define S3_IMPORT_ERROR_SIZE 1024
 
+struct s3_key_grants {
+    const char *text; /* as the user has written them */
+    struct s3_key_change *items;
+    size_t count;
+};
+
 struct s3_key_import {
     const char *name; /* valid, or NULL: an existing key keeps its name, and a new one is named after its access key */
     const char *access_key, *secret_key;
@@ -13,11 +19,16 @@ struct s3_key_import {
     bool creates_buckets; /* false does not take this right from an existing key */
     unsigned rights;      /* on all buckets, and only if the key is new */
     bool replaces;        /* an existing key gets this secret */
+    bool once; /* do nothing if such an import has met these credentials, and they were replaced or removed since */
+    const struct s3_key_grants *grants; /* or NULL; with a new secret, they replace all rules but the denials */
+    bool regrants;                      /* they also do with the same secret */
 };
 
 struct s3_key_imported {
     char name[S3_USER_MAX + 1];
     bool changed;
+    bool retired;                   /* `once` has prevented the import; `name` is empty if the key was removed */
+    bool keeps_other_rules;         /* than `grants` would give it */
     char why[S3_IMPORT_ERROR_SIZE]; /* after a failure: the cause and the remedy */
 };
 
