@@ -278,6 +278,31 @@ function orderTests() {
         await select('z/', 'b');
         assert.deepEqual(listed((await downloaded(page.getByText('Download zip'))).path), ['z/', 'z/f', 'b']);
     });
+
+    test('a refused zip file is reported', async () => {
+        await swarm.shoal(['put', swarm.path('work', 'b'), 'work/gone/b']);
+        await visit(page, 'files?path=work/');
+        await page.getByLabel('Download gone/').waitFor();
+        await swarm.shoal(['rm', '--now', 'work/gone/b']);
+        await page.getByLabel('Download gone/').click();
+        await button(page.locator('.toast', { hasText: 'There are no such files' }), 'Dismiss').click();
+    });
+
+    test('public files are marked, and a public access block turns sharing off', async () => {
+        const statement = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: '*' };
+        const set = (name, value) => swarm.shoal(['kv', 'put', 's3-system/config', `bucket/site/0/${name}`, value]);
+        const root = 'PublicAccessBlockConfiguration';
+        await swarm.shoal(['put', swarm.path('work', 'b'), 'site/page']);
+        await set('policy', JSON.stringify({ Statement: [statement] }));
+        await set('public-access', `<${root}><BlockPublicPolicy>true</BlockPublicPolicy></${root}>`);
+        await visit(page, 'files');
+        await row(page, 'site').getByText('public').waitFor();
+        await visit(page, 'files?path=site/');
+        await button(page, 'page').click();
+        await dialog(page).getByText('Anyone who reaches an S3 gateway').waitFor();
+        assert.equal(await button(dialog(page), 'Share').count(), 0);
+        await confirm('Close');
+    });
 }
 
 function moveTests() {

@@ -43,6 +43,7 @@ SAMPLES = {
     "GET /api/files": {"prefix": "secret/"},
     "GET /api/file": {"name": "secret/file"},
     "DELETE /api/file": {"name": "secret/file"},
+    "GET /api/public": {"name": "secret/file"},
     "GET /api/versions": {"name": "secret/file"},
     "POST /api/undo": {"name": "secret/file"},
     "GET /api/content": {"name": "secret/file"},
@@ -862,6 +863,7 @@ class Files(Case):
         self.expect(400, admin.send("PATCH /api/buckets", {"name": "kept", "settings": {"versions": 1, "after": "1d"}}))
         bucket = next(b for b in admin.ok("GET /api/buckets")["buckets"] if b["name"] == "kept")
         self.assertLessEqual(wanted.items(), bucket.pop("settings").items())
+        self.assertIs(bucket.pop("public"), False)
         self.assertEqual(bucket | {"layout": "flat", "sse": "off"}, shoal_json("bucket", "stat", "kept"))
         stored = [writer.ok("PUT /api/content", text, name="kept/f")["version"] for text in (b"1", b"2", b"3")]
         writer.ok("PUT /api/content", b"other", name="kept/f2")

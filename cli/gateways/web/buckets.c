@@ -3,6 +3,7 @@
 #include "cli/term/bucket_warnings.h"
 #include "cli/term/fs_call.h"
 #include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/public_access.h"
 #include "cli/gateways/web/s3_user.h"
 
 /* Takes the result of shoal_bucket_storage. The policy of a bucket that the user may see only in part stays hidden. */
@@ -39,6 +40,12 @@ struct web_bucket_list {
 
 static void print_next_bucket(struct web_request *r);
 
+static void print_exposure(struct web_request *r) {
+    JSON_PUT(&r->json, json_or_null(!r->bucket->unreadable, json_bool("public", s3_bucket_is_exposed(r->bucket))));
+    json_close(&r->json);
+    print_next_bucket(r);
+}
+
 static void policy_arrived(struct web_request *r) {
     const struct shoal_bucket *bucket = &((const struct web_bucket_list *)r->state)->buckets[json_count(&r->json)];
     struct shoal_storage_policy policy;
@@ -46,8 +53,7 @@ static void policy_arrived(struct web_request *r) {
         json_open_object(&r->json, NULL);
         bucket_print_members(&r->json, bucket, &policy);
         bucket_print_settings(&r->json, bucket, &policy);
-        json_close(&r->json);
-        print_next_bucket(r);
+        web_load_bucket(r, bucket->name, print_exposure);
     }
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/gateways/web/handles.h"
 #include "crypto/check.h"
 
@@ -40,6 +41,7 @@ void web_request_free(struct web_request *r) {
     free(r->text);
     buf_release(&r->body);
     json_decref(r->parameters);
+    s3_bucket_unref(r->bucket);
     http_arena_release(&r->arena);
     free(r);
 }

@@ -79,6 +79,9 @@ struct web_request {
     struct shoal_change_options condition; /* see preconditions.h */
     web_step *checked;
     struct web_new_record *record; /* see records.h */
+    struct s3_bucket *bucket;      /* see public_access.h */
+    web_step *bucket_loaded;
+    int bucket_status;
 
     struct shoal_op *op;
     web_step *step;

@@ -46,6 +46,7 @@ enum web_need {
     X(GET, "/api/files", READ, files, "prefix after? limit? recursive? removed?") \
     X(GET, "/api/file", READ, file, "name version?") \
     X(DELETE, "/api/file", WRITE, remove_file, "name") \
+    X(GET, "/api/public", READ, public, "name") \
     X(GET, "/api/versions", READ, versions, "name") \
     X(POST, "/api/undo", WRITE, undo, "name version? if_absent?") \
     X(POST, "/api/copy", WRITE, copy, "from to if_absent?") \

@@ -48,6 +48,7 @@ static const struct web_s3_rule {
     {"GET", "/api/files", {{"prefix", S3_RIGHT_ANY}}, EFFECT_OTHER},
     {"GET", "/api/zip", {{"prefix", S3_RIGHT_ANY}}, EFFECT_OTHER},
     {"GET", "/api/file", {{"name", S3_RIGHT_READ}}, EFFECT_READS_VERSION},
+    {"GET", "/api/public", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
     {"GET", "/api/versions", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
     {"GET", "/api/content", {{"name", S3_RIGHT_READ}}, EFFECT_READS_VERSION},
     {"PUT", "/api/content", {{"name", S3_RIGHT_WRITE}}, EFFECT_STORES},

@@ -5,6 +5,7 @@
 #include "cli/gateways/web/download.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
+#include "cli/gateways/web/public_access.h"
 #include "cli/gateways/web/records.h"
 #include "cli/gateways/web/s3_user.h"
 #include "node/system/system.h"
@@ -77,6 +78,14 @@ static bool may_share(struct web_request *r, const char *name) {
     return r->user->access >= SHOAL_ACCESS_WRITE;
 }
 
+static bool check_bucket(struct web_request *r) {
+    if (web_has_result(r, r->bucket_status) && !web_bucket_allows_sharing(r->bucket)) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: bucket %s blocks public access, which includes share links",
+                 r->bucket->name);
+    }
+    return !r->over;
+}
+
 /* ---- creating --------------------------------------------------------------------------------------------------- */
 
 static void share_recorded(struct web_request *r) {
@@ -85,6 +94,19 @@ static void share_recorded(struct web_request *r) {
         put_link(r, r->state);
         web_send(r);
     }
+}
+
+static void record_share(struct web_request *r) {
+    struct web_share *s = r->state;
+    if (!check_bucket(r)) {
+        return;
+    }
+    const uint64_t now_ms = sys_wall_ms();
+    s->code = web_code_new(r, now_ms + s->lifetime_ms);
+    json_t *record =
+        json_pack("{sssssIsssssI}", "name", s->name, "version", s->version, "returns", (json_int_t)s->returns,
+                  "subject", r->subject, "created_by", r->user->name, "created_ms", (json_int_t)now_ms);
+    web_record_add(r, WEB_SHARES_SPACE, s->code, record, share_recorded);
 }
 
 static void file_found(struct web_request *r) {
@@ -98,14 +120,9 @@ static void file_found(struct web_request *r) {
         return;
     }
 
-    const uint64_t now_ms = sys_wall_ms();
     s->version = web_version_text(r, &file->version);
     s->returns = web_returns_of(file);
-    s->code = web_code_new(r, now_ms + s->lifetime_ms);
-    json_t *record =
-        json_pack("{sssssIsssssI}", "name", s->name, "version", s->version, "returns", (json_int_t)s->returns,
-                  "subject", r->subject, "created_by", r->user->name, "created_ms", (json_int_t)now_ms);
-    web_record_add(r, WEB_SHARES_SPACE, s->code, record, share_recorded);
+    web_load_bucket_of(r, s->name, record_share);
 }
 
 static void count_links(struct web_request *r) {
@@ -222,10 +239,17 @@ static void refuse_link(struct web_request *r, const char *fault) {
     web_fail(r, SHOAL_ERR_AUTH, "this share link %s", fault);
 }
 
+static void send_unless_blocked(struct web_request *r) {
+    if (check_bucket(r)) {
+        web_s3_authorize(r, web_send_shared_file);
+    }
+}
+
 /* The creator may have lost rights since, and any client can have a node attest any purpose. */
 static void creator_identified(struct web_request *r) {
-    if (may_share(r, ((const struct web_share *)r->state)->name)) {
-        web_s3_authorize(r, web_send_shared_file);
+    const struct web_share *s = r->state;
+    if (may_share(r, s->name)) {
+        web_load_bucket_of(r, s->name, send_unless_blocked);
     } else {
         refuse_link(r, "is invalid");
     }

@@ -264,6 +264,8 @@ void web_route_zip(struct web_request *r) {
     if (z->writer) {
         list_selection(r, z);
     } else {
-        web_fail(r, SHOAL_ERR_REFUSED, "a zip file needs libarchive and the locale C.UTF-8; install libarchive13");
+        web_fail(r, SHOAL_ERR_REFUSED,
+                 "a zip file needs libarchive and the locale C.UTF-8; install libarchive13 for the "
+                 "dashboard, or build its image with EXTRA_PACKAGES=libarchive13");
     }
 }

@@ -465,3 +465,20 @@ enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct 
     }
     return verdict;
 }
+
+enum s3_certainty s3_policy_covers_anonymous_get(const struct s3_policy *policy, enum s3_decision effect,
+                                                 const char *bucket, const char *key) {
+    const struct s3_request anonymous = {0};
+    const struct s3_attempt attempt = {.request = &anonymous, .action = S3_GET_OBJECT};
+    char resource[SHOAL_NAME_MAX + 1];
+    enum s3_certainty result = S3_IN_NO_CASE;
+    (void)snprintf(resource, sizeof(resource), "%s/%s", bucket, key);
+    for (size_t i = 0; i < policy->count && result != S3_IN_ALL_CASES; i++) {
+        struct policy_statement bare = policy->statements[i];
+        bare.condition_count = 0;
+        if (bare.denies == (effect == S3_DENIED) && statement_applies(&bare, &attempt, resource)) {
+            result = policy->statements[i].condition_count > 0 ? S3_IN_SOME_CASES : S3_IN_ALL_CASES;
+        }
+    }
+    return result;
+}

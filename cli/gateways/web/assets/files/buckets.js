@@ -11,7 +11,7 @@ import { openForm } from '../ui/form.js';
 import { Pager, pageOf } from '../ui/pager.js';
 import { table, truncationNote } from '../ui/table.js';
 import { toast } from '../ui/toast.js';
-import { button, facts, muted, pageHeader, placeholder, usageBar } from '../ui/widgets.js';
+import { badge, button, facts, muted, pageHeader, placeholder, usageBar } from '../ui/widgets.js';
 import { entryLabel } from './entry.js';
 
 /** @import { Bucket, Context } from '../lib/types.js' */
@@ -99,7 +99,9 @@ export function mountBuckets(root, { session, signal }) {
         render(list, pageOf(pager, buckets, rows => table(rows, bucket => bucket.name, 'There are no buckets yet.', [
             {
                 title: 'Bucket',
-                cell: ({ name }) => h('a', { href: link('files', { path: `${name}/` }) }, entryLabel('bucket', name)),
+                cell: bucket => h('div', { class: 'check' },
+                    h('a', { href: link('files', { path: `${bucket.name}/` }) }, entryLabel('bucket', bucket.name)),
+                    bucket.public && badge('public', 'warn')),
             },
             { title: 'Files', kind: 'number', cell: bucket => number(bucket.files) },
             { title: 'Size', kind: 'number', cell: sizeCell },

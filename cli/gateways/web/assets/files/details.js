@@ -10,16 +10,28 @@ import { baseName, downloadLink } from './entry.js';
 import { preview } from './preview.js';
 import { share } from './shares.js';
 
-/** @import { FileDetails, Session, Version } from '../lib/types.js' */
+/** @import { FileDetails, Reads, Session, Version } from '../lib/types.js' */
 
-/** @param {FileDetails} file */
-function properties(file) {
+const EXPOSURES = {
+    no: () => 'Private',
+    conditional: () => [badge('public', 'warn'), ' Under the conditions of the bucket policy'],
+    yes: () => [badge('public', 'warn'), ' Anyone who reaches an S3 gateway can read it'],
+    unknown: () => 'Unknown',
+};
+
+/**
+ * @param {FileDetails} file
+ * @param {Reads['public'] | null} access
+ */
+function properties(file, access) {
     const meta = Object.entries(file.meta);
     return [
         facts([
             ['Size', `${size(file.size)}${file.size >= 1024 ? ` (${file.size.toLocaleString('en')} bytes)` : ''}`],
             ['Modified', dateTime(file.modified)],
             ['Locked until', file.retain_until && dateTime(file.retain_until)],
+            ['S3 access', EXPOSURES[access?.public ?? 'unknown']()],
+            ['Share links', access?.sharing === false && 'Off, because the bucket blocks public access'],
             ['Nodes', file.replicas.join(', ')],
             ['Digest', h('code', {}, file.digest)],
         ]),
@@ -71,17 +83,18 @@ export function openFile(session, name, onChange) {
     const restore = ({ version }) => api.post('undo', { name, version }).then(onChange).then(load).catch(showFailure);
 
     async function load() {
-        const [file, { versions, more }] = await Promise.all([
+        const [file, { versions, more }, access] = await Promise.all([
             api.get('file', { name }).catch(error => hasCode(error, 'NOT_FOUND') ? null : Promise.reject(error)),
             api.get('versions', { name }),
+            api.get('public', { name }).catch(() => null),
         ]);
         render(failure);
         render(content,
-            file ? properties(file) : h('p', {}, 'This file has been removed.'),
+            file ? properties(file, access) : h('p', {}, 'This file has been removed.'),
             h('h3', {}, 'Versions'),
             versionTable(name, versions, writable ? restore : null),
             truncationNote(more));
-        render(actions, file && writable && button('Share', () => {
+        render(actions, file && writable && access?.sharing !== false && button('Share', () => {
             dialog.close();
             share(name);
         }));

@@ -1,7 +1,8 @@
 /** The parts of a row in a list of files. */
-import { apiUrl } from '../lib/api.js';
+import { apiUrl, checkDownload } from '../lib/api.js';
 import { h, svg } from '../lib/dom.js';
 import { count, visible } from '../lib/format.js';
+import { reportErrors } from '../ui/toast.js';
 
 const ICONS = {
     bucket: 'M2.5 4c0-2.4 11-2.4 11 0s-11 2.4-11 0l1.5 8.5c.3 1.8 7.7 1.8 8 0L13.5 4',
@@ -35,12 +36,29 @@ export function describe(entries) {
 }
 
 /**
+ * Returns the attributes of a link to a zip file. A browser hides the reason why a download fails, so a click
+ * checks first.
+ * @param {string} href
+ */
+export function zipAttributes(href) {
+    const start = reportErrors(() => checkDownload(href).then(() => h('a', { href, download: true }).click()));
+    /** @param {Event} event */
+    const onclick = event => {
+        event.preventDefault();
+        start();
+    };
+    return { href, download: true, onclick };
+}
+
+/**
  * The browser streams the download to the disk. A folder becomes a zip file.
  * @param {string} name
  * @param {string} [version]
  */
 export function downloadLink(name, version) {
-    const href = isFolder(name) ? apiUrl('zip', { prefix: name }) : apiUrl('content', { name, version });
+    const target = isFolder(name)
+        ? zipAttributes(apiUrl('zip', { prefix: name }))
+        : { href: apiUrl('content', { name, version }), download: true };
     const label = `Download ${visible(baseName(name))}`;
-    return h('a', { class: 'button quiet', href, download: true, 'aria-label': label }, 'Download');
+    return h('a', { class: 'button quiet', ...target, 'aria-label': label }, 'Download');
 }

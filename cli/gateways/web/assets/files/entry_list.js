@@ -9,7 +9,7 @@ import { table } from '../ui/table.js';
 import { reportErrors } from '../ui/toast.js';
 import { button, muted, placeholder } from '../ui/widgets.js';
 import { openFile } from './details.js';
-import { downloadLink, entryLabel, isFolder } from './entry.js';
+import { downloadLink, entryLabel, isFolder, zipAttributes } from './entry.js';
 import { confirmRemoval, restoreFiles } from './removal.js';
 import { askDestination, askNewName } from './transfer.js';
 
@@ -109,7 +109,7 @@ export class EntryList {
         const isAll = chosen.length === this.#entries.length && !currentRoute().params.has('search');
         const href = apiUrl('zip', { prefix: folder, only: isAll && only.length > ADDRESS_MAX / 3 ? null : only });
         return href.length <= ADDRESS_MAX
-            ? h('a', { class: 'button', href, download: true }, 'Download zip')
+            ? h('a', { class: 'button', ...zipAttributes(href) }, 'Download zip')
             : muted('Too many for one zip file');
     }
 

@@ -8,7 +8,7 @@ import { link, updateRoute } from '../lib/route.js';
 import { searchField, textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { reportErrors } from '../ui/toast.js';
-import { breadcrumbs, button, empty, pageHeader, tabs } from '../ui/widgets.js';
+import { badge, breadcrumbs, button, empty, pageHeader, tabs } from '../ui/widgets.js';
 import { listing } from './batch.js';
 import { isFolder } from './entry.js';
 import { EntryList } from './entry_list.js';
@@ -113,7 +113,7 @@ export function mountFolder(root, { session, params, signal }, folder) {
             return;
         }
         const { entries, cut } = await loadEntries(folder + typed, removed, signal);
-        render(actions, undoButton(folder, refresh), uploads && [
+        render(actions, bucket.public && badge('public bucket', 'warn'), undoButton(folder, refresh), uploads && [
             button('New folder', () => newFolder(folder)),
             button('Upload folder', () => pickFiles(folder, true)),
             button('Upload files', () => pickFiles(folder, false), 'primary'),

@@ -59,19 +59,27 @@ function resultOf(status, body) {
 }
 
 /**
+ * @param {string} url
+ * @param {RequestInit} options
+ */
+function send(url, options) {
+    return fetch(url, options).catch(() => {
+        throw new ApiError('UNREACHABLE', NO_RESPONSE);
+    });
+}
+
+/**
  * @param {string} method
  * @param {string} url
  * @param {object} [body]
  * @param {Record<string, string>} [headers]
  */
 async function request(method, url, body, headers) {
-    const response = await fetch(url, {
+    const response = await send(url, {
         method,
         headers: { 'X-Shoal-CSRF': csrf, ...body && { 'Content-Type': 'application/json' }, ...headers },
         body: JSON.stringify(body),
         signal: method === 'GET' ? AbortSignal.timeout(READ_TIMEOUT_MS) : null,
-    }).catch(() => {
-        throw new ApiError('UNREACHABLE', NO_RESPONSE);
     });
     return resultOf(response.status, await response.json().catch(() => null));
 }
@@ -86,6 +94,16 @@ export const api = {
     /** @type {(route: string, query?: Query, headers?: Record<string, string>) => Promise<any>} */
     delete: (route, query, headers) => request('DELETE', apiUrl(route, query), undefined, headers),
 };
+
+/** @param {string} url Throws the error that a download would meet. The response to HEAD would lack its message. */
+export async function checkDownload(url) {
+    const response = await send(url, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+    if (response.ok) {
+        await response.body?.cancel();
+    } else {
+        resultOf(response.status, await response.json().catch(() => null));
+    }
+}
 
 /**
  * Stores a file. The browser streams it from the disk. `fetch` cannot report the progress of an upload.

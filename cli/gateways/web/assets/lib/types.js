@@ -95,6 +95,7 @@
  * @property {number} kept_versions
  * @property {number} kept_size
  * @property {number} size_max
+ * @property {boolean | null} public
  * @property {Record<string, string>} settings
  */
 /** @typedef {{name: string, size: number, modified: string, version: string, removed?: string | null}} StoredFile */
@@ -169,6 +170,7 @@
  *     buckets: {buckets: Bucket[], more: boolean},
  *     files: {files: StoredFile[], next: string | null},
  *     file: FileDetails,
+ *     public: {public: 'no' | 'conditional' | 'yes' | 'unknown', sharing: boolean},
  *     versions: {versions: Version[], more: boolean},
  *     shares: {shares: Share[], next: string | null},
  *     spaces: {spaces: {name: string, keys: number, size: number, leases: number}[], more: boolean},

@@ -1,0 +1,47 @@
+/* Follows s3_allows for an anonymous client, without a request. */
+#include "cli/gateways/s3/auth/exposure.h"
+
+#include "cli/gateways/s3/auth/acl.h"
+
+static unsigned anonymous_permissions(const struct s3_bucket *bucket, const char *acl) {
+    if (!acl || bucket->ownership == S3_BUCKET_OWNER_ENFORCED) {
+        return S3_PERMISSION_NONE;
+    }
+    return s3_acl_permissions(acl, NULL, !bucket->ignores_public_acls);
+}
+
+static bool has_public_policy(const struct s3_bucket *bucket) {
+    return bucket->policy && s3_policy_is_public(bucket->policy);
+}
+
+bool s3_bucket_is_exposed(const struct s3_bucket *bucket) {
+    if (has_public_policy(bucket) && !bucket->restricts_public_policy) {
+        return true;
+    }
+    return anonymous_permissions(bucket, bucket->acl) != S3_PERMISSION_NONE;
+}
+
+static enum s3_certainty is_allowed(const struct s3_bucket *bucket, const char *key, const char *acl) {
+    if (anonymous_permissions(bucket, acl) & S3_PERMISSION_READ) {
+        return S3_IN_ALL_CASES;
+    }
+    if (!bucket->policy || (has_public_policy(bucket) && bucket->restricts_public_policy)) {
+        return S3_IN_NO_CASE;
+    }
+    return s3_policy_covers_anonymous_get(bucket->policy, S3_ALLOWED, bucket->name, key);
+}
+
+enum s3_certainty s3_object_exposure(const struct s3_bucket *bucket, const char *key, const char *acl) {
+    if (s3_key_verdict(NULL, bucket->name, key, S3_RIGHT_READ) == S3_DENIED) {
+        return S3_IN_NO_CASE;
+    }
+    const enum s3_certainty allowed = is_allowed(bucket, key, acl);
+    if (allowed == S3_IN_NO_CASE || !bucket->policy) {
+        return allowed;
+    }
+    const enum s3_certainty denied = s3_policy_covers_anonymous_get(bucket->policy, S3_DENIED, bucket->name, key);
+    if (denied == S3_IN_NO_CASE) {
+        return allowed;
+    }
+    return denied == S3_IN_ALL_CASES ? S3_IN_NO_CASE : S3_IN_SOME_CASES;
+}

@@ -1,0 +1,76 @@
+"""The dashboard's view of public access agrees with the gateway."""
+
+import contextlib
+import http.client
+import json
+
+import pytest
+
+from harness import LIMIT_S, Process, wait_for
+
+KEYS = ["private", "by-acl", "open/a", "open/denied", "open/tagged"]
+
+
+@pytest.fixture(scope="module")
+def web(swarm):
+    process = Process(swarm.data("web"), "web", "-d", swarm.data(1), "--listen", "127.0.0.1:0")
+    login = {"Authorization": "Bearer " + swarm.shoal("web", "token").strip()}
+
+    def request(path: str, body: dict | None = None) -> tuple[int, dict]:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", process.port, LIMIT_S)) as connection:
+            headers = login if path.startswith("/api/") else {}
+            connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
+            response = connection.getresponse()
+            return response.status, json.loads(response.read()) if response.status == 200 else {}
+
+    yield request
+    process.stop()
+
+
+@pytest.fixture(params=["flat", "fs"])
+def filled(request, swarm, s3, bucket) -> str:
+    if request.param == "fs":
+        bucket += "-fs"
+        swarm.shoal("bucket", "create", bucket, "layout=fs")
+        swarm.shoal("key", "allow", "main", bucket, "--owner")
+        wait_for("the gateway has the right", lambda: bucket in [b["Name"] for b in s3.list_buckets()["Buckets"]])
+    for key in KEYS:
+        s3.put_object(Bucket=bucket, Key=key, Body=b"{}", ACL="public-read" if key == "by-acl" else "private")
+    return bucket
+
+
+def block(s3, bucket: str, flag: str) -> None:
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={flag: True})
+
+
+def test_it_shows_the_files_that_an_anonymous_client_gets(web, gateway, s3, filled) -> None:
+    def check(bucket_is_public: bool, files: str) -> None:
+        assert web(f"/api/buckets?name={filled}")[1]["buckets"][0]["public"] is bucket_is_public
+        for key, expected in zip(KEYS, files.split(), strict=True):
+            assert web(f"/api/public?name={filled}/{key}")[1]["public"] == expected, key
+            assert gateway.raw("GET", f"/{filled}/{key}", key=None).status == (403 if expected == "no" else 200), key
+
+    def statement(effect: str, key: str, **more: dict) -> dict:
+        resource = f"arn:aws:s3:::{filled}/{key}"
+        return {"Effect": effect, "Principal": "*", "Action": "s3:GetObject", "Resource": resource, **more}
+
+    check(False, "no yes no no no")
+    by_tag = statement("Deny", "open/tagged", Condition={"StringEquals": {"s3:ExistingObjectTag/a": "b"}})
+    statements = [statement("Allow", "open/*"), statement("Deny", "open/denied"), by_tag]
+    s3.put_bucket_policy(Bucket=filled, Policy=json.dumps({"Statement": statements}))
+    check(True, "no yes yes no conditional")
+    block(s3, filled, "IgnorePublicAcls")
+    check(True, "no no yes no conditional")
+    block(s3, filled, "RestrictPublicBuckets")
+    check(False, "no yes no no no")
+    s3.put_bucket_acl(Bucket=filled, ACL="public-read")
+    check(True, "no yes no no no")
+
+
+def test_a_public_access_block_stops_share_links(web, s3, filled) -> None:
+    name = f"{filled}/private"
+    link = "/share?" + web("/api/share", {"name": name})[1]["url"].split("?")[1]
+    for flag, status in [("BlockPublicPolicy", 403), ("RestrictPublicBuckets", 403), ("IgnorePublicAcls", 200)]:
+        block(s3, filled, flag)
+        assert (web(link)[0], web("/api/share", {"name": name})[0]) == (status, status), flag
+        assert web(f"/api/public?name={name}")[1]["sharing"] is (status == 200)
