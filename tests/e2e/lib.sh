@@ -127,6 +127,15 @@ skip() {
     exit 77
 }
 
+# unpack_program PACKAGE PATH: adds a program of a Debian package to $PATH, unless it is installed. Installing the package
+# would start a server.
+unpack_program() {
+    PATH=$PATH:$(realpath -m "$TOOLS/unpacked/${2%/*}")
+    ! command -v "${2##*/}" >/dev/null || return 0
+    (cd "$work" && apt-get download -q "$1") && mkdir -p "$TOOLS/unpacked" &&
+        dpkg-deb --fsys-tarfile "$work/$1"_*.deb | tar -x -C "$TOOLS/unpacked" ".$2"
+} >"$work/install" 2>&1
+
 # own_network NAME: there is a network namespace of that name, for at_end to take away; or the test is skipped.
 own_network() {
     [ "$(id -u)" -eq 0 ] && ip netns add "$1" 2>/dev/null || skip 'network namespaces need root'

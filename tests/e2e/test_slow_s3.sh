@@ -5,4 +5,5 @@
 # shellcheck source=tests/e2e/s3_lib.sh
 . "$e2e/s3_lib.sh"
 
-run_s3_tests -m slow
+unpack_program nginx /usr/sbin/nginx || tail -n 1 "$work/install"
+run_s3_tests -m slow "$@"

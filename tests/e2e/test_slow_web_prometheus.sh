@@ -1,17 +1,14 @@
 #!/bin/sh
 # promtool accepts the dashboard's metrics and the example alert rules, and the rules use only metrics that exist.
+# Prometheus scrapes the dashboard with the manual's configuration.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 rules=$e2e/../../cli/gateways/web/alerts.yml
 
-# Installing Debian's package would start a Prometheus server, so only promtool is unpacked from it.
-unpack_promtool() (
-    cd "$work" && apt-get download -q prometheus && mkdir -p "$TOOLS/promtool" &&
-        dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x -C "$TOOLS/promtool" --strip-components=3 ./usr/bin/promtool
-)
-PATH=$PATH:$TOOLS/promtool
-command -v promtool >/dev/null 2>&1 || unpack_promtool >"$work/install" 2>&1 ||
-    skip "promtool is not installed, and apt cannot download it: $(tail -n 1 "$work/install")"
+for program in promtool prometheus; do
+    unpack_program prometheus /usr/bin/$program ||
+        skip "$program is not installed, and apt cannot download it: $(tail -n 1 "$work/install")"
+done
 
 expect 0 "promtool accepts the rules" promtool check rules "$rules"
 promtool test rules "$e2e/../web/test_alerts.yml" || fail "the alerts fire when they should"
@@ -35,6 +32,25 @@ sys.stdout.buffer.write(connection.getresponse().read())' "${url#http://}" >"$wo
 wait_for 60 "the metrics of node 3" scrape_shows '^shoal_disk_used_bytes{node="3"}'
 promtool check metrics <"$work/metrics" || fail "promtool accepts the metrics of a healthy swarm"
 ok "promtool accepts the metrics of a healthy swarm"
+
+"$SHOAL" web -d "$work/1" --listen 127.0.0.1:0 >"$work/closed.out" 2>"$work/closed.log" &
+pids="$pids $!"
+wait_for 60 "a dashboard that needs a token is ready" grep -q '^ready:' "$work/closed.out"
+shoal 1 web token >"$work/shoal.token" || fail "no token"
+{
+    echo 'global: {scrape_interval: 5s}'
+    sed -n '/^scrape_configs:/,/alerts.yml/p' "$e2e/../../cli/manual/web.md" |
+        sed "s|/etc/prometheus|$work|; s|/usr/share/.*|$rules|; s|127.0.0.1:3901|$(sed -n 's|^ready: http://||p' "$work/closed.out")|"
+} >"$work/prometheus.yml"
+prometheus --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" --web.listen-address 127.0.0.1:0 \
+    2>"$work/prometheus.log" &
+pids="$pids $!"
+has_scraped() {
+    server=$(sed -n 's/.*msg="Listening on".* address=\([0-9.:]*\).*/\1/p' "$work/prometheus.log")
+    [ -n "$server" ] && curl -s --noproxy '*' "http://$server/api/v1/query?query=shoal_swarm_health" | grep -q '"job":"shoal"'
+}
+wait_for 180 "Prometheus scrapes the dashboard" has_scraped
+ok "Prometheus scrapes the dashboard"
 
 kill_nodes 3
 wait_for 60 "the metrics report node 3 as down" scrape_shows '^shoal_node_up{node="3"} 0'
