@@ -103,10 +103,12 @@ class Spec:
     hostname: str
     dns_names: list[str]
     env: dict[str, str]
-    volume_path: str
+    volume_path: str  # may be empty
+    command: list[str] = dataclasses.field(default_factory=list)  # the default is the image's
+    scratch: list[str] = dataclasses.field(default_factory=list)  # empty, writable directories
     user: str = ""  # UID:GID; the default is the image's
     fs_group: int | None = None
-    files: dict[str, bytes] = dataclasses.field(default_factory=dict)  # by path, all in one directory
+    files: dict[str, bytes] = dataclasses.field(default_factory=dict)  # by path
     resolver: str = "options ndots:0"
     probes: dict[str, str] = dataclasses.field(default_factory=dict)  # "PORT/PATH" by kind; else the image's check
 
@@ -119,7 +121,7 @@ class Container:
         self.env = dict(pair.split("=", 1) for pair in image.config["Env"]) | spec.env
         self.process: subprocess.Popen[bytes] | None = None
         self.address, self.pid = "", 0
-        folder.mkdir(parents=True)
+        folder.mkdir(parents=True, exist_ok=True)
         if image.emulator:  # qemu 7.2 refuses a map that is larger than the machine's memory
             self.env["SHOAL_CAPACITY"] = "2GiB"
 
@@ -137,21 +139,28 @@ class Container:
     def lose_volume(self) -> None:
         shutil.rmtree(self.volume)
 
+    def write_files(self, files: dict[str, bytes]) -> None:
+        """A running container sees the new content."""
+        for path, content in files.items():
+            target, draft = self.folder / f"files{path}", self.folder / "draft"
+            target.parent.mkdir(parents=True, exist_ok=True)
+            draft.write_bytes(content)
+            os.chown(draft, 0, self.spec.fs_group or 0)
+            draft.chmod(0o440)
+            draft.replace(target)
+
     def prepare_mounts(self) -> dict[str, pathlib.Path]:
-        self.prepare_volume()
+        shutil.rmtree(self.folder / "files", ignore_errors=True)
+        self.write_files(self.spec.files)
+        mounts = {path: self.folder / f"files{path}" for path in map(os.path.dirname, self.spec.files)}
+        if self.spec.volume_path:
+            self.prepare_volume()
+            mounts[self.spec.volume_path] = self.volume
+        for path in mounts:
+            (self.image.root / path[1:]).mkdir(exist_ok=True)
         (self.folder / "resolv.conf").write_text(f"nameserver {BRIDGE_ADDRESS}\n{self.spec.resolver}\n")
         (self.folder / "hosts").write_text(f"127.0.0.1 localhost\n{self.address} {self.spec.dns_names[0]}\n")
-        mounts = {self.spec.volume_path: self.volume}
-        mounts |= {f"/etc/{name}": self.folder / name for name in ["resolv.conf", "hosts"]}
-        for path, content in self.spec.files.items():
-            directory, name = os.path.split(path)
-            mounts[directory] = self.folder / "files"
-            for made in [mounts[directory], self.image.root / directory[1:]]:
-                made.mkdir(exist_ok=True)
-            (mounts[directory] / name).write_bytes(content)
-            os.chown(mounts[directory] / name, 0, self.spec.fs_group or 0)
-            os.chmod(mounts[directory] / name, 0o440)
-        return mounts
+        return mounts | {f"/etc/{name}": self.folder / name for name in ["resolv.conf", "hosts"]}
 
     def as_user(self, words: list[str]) -> list[str]:
         chroot = [shutil.which("chroot"), f"--userspec={self.user}", f"--groups={self.spec.fs_group or ''}"]
@@ -161,24 +170,25 @@ class Container:
     def start(self) -> None:
         self.address = self.network.attach(self.spec.dns_names)
         root = self.image.root
+        command = self.spec.command or self.image.config["Entrypoint"] + self.image.config["Cmd"]
         steps = [
             f"hostname {self.spec.hostname}",
             f"mount --bind -o ro {root} {root}",
             f"mount -t proc proc {root}/proc",
             f"mount -t tmpfs none {root}/dev",
             f"cp -a /dev/null /dev/random /dev/urandom {root}/dev",
+            *(f"mount -t tmpfs none {root}{path}" for path in self.spec.scratch),
             *(f"mount --bind {source} {root}{path}" for path, source in self.prepare_mounts().items()),
-            "exec " + shlex.join(self.as_user(self.image.config["Entrypoint"] + self.image.config["Cmd"])),
+            "exec " + shlex.join(self.as_user(command)),
         ]
         unshare = f"nsenter --net=/run/netns/{self.address} unshare --mount --uts --pid --fork sh -ec".split()
         with self.log.open("a") as log:
             print(f"--- start at {self.address}", file=log, flush=True)
             self.process = subprocess.Popen([*unshare, "\n".join(steps)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         children = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
-        self.pid = int(wait_for("the first process", lambda: self.check_running() or children.read_text()))
+        self.pid = int(wait_for("the first process", lambda: children.read_text() if self.process.poll() is None else "0"))
 
     def check_running(self) -> None:
-        """Nothing restarts a container here, so an exit is a failure."""
         assert self.process and self.process.poll() is None, f"{self.spec.hostname} has exited"
 
     def stop(self, signal_number: int = signal.SIGTERM) -> None:
@@ -186,6 +196,10 @@ class Container:
         os.kill(self.pid, signal_number)
         status = self.process.wait(LIMIT_S)
         assert status == 0 or signal_number == signal.SIGKILL, f"{self.spec.hostname}: exit status {status}"
+        self.release()
+
+    def release(self) -> None:
+        """Frees the address of a container that has exited."""
         self.process = None
         self.network.detach(self.address)
 

@@ -1,9 +1,7 @@
 """Tests the container image, the Compose files and the Helm chart without a container engine. See README.md."""
 
 import argparse
-import hashlib
 import itertools
-import json
 import os
 import pathlib
 import shutil
@@ -11,82 +9,12 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 
+import releases
 import specs
-from engine import Container, Image, Network, Spec, run, wait_for
-
-
-def curl(url: str, *options: str, body: bytes | None = None) -> bytes | None:
-    command = ["curl", "--silent", "--fail", "--noproxy", "*", "--max-time", "60", *options, url]
-    result = subprocess.run(command, input=body, capture_output=True, check=False)
-    return result.stdout if result.returncode == 0 else None
-
-
-def s3(container: Container, name: str, body: bytes | None = None) -> bytes | None:
-    options = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{specs.ACCESS_KEY}:{specs.SECRET_KEY}"]
-    options += ["--header", f"x-amz-content-sha256: {hashlib.sha256(body or b'').hexdigest()}"]
-    options += ["--request", "PUT", "--data-binary", "@-"] if body else []
-    return curl(f"http://{container.address}:3900/{specs.BUCKET}/{name}", *options, body=body)
-
-
-def passes(container: Container, probe: str) -> bool:
-    container.check_running()
-    if container.spec.probes:
-        return curl(f"http://{container.address}:{container.spec.probes[probe]}") is not None
-    return container.exec(*container.image.config["Healthcheck"]["Test"][1:]).returncode == 0
-
-
-class Deployment:
-    """The containers of one Compose file or chart, and the files that they have acknowledged."""
-
-    def __init__(self, image: Image, network: Network, folder: pathlib.Path, members: list[Spec]) -> None:
-        self.image, self.network, self.folder = image, network, folder
-        self.containers = [self.create(spec) for spec in members]
-        self.files: dict[str, bytes] = {}
-        self.swarm_id = ""
-
-    def create(self, spec: Spec) -> Container:
-        return Container(self.image, self.network, spec, self.folder / spec.hostname)
-
-    def healthy_swarm(self, container: Container) -> str | None:
-        result = container.exec("shoal", "status", "--json", "--all")
-        if result.returncode != 0:
-            return None
-        status = json.loads(result.stdout)
-        names = sorted(member["name"] for member in status["members"] if member["state"] != "gone")
-        return status["swarm"] if names == [c.spec.hostname for c in self.containers] else None
-
-    def verify(self, what: str) -> None:
-        """All containers are ready members of the first swarm, and each serves all files and a new one."""
-        for c in self.containers:
-            wait_for(f"{what}: {c.spec.hostname} is ready", lambda: passes(c, "readiness"))
-        for c in self.containers:
-            swarm_id = wait_for(f"{what}: the status of {c.spec.hostname} is ok", lambda: self.healthy_swarm(c))
-            self.swarm_id = self.swarm_id or swarm_id
-            assert swarm_id == self.swarm_id, f"{what}: {c.spec.hostname} is in another swarm"
-        for c, size in zip(self.containers, itertools.cycle([1_500_000, 100, 70_000])):
-            name, body = f"file-{len(self.files)}", os.urandom(size)
-            assert s3(c, name, body) is not None, f"{what}: {c.spec.hostname} stores no file"
-            self.files[name] = body
-        for c, (name, body) in itertools.product(self.containers, self.files.items()):
-            assert s3(c, name) == body, f"{what}: {c.spec.hostname} does not return {name}"
-        print(f"ok    {self.folder.name}: {what}; {len(self.files)} files", flush=True)
-
-    def start(self, order: tuple[int, ...] | None = None) -> None:
-        """With an order, a container starts when the previous one has found that names are missing."""
-        for i in order or range(len(self.containers)):
-            c = self.containers[i]
-            c.start()
-            if order and i != order[-1]:
-                time.sleep(2)
-                assert not passes(c, "readiness"), f"{c.spec.hostname} is ready before the swarm is complete"
-                if c.spec.probes:
-                    wait_for(f"{c.spec.hostname} is alive while it waits", lambda: passes(c, "liveness"))
-
-    def stop(self, signal_number: int = signal.SIGTERM) -> None:
-        for c in self.containers:
-            c.stop(signal_number)
+from cluster import Cluster
+from deployment import Deployment, curl
+from engine import Image, Network, Spec, run
 
 
 def test_one(image: Image, network: Network, work: pathlib.Path) -> None:
@@ -137,21 +65,6 @@ def test_three(image: Image, network: Network, folder: pathlib.Path, members: li
     return d
 
 
-def scale_up(d: Deployment, replicas: int) -> None:
-    """A StatefulSet creates the new pods, and then replaces the old ones from the last to the first."""
-    members, old = specs.from_chart(replicas, d.containers[0].spec), d.containers[:]
-    for spec in members[len(old) :]:
-        d.containers.append(d.create(spec))
-        d.containers[-1].start()
-    d.verify(f"scaled to {replicas}")
-    for c, spec in reversed(list(zip(old, members))):
-        c.stop()
-        c.env |= spec.env
-        c.start()
-        wait_for(f"{c.spec.hostname} is ready", lambda: passes(c, "readiness"))
-    d.verify("a rolling update")
-
-
 def run_tests(args: argparse.Namespace, work: pathlib.Path) -> None:
     image, network = Image(args.image, work / "root"), Network(work)
     if args.program:
@@ -161,19 +74,28 @@ def run_tests(args: argparse.Namespace, work: pathlib.Path) -> None:
     if "compose" in args.tests:
         test_three(image, network, work / "compose", specs.from_compose("three-nodes.yaml"), args.orders).stop()
     if "chart" in args.tests:
-        d = test_three(image, network, work / "chart", specs.from_chart(3), args.orders)
-        scale_up(d, 4)
-        d.stop()
+        test_three(image, network, work / "chart", specs.from_chart(), args.orders).stop()
+    if "scale" in args.tests:
+        with Cluster({"shoal:new": image}, network, work / "scale") as cluster:
+            releases.test_scale(cluster)
+    if "upgrade" in args.tests:
+        images = {"shoal:new": image, "shoal:old": Image(args.old_image, work / "old-root")}
+        with Cluster(images, network, work / "upgrade") as cluster:
+            releases.test_upgrade(cluster, args.old_chart)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("image", type=pathlib.Path, help="an archive from release.sh or 'docker save'")
-    parser.add_argument("tests", nargs="+", choices=["one", "compose", "chart"])
+    parser.add_argument("tests", nargs="+", choices=["one", "compose", "chart", "scale", "upgrade"])
     parser.add_argument("--orders", type=int, choices=range(1, 7), default=6, help="the number of start orders")
     parser.add_argument("--program", type=pathlib.Path, help="replace the image's program with this build")
+    parser.add_argument("--old-image", type=pathlib.Path, help="the image of the last release")
+    parser.add_argument("--old-chart", type=pathlib.Path, help="the chart of the last release")
     parser.add_argument("--work", type=pathlib.Path, help=argparse.SUPPRESS)
     args = parser.parse_args()
+    if "upgrade" in args.tests and not (args.old_image and args.old_chart):
+        parser.error("upgrade needs --old-image and --old-chart")
     if args.work:
         try:
             run_tests(args, args.work)

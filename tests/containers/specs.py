@@ -1,4 +1,4 @@
-"""Turns the output of `docker-compose config` and `helm template` into container specifications."""
+"""Turns the output of `docker-compose config`, and the pods of the chart, into container specifications."""
 
 import base64
 import json
@@ -11,6 +11,7 @@ from engine import Spec, run
 
 PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "cli/packaging"
 ACCESS_KEY, SECRET_KEY, BUCKET = "minioadmin", "a secret/of+mine", "photos"
+NAMESPACE = "storage"
 
 
 def from_compose(name: str) -> list[Spec]:
@@ -33,43 +34,53 @@ def from_compose(name: str) -> list[Spec]:
     ]
 
 
-def render_chart(replicas: int) -> dict[str, dict]:
-    """Returns the objects by kind. Of the services, that is the headless one, which comes last."""
+def by_kind_and_name(items: list[dict]) -> dict[tuple[str, str], dict]:
+    return {(item["kind"], item["metadata"]["name"]): item for item in items}
+
+
+def files_of(volume: dict, objects: dict[tuple[str, str], dict]) -> dict[str, bytes]:
+    if "secret" in volume:
+        data = objects["Secret", volume["secret"]["secretName"]]["data"]
+        return {name: base64.b64decode(text) for name, text in data.items()}
+    if "configMap" in volume:
+        return {name: text.encode() for name, text in objects["ConfigMap", volume["configMap"]["name"]]["data"].items()}
+    return {}
+
+
+def from_pod(name: str, pod: dict, objects: dict[tuple[str, str], dict]) -> Spec:
+    (container,) = pod["containers"]
+    ports = {port["name"]: port["containerPort"] for port in container.get("ports", [])}
+    volumes = {volume["name"]: volume for volume in pod.get("volumes", [])}
+    mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container.get("volumeMounts", [])}
+    probes = {key.removesuffix("Probe"): value["httpGet"] for key, value in container.items() if key.endswith("Probe")}
+    security, dns_name = pod["securityContext"], name
+    if "subdomain" in pod:
+        assert objects["Service", pod["subdomain"]]["spec"]["publishNotReadyAddresses"]
+        dns_name = f"{name}.{pod['subdomain']}.{NAMESPACE}.svc.cluster.local"
+    return Spec(
+        hostname=name,
+        dns_names=[dns_name],
+        env={e["name"]: f"machine-of-{name}" if "valueFrom" in e else e.get("value", "") for e in container["env"]},
+        command=["shoal", *container["args"]] if "args" in container else container.get("command", []),
+        volume_path=next((path for path, volume in mounts.items() if "persistentVolumeClaim" in volume), ""),
+        scratch=[path for path, volume in mounts.items() if "emptyDir" in volume],
+        user=f"{security['runAsUser']}:{security['runAsGroup']}",
+        fs_group=security["fsGroup"],
+        files={f"{path}/{key}": data for path in mounts for key, data in files_of(mounts[path], objects).items()},
+        resolver=f"search {NAMESPACE}.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5",
+        probes={kind: f"{ports[get['port']]}{get['path']}" for kind, get in probes.items()},
+    )
+
+
+def from_chart() -> list[Spec]:
     values = {
         "image": {"repository": "shoal"},
-        "replicas": replicas,
         "s3": {"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY, "buckets": [BUCKET]},
         "podSecurityContext": {"runAsUser": 1234, "runAsGroup": 2345, "fsGroup": 3456},
     }
-    text = run("helm", "template", "shoal", PACKAGING / "helm", "-n", "storage", "-f", "-", input=json.dumps(values))
-    return {item["kind"]: item for item in yaml.safe_load_all(text)}
-
-
-def from_chart(replicas: int, earlier: Spec | None = None) -> list[Spec]:
-    """As in `helm upgrade`, the pods keep the secrets of an earlier one."""
-    objects = render_chart(replicas)
-    service, stateful_set = objects["Service"], objects["StatefulSet"]
-    pod = stateful_set["spec"]["template"]["spec"]
-    (container,) = pod["containers"]
-    assert service["metadata"]["name"] == stateful_set["spec"]["serviceName"]
-    assert service["spec"]["publishNotReadyAddresses"] and stateful_set["spec"]["podManagementPolicy"] == "Parallel"
-    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    mounts = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
-    probes = {kind: container[f"{kind}Probe"]["httpGet"] for kind in ["liveness", "readiness"]}
-    files = {f"{mounts['secrets']}/{key}": base64.b64decode(text) for key, text in objects["Secret"]["data"].items()}
-    security = pod["securityContext"]
-    names = [f"{stateful_set['metadata']['name']}-{i}" for i in range(stateful_set["spec"]["replicas"])]
-    return [
-        Spec(
-            hostname=name,
-            dns_names=[f"{name}.{service['metadata']['name']}.storage.svc.cluster.local"],
-            env={item["name"]: item.get("value", f"machine-of-{name}") for item in container["env"]},  # or nodeName
-            volume_path=mounts["data"],
-            user=f"{security['runAsUser']}:{security['runAsGroup']}",
-            fs_group=security["fsGroup"],
-            files=earlier.files if earlier else files,
-            resolver="search storage.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5",
-            probes={kind: f"{ports[get['port']]}{get['path']}" for kind, get in probes.items()},
-        )
-        for name in names
-    ]
+    text = run("helm", "template", "shoal", PACKAGING / "helm", "-n", NAMESPACE, "-f", "-", input=json.dumps(values))
+    objects = by_kind_and_name(list(yaml.safe_load_all(text)))
+    stateful_set = objects["StatefulSet", "shoal"]["spec"]
+    pod = stateful_set["template"]["spec"] | {"subdomain": stateful_set["serviceName"]}
+    pod["volumes"].append({"name": "data", "persistentVolumeClaim": {}})
+    return [from_pod(f"shoal-{i}", pod, objects) for i in range(stateful_set["replicas"])]

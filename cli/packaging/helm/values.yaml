@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of nodes. Raise it to add nodes. Before you lower it, run 'shoal drain' for each pod that will go.
+# The number of nodes. Raise it to add nodes. A lower number is refused until 'shoal drain' has emptied the other pods.
 # With fewer than 3 at the first start, also set env.SHOAL_REPLICAS to that number.
 replicas: 3
 
@@ -17,16 +17,20 @@ storage:
 
 s3:
   accessKey: admin
-  # The default is a random secret, which upgrades keep.
+  # The default is a random secret, which upgrades keep. Put a secret of digits in quotes, because YAML drops leading zeros.
   secretKey: ""
   # These buckets are created if they are missing.
   buckets: []
+  # A key for each application, by access key. The Secret RELEASE-key-NAME has it for the application's envFrom.
+  #   wiki: {buckets: [wiki, "photos/public/:read"], secretKey: optional}
+  keys: {}
   # For server-side encryption: a Secret of your own whose key sse-keys is a file from 'shoal sse-key'. The chart does not
   # create it, because 'helm uninstall' would delete the keys and keep the volumes.
   sseKeysSecret: ""
 
 # A Secret of your own with the keys access-key, secret-key and swarm-secret ('openssl rand -hex 32'). Use it with Argo CD
 # and other tools that run 'helm template', because they would get new random secrets each time.
+# Its optional key 'keys' has the lines of SHOAL_KEYS, in place of s3.keys.
 existingSecret: ""
 
 # Further options of 'shoal serve', such as {SHOAL_S3_DOMAIN: s3.example.com}.
@@ -36,6 +40,33 @@ env: {}
 service:
   type: ClusterIP
   annotations: {}
+
+# The chart creates an Ingress if a host is set.
+ingress:
+  # For S3. A wildcard such as "*.s3.example.com" also needs env.SHOAL_S3_DOMAIN.
+  hosts: []
+  dashboardHost: ""
+  className: ""
+  # A Secret with a certificate for all hosts.
+  tlsSecret: ""
+  # The controller must neither limit nor buffer bodies. These settings are for ingress-nginx.
+  annotations:
+    nginx.ingress.kubernetes.io/proxy-body-size: "0"
+    nginx.ingress.kubernetes.io/proxy-buffering: "off"
+    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
+
+backup:
+  # The times of 'shoal backup', such as "0 3 * * *".
+  schedule: ""
+  # A volume claim of your own, on other disks than the nodes', and a directory in it.
+  claim: ""
+  directory: swarm
+  # A Secret of your own whose key credentials is from 'shoal invite --client --allow admin | shoal login --print'.
+  loginSecret: ""
+  # The number of snapshots.
+  keep: 7
+  # Prepares a new swarm for a restore: declares no keys or buckets, and replaces the schedule with a job template.
+  restore: false
 
 # With "required", each pod needs a machine of its own. With "preferred", pods may share one.
 antiAffinity: required
@@ -56,5 +87,7 @@ resources:
     memory: 256Mi
 
 podAnnotations: {}
+# For the pods of the backup and of the upgrade hook, which never end beside an injected sidecar.
+jobAnnotations: {}
 nodeSelector: {}
 tolerations: []

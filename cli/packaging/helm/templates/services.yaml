@@ -23,3 +23,15 @@ spec:
   ports:
     - {name: node, port: 7440, targetPort: node}
     - {name: dashboard, port: 3901, targetPort: dashboard}
+{{- if (.Values.ingress).dashboardHost }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-web
+  labels: {{- include "shoal.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "shoal.labels" . | nindent 4 }}
+  ports:
+    - {name: dashboard, port: 3901, targetPort: dashboard}
+{{- end }}

@@ -1,3 +1,20 @@
+{{- $env := dict "SHOAL_SWARM_SECRET_FILE" "/secrets/swarm-secret" }}
+{{- if (.Values.backup).restore }}
+{{- $_ := set $env "SHOAL_KEYS_FILE" "" }}
+{{- else }}
+{{- $_ := set $env "SHOAL_ACCESS_KEY_FILE" "/secrets/access-key" }}
+{{- $_ := set $env "SHOAL_SECRET_KEY_FILE" "/secrets/secret-key" }}
+{{- $_ := set $env "SHOAL_BUCKETS" (include "shoal.list" (list "s3.buckets" .Values.s3.buckets)) }}
+{{- end }}
+{{- if .Values.s3.sseKeysSecret }}
+{{- $_ := set $env "SHOAL_S3_SSE_KEYS_FILE" "/sse/sse-keys" }}
+{{- end }}
+{{- with (.Values.ingress).dashboardHost }}
+{{- $_ := set $env "SHOAL_WEB_HOST" . }}
+{{- end }}
+{{- range $name, $value := .Values.env }}
+{{- $_ := set $env $name (include "shoal.list" (list (print "env." $name) $value)) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -19,13 +36,8 @@ spec:
         checksum/s3: {{ toJson .Values.s3 | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "shoal.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 60
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
-      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
-      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -44,24 +56,16 @@ spec:
           {{- end }}
       containers:
         - name: shoal
-          image: "{{ required "image.repository is not set; push the image to your registry, and name it there" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "shoal.container" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - | {{- .Files.Get "scripts/start.sh" | trim | nindent 14 }}
           env:
-            - {name: SHOAL_PEERS, value: {{ include "shoal.peers" . | quote }}}
-            {{- if not (hasKey .Values.env "SHOAL_EXPECT") }}
-            - {name: SHOAL_EXPECT, value: {{ int .Values.replicas | quote }}}
-            {{- end }}
-            {{- if not (hasKey .Values.env "SHOAL_HOST") }}
+            {{- if not (hasKey $env "SHOAL_HOST") }}
             - {name: SHOAL_HOST, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             {{- end }}
-            - {name: SHOAL_BUCKETS, value: {{ join "," .Values.s3.buckets | quote }}}
-            - {name: SHOAL_SWARM_SECRET_FILE, value: /secrets/swarm-secret}
-            - {name: SHOAL_ACCESS_KEY_FILE, value: /secrets/access-key}
-            - {name: SHOAL_SECRET_KEY_FILE, value: /secrets/secret-key}
-            {{- if .Values.s3.sseKeysSecret }}
-            - {name: SHOAL_S3_SSE_KEYS_FILE, value: /sse/sse-keys}
-            {{- end }}
-            {{- range $name, $value := .Values.env }}
+            {{- range $name, $value := $env }}
             - {name: {{ quote $name }}, value: {{ quote $value }}}
             {{- end }}
           ports:
@@ -77,18 +81,16 @@ spec:
             httpGet: {path: /readyz, port: probes}
             timeoutSeconds: 5
             periodSeconds: 5
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: peers, mountPath: /peers, readOnly: true}
             - {name: secrets, mountPath: /secrets, readOnly: true}
             {{- if .Values.s3.sseKeysSecret }}
             - {name: sse, mountPath: /sse, readOnly: true}
             {{- end }}
       volumes:
+        - name: peers
+          configMap: {name: {{ .Release.Name }}-peers}
         - name: secrets
           secret:
             secretName: {{ include "shoal.secretName" . }}
