@@ -154,3 +154,21 @@ bool seal_key_id(const uint8_t *bytes, size_t size, uint8_t out[BUCKET_KEY_ID_SI
     memcpy(out, bytes + offsetof(struct seal_box, key_id), BUCKET_KEY_ID_SIZE);
     return true;
 }
+
+bool seal_has_stored_size(const struct seal *seal, uint64_t stored_size) {
+    return (stored_size == 0 && seal->size == 0) || stored_size == sealed_stored_size(seal->size);
+}
+
+bool seal_open_metadata(const struct bucket_key *key, const struct seal *seal, const uint8_t *stored, size_t size,
+                        size_t size_max, uint8_t *out, size_t *ret_size) {
+    struct digest digest;
+    digest_of(size > 0 ? stored : out, size, &digest);
+    if (!digest_equal(&digest, &seal->metadata)) {
+        return false;
+    }
+    if (size > size_max + SEALED_METADATA_OVERHEAD) {
+        return false;
+    }
+    *ret_size = size > 0 ? size - SEALED_METADATA_OVERHEAD : 0;
+    return size == 0 || sealed_metadata_decrypt(key, stored, size, out);
+}

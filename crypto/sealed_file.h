@@ -46,6 +46,11 @@ bool sealed_metadata_decrypt(const struct bucket_key *key, const uint8_t *stored
 void seal_close(const struct bucket_key *key, const uint8_t nonce[SEALED_NONCE_SIZE], const char *name,
                 const struct seal *seal, uint8_t out[SEAL_SIZE]);
 bool seal_open(const struct bucket_key *key, const uint8_t *bytes, size_t size, const char *name, struct seal *out);
+/* Whether the content of an opened seal can have this size. A folder is stored without a header. */
+bool seal_has_stored_size(const struct seal *seal, uint64_t stored_size);
+/* Verifies and decrypts the metadata of an opened seal, which may be empty, into at most `size_max` bytes. */
+bool seal_open_metadata(const struct bucket_key *key, const struct seal *seal, const uint8_t *stored, size_t size,
+                        size_t size_max, uint8_t *out, size_t *ret_size);
 /* Whether the bytes look like a seal, of the key with this id unless it is NULL. It needs no key, and proves nothing.
  */
 bool seal_is_present(const uint8_t *bytes, size_t size, const uint8_t *key_id);

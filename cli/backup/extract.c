@@ -1,54 +1,115 @@
-/* Presents the files of a catalogue as a stored tree, which cli/tree then restores as 'get -r' does. */
+/* Presents the files of a catalogue as a source for cli/tree. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "cli/backup/inodes.h"
 #include "cli/backup/partial.h"
+#include "cli/tree/kind.h"
 #include "cli/tree/remote_index.h"
-#include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
+#include "node/base/name_escape.h"
 #include "node/base/s3_record.h"
 
 #define OWN_XATTRS "shoal." /* a mount hides them too */
 
-/* Returns the JSON value into which `out` points, for the caller to release. */
-static json_t *find_current(const struct partial_params *params, const struct tree_entry *entry,
-                            struct saved_version *out) {
-    char *key = catalog_key("file", entry->name, NULL);
-    json_t *file = catalog_get_value(params->catalog, key);
-    if (!file) { /* it is listed without the default bucket */
-        free(key);
-        key = catalog_key("file", strchr(entry->name, '/') + 1, NULL);
-        file = catalog_get_value(params->catalog, key);
+/* The current version of a name, as its user has stored it. */
+struct saved_file {
+    struct saved_version version;
+    const struct bucket_key *key; /* NULL unless it has been unsealed */
+    struct seal seal;
+    struct shoal_attributes put; /* in a file system: those of its put, if it had one */
+    struct saved_xattr object;   /* `put` and the system part of such a version point into it */
+};
+
+/* ---- descriptions ------------------------------------------------------------------------------------------------ */
+
+/* Decodes a struct fs_description (node/machine/fs): {standing, time, digest}, the attributes and the system part. */
+static void decode_object(struct saved_file *file) {
+    const size_t size = file->object.size;
+    struct shoal_attributes put = {0};
+    struct shoal_system system = {0};
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, file->object.value, size);
+    for (int group = 0; group < 2; group++) {
+        (void)cbor_get_array(&reader, size);
+        put.mode = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+        put.mtime_ns = cbor_get_uint(&reader, UINT64_MAX);
+        put.user = cbor_get_bytes(&reader, size, &put.user_size);
     }
-    CHECK(catalog_get_version(catalog_current_version(file), out));
-    free(key);
-    return file;
+
+    (void)cbor_get_array(&reader, size);
+    (void)cbor_get_uint(&reader, UINT64_MAX); /* the flags */
+    system.summary = cbor_get_bytes(&reader, size, &system.summary_size);
+    system.details = cbor_get_bytes(&reader, size, &system.details_size);
+    if (!reader.error) {
+        file->put = put;
+        file->version.system = system;
+    }
 }
 
-/* Hard links belong together within their bucket. */
+/* Completes a file that has its saved version. Returns false if its seal is invalid. */
+static bool interpret(const struct partial_params *params, const char *name, struct saved_file *file) {
+    file->put = (struct shoal_attributes){0};
+    for (size_t i = 0; file->version.inode && inode_get_xattr(&file->version, i, &file->object); i++) {
+        if (strcmp(file->object.name, OWN_XATTRS "object") == 0) {
+            decode_object(file);
+            break;
+        }
+    }
+    file->key = saved_keys_find(params->keys, name);
+    return !file->key || version_unseal(file->key, name, &file->version, &file->seal);
+}
+
+/* Loads a listed file. Returns the JSON value into which its blocks and its inode point, for the caller to release. */
+static json_t *find_current(const struct partial_params *params, const struct tree_entry *entry,
+                            struct saved_file *out) {
+    char stored[SHOAL_NAME_MAX + 1], escaped[SHOAL_NAME_MAX + 1];
+    const char *name = entry->name;
+    if (entry->is_respelled) {
+        CHECK(name_escape(name, escaped, sizeof(escaped)));
+        name = escaped;
+    }
+    char *key = catalog_key("file", saved_keys_stored_name(params->keys, name, stored), NULL);
+    json_t *value = catalog_get_value(params->catalog, key);
+    if (!value) { /* it is listed without the default bucket */
+        free(key);
+        key = catalog_key("file", strchr(name, '/') + 1, NULL);
+        value = catalog_get_value(params->catalog, key);
+    }
+    CHECK(catalog_get_version(catalog_current_version(value), &out->version));
+    CHECK(interpret(params, name, out));
+    free(key);
+    return value;
+}
+
+/* The inode overrides the record of a put, which a mount does not show. Its links belong together within the bucket. */
 static void describe_inode(const char *name, const struct saved_version *version, struct file_metadata *out) {
     struct shoal_fs_stat stat;
     struct saved_xattr xattr;
     struct buf xattrs;
     CHECK(inode_get_stat(version, &stat));
-    out->flags = METADATA_ESCAPED | METADATA_OWNER;
+    out->mode = version->attributes.mode;
+    out->mtime_ns = version->attributes.mtime_ns;
+    out->flags = (out->flags & (METADATA_LINKED | METADATA_SPARSE)) | METADATA_ESCAPED | METADATA_OWNER;
     if (version->extents) {
         out->flags |= METADATA_SPARSE;
     }
     if (stat.links > 1 && !S_ISDIR(stat.mode)) {
         out->flags |= METADATA_LINKED;
+        memset(out->link_id, 0, sizeof(out->link_id));
+        out->link_depth = 0;
+        put_u64(out->link_id, stat.inode);
+        for (const char *slash = name; (slash = strchr(slash, '/')); slash++) {
+            out->link_depth++;
+        }
     }
     out->uid = stat.uid;
     out->gid = stat.gid;
-    put_u64(out->link_id, stat.inode);
-    for (const char *slash = name; (slash = strchr(slash, '/')); slash++) {
-        out->link_depth++;
-    }
 
     buf_init(&xattrs, SIZE_MAX);
     for (size_t i = 0; inode_get_xattr(version, i, &xattr); i++) {
@@ -62,22 +123,50 @@ static void describe_inode(const char *name, const struct saved_version *version
         buf_append(&xattrs, xattr.value, xattr.size);
     }
     CHECK(!xattrs.error);
-    out->xattrs = xattrs.bytes;
-    out->xattrs_size = xattrs.size;
-}
-
-static void describe(const char *name, const struct saved_version *version, struct file_metadata *out) {
-    metadata_decode(&version->attributes, out);
-    if (version->inode) {
-        describe_inode(name, version, out);
+    if (xattrs.size > 0) {
+        metadata_release(out);
+        out->xattrs = xattrs.bytes;
+        out->xattrs_size = xattrs.size;
     }
 }
 
-static void read_metadata(const void *ctx, const struct tree_entry *entry, struct file_metadata *out) {
-    struct saved_version version;
-    json_t *file = find_current(ctx, entry, &version);
-    describe(entry->name, &version, out);
-    json_decref(file);
+static void describe(const char *name, const struct saved_file *file, struct file_metadata *out) {
+    if (!file->version.inode) {
+        metadata_decode(&file->version.attributes, out);
+        return;
+    }
+    metadata_decode(&file->put, out);
+    describe_inode(name, &file->version, out);
+}
+
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+static bool has_sse(const struct saved_version *version) {
+    return s3_record_is_encrypted(version->system.summary, version->system.summary_size);
+}
+
+static int open_file(struct tree_file *file) {
+    struct transfer *t = file->side->transfer;
+    const char *name = file->entry->name;
+    struct saved_file *saved = file->ctx = malloc(sizeof(*saved));
+    CHECK(saved);
+    json_t *value = find_current(file->side->tree->ctx, file->entry, saved);
+    const bool has_inode = saved->version.inode != NULL;
+    describe(name, saved, &file->metadata);
+    file->size = saved->version.size;
+    file->attributes = saved->version.attributes;
+    file->system = saved->version.system;
+    file->has_plain_digest = !saved->version.extents;
+    json_decref(value);
+    if (!has_inode || t->options->plan.direction == PLAN_RESTORE) {
+        return CLI_DONE;
+    }
+
+    const struct shoal_attributes pairs = metadata_pairs(&saved->put);
+    if (metadata_encode(&file->metadata, &pairs, &file->space, &file->attributes) != 0) {
+        return transfer_error(t, "", name, "its extended attributes exceed 2000 bytes; restore it with --to");
+    }
+    return CLI_DONE;
 }
 
 struct extracted_file {
@@ -86,62 +175,52 @@ struct extracted_file {
     uint64_t offset;
 };
 
-static int pass_bytes(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size) {
-    struct extracted_file *file = ctx;
+static int pass_hole(struct extracted_file *file, uint64_t offset) {
     while (file->offset < offset) {
         const size_t hole = (size_t)MIN(offset - file->offset, SIZE_MAX);
         TRY(file->sink(file->ctx, NULL, hole));
         file->offset += hole;
     }
+    return CLI_DONE;
+}
+
+static int pass_bytes(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size) {
+    struct extracted_file *file = ctx;
+    TRY(pass_hole(file, offset));
     file->offset += size;
     return file->sink(file->ctx, bytes, size);
 }
 
-static int read_content(const void *ctx, const struct tree_entry *entry, tree_sink *sink, void *sink_ctx) {
-    const struct partial_params *params = ctx;
-    struct saved_version version;
-    json_t *file = find_current(params, entry, &version);
-    const int rc = version_read(params->archive, entry->name, &version, pass_bytes,
-                                &(struct extracted_file){sink, sink_ctx, 0}, &(bool){false});
-    json_decref(file);
+static int read_file(struct tree_file *file, tree_sink *sink, void *ctx) {
+    const struct partial_params *params = file->side->tree->ctx;
+    const char *name = file->entry->name;
+    struct saved_file *saved = file->ctx;
+    struct extracted_file out = {sink, ctx, 0};
+    json_t *value = find_current(params, file->entry, saved);
+    int rc;
+    if (saved->key) {
+        rc = version_read_sealed(params->archive, name, &saved->version, saved->key, &saved->seal, pass_bytes, &out);
+    } else {
+        rc = version_read(params->archive, name, &saved->version, pass_bytes, &out, &(bool){false});
+    }
+    if (rc == CLI_DONE && saved->version.extents) {
+        rc = pass_hole(&out, file->size);
+    }
+    json_decref(value);
     return rc;
 }
 
-/* Reads the summary from a struct fs_description (node/machine/fs). */
-static bool describes_encrypted(const struct saved_xattr *xattr) {
-    struct cbor_reader reader;
-    size_t size = 0;
-    cbor_reader_init(&reader, xattr->value, xattr->size);
-    for (int group = 0; group < 2; group++) { /* {standing, time, digest}, then {mode, time, user} */
-        (void)cbor_get_array(&reader, xattr->size);
-        (void)cbor_get_uint(&reader, UINT64_MAX);
-        (void)cbor_get_uint(&reader, UINT64_MAX);
-        (void)cbor_get_bytes(&reader, xattr->size, &size);
-    }
+/* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-    (void)cbor_get_array(&reader, xattr->size);
-    (void)cbor_get_uint(&reader, UINT64_MAX); /* the flags */
-    const uint8_t *summary = cbor_get_bytes(&reader, xattr->size, &size);
-    return !reader.error && s3_record_is_encrypted(summary, size);
-}
-
-/* A file system keeps the system part in an extended attribute. */
-static bool is_encrypted(const struct saved_version *version) {
-    struct saved_xattr xattr;
-    for (size_t i = 0; version->inode && inode_get_xattr(version, i, &xattr); i++) {
-        if (strcmp(xattr.name, OWN_XATTRS "object") == 0) {
-            return describes_encrypted(&xattr);
-        }
-    }
-    return s3_record_is_encrypted(version->system.summary, version->system.summary_size);
-}
-
-/* Returns NULL unless 'get -r' cannot write such a file. */
-static const char *find_obstacle(const char *name, const struct saved_version *version, bool is_current) {
+/* Returns NULL unless the target cannot hold such a file. */
+static const char *find_obstacle(const char *name, const struct saved_version *version, bool to_directory) {
     const uint32_t mode = version->attributes.mode;
     struct saved_xattr xattr;
-    if (is_current && version->size > 0 && is_encrypted(version)) {
+    if (version->size > 0 && has_sse(version)) {
         return "an object with server-side encryption";
+    }
+    if (!to_directory && seal_is_present(version->system.summary, version->system.summary_size, NULL)) {
+        return "an encrypted file without its key";
     }
     if (!version->inode) {
         return NULL;
@@ -160,41 +239,106 @@ static const char *find_obstacle(const char *name, const struct saved_version *v
     return NULL;
 }
 
-struct extraction {
-    struct tree_entries entries;
-    bool is_incomplete;
-};
-
-static void add_entry(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
-    struct extraction *extraction = ctx;
-    struct shoal_file listed = {.name = name, .size = version->size};
-    const char *obstacle = find_obstacle(name, version, is_current);
-    memcpy(listed.digest.bytes, version->digest.bytes, DIGEST_SIZE);
-    listed.attributes.mode = version->attributes.mode | (version->inode ? METADATA_ESCAPED : 0);
-    if (obstacle) {
-        cli_error("%s is left out: --to does not write %s; restore it into a swarm", name, obstacle);
-        extraction->is_incomplete = true;
-    } else if (is_current) {
-        struct tree_entry *entry = remote_index_add(&extraction->entries, &listed);
-        describe(name, version, &entry->metadata);
-        entry->has_record = false;
+/* A backup escapes each path of a file system, also one that a put has escaped already. Writes the name of that put. */
+static bool find_put_name(const struct saved_file *file, const char *name, char put_name[SHOAL_NAME_MAX + 1]) {
+    char again[SHOAL_NAME_MAX + 1];
+    if (!(file->put.mode & METADATA_ESCAPED)) {
+        return false;
     }
+    (void)snprintf(put_name, SHOAL_NAME_MAX + 1, "%s", name);
+    name_unescape(put_name);
+    return name_is_plain(put_name) && name_escape(put_name, again, sizeof(again)) && strcmp(again, name) == 0;
 }
 
-int partial_extract(const struct partial_params *params, const char *directory) {
-    const struct tree_source source = {.ctx = params, .read_metadata = read_metadata, .read_content = read_content};
-    struct extraction extraction = {0};
+struct extraction {
+    struct tree_side *side;
+    struct tree_entries *entries;
+    struct saved_file file;
+};
+
+static void add_entry(void *ctx, const char *stored, const struct saved_version *version, bool is_current) {
+    struct extraction *x = ctx;
+    struct transfer *t = x->side->transfer;
+    const struct partial_params *params = x->side->tree->ctx;
+    const bool to_directory = t->options->plan.direction == PLAN_RESTORE;
+    char plain[SHOAL_NAME_MAX + 1];
+    if (!is_current) {
+        return;
+    }
+
+    const char *name = saved_keys_plain_name(params->keys, stored, plain);
+    x->file.version = *version;
+    if (!interpret(params, name, &x->file) || (x->file.key && name == stored)) {
+        cli_error("%s is left out: its seal is invalid, so it was changed, cut or renamed without the key", name);
+        t->failed++;
+        return;
+    }
+    version = &x->file.version;
+    const char *obstacle = find_obstacle(name, version, to_directory);
+    if (obstacle) {
+        cli_error("%s is left out: %s does not write %s; restore it into a swarm under its own name", name,
+                  to_directory ? "--to" : "--to-folder", obstacle);
+        t->failed++;
+        return;
+    }
+
+    char put_name[SHOAL_NAME_MAX + 1];
+    const bool is_respelled = find_put_name(&x->file, name, put_name);
+    struct shoal_file listed = {.name = is_respelled ? put_name : name, .size = version->size};
+    memcpy(listed.digest.bytes, version->digest.bytes, DIGEST_SIZE);
+    listed.attributes.mode = version->attributes.mode | (version->inode ? METADATA_ESCAPED : 0);
+    struct tree_entry *entry = remote_index_add(x->entries, "", to_directory, &listed);
+    describe(name, &x->file, &entry->metadata);
+    entry->has_record = false;
+    entry->is_respelled = is_respelled;
+}
+
+static int list_files(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
+    const struct partial_params *params = side->tree->ctx;
+    struct extraction extraction = {.side = side, .entries = out};
+    CHECK(scope_is_whole(scope));
+    catalog_each_version(params->catalog, add_entry, &extraction);
+    entries_finish(out);
+    if (side->transfer->options->plan.direction == PLAN_RESTORE) {
+        remote_index_make_restorable(out);
+    }
+    return CLI_DONE;
+}
+
+static int extract(const struct partial_params *params, struct tree target) {
+    static const struct tree_kind_ops kind = {.list = list_files, .open = open_file, .read = read_file};
+    struct tree source = {.kind = &kind, .root = "", .ctx = params};
     struct tree_options options;
-    tree_options_init(&options, params->args, PLAN_RESTORE);
-    options.source = &source;
+    tree_options_init(&options, params->args, target.swarm ? PLAN_COPY : PLAN_RESTORE);
     options.plan.skip_unchanged = options.plan.checksum = true;
     options.plan.keep_existing = !params->overwrite;
     options.dry_run = params->dry_run;
     options.json = params->json;
 
-    catalog_each_version(params->catalog, add_entry, &extraction);
-    entries_finish(&extraction.entries);
-    const int rc = tree_restore_entries(&options, &extraction.entries, directory);
+    int rc = CLI_DONE;
+    if (target.swarm) {
+        rc = tree_pair_folders(&options, &source, &target);
+    }
+    if (rc == CLI_DONE && target.swarm && !target.is_sealed && saved_keys_are_used(params->keys)) {
+        cli_error("restore: encrypted files would become plain text in %s; choose an encrypted bucket, or use --to",
+                  target.root);
+        rc = CLI_FAILED;
+    }
+    if (rc == CLI_DONE) {
+        rc = tree_sync(&options, &source, &target, NULL);
+    }
     tree_options_release(&options);
-    return rc == CLI_DONE && extraction.is_incomplete ? CLI_FAILED : rc;
+    return rc;
+}
+
+int partial_extract(const struct partial_params *params, const char *directory) {
+    return extract(params, tree_of_directory(directory));
+}
+
+int partial_copy(const struct partial_params *params, const char *folder) {
+    struct cli_command with_keys = *params->args->command;
+    struct cli_args swarm = *params->args;
+    with_keys.encryption = SHOAL_ENCRYPTION_KEYS;
+    swarm.command = &with_keys;
+    return extract(params, tree_of_folder(&swarm, folder));
 }

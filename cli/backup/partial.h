@@ -1,15 +1,16 @@
-/* Restores the current version of each file in a catalogue, beside other data. Both functions print their summary. */
+/* Restores the current version of each file in a catalogue, beside other data. The functions print their summary. */
 #ifndef SHOAL_BACKUP_PARTIAL_H
 #define SHOAL_BACKUP_PARTIAL_H
 
-#include "cli/backup/entries.h"
+#include "cli/backup/keys.h"
 #include "cli/term/command.h"
 
 struct partial_params {
     const struct cli_args *args;
     const struct archive *archive;
     struct catalog *catalog; /* without lost versions */
-    bool overwrite;          /* replace files that differ */
+    const struct saved_keys *keys;
+    bool overwrite; /* replace files that differ */
     bool dry_run, json;
 };
 
@@ -17,5 +18,7 @@ struct partial_params {
 int partial_merge(const struct partial_params *params);
 /* extract.c: into DIRECTORY/BUCKET/KEY, without a swarm. */
 int partial_extract(const struct partial_params *params, const char *directory);
+/* extract.c: into FOLDER/BUCKET/KEY, in any kind of bucket. */
+int partial_copy(const struct partial_params *params, const char *folder);
 
 #endif

@@ -88,6 +88,15 @@ static bool add_named_file(const struct file_selection *s, struct catalog *catal
     return add_file(s, catalog, name, text, out);
 }
 
+static bool has_plain_prefix(const struct file_selection *s, const char *name, const char *prefix, size_t size) {
+    char plain[SHOAL_NAME_MAX + 1];
+    const struct bucket_key *key = saved_keys_find(s->keys, prefix);
+    if (!key || key != saved_keys_find(s->keys, name)) {
+        return false;
+    }
+    return strncmp(saved_keys_plain_name(s->keys, name, plain), prefix, size) == 0;
+}
+
 /* A name in the default bucket matches with and without its bucket. */
 static bool add_prefix(const struct file_selection *s, struct catalog *catalog, const char *prefix, size_t size,
                        struct catalog *out) {
@@ -98,7 +107,8 @@ static bool add_prefix(const struct file_selection *s, struct catalog *catalog, 
         json_t *key = json_loads(entry->key, 0, NULL);
         const char *name = json_string_value(json_array_get(key, 1));
         CHECK(name);
-        if (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0) {
+        if (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0 ||
+            has_plain_prefix(s, name, prefix, size)) {
             char *text = strdup(entry->value);
             CHECK(text);
             if (add_file(s, catalog, name, text, out)) {
@@ -124,6 +134,9 @@ static bool add_name(const struct file_selection *s, struct catalog *catalog, co
 
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
     if (!is_folder && shoal_check_name(text, size, name) == 0 && add_named_file(s, catalog, name, out)) {
+        return true;
+    }
+    if (!is_folder && saved_keys_stored_name(s->keys, text, name) == name && add_named_file(s, catalog, name, out)) {
         return true;
     }
     /* With the layout fs, a name keeps even the bucket "default". */
@@ -167,6 +180,7 @@ void selection_apply(const struct file_selection *s, struct catalog *catalog, bo
 }
 
 struct version_printer {
+    const struct saved_keys *keys;
     uint64_t snapshot;
     struct json_writer *json;
 };
@@ -185,6 +199,16 @@ static void print_version(void *ctx, const char *name, const struct saved_versio
     const struct version_printer *printer = ctx;
     char id[HEX_SIZE(sizeof(version->id))], modified[FORMAT_TIME_MAX];
     const char *state = state_name(version, is_current);
+    const struct bucket_key *key = saved_keys_find(printer->keys, name);
+    struct saved_version unsealed;
+    char plain[SHOAL_NAME_MAX + 1];
+    if (key) {
+        name = saved_keys_plain_name(printer->keys, name, plain);
+        unsealed = *version;
+        (void)version_unseal(key, name, &unsealed, &(struct seal){0}); /* a marker has no seal */
+        version = &unsealed;
+    }
+
     hex_encode(version->id.bytes, sizeof(version->id), id);
     format_time(version->modified_ms, modified);
     if (printer->json) {
@@ -198,6 +222,8 @@ static void print_version(void *ctx, const char *name, const struct saved_versio
     }
 }
 
-void selection_print(struct catalog *catalog, uint64_t snapshot, struct json_writer *json) {
-    catalog_each_version(catalog, print_version, &(struct version_printer){.snapshot = snapshot, .json = json});
+void selection_print(struct catalog *catalog, const struct saved_keys *keys, uint64_t snapshot,
+                     struct json_writer *json) {
+    catalog_each_version(catalog, print_version,
+                         &(struct version_printer){.keys = keys, .snapshot = snapshot, .json = json});
 }

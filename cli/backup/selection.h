@@ -2,13 +2,14 @@
 #ifndef SHOAL_BACKUP_SELECTION_H
 #define SHOAL_BACKUP_SELECTION_H
 
-#include "cli/backup/entries.h"
+#include "cli/backup/keys.h"
 #include "cli/term/json.h"
 
 struct file_selection {
     /* Each is a file, or else a folder or bucket, or else a prefix that ends in '*'. Without any, all are selected. */
     char *const *names;
     size_t count;
+    struct saved_keys *keys;      /* a name in an encrypted bucket may be plain or as it is stored */
     struct shoal_version version; /* unless it is zero, only this version is selected, and becomes the current one */
 };
 
@@ -17,7 +18,8 @@ struct file_selection {
  * as entries of the kind "parent". */
 void selection_apply(const struct file_selection *s, struct catalog *catalog, bool *matched, struct catalog *out);
 /* Prints each version as an element of the array `json`, or as a line if that is NULL. */
-void selection_print(struct catalog *catalog, uint64_t snapshot, struct json_writer *json);
+void selection_print(struct catalog *catalog, const struct saved_keys *keys, uint64_t snapshot,
+                     struct json_writer *json);
 
 /* Writes a listed name with its bucket. */
 #define FULL_NAME_SIZE (SHOAL_NAME_MAX + sizeof("default/"))

@@ -4,9 +4,10 @@
 
 #include "cli/coord/lock_fence.h"
 #include "cli/term/bucket_sse.h"
+#include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
-#include "cli/tree/transfer.h"
+#include "cli/tree/tree.h"
 #include "crypto/errors.h"
 
 struct copy_request {
@@ -44,7 +45,9 @@ static int copy_tree(struct cli_args *args, struct tree_options *options, const 
                           options->command, from, to);
     }
     names_warn_of_dots(to);
-    return tree_copy(options, from, to, copy->if_absent);
+    const struct tree source = tree_of_folder(args, from), target = tree_of_folder(args, to);
+    options->if_absent = copy->if_absent;
+    return tree_sync(options, &source, &target, NULL);
 }
 
 static int send_copy(struct shoal *shoal, const struct copy_request *copy, const char *old_name, const char *new_name) {

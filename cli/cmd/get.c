@@ -15,7 +15,10 @@
 #include "cli/tree/output.h"
 #include "cli/term/parse.h"
 #include "cli/term/progress.h"
-#include "cli/tree/transfer.h"
+#include "cli/term/connect.h"
+#include "cli/term/json.h"
+#include "cli/tree/tree.h"
+#include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
 #define PART_SIZE 4           /* bytes of the version that identify its partial file */
@@ -354,7 +357,8 @@ static int get_run(struct cli_args *args) {
     if (get_read_options(args, &g) == CLI_STOP) {
         exit_code = args->exit;
     } else if (g.recursive) {
-        exit_code = tree_restore(&g.options, g.stored, g.path);
+        const struct tree source = tree_of_folder(args, g.stored), target = tree_of_directory(g.path);
+        exit_code = tree_sync(&g.options, &source, &target, NULL);
     } else {
         struct interrupt interrupt;
         interrupt_open(&interrupt);

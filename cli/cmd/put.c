@@ -18,7 +18,7 @@
 #include "cli/term/options.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/secret_file.h"
-#include "cli/tree/transfer.h"
+#include "cli/tree/tree.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
@@ -343,7 +343,9 @@ static int put_sources(struct cli_args *args, struct put *p) {
         names_warn_of_dots(p->name);
         int status;
         if (is_tree) {
-            status = tree_store(&p->options, path, p->name, &p->change.attributes);
+            const struct tree source = tree_of_directory(path), target = tree_of_folder(args, p->name);
+            p->options.pairs = p->change.attributes;
+            status = tree_sync(&p->options, &source, &target, NULL);
         } else if (p->recursive) {
             status = put_beside_trees(p, path);
         } else {

@@ -25,7 +25,7 @@
 struct restore_options {
     bool json, verify, list, skip_corrupt, overwrite, dry_run, force, has_version;
     uint64_t number; /* 0: the newest */
-    const char *directory;
+    const char *directory, *folder;
     struct file_selection selection;
 };
 
@@ -160,12 +160,14 @@ done:
 
 /* ---- selected files --------------------------------------------------------------------------------------------- */
 
-static void warn_if_encrypted(struct catalog *catalog, const char *bucket) {
+static void warn_if_encrypted(struct catalog *catalog, const struct saved_keys *keys, const char *bucket) {
+    char folder[SHOAL_BUCKET_MAX + 2];
+    (void)snprintf(folder, sizeof(folder), "%s/", bucket);
     char *key = catalog_key("bucket", bucket, NULL);
     json_t *value = catalog_get_value(catalog, key);
-    if (catalog_get_key_id(value, &(struct shoal_key_id){0})) {
-        cli_error("warning: bucket %s is encrypted, so the backup has only the ciphertext of its names and files; to "
-                  "read them, restore it whole into a swarm with 'shoal restore BACKUP %s/'",
+    if (catalog_get_key_id(value, &(struct shoal_key_id){0}) && !saved_keys_find(keys, folder)) {
+        cli_error("warning: bucket %s is encrypted, and without its key this machine sees only the ciphertext of its "
+                  "names and files; save the recovery key as %s.key in $SHOAL_BUCKET_KEYS, with mode 600",
                   bucket, bucket);
     }
     json_decref(value);
@@ -177,17 +179,17 @@ static void explain_unmatched(const struct file_selection *selection, const bool
         char bucket[SHOAL_BUCKET_MAX + 1];
         (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(selection->names[i], "/"), selection->names[i]);
         if (!matched[i] && name_is_plain(bucket)) {
-            warn_if_encrypted(whole, bucket);
+            warn_if_encrypted(whole, selection->keys, bucket);
         }
     }
 }
 
-static void warn_of_ciphertext(struct catalog *selected) {
+static void warn_of_ciphertext(struct catalog *selected, const struct saved_keys *keys) {
     struct catalog_cursor *cursor = catalog_scan(selected, CATALOG_KIND("bucket"));
     for (const struct catalog_entry *entry = catalog_next(cursor); entry; entry = catalog_next(cursor)) {
         struct catalog_item bucket;
         catalog_item_init(&bucket, entry);
-        warn_if_encrypted(selected, bucket.name);
+        warn_if_encrypted(selected, keys, bucket.name);
         catalog_item_release(&bucket);
     }
     catalog_cursor_free(cursor);
@@ -204,12 +206,14 @@ static int select_files(const struct archive *archive, const struct restore_opti
         kinds_recover(ret_snapshot, &whole);
     }
 
+    saved_keys_load(o->selection.keys, &whole);
     selection_apply(&o->selection, &whole, matched, out);
     if (o->number != ALL_SNAPSHOTS) {
         explain_unmatched(&o->selection, matched, &whole);
     }
+    saved_keys_load(o->selection.keys, out);
     if (o->directory) {
-        warn_of_ciphertext(out);
+        warn_of_ciphertext(out, o->selection.keys);
     }
     catalog_clear(&whole);
     json_decref(ret_snapshot->catalog);
@@ -249,7 +253,7 @@ static int list_files(const struct archive *archive, const struct restore_option
         if (rc == 0) {
             rc = selected;
         }
-        selection_print(&files, snapshot.number, o->json ? &list : NULL);
+        selection_print(&files, o->selection.keys, snapshot.number, o->json ? &list : NULL);
         catalog_clear(&files);
     }
 
@@ -267,7 +271,7 @@ static int list_files(const struct archive *archive, const struct restore_option
 static int check_current(const struct restore_options *o, struct catalog *files, uint64_t number) {
     int rc = CLI_DONE;
     for (size_t i = 0; i < o->selection.count; i++) {
-        const struct file_selection one = {.names = &o->selection.names[i], .count = 1};
+        const struct file_selection one = {.names = &o->selection.names[i], .count = 1, .keys = o->selection.keys};
         struct catalog selected;
         struct catalog_totals totals;
         catalog_init(&selected, files->files.archive);
@@ -291,6 +295,7 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
     const struct partial_params params = {.args = args,
                                           .archive = archive,
                                           .catalog = &files,
+                                          .keys = o->selection.keys,
                                           .overwrite = o->overwrite,
                                           .dry_run = o->dry_run,
                                           .json = o->json};
@@ -315,6 +320,8 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
     maintain_drop_lost(&snapshot, &files);
     if (o->directory) {
         rc = partial_extract(&params, o->directory);
+    } else if (o->folder) {
+        rc = partial_copy(&params, o->folder);
     } else {
         rc = partial_merge(&params);
     }
@@ -341,6 +348,7 @@ static int use_selection(const struct cli_args *args, const struct restore_optio
     }
 done:
     blocks_close(&archive);
+    saved_keys_release(o->selection.keys);
     free(matched);
     return rc;
 }
@@ -356,12 +364,15 @@ static int read_number(const struct cli_value *value) {
 }
 
 static int check_options(struct cli_args *args, const struct restore_options *o) {
-    const bool is_partial = o->selection.count > 0 || o->directory;
+    const bool is_partial = o->selection.count > 0 || o->directory || o->folder;
+    if (o->directory && o->folder) {
+        return cli_refuse(args, "restore: give only one of --to and --to-folder");
+    }
     if (o->verify && (o->skip_corrupt || o->number > 0 || o->list || is_partial)) {
         return cli_refuse(args,
                           "restore: --verify checks all snapshots, so it takes no name, and no option but --json");
     }
-    if (o->list && (o->skip_corrupt || o->directory || o->overwrite || o->dry_run)) {
+    if (o->list && (o->skip_corrupt || o->directory || o->folder || o->overwrite || o->dry_run)) {
         return cli_refuse(args, "restore: --list restores nothing, so it takes only --snapshot, --version and --json");
     }
     if (o->number == ALL_SNAPSHOTS && !o->list) {
@@ -384,7 +395,9 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
 }
 
 static int restore_run(struct cli_args *args) {
-    struct restore_options o = {0};
+    struct saved_keys keys = {0};
+    struct restore_options o = {.selection.keys = &keys};
+    char folder[NAMES_TEXT_SIZE];
     if (cli_parse(args, &o) == CLI_STOP) {
         return args->exit;
     }
@@ -397,12 +410,18 @@ static int restore_run(struct cli_args *args) {
     if (check_options(args, &o) == CLI_STOP) {
         return args->exit;
     }
+    if (o.folder) {
+        if (names_read_folder(args, o.folder, folder) == CLI_STOP) {
+            return args->exit;
+        }
+        o.folder = folder;
+    }
 
     const bool lists_snapshots = o.list && o.number == 0 && o.selection.count == 0;
     if (o.verify || lists_snapshots) {
         return maintain_report(args->operands[0], o.verify, o.json);
     }
-    if (o.list || o.selection.count > 0 || o.directory) {
+    if (o.list || o.selection.count > 0 || o.directory || o.folder) {
         return use_selection(args, &o);
     }
     return restore_all(args, &o);
@@ -416,6 +435,8 @@ static const struct cli_option options[] = {
      NAMES_VERSION(struct restore_options, selection.version)},
     {"to", 0, "PATH", "Write the files to PATH/BUCKET/KEY on this machine, without a swarm.",
      CLI_TEXT(struct restore_options, directory)},
+    {"to-folder", 0, "FOLDER", "Store the files as FOLDER/BUCKET/KEY, in any kind of bucket.",
+     CLI_TEXT(struct restore_options, folder)},
     {"overwrite", 0, NULL, "Replace files that differ from the snapshot.", CLI_FLAG(struct restore_options, overwrite)},
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.", CLI_FLAG(struct restore_options, dry_run)},
     {"skip-corrupt", 0, NULL, "Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.",
@@ -435,6 +456,7 @@ const struct cli_command command_restore = {
     .summary = "list a backup, and restore files or a whole swarm from it",
     .synopsis = "  shoal restore [-d DIR] [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP NAME...\n"
                 "  shoal restore --to PATH [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP [NAME...]\n"
+                "  shoal restore [-d DIR] --to-folder FOLDER [OPTION...] BACKUP [NAME...]\n"
                 "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--force] [--json] BACKUP\n"
                 "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
                 "  shoal restore --verify [--json] BACKUP\n",

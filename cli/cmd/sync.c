@@ -1,15 +1,43 @@
-/* shoal sync: makes a stored folder match a local directory, or the reverse, and transfers only what differs. */
+/* shoal sync: makes a folder or a directory match another one, and transfers only what differs. */
 #include <string.h>
 
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
-#include "cli/tree/transfer.h"
+#include "cli/tree/snapshot_listing.h"
+#include "cli/tree/tree.h"
+#include "crypto/errors.h"
 
-static int sync_read_options(struct cli_args *args, struct tree_options *options) {
+struct sync_command {
+    struct tree_options tree;
+    bool has_folders;
+    const char *from_login, *to_login; /* NULL: the swarm of -d or -s */
+};
+
+static int check_folder_options(struct cli_args *args) {
+    static const char *const local[] = {"back",      "one-file-system", "owners",      "no-owners",
+                                        "no-xattrs", "setuid",          "no-metadata", "at"};
+    for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++) {
+        if (cli_given(args, local[i])) {
+            return cli_refuse(args, "sync: --%s requires a local directory, but both sides are folders", local[i]);
+        }
+    }
+    return CLI_END;
+}
+
+static int sync_read_options(struct cli_args *args, struct sync_command *c) {
+    struct tree_options *options = &c->tree;
     struct plan_options *plan = &options->plan;
-    if (cli_parse(args, options) == CLI_STOP) {
+    if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
     }
+    c->has_folders |= c->from_login || c->to_login;
+    if (c->has_folders && check_folder_options(args) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (options->decrypts && !c->has_folders) {
+        return cli_refuse(args, "sync: --decrypt requires --folders");
+    }
+    options->warns_of_newer = options->at_ms == SNAPSHOT_NOW;
     if (options->restore_option && plan->direction != PLAN_RESTORE) {
         return cli_refuse(args, "sync: --%s requires --back", options->restore_option);
     }
@@ -23,61 +51,125 @@ static int sync_read_options(struct cli_args *args, struct tree_options *options
         return CLI_STOP;
     }
 
-    if (strncmp(args->operands[0], "s3://", strlen("s3://")) == 0) {
+    if (!c->has_folders && strncmp(args->operands[0], "s3://", strlen("s3://")) == 0) {
         return cli_refuse(args, "sync: the local directory comes first; to restore, use 'sync --back DIRECTORY %s'",
                           args->operands[0]);
     }
     return CLI_END;
 }
 
-static int sync_run(struct cli_args *args) {
-    struct tree_options o;
-    char folder[NAMES_TEXT_SIZE];
-    int exit_code;
-    tree_options_init(&o, args, PLAN_STORE);
-    o.plan.skip_unchanged = true;
-    if (sync_read_options(args, &o) == CLI_STOP || names_read_folder(args, args->operands[1], folder) == CLI_STOP) {
-        exit_code = args->exit;
-    } else if (o.plan.direction == PLAN_RESTORE) {
-        exit_code = tree_restore(&o, folder, args->operands[0]);
-    } else {
-        exit_code = tree_store(&o, args->operands[0], folder, &(const struct shoal_attributes){0});
+static int sync_trees(struct sync_command *c, const struct tree *source, const struct tree *target) {
+    return tree_sync(&c->tree, source, target, NULL);
+}
+
+static int sync_directory(struct cli_args *args, struct sync_command *c) {
+    char name[NAMES_TEXT_SIZE];
+    if (names_read_folder(args, args->operands[1], name) == CLI_STOP) {
+        return args->exit;
     }
-    tree_options_release(&o);
+    const struct tree directory = tree_of_directory(args->operands[0]), folder = tree_of_folder(args, name);
+    if (c->tree.plan.direction == PLAN_RESTORE) {
+        return sync_trees(c, &folder, &directory);
+    }
+    return sync_trees(c, &directory, &folder);
+}
+
+static struct cli_args swarm_of(const struct cli_args *args, const char *login) {
+    struct cli_args swarm = *args;
+    if (login) {
+        swarm.swarm = login;
+        swarm.remote = true;
+        swarm.dir[0] = '\0';
+    }
+    return swarm;
+}
+
+static bool is_one_swarm(const struct cli_args *a, const struct cli_args *b) {
+    return a->swarm == b->swarm || (a->swarm && b->swarm && strcmp(a->swarm, b->swarm) == 0);
+}
+
+static bool is_inside(const char *inner, const char *outer) {
+    return strlen(inner) > strlen(outer) && strncmp(inner, outer, strlen(outer)) == 0;
+}
+
+static int sync_folders(struct cli_args *args, struct sync_command *c) {
+    char from[NAMES_TEXT_SIZE], to[NAMES_TEXT_SIZE];
+    struct cli_args from_swarm = swarm_of(args, c->from_login), to_swarm = swarm_of(args, c->to_login);
+    const bool is_within = is_one_swarm(&from_swarm, &to_swarm);
+    if (names_read_folder(args, args->operands[0], from) == CLI_STOP ||
+        names_read_folder(args, args->operands[1], to) == CLI_STOP) {
+        return args->exit;
+    }
+    /* Two logins may lead to one swarm, where the run would overwrite or delete its own source. */
+    if (is_inside(from, to) || is_inside(to, from) || (is_within && strcmp(from, to) == 0)) {
+        return cli_refuse(args, "sync: one of '%s' and '%s' is inside the other: choose another target", from, to);
+    }
+
+    struct tree source = tree_of_folder(&from_swarm, from);
+    struct tree target = tree_of_folder(is_within ? &from_swarm : &to_swarm, to);
+    c->tree.plan.direction = PLAN_COPY;
+    TRY(tree_pair_folders(&c->tree, &source, &target));
+    return sync_trees(c, &source, &target);
+}
+
+static int sync_run(struct cli_args *args) {
+    struct sync_command c = {0};
+    int exit_code;
+    tree_options_init(&c.tree, args, PLAN_STORE);
+    c.tree.plan.skip_unchanged = true;
+    if (sync_read_options(args, &c) == CLI_STOP) {
+        exit_code = args->exit;
+    } else if (c.has_folders) {
+        exit_code = sync_folders(args, &c);
+    } else {
+        exit_code = sync_directory(args, &c);
+    }
+    tree_options_release(&c.tree);
     return exit_code;
 }
 
 static const struct cli_option options[] = {
     {"back", 0, NULL, "Restore: make DIRECTORY match FOLDER.",
-     CLI_CONSTANT(struct tree_options, plan.direction, PLAN_RESTORE)},
+     CLI_CONSTANT(struct sync_command, tree.plan.direction, PLAN_RESTORE)},
+    {"folders", 0, NULL, "Make the folder TARGET match the folder SOURCE.", CLI_FLAG(struct sync_command, has_folders)},
+    {"from-swarm", 0, "NAME", "Read SOURCE from the swarm of this login. Implies --folders.",
+     CLI_TEXT(struct sync_command, from_login), .nonempty = true},
+    {"to-swarm", 0, "NAME", "Write TARGET in the swarm of this login. Implies --folders.",
+     CLI_TEXT(struct sync_command, to_login), .nonempty = true},
+    {"decrypt", 0, NULL, "Allow an encrypted SOURCE to become plain text in TARGET.",
+     CLI_FLAG(struct sync_command, tree.decrypts)},
+    {"update", 'u', NULL, "Keep destination files that are newer than their source.",
+     CLI_FLAG(struct sync_command, tree.plan.keeps_newer)},
     {"delete", 0, NULL, "Delete destination files that are not in the source.",
-     CLI_FLAG(struct tree_options, plan.delete_extra)},
+     CLI_FLAG(struct sync_command, tree.plan.delete_extra)},
     {"allow-empty", 0, NULL, "Let --delete proceed if the source, or a mount point in it, has no files.",
-     CLI_FLAG(struct tree_options, plan.allow_empty)},
+     CLI_FLAG(struct sync_command, tree.plan.allow_empty)},
     {"max-delete", 0, "N", "Delete nothing, and fail, if more than N files would be deleted.",
-     CLI_COUNT(struct tree_options, plan.max_delete, 0, INT64_MAX),
+     CLI_COUNT(struct sync_command, tree.plan.max_delete, 0, INT64_MAX),
      .refusal = "sync: --max-delete '{value}' is not a number of files"},
     {"checksum", 0, NULL, "Compare content instead of size and modification time.",
-     CLI_FLAG(struct tree_options, plan.checksum)},
-    {.table = tree_common_options},
-    {.table = tree_local_options},
-    {.table = tree_restore_options},
+     CLI_FLAG(struct sync_command, tree.plan.checksum)},
+    {CLI_INCLUDE(tree_common_options, struct sync_command, tree)},
+    {CLI_INCLUDE(tree_local_options, struct sync_command, tree)},
+    {CLI_INCLUDE(tree_restore_options, struct sync_command, tree)},
     {"json", 0, NULL,
-     "Print the summary as {stored or fetched, unchanged, removed, skipped, failed, size, already_stored, sent}. -v "
-     "and -n "
-     "add {actions: [{action, name}]}.",
-     CLI_FLAG(struct tree_options, json)},
+     "Print the summary as {stored, fetched or copied, unchanged, removed, skipped, failed, size, already_stored, "
+     "sent}. -u adds {newer}, and -v and -n add {actions: [{action, name}]}.",
+     CLI_FLAG(struct sync_command, tree.json)},
     {0}};
 
 const struct cli_command command_sync = {
     .name = "sync",
-    .summary = "make a stored folder match a directory, or the reverse",
+    .summary = "make a folder or a directory match another one",
     .synopsis = "  shoal sync [-d DIR] [--delete] [OPTION...] DIRECTORY FOLDER\n"
-                "  shoal sync [-d DIR] --back [--delete] [OPTION...] DIRECTORY FOLDER\n",
+                "  shoal sync [-d DIR] --back [--delete] [OPTION...] DIRECTORY FOLDER\n"
+                "  shoal sync [-d DIR] --folders [--from-swarm NAME] [--to-swarm NAME] [OPTION...] SOURCE TARGET\n",
     .options = options,
     .description = "Stores each file, directory and symbolic link in DIRECTORY that differs from its copy in FOLDER.\n"
                    "FOLDER is BUCKET or BUCKET/PATH. --setuid, --no-metadata and --at require --back; with\n"
                    "--no-metadata, files are compared by content.\n\n"
+                   "SOURCE and TARGET may be in any kinds of bucket. A whole encrypted bucket is copied without its\n"
+                   "key if TARGET is a new bucket, or has the same key.\n\n"
                    "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable,\n"
                    "impossible to store or outside this client's prefixes are never deleted. The data directory of a\n"
                    "node, and files with credentials, job keys or tickets, are never stored, replaced or "

@@ -9,15 +9,18 @@
 #include "cli/tree/safe_path.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/errors.h"
+#include "node/base/codec.h"
 #include "node/base/job_copy.h"
+#include "node/system/libc.h"
 
 /* The library verifies a file against its listed digest, unless it is composed or has SSE. Those are hashed here. */
 static bool needs_hashing(const struct shoal_file *file) {
     return file->composed || file->has_sse;
 }
 
-int input_fetch(struct shoal *shoal, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
-                char error[INPUT_ERROR_SIZE]) {
+int input_read(struct shoal *shoal, const char *name, struct shoal_version version, tree_sink *sink, void *ctx,
+               struct shoal_digest *out, char error[INPUT_ERROR_SIZE]) {
     const struct shoal_file *file = NULL;
     const uint8_t *bytes;
     size_t size;
@@ -40,8 +43,8 @@ int input_fetch(struct shoal *shoal, const char *name, struct shoal_version vers
             break;
         }
         shoal_hasher_add(hasher, bytes, size);
-        if (fd >= 0) {
-            write_error = file_write(fd, bytes, size, false);
+        if (sink) {
+            write_error = sink(ctx, bytes, size);
         }
     }
 
@@ -53,7 +56,6 @@ int input_fetch(struct shoal *shoal, const char *name, struct shoal_version vers
     }
     if (write_error != 0) {
         rc = SHOAL_ERR_IO;
-        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot write a local copy of %s: %s", name, strerror(write_error));
     } else if (rc != SHOAL_DONE) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
     } else {
@@ -64,11 +66,31 @@ int input_fetch(struct shoal *shoal, const char *name, struct shoal_version vers
     return rc;
 }
 
+struct input_file {
+    int fd, error;
+};
+
+static int write_bytes(void *ctx, const uint8_t *bytes, size_t size) {
+    struct input_file *file = ctx;
+    file->error = file_write(file->fd, bytes, size, false);
+    return file->error;
+}
+
+int input_fetch(struct shoal *shoal, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
+                char error[INPUT_ERROR_SIZE]) {
+    struct input_file file = {.fd = fd};
+    const int rc = input_read(shoal, name, version, write_bytes, &file, out, error);
+    if (file.error != 0) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot write a local copy of %s: %s", name, strerror(file.error));
+    }
+    return rc;
+}
+
 int input_pin(struct shoal *shoal, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]) {
     *out = file->digest;
     if (needs_hashing(file)) {
-        return input_fetch(shoal, name, file->version, -1, out, error);
+        return input_read(shoal, name, file->version, NULL, NULL, out, error);
     }
     return 0;
 }
@@ -98,99 +120,110 @@ bool input_is_directory(const char *name) {
     return name[0] != '\0' && name[strlen(name) - 1] == '/';
 }
 
-static int compare_names(const void *a, const void *b) {
-    return strcmp(*(char *const *)a, *(char *const *)b);
+static int compare_members(const void *a, const void *b) {
+    return strcmp(((const struct input_member *)a)->name, ((const struct input_member *)b)->name);
+}
+
+static void add_member(struct input_listing *l, const char *directory, const char *path,
+                       const struct shoal_file *file) {
+    /* Grow the array whenever the count is one below a power of two, so that no capacity has to be kept. */
+    if ((l->count & (l->count + 1)) == 0) {
+        l->members = reallocarray(l->members, 2 * l->count + 2, sizeof(*l->members));
+    }
+    CHECK(l->members);
+    struct input_member *member = &l->members[l->count++];
+    *member = (struct input_member){.mode = file->attributes.mode & (S_IFMT | ACCESSPERMS),
+                                    .size = file->size,
+                                    .mtime_ns = file->attributes.mtime_ns};
+    CHECK(asprintf(&member->name, "%s%s", directory, path) >= 0);
+    member->path = member->name + strlen(directory);
 }
 
 /* The order of a listing depends on the kind of bucket, so this sorts it. */
-static int list_files(struct shoal *shoal, const char *directory, char ***ret_names, size_t *ret_count,
-                      char error[INPUT_ERROR_SIZE]) {
+int input_list(struct shoal *shoal, const char *directory, struct input_listing *out, char error[INPUT_ERROR_SIZE]) {
     const size_t key_size = strlen(strchr(directory, '/') + 1);
     struct shoal_op *op = shoal_list(shoal, directory, NULL);
     const struct shoal_file *file;
-    char **names = NULL;
-    size_t count = 0;
+    bool has_files = false;
     int rc;
 
+    *out = (struct input_listing){0};
     while ((rc = shoal_file_next(op, &file)) == 0) {
-        if (strlen(file->key) <= key_size || input_is_directory(file->key)) {
-            continue;
+        if (strlen(file->key) > key_size) {
+            add_member(out, directory, file->key + key_size, file);
+            has_files |= !input_is_directory(file->key);
         }
-
-        /* Grow the array whenever the count is one below a power of two, so that no capacity has to be kept. */
-        if ((count & (count + 1)) == 0) {
-            names = (char **)reallocarray((void *)names, 2 * count + 2, sizeof(*names));
-        }
-        CHECK(names);
-        const int size = asprintf(&names[count], "%s%s", directory, file->key + key_size);
-        CHECK(size >= 0);
-        count++;
     }
-
-    if (rc < 0) {
-        (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
-    } else if (names) {
-        qsort((void *)names, count, sizeof(*names), compare_names);
-    } else {
-        (void)snprintf(error, INPUT_ERROR_SIZE, "the directory %s has no files in the swarm", directory);
-    }
-
+    (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
     shoal_op_free(op);
-    *ret_names = names;
-    *ret_count = count;
     if (rc < 0) {
         return rc;
     }
-    return names ? 0 : SHOAL_ERR_NOT_FOUND;
-}
-
-int input_walk(struct shoal *shoal, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
-               char error[INPUT_ERROR_SIZE]) {
-    struct shoal_hasher *hasher = shoal_hasher_new();
-    char **names;
-    size_t count;
-    int rc = list_files(shoal, directory, &names, &count, error);
-
-    for (size_t i = 0; i < count; i++) {
-        const char *path = names[i] + strlen(directory);
-        struct shoal_digest digest = {0};
-        if (rc == 0) {
-            rc = visit(ctx, names[i], path, &digest, error);
-        }
-        shoal_hasher_add(hasher, path, strlen(path) + 1);
-        shoal_hasher_add(hasher, &digest, sizeof(digest));
-        free(names[i]);
+    if (!has_files) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "the directory %s has no files in the swarm", directory);
+        return SHOAL_ERR_NOT_FOUND;
     }
-
-    free((void *)names);
-    CHECK(hasher);
-    CHECK(shoal_hasher_finish(hasher, out) == 0);
-    return rc;
+    qsort(out->members, out->count, sizeof(*out->members), compare_members);
+    return 0;
 }
 
-static int pin_member(void *shoal, const char *name, const char *path, struct shoal_digest *out,
-                      char error[INPUT_ERROR_SIZE]) {
-    struct shoal_op *stat = shoal_stat(shoal, name, NULL);
-    struct shoal_job_pin pin = {0};
-    const int rc = input_pin_stat(shoal, name, stat, &pin, error);
-    (void)path;
-    *out = pin.digest;
-    shoal_op_free(stat);
-    return rc;
+void input_listing_release(struct input_listing *l) {
+    for (size_t i = 0; i < l->count; i++) {
+        free(l->members[i].name);
+    }
+    free(l->members);
 }
 
-int input_pin_directory(struct shoal *shoal, const char *directory, struct shoal_digest *out,
-                        char error[INPUT_ERROR_SIZE]) {
-    return input_walk(shoal, directory, pin_member, shoal, out, error);
+int input_listing_stat(struct input_listing *l, struct shoal *shoal, char error[INPUT_ERROR_SIZE]) {
+    for (size_t i = 0; i < l->count; i++) {
+        struct input_member *member = &l->members[i];
+        struct shoal_job_pin pin = {0};
+        if (input_is_directory(member->name)) {
+            continue;
+        }
+        struct shoal_op *stat = shoal_stat(shoal, member->name, NULL);
+        const int rc = input_pin_stat(shoal, member->name, stat, &pin, error);
+        shoal_op_free(stat);
+        TRY(rc);
+        member->digest = pin.digest;
+    }
+    return 0;
+}
+
+struct shoal_job_pin input_listing_pin(const struct input_listing *l) {
+    struct shoal_hasher *contents = shoal_hasher_new(), *modes = shoal_hasher_new();
+    struct shoal_digest of_modes;
+    struct shoal_job_pin pin;
+    CHECK(contents && modes);
+    for (size_t i = 0; i < l->count; i++) {
+        const struct input_member *member = &l->members[i];
+        uint8_t mode[sizeof(uint32_t)];
+        put_u32(mode, member->mode);
+        shoal_hasher_add(modes, member->path, strlen(member->path) + 1);
+        shoal_hasher_add(modes, mode, sizeof(mode));
+        if (!input_is_directory(member->name)) {
+            shoal_hasher_add(contents, member->path, strlen(member->path) + 1);
+            shoal_hasher_add(contents, &member->digest, sizeof(member->digest));
+        }
+    }
+    CHECK(shoal_hasher_finish(contents, &pin.digest) == 0);
+    CHECK(shoal_hasher_finish(modes, &of_modes) == 0);
+    memcpy(pin.version.bytes, of_modes.bytes, sizeof(pin.version.bytes));
+    return pin;
 }
 
 struct input_copies input_copies_of(const char *files, const char *input, const struct shoal_job_pin *pin) {
     char digest[HEX_SIZE(sizeof(pin->digest.bytes))];
     struct input_copies copies;
     hex_encode(pin->digest.bytes, sizeof(pin->digest.bytes), digest);
-    (void)snprintf(copies.name, sizeof(copies.name), "%sfrom/%s/%s", files, digest, input);
     (void)snprintf(copies.name_0_4, sizeof(copies.name_0_4), "%sin/%s%s", files, digest,
                    input_is_directory(input) ? "/" : "");
+    if (input_is_directory(input)) { /* two that differ only in modes must not share a copy */
+        struct digest whole;
+        digest_of(pin, sizeof(*pin), &whole);
+        hex_encode(whole.bytes, sizeof(whole.bytes), digest);
+    }
+    (void)snprintf(copies.name, sizeof(copies.name), "%sfrom/%s/%s", files, digest, input);
     return copies;
 }
 

@@ -3,6 +3,7 @@
 #define SHOAL_JOB_INPUT_PIN_H
 
 #include "cli/lib/shoal_jobs.h"
+#include "cli/tree/upload.h"
 
 #define INPUT_ERROR_SIZE 1536
 
@@ -13,21 +14,36 @@ int input_pin(struct shoal *shoal, const char *name, const struct shoal_file *fi
 /* The same, with the pending result of shoal_stat. */
 int input_pin_stat(struct shoal *shoal, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
                    char error[INPUT_ERROR_SIZE]);
-/* Writes the content to `fd`, or nowhere if that is -1, and computes its digest. `version` may be all zeros. */
+/* Passes the content to the sink, unless that is NULL, and computes its digest. `version` may be all zeros. If the sink
+ * fails, the error is SHOAL_ERR_IO, without a message. */
+int input_read(struct shoal *shoal, const char *name, struct shoal_version version, tree_sink *sink, void *ctx,
+               struct shoal_digest *out, char error[INPUT_ERROR_SIZE]);
+/* The same into a file. */
 int input_fetch(struct shoal *shoal, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]);
 
 /* An input or an output whose name ends with a slash stands for all files below it. */
 bool input_is_directory(const char *name);
-/* Handles the stored file `name`, which has this path below the directory, and returns the digest of its content. */
-typedef int input_visitor(void *ctx, const char *name, const char *path, struct shoal_digest *out,
-                          char error[INPUT_ERROR_SIZE]);
-/* Visits the files of a stored directory. Its pin is the digest of their paths and digests, in the order of the paths.
- * The error is SHOAL_ERR_NOT_FOUND if it has none. */
-int input_walk(struct shoal *shoal, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
-               char error[INPUT_ERROR_SIZE]);
-int input_pin_directory(struct shoal *shoal, const char *directory, struct shoal_digest *out,
-                        char error[INPUT_ERROR_SIZE]);
+
+/* The names below a stored directory, in order. */
+struct input_listing {
+    struct input_member {
+        char *name;
+        const char *path; /* the part of the name below the directory */
+        uint32_t mode;    /* its type and permissions, or 0 */
+        uint64_t size, mtime_ns;
+        struct shoal_digest digest; /* of a file or link, once it has been read or pinned */
+    } * members;
+    size_t count;
+};
+/* The error is SHOAL_ERR_NOT_FOUND if it has no files. Release the listing in any case. */
+int input_list(struct shoal *shoal, const char *directory, struct input_listing *out, char error[INPUT_ERROR_SIZE]);
+void input_listing_release(struct input_listing *l);
+/* Sets the digests of the members. */
+int input_listing_stat(struct input_listing *l, struct shoal *shoal, char error[INPUT_ERROR_SIZE]);
+/* The `digest` of a directory's pin covers the paths and digests of its files. Its `version` covers the paths and modes
+ * of all members; release 0.4.0 leaves that zero, and ignores it. */
+struct shoal_job_pin input_listing_pin(const struct input_listing *l);
 
 /* The names under which a service or a periodic job may keep a copy of an input; see node/base/job_copy.h. */
 struct input_copies {

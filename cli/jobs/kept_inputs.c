@@ -9,11 +9,6 @@
 #include "cli/lib/shoal_encryption.h"
 #include "cli/term/command.h"
 
-struct input_copy {
-    struct shoal *shoal;
-    const char *to;
-};
-
 static bool offers(const struct shoal_agent_info *agent, const char *feature) {
     for (shoal_strings at = agent->features; at && *at; at++) {
         if (strcmp(*at, feature) == 0) {
@@ -46,26 +41,25 @@ void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *
         return;
     }
 
-    /* An input with the same content keeps its pin, so that the job counts as unchanged. */
+    /* A file with the same content keeps its pin, so that the job counts as unchanged. */
     for (; old->spec->inputs[k->old_count]; k->old_count++) {
         const size_t i = k->old_count;
         k->old[i] = old->spec->pins[i];
-        if (i < count && memcmp(&pins[i].digest, &k->old[i].digest, sizeof(pins[i].digest)) == 0) {
+        const bool is_file = !input_is_directory(old->spec->inputs[i]);
+        if (is_file && i < count && memcmp(&pins[i].digest, &k->old[i].digest, sizeof(pins[i].digest)) == 0) {
             pins[i].version = k->old[i].version;
         }
     }
 }
 
-static int copy_file(void *ctx, const char *name, const char *path, struct shoal_digest *out,
+static int copy_file(struct shoal *shoal, const char *name, const char *folder, const char *path,
                      char error[INPUT_ERROR_SIZE]) {
-    const struct input_copy *copy = ctx;
     char to[3 * SHOAL_NAME_MAX];
-    (void)out;
     if (!input_is_allowed(name, error)) {
         return SHOAL_ERR_INVALID;
     }
-    (void)snprintf(to, sizeof(to), "%s%s", copy->to, path);
-    struct shoal_op *op = shoal_copy(copy->shoal, name, to, NULL);
+    (void)snprintf(to, sizeof(to), "%s%s", folder, path);
+    struct shoal_op *op = shoal_copy(shoal, name, to, NULL);
     const int rc = shoal_wait(op);
     (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
     shoal_op_free(op);
@@ -75,7 +69,9 @@ static int copy_file(void *ctx, const char *name, const char *path, struct shoal
 static bool is_copy_of(const char *name, const char *files, const struct shoal_job_pin *pins, size_t count) {
     for (size_t i = 0; i < count; i++) {
         const struct input_copies copies = input_copies_of(files, "", &pins[i]);
+        const struct input_copies of_directory = input_copies_of(files, "/", &pins[i]);
         if (strncmp(name, copies.name, strlen(copies.name)) == 0 ||
+            strncmp(name, of_directory.name, strlen(copies.name)) == 0 ||
             strncmp(name, copies.name_0_4, strlen(copies.name_0_4)) == 0) {
             return true;
         }
@@ -99,12 +95,16 @@ static void prune(const struct kept_inputs *k, struct shoal *shoal, const char *
 }
 
 static int copy_input(struct shoal *shoal, const char *name, const char *to, char error[INPUT_ERROR_SIZE]) {
-    struct input_copy copy = {shoal, to};
-    struct shoal_digest unused;
-    if (input_is_directory(name)) {
-        return input_walk(shoal, name, copy_file, &copy, &unused, error);
+    struct input_listing listing;
+    if (!input_is_directory(name)) {
+        return copy_file(shoal, name, to, "", error);
     }
-    return copy_file(&copy, name, "", &unused, error);
+    int rc = input_list(shoal, name, &listing, error);
+    for (size_t i = 0; rc == 0 && i < listing.count; i++) {
+        rc = copy_file(shoal, listing.members[i].name, to, listing.members[i].path, error);
+    }
+    input_listing_release(&listing);
+    return rc;
 }
 
 /* The name of release 0.4.0 is shorter, so it also serves an input whose name is too long for the other. */

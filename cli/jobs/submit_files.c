@@ -154,7 +154,35 @@ static bool repeats_first_task(const struct submit_args *args, size_t index) {
            !placeholder_find(args->inputs.items[index % args->inputs.count], args->parsed.is_template, NULL);
 }
 
-static int pin_one(const struct submit_args *args, const struct task_list *list, struct shoal *shoal, size_t index,
+/* An agent of release 0.4.0 would turn a symbolic link into a file, and omit an empty directory. */
+static bool needs_agent_0_5(const struct input_listing *listing) {
+    for (size_t i = 0; i < listing->count; i++) {
+        const char *path = listing->members[i].path;
+        const char *next = i + 1 < listing->count ? listing->members[i + 1].path : "";
+        const bool is_empty_directory = input_is_directory(path) && strncmp(next, path, strlen(path)) != 0;
+        if (is_empty_directory || S_ISLNK(listing->members[i].mode)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int pin_directory(struct submit_args *args, struct shoal *shoal, const char *name, struct shoal_job_pin *out,
+                         char error[INPUT_ERROR_SIZE]) {
+    struct input_listing listing;
+    int rc = input_list(shoal, name, &listing, error);
+    if (rc == 0) {
+        rc = input_listing_stat(&listing, shoal, error);
+    }
+    if (needs_agent_0_5(&listing)) {
+        job_settings_need(&args->parsed, FEATURE_0_5);
+    }
+    *out = input_listing_pin(&listing);
+    input_listing_release(&listing);
+    return rc;
+}
+
+static int pin_one(struct submit_args *args, const struct task_list *list, struct shoal *shoal, size_t index,
                    struct shoal_op *stat, struct shoal_job_pin *out) {
     char error[INPUT_ERROR_SIZE];
     char place[PLACE_SIZE];
@@ -162,7 +190,7 @@ static int pin_one(const struct submit_args *args, const struct task_list *list,
     int rc;
 
     if (input_is_directory(name)) {
-        rc = input_pin_directory(shoal, name, &out->digest, error);
+        rc = pin_directory(args, shoal, name, out, error);
     } else {
         rc = input_pin_stat(shoal, name, stat, out, error);
     }
@@ -191,7 +219,7 @@ static int check_output_buckets(const struct submit_args *args, const struct tas
     return CLI_DONE;
 }
 
-int submit_files_pin(const struct submit_args *args, const struct task_list *list, struct shoal *shoal,
+int submit_files_pin(struct submit_args *args, const struct task_list *list, struct shoal *shoal,
                      struct shoal_job_pin **ret_pins) {
     const size_t count = file_count(&args->inputs, list);
     struct shoal_op *stats[STATS_IN_FLIGHT] = {0};

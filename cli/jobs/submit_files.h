@@ -10,7 +10,7 @@
 int submit_files_check(struct submit_args *args, struct task_list *list);
 /* Pins all inputs. The caller frees *ret_pins in any case. Returns CLI_DONE, or prints the error and returns its exit
  * code. */
-int submit_files_pin(const struct submit_args *args, const struct task_list *list, struct shoal *shoal,
+int submit_files_pin(struct submit_args *args, const struct task_list *list, struct shoal *shoal,
                      struct shoal_job_pin **ret_pins);
 
 #endif

@@ -1,23 +1,18 @@
 /* Transfers the files of an attempt: its inputs, its outputs and its state directory. */
 #include "cli/jobs/task_files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/jobs/input_pin.h"
 #include "cli/jobs/output_check.h"
-#include "cli/tree/metadata.h"
-#include "cli/tree/safe_path.h"
-#include "crypto/check.h"
+#include "cli/jobs/task_trees.h"
+#include "cli/term/last_error.h"
 #include "crypto/errors.h"
-#include "crypto/minmax.h"
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
 
@@ -25,7 +20,6 @@
 #define UPLOAD_TRIES 3
 #define UPLOAD_RETRY_MS 30000
 #define UPLOAD_PAUSE_MS 250
-#define UPLOAD_BLOCK_SIZE ((size_t)128 * 1024)
 
 static const struct shoal_job_pin unpinned;
 
@@ -36,43 +30,15 @@ struct input_target {
     bool from_copy;
 };
 
-static int fetch_file(void *ctx, const char *name, const char *below, struct shoal_digest *out,
-                      char error[INPUT_ERROR_SIZE]) {
-    const struct input_target *target = ctx;
-    const struct workspace *workspace = target->files->launch->workspace;
-    char path[SHOAL_NAME_MAX + 1];
-    const int size = snprintf(path, sizeof(path), "%s%s", target->path, below);
-    if (size >= (int)sizeof(path) || !job_path_is_safe(path)) {
-        (void)snprintf(error, INPUT_ERROR_SIZE, "%s is not a valid path", name);
-        return SHOAL_ERR_INVALID;
-    }
-    if (!target->from_copy && !input_is_allowed(name, error)) {
-        return SHOAL_ERR_INVALID;
-    }
-
-    name_unescape(path + strlen(target->path));
-    int fd = -1;
-    if (workspace_make_parents(workspace, path)) {
-        fd = workspace_open(workspace, path, O_WRONLY | O_CREAT | O_TRUNC);
-    }
-    if (fd < 0) {
-        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", path, strerror(errno));
-        return SHOAL_ERR_IO;
-    }
-    const int rc = input_fetch(target->files->shoal, name, target->version, fd, out, error);
-    close(fd);
-    return rc;
+static bool is_missing(int rc) {
+    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
 }
 
-/* The error is SHOAL_ERR_PRECONDITION if the content does not match the pin. */
-static int fetch_from(struct input_target target, const char *name, const struct shoal_job_pin *pin,
-                      char error[INPUT_ERROR_SIZE]) {
-    struct shoal_digest digest;
-    if (input_is_directory(name)) {
-        TRY(input_walk(target.files->shoal, name, fetch_file, &target, &digest, error));
-    } else {
-        TRY(fetch_file(&target, name, "", &digest, error));
-    }
+static bool pins_version(const struct shoal_job_pin *pin) {
+    return memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0;
+}
+
+static int check_digest(struct shoal_digest digest, const struct shoal_job_pin *pin) {
     const bool is_pinned = memcmp(&pin->digest, &unpinned.digest, sizeof(digest)) != 0;
     if (is_pinned && memcmp(&digest, &pin->digest, sizeof(digest)) != 0) {
         return SHOAL_ERR_PRECONDITION;
@@ -80,33 +46,94 @@ static int fetch_from(struct input_target target, const char *name, const struct
     return 0;
 }
 
-static bool is_missing(int rc) {
-    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
+static int check_name(const struct input_target *target, const char *name, const char *path,
+                      char error[INPUT_ERROR_SIZE]) {
+    if (!job_path_is_safe(path)) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "%s is not a valid path", name);
+        return SHOAL_ERR_INVALID;
+    }
+    if (!target->from_copy && !input_is_allowed(name, error)) {
+        return SHOAL_ERR_INVALID;
+    }
+    return 0;
 }
 
-/* Fetches the job's own copy of an input, which may still be incomplete. A directory is therefore compared with the pin
- * before the download, because a wrong one would leave files behind. */
+static int fetch_file(const struct input_target *target, const char *name, const struct shoal_job_pin *pin,
+                      char error[INPUT_ERROR_SIZE]) {
+    const struct workspace *workspace = target->files->launch->workspace;
+    struct shoal_digest digest;
+    int fd = -1;
+    TRY(check_name(target, name, target->path, error));
+    if (workspace_make_parents(workspace, target->path)) {
+        fd = workspace_open(workspace, target->path, O_WRONLY | O_CREAT | O_TRUNC);
+    }
+    if (fd < 0) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", target->path, strerror(errno));
+        return SHOAL_ERR_IO;
+    }
+    const int rc = input_fetch(target->files->shoal, name, target->version, fd, &digest, error);
+    close(fd);
+    TRY(rc);
+    return check_digest(digest, pin);
+}
+
+/* The job's own copy may still be incomplete. It is therefore compared with the pin before the download, because a
+ * wrong one would leave files behind. */
+static int check_members(const struct input_target *target, struct input_listing *listing,
+                         const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
+    const struct shoal_version modes = input_listing_pin(listing).version;
+    if (pins_version(pin) && memcmp(&modes, &pin->version, sizeof(modes)) != 0) {
+        return SHOAL_ERR_PRECONDITION;
+    }
+    if (target->from_copy) {
+        TRY(input_listing_stat(listing, target->files->shoal, error));
+        TRY(check_digest(input_listing_pin(listing).digest, pin));
+    }
+    for (size_t i = 0; i < listing->count; i++) {
+        if (!input_is_directory(listing->members[i].name)) {
+            TRY(check_name(target, listing->members[i].name, listing->members[i].path, error));
+        }
+    }
+    return 0;
+}
+
+static int fetch_members(const struct input_target *target, struct input_listing *listing,
+                         const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
+    TRY(check_members(target, listing, pin, error));
+    const bool has_modes = pins_version(pin) || memcmp(pin, &unpinned, sizeof(*pin)) == 0;
+    int rc = task_tree_fetch(target->files, listing, has_modes, target->path, error);
+    if (rc == 0) {
+        rc = check_digest(input_listing_pin(listing).digest, pin);
+    }
+    if (is_missing(rc) && target->from_copy) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "the job's copy of %s has changed during its download", target->path);
+        return SHOAL_ERR_STALE;
+    }
+    return rc;
+}
+
+/* The error is SHOAL_ERR_PRECONDITION if the content does not match the pin. */
+static int fetch_from(struct input_target target, const char *name, const struct shoal_job_pin *pin,
+                      char error[INPUT_ERROR_SIZE]) {
+    struct input_listing listing;
+    if (!input_is_directory(name)) {
+        return fetch_file(&target, name, pin, error);
+    }
+    int rc = input_list(target.files->shoal, name, &listing, error);
+    if (rc == 0) {
+        rc = fetch_members(&target, &listing, pin, error);
+    }
+    input_listing_release(&listing);
+    return rc;
+}
+
 static int fetch_copy(struct input_target target, const char *copy, const struct shoal_job_pin *pin,
                       char error[INPUT_ERROR_SIZE]) {
     if (shoal_check_name(copy, strlen(copy), NULL) != 0) {
         return SHOAL_ERR_NOT_FOUND;
     }
-
-    if (input_is_directory(copy)) {
-        struct shoal_digest digest;
-        TRY(input_pin_directory(target.files->shoal, copy, &digest, error));
-        if (memcmp(&digest, &pin->digest, sizeof(digest)) != 0) {
-            return SHOAL_ERR_PRECONDITION;
-        }
-    }
     target.from_copy = true;
-
-    const int rc = fetch_from(target, copy, pin, error);
-    if (is_missing(rc) && input_is_directory(copy)) {
-        (void)snprintf(error, INPUT_ERROR_SIZE, "the job's copy of %s has changed during its download", target.path);
-        return SHOAL_ERR_STALE;
-    }
-    return rc;
+    return fetch_from(target, copy, pin, error);
 }
 
 /* Tries the sources of an input in turn: the job's own copy, the pinned version, and the current version, which may
@@ -124,8 +151,7 @@ static int fetch_pinned(struct input_target target, const char *name, const stru
         }
     }
 
-    const bool pins_version = memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0;
-    if (is_missing(rc) && !input_is_directory(name) && pins_version) {
+    if (is_missing(rc) && !input_is_directory(name) && pins_version(pin)) {
         struct input_target old = target;
         old.version = pin->version;
         rc = fetch_from(old, name, pin, error);
@@ -157,12 +183,24 @@ static bool fetch_input(struct task_files *t, const char *path, const struct sho
     return true;
 }
 
-bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+static bool fetch_inputs(struct task_files *t, bool directories, char message[JOB_MESSAGE_SIZE]) {
     const struct shoal_job_spec *spec = t->attempt->spec;
     for (size_t i = 0; spec->inputs && spec->inputs[i]; i++) {
+        if (input_is_directory(spec->inputs[i]) != directories) {
+            continue;
+        }
         if (!fetch_input(t, spec->inputs[i], spec->pins ? &spec->pins[i] : &unpinned, message)) {
             return false;
         }
+    }
+    return true;
+}
+
+bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+    const struct shoal_job_spec *spec = t->attempt->spec;
+    /* Single files come first, because a directory may hold one of them as a link or read-only. */
+    if (!fetch_inputs(t, false, message) || !fetch_inputs(t, true, message)) {
+        return false;
     }
 
     struct output_check check = {0};
@@ -179,22 +217,6 @@ bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
     return true;
 }
 
-/* Returns as the library does, or SHOAL_ERR_IO with *ret_error. */
-static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error) {
-    uint8_t block[UPLOAD_BLOCK_SIZE];
-    for (off_t at = 0; at < size;) {
-        const ssize_t got = pread(fd, block, (size_t)MIN(size - at, (off_t)sizeof(block)), at);
-        if (got <= 0) {
-            *ret_error = got < 0 ? errno : ENODATA;
-            return SHOAL_ERR_IO;
-        }
-        TRY(shoal_write(op, block, (size_t)got, NULL));
-        at += got;
-    }
-    TRY(shoal_write_end(op));
-    return shoal_wait(op);
-}
-
 /* Pauses, and returns whether to try again. Both the tries and the time must be used up, because a handle that has
  * never reached its node fails at once, and a few tries would not outlast the node's restart. */
 static bool pause_for_retry(int tries, uint64_t began_ms) {
@@ -202,30 +224,51 @@ static bool pause_for_retry(int tries, uint64_t began_ms) {
     return tries < UPLOAD_TRIES || shoal_now_ms() < began_ms + UPLOAD_RETRY_MS;
 }
 
-static bool upload(struct shoal *shoal, int fd, const char *name, const char *label, uint32_t flags,
-                   char message[JOB_MESSAGE_SIZE]) {
-    struct stat st;
-    int rc, error = 0;
-    if (fstat(fd, &st) != 0) {
-        return job_fail(message, "cannot read %.120s: %s", label, strerror(errno));
+static int store_file(struct shoal *shoal, int fd, const char *path, const char *name, char message[JOB_MESSAGE_SIZE]) {
+    uint8_t block[UPLOAD_BLOCK];
+    struct file_metadata metadata = {.flags = cbor_is_text((const uint8_t *)path, strlen(path)) ? 0 : METADATA_ESCAPED};
+    struct progress progress;
+    struct upload u = {.shoal = shoal,
+                       .progress = &progress,
+                       .block = block,
+                       .path = path,
+                       .fd = fd,
+                       .was_read = true,
+                       .in_tree = true,
+                       .metadata = &metadata,
+                       .name = name};
+    if (fstat(fd, &u.opened) != 0) {
+        (void)job_fail(message, "cannot read %.120s: %s", path, strerror(errno));
+        return CLI_FAILED;
     }
+    u.expected_size = (uint64_t)u.opened.st_size;
+    progress_init(&progress, path, u.expected_size);
+    progress.enabled = false;
 
-    const uint64_t began_ms = shoal_now_ms();
-    int tries = 0;
-    do { /* the library repeats no put that may have succeeded, but only this attempt writes the name */
-        struct shoal_op *op = shoal_put(shoal, name,
-                                        SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size,
-                                                      .rewindable = true, .attributes.mode = flags));
-        do {
-            rc = send_content(op, fd, st.st_size, &error);
-        } while (rc == SHOAL_REWIND);
-        shoal_op_free(op);
-        tries++;
-    } while (error == 0 && shoal_status_is_transient(rc) && pause_for_retry(tries, began_ms));
-    if (rc != 0) {
-        return job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
+    const int exit_code = upload_run(&u);
+    if (exit_code != CLI_DONE) {
+        (void)job_fail(message, "cannot store %.60s: %s", path,
+                       u.status ? shoal_status_text(u.status) : cli_last_error());
     }
-    return true;
+    return exit_code;
+}
+
+/* The library repeats no put that may have succeeded, but only this attempt writes these names. */
+static bool store(const struct task_files *t, int fd, const char *path, const char *name,
+                  char message[JOB_MESSAGE_SIZE]) {
+    uint64_t began_ms = 0; /* the first failure */
+    int exit_code, tries = 0;
+    do {
+        if (input_is_directory(name)) {
+            exit_code = task_tree_store(t, fd, path, name, message);
+        } else {
+            exit_code = store_file(t->shoal, fd, path, name, message);
+        }
+        if (tries++ == 0) {
+            began_ms = shoal_now_ms();
+        }
+    } while ((exit_code == CLI_UNAVAILABLE || exit_code == CLI_UNSURE) && pause_for_retry(tries, began_ms));
+    return exit_code == CLI_DONE;
 }
 
 static const char *output_problem(int error) {
@@ -243,84 +286,22 @@ static const char *output_problem(int error) {
     }
 }
 
-/* `below` is the path within an output directory, or "". */
-static bool collect_file(const struct task_files *t, size_t index, const char *below, char message[JOB_MESSAGE_SIZE]) {
-    const char *output = t->attempt->spec->outputs[index];
-    char path[SHOAL_NAME_MAX + 1], name[SHOAL_NAME_MAX + 1];
-    const size_t size =
-        (size_t)snprintf(name, sizeof(name), "%sout/%zu%s", t->attempt->files, index, below[0] != '\0' ? "/" : "");
-    const int path_size = snprintf(path, sizeof(path), "%s%s", output, below);
-    if (path_size >= (int)sizeof(path) || !name_escape(below, name + size, sizeof(name) - size)) {
-        return job_fail(message, "output %.100s: %s", path, strerror(ENAMETOOLONG));
+static bool collect_output(const struct task_files *t, size_t index, char message[JOB_MESSAGE_SIZE]) {
+    const char *path = t->attempt->spec->outputs[index];
+    char name[SHOAL_NAME_MAX + 1];
+    int fd;
+    if (input_is_directory(path)) {
+        fd = workspace_open_tree(t->launch->workspace, path);
+    } else {
+        fd = workspace_open(t->launch->workspace, path, O_RDONLY);
     }
-    const int fd = workspace_open(t->launch->workspace, path, O_RDONLY);
     if (fd < 0) {
         return job_fail(message, "output %.100s: %s", path, output_problem(errno));
     }
 
-    const bool is_escaped = name_has_escapes(name) || !cbor_is_text((const uint8_t *)output, strlen(output));
-    const bool stored = upload(t->shoal, fd, name, path, is_escaped ? METADATA_ESCAPED : 0, message);
+    (void)snprintf(name, sizeof(name), "%sout/%zu%s", t->attempt->files, index, input_is_directory(path) ? "/" : "");
+    const bool stored = store(t, fd, path, name, message);
     close(fd);
-    return stored;
-}
-
-/* Stores the files of one directory of an output, and appends the terminated paths of its subdirectories to `queue`. */
-static bool collect_entries(const struct task_files *t, size_t index, const char *below, struct buf *queue,
-                            char message[JOB_MESSAGE_SIZE]) {
-    const struct workspace *workspace = t->launch->workspace;
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "work/%s%s", t->attempt->spec->outputs[index], below);
-    path[strlen(path) - 1] = '\0'; /* the slash */
-    account_enter(&workspace->site->account);
-    const int fd = safe_open(workspace->fd, path, O_RDONLY | O_DIRECTORY);
-    int error = errno;
-    account_leave(&workspace->site->account);
-    if (fd < 0) {
-        return job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error));
-    }
-
-    DIR *directory = fdopendir(fd);
-    CHECK(directory);
-    bool stored = true;
-    while (stored) {
-        errno = 0;
-        const struct dirent *entry = readdir(directory);
-        error = errno;
-        if (!entry) {
-            break;
-        }
-
-        struct stat st;
-        const bool is_directory = fstatat(fd, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
-        char inner[SHOAL_NAME_MAX + 1];
-        const int size = snprintf(inner, sizeof(inner), "%s%s%s", below, entry->d_name, is_directory ? "/" : "");
-        if (size >= (int)sizeof(inner)) {
-            stored = job_fail(message, "output %.100s: %s", inner, strerror(ENAMETOOLONG));
-        } else if (!is_directory) {
-            stored = collect_file(t, index, inner, message);
-        } else if (job_path_is_safe(entry->d_name)) {
-            buf_append(queue, inner, strlen(inner) + 1);
-        }
-    }
-
-    closedir(directory);
-    if (stored && error != 0) {
-        return job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error));
-    }
-    return stored;
-}
-
-static bool collect_directory(const struct task_files *t, size_t index, char message[JOB_MESSAGE_SIZE]) {
-    char below[SHOAL_NAME_MAX + 1];
-    struct buf queue;
-    buf_init(&queue, SIZE_MAX);
-    bool stored = collect_entries(t, index, "", &queue, message);
-    for (size_t at = 0; stored && at < queue.size; at += strlen(below) + 1) {
-        (void)snprintf(below, sizeof(below), "%s", (const char *)queue.bytes + at);
-        stored = collect_entries(t, index, below, &queue, message);
-    }
-    CHECK(!queue.error);
-    buf_release(&queue);
     return stored;
 }
 
@@ -328,11 +309,7 @@ bool task_files_collect(const struct task_files *t, char message[JOB_MESSAGE_SIZ
     shoal_strings outputs = t->attempt->spec->outputs;
     bool stored = true;
     for (size_t i = 0; stored && outputs && outputs[i]; i++) {
-        if (input_is_directory(outputs[i])) {
-            stored = collect_directory(t, i, message);
-        } else {
-            stored = collect_file(t, i, "", message);
-        }
+        stored = collect_output(t, i, message);
     }
     return stored;
 }
@@ -378,7 +355,7 @@ bool task_files_store_state(const struct task_files *t, char message[JOB_MESSAGE
     (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_to);
     bool stored = false;
     if (launch_run(t->launch, pack, -1, fd, message)) {
-        stored = upload(t->shoal, fd, name, "the state", 0, message);
+        stored = store(t, fd, "the state", name, message);
     }
     close(fd);
     return stored;

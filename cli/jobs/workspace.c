@@ -290,3 +290,14 @@ int workspace_open(const struct workspace *w, const char *path, int flags) {
     errno = error;
     return fd;
 }
+
+int workspace_open_tree(const struct workspace *w, const char *path) {
+    char full[WORK_PATH_SIZE];
+    (void)snprintf(full, sizeof(full), "work/%.*s", (int)strlen(path) - 1, path);
+    account_enter(&w->site->account);
+    const int fd = safe_open(w->fd, full, O_RDONLY | O_DIRECTORY);
+    const int error = errno;
+    account_leave(&w->site->account);
+    errno = error;
+    return fd;
+}

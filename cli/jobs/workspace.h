@@ -46,10 +46,12 @@ int workspace_open_directory(const struct workspace *w);
 void workspace_reclaim(const struct workspace *w);
 void workspace_remove(struct workspace *w);
 
-/* The next two act as the job's user below work/, and follow no symbolic link. */
+/* The next three act as the job's user below work/, and follow no symbolic link. */
 /* Creates the directories above a path. Returns false with errno. */
 bool workspace_make_parents(const struct workspace *w, const char *path);
 /* Opens a regular file. Returns its descriptor, or -1 with errno: ELOOP for a link, EINVAL for another type. */
 int workspace_open(const struct workspace *w, const char *path, int flags);
+/* Opens a directory, whose path ends with a slash. Returns its descriptor, or -1 with errno. */
+int workspace_open_tree(const struct workspace *w, const char *path);
 
 #endif

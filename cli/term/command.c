@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/term/format.h"
+#include "cli/term/last_error.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -14,6 +15,12 @@
 
 #define LINE_MAX_SIZE 2048
 #define UTF8_SIZE_MAX 4
+
+static _Thread_local char last_line[LINE_MAX_SIZE];
+
+const char *cli_last_error(void) {
+    return last_line;
+}
 
 void cli_sanitise(char *line) {
     for (; *line != '\0'; line++) {
@@ -27,6 +34,7 @@ cli_error_list(const char *format, va_list list, const char *more, const char *m
     char line[LINE_MAX_SIZE];
     vsnprintf(line, sizeof(line), format, list);
     cli_sanitise(line);
+    memcpy(last_line, line, strlen(line) + 1);
     fflush(stdout);
     fprintf(stderr, "shoal: %s%s%s\n", line, more, more_name);
 }

@@ -116,7 +116,7 @@ void entries_finish(struct tree_entries *entries) {
     *entries = sorted;
 }
 
-struct tree_entry *entries_find(const struct tree_entries *entries, const char *path, bool is_directory) {
+size_t entries_position(const struct tree_entries *entries, const char *path, bool is_directory) {
     size_t low = 0, high = entries->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -126,10 +126,28 @@ struct tree_entry *entries_find(const struct tree_entries *entries, const char *
             high = middle;
         }
     }
+    return low;
+}
+
+struct tree_entry *entries_find(const struct tree_entries *entries, const char *path, bool is_directory) {
+    const size_t low = entries_position(entries, path, is_directory);
     if (low >= entries->count || compare_key(entries->all[low], path, is_directory) != 0) {
         return NULL;
     }
     return entries->all[low];
+}
+
+struct tree_entry *entries_find_key(const struct tree_entries *entries, const struct tree_entry *like) {
+    for (size_t i = entries_position(entries, like->path, like->is_directory); i < entries->count; i++) {
+        struct tree_entry *entry = entries->all[i];
+        if (compare_key(entry, like->path, like->is_directory) != 0) {
+            break;
+        }
+        if (!entry->key || !like->key || strcmp(entry->key, like->key) == 0) {
+            return entry;
+        }
+    }
+    return NULL;
 }
 
 void entries_release(struct tree_entries *entries) {

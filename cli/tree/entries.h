@@ -23,25 +23,32 @@ struct tree_entry {
     enum entry_state state;
     int error; /* an errno: of ENTRY_UNREADABLE, or else from reading the extended attributes */
     bool is_directory;
-    bool is_implied; /* a stored folder that exists only because names are below it */
-    bool is_mount;   /* a mount point, now or when it was stored */
+    bool is_implied;      /* a stored folder that exists only because names are below it */
+    bool is_mount;        /* a mount point, now or when it was stored */
+    bool is_unlisted;     /* destination: the rights of this client hide its name, so the source may have it */
+    bool has_other_files; /* source: the filter takes a file below it, which the listing may not show */
+    bool has_failed;      /* it still differs after the run */
     bool has_digest;
     struct file_metadata metadata;
     uint64_t size;
     struct digest digest;
 
     /* Local entries. */
-    bool is_unlisted; /* the rights of this client hide its name, so the swarm may have it */
     bool is_unlocked; /* a restore has made this directory writable for the time being */
     uint64_t device, inode, link_count;
     uint64_t precision_ns; /* of times on its file system; 0 means exact */
 
     /* Stored entries. */
-    char *name; /* owned; with its bucket */
+    char *name;      /* owned; with its bucket */
+    const char *key; /* the part of `name` below the root */
+    uint64_t stored_ms;
     struct shoal_version version;
     bool has_sse;      /* its `digest` then stands for its ETag; see sse.h */
     bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
     bool is_hard_link; /* its record will have METADATA_LINKED */
+    bool is_respelled; /* a backup has its name with a second layer of escapes */
+    bool is_revised;   /* it has been updated in place, or brought back */
+    bool is_equal;     /* source: the folder that is the destination has an equal copy */
 
     /* Set by the planner. */
     bool taken;                      /* by the filter */
@@ -67,8 +74,12 @@ struct tree_entry *entries_add(struct tree_entries *entries, const char *path, b
 /* Sorts the listing, adds implied directories and sets `parent`. Each directory then directly precedes everything below
  * it, and follows a file of the same path. Several stored names can have one path; the shortest name comes first. */
 void entries_finish(struct tree_entries *entries);
+/* Returns the index at which a finished listing has, or would have, this entry. */
+size_t entries_position(const struct tree_entries *entries, const char *path, bool is_directory);
 /* Searches a finished listing. Returns NULL if there is no such entry. */
 struct tree_entry *entries_find(const struct tree_entries *entries, const char *path, bool is_directory);
+/* The same for an entry of another stored tree. Of several names with its path, it takes only that with its key. */
+struct tree_entry *entries_find_key(const struct tree_entries *entries, const struct tree_entry *like);
 void entries_release(struct tree_entries *entries);
 
 #endif

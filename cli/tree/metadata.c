@@ -50,13 +50,27 @@ int metadata_encode(const struct file_metadata *m, const struct shoal_attributes
     return space->error;
 }
 
+static void skip_pairs(const struct shoal_attributes *attributes, struct cbor_reader *out) {
+    size_t size = 0;
+    cbor_reader_init(out, attributes->user, attributes->user_size);
+    for (uint64_t texts = cbor_get_array(out, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
+        (void)cbor_get_text(out, SHOAL_ATTRIBUTES_MAX, &size);
+    }
+}
+
+struct shoal_attributes metadata_pairs(const struct shoal_attributes *attributes) {
+    struct cbor_reader reader;
+    if (attributes->user_size == 0) {
+        return (struct shoal_attributes){0};
+    }
+    skip_pairs(attributes, &reader);
+    return (struct shoal_attributes){.user = attributes->user, .user_size = reader.error ? 0 : reader.offset};
+}
+
 static bool decode_record(const struct shoal_attributes *attributes, struct file_metadata *m) {
     struct cbor_reader reader;
     size_t size = 0;
-    cbor_reader_init(&reader, attributes->user, attributes->user_size);
-    for (uint64_t texts = cbor_get_array(&reader, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
-        (void)cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &size);
-    }
+    skip_pairs(attributes, &reader);
 
     const uint64_t fields = cbor_get_array(&reader, SHOAL_ATTRIBUTES_MAX);
     cbor_require(&reader, fields >= RECORD_FIELDS);

@@ -64,6 +64,8 @@ int metadata_encode(const struct file_metadata *m, const struct shoal_attributes
                     struct shoal_attributes *out);
 /* If the record is missing, as in a listing, or malformed, `out` has only what the mode and the time say. */
 void metadata_decode(const struct shoal_attributes *attributes, struct file_metadata *out);
+/* Returns the user's pairs, without the record. */
+struct shoal_attributes metadata_pairs(const struct shoal_attributes *attributes);
 /* Removes what the policy does not restore. The name decides whether an entry is a directory, whatever its mode claims.
  * Returns true if a privilege or an extended attribute was removed for which the user should get a notice. */
 bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy);

@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 
 #define FIRST_CAPACITY 64
+#define NS_PER_MS 1000000
 
 struct planner {
     struct tree_entries *source, *destination;
@@ -34,7 +35,16 @@ static bool is_restore(const struct planner *p) {
     return p->options->direction == PLAN_RESTORE;
 }
 
+bool plan_keeps_names(const struct plan_options *options) {
+    return options->direction == PLAN_COPY || options->direction == PLAN_MOVE;
+}
+
 /* ---- what is taken, and what must stay --------------------------------------------------------------------------- */
+
+bool plan_takes_file(struct filter *filter, const struct tree_entry *entry) {
+    return !entry->is_directory && entry->state == ENTRY_PRESENT &&
+           filter_judge(filter, entry->path, false) == FILTER_TAKEN;
+}
 
 /* With --only, the directories that lead to a selected source entry are taken too, so that they keep their modes. */
 static void apply_filter(struct tree_entries *entries, struct filter *filter, bool takes_parents) {
@@ -61,11 +71,11 @@ static struct tree_entry *find_either(const struct tree_entries *entries, const 
 static void pair_entries(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
         struct tree_entry *entry = p->source->all[i];
-        entry->counterpart = entries_find(p->destination, entry->path, entry->is_directory);
+        entry->counterpart = entries_find_key(p->destination, entry);
     }
     for (size_t i = 0; i < p->destination->count; i++) {
         struct tree_entry *entry = p->destination->all[i];
-        entry->counterpart = entries_find(p->source, entry->path, entry->is_directory);
+        entry->counterpart = entries_find_key(p->source, entry);
     }
 }
 
@@ -90,7 +100,7 @@ static bool is_hidden_in_source(const struct planner *p, const struct tree_entry
 static void mark_files_and_mounts(struct planner *p) {
     for (size_t i = p->source->count; i-- > 0;) {
         struct tree_entry *entry = p->source->all[i];
-        entry->has_files |= !entry->is_directory;
+        entry->has_files |= !entry->is_directory || entry->has_other_files;
         if (entry->parent) {
             entry->parent->has_files |= entry->has_files;
         }
@@ -139,8 +149,8 @@ static void protect(struct planner *p) {
         if (!p->options->delete_extra || !is_extra || is_hidden_in_source(p, entry)) {
             entry->is_protected = true;
         }
-        /* A local directory must stay while anything in it stays. A stored folder is only a name, so it can go. */
-        if (entry->is_protected && entry->parent && is_restore(p)) {
+        /* A directory must stay while anything in it stays. A flat folder is only a name, so it can go. */
+        if (entry->is_protected && entry->parent && (is_restore(p) || p->options->stages)) {
             entry->parent->is_protected = true;
         }
     }
@@ -202,6 +212,9 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *entry
     if (!p->options->skip_unchanged || !other || other->is_implied) {
         return false;
     }
+    if (plan_keeps_names(p->options)) {
+        return entry->is_equal;
+    }
     if (has_only_content(other) && !S_ISLNK(entry->metadata.mode)) {
         return entry->is_directory || same_content(entry, other);
     }
@@ -216,6 +229,22 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *entry
         return same_content(entry, other) && (!S_ISLNK(entry->metadata.mode) || same_time(entry, other));
     }
     return entry->size == other->size && same_time(entry, other);
+}
+
+/* A file without a mode, such as one from S3, has only the time at which it was stored. */
+static int64_t modified_ns(const struct tree_entry *entry) {
+    return (int64_t)(entry->metadata.mode != 0 ? entry->metadata.mtime_ns : entry->stored_ms * NS_PER_MS);
+}
+
+static bool has_newer_copy(const struct planner *p, const struct tree_entry *entry) {
+    const struct tree_entry *other = entry->counterpart;
+    if (!p->options->skip_unchanged || !other || entry->is_directory) {
+        return false;
+    }
+    if (entry->metadata.mode == 0 && same_content(entry, other)) {
+        return false; /* only the copying was later */
+    }
+    return modified_ns(other) > modified_ns(entry);
 }
 
 static bool is_linked_already(const struct tree_entry *entry) {
@@ -238,13 +267,17 @@ static void check_source_state(struct planner *p, struct tree_entry *entry) {
 /* The swarm can hold a file and a folder of one name, so the new one is stored even though that is an error. */
 static void check_stored_obstacle(struct planner *p, struct tree_entry *entry) {
     const struct tree_entry *other = entries_find(p->destination, entry->path, !entry->is_directory);
-    if (other && other->taken && !p->options->delete_extra) {
+    if (other && other->taken && !other->counterpart && !p->options->delete_extra) {
         emit(p, ACTION_FAIL, entry, other);
     }
 }
 
-/* Checks the local entry at the path that a restore will write. If a file has to replace a directory or the reverse,
- * and the old entry may be deleted, the new one is staged under a temporary name for ACTION_SWAP. */
+bool plan_link_replaces_sse(const struct tree_entry *source, const struct tree_entry *destination) {
+    return destination && destination->has_sse && S_ISLNK(source->metadata.mode);
+}
+
+/* Checks the entry at the path that will be written in a file system. If a file has to replace a directory or the
+ * reverse, and the old entry may be deleted, the new one is staged under a temporary name for ACTION_SWAP. */
 static void check_local_obstacle(struct planner *p, struct tree_entry *entry) {
     struct tree_entry *other = find_either(p->destination, entry);
     if (!other) {
@@ -259,7 +292,7 @@ static void check_local_obstacle(struct planner *p, struct tree_entry *entry) {
     } else if (same_kind ? is_off_limits : other->is_protected) {
         emit(p, ACTION_FAIL, entry, other);
         entry->blocked = true;
-    } else if (!same_kind) {
+    } else if (!same_kind || plan_link_replaces_sse(entry, other)) {
         entry->staged = entry;
     }
 }
@@ -276,7 +309,7 @@ static void find_obstacles(struct planner *p) {
         if (entry->blocked) {
             continue;
         }
-        if (is_restore(p)) {
+        if (is_restore(p) || p->options->stages) {
             check_local_obstacle(p, entry);
         } else {
             check_stored_obstacle(p, entry);
@@ -296,6 +329,21 @@ static void take_needed_directories(struct planner *p) {
     }
 }
 
+/* Returns true if the newer file stays. Its hard links then become copies. */
+static bool note_newer(struct planner *p, struct tree_entry *entry) {
+    if (p->options->keeps_newer) {
+        entry->blocked = true;
+        p->plan->selected++;
+        p->plan->kept_newer++;
+        return true;
+    }
+    if (p->plan->replaced_newer == 0) {
+        p->plan->first_newer = entry;
+    }
+    p->plan->replaced_newer++;
+    return false;
+}
+
 static void find_changes(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
         struct tree_entry *entry = p->source->all[i];
@@ -304,7 +352,7 @@ static void find_changes(struct planner *p) {
         }
 
         bool unchanged;
-        if (entry->link_target) {
+        if (entry->link_target && !entry->link_target->blocked) {
             unchanged = is_linked_already(entry);
         } else {
             unchanged = is_unchanged(p, entry);
@@ -312,6 +360,9 @@ static void find_changes(struct planner *p) {
         if (p->options->keep_existing && !unchanged && entry->counterpart && !entry->is_directory) {
             emit(p, ACTION_FAIL, entry, entry->counterpart);
             entry->blocked = true;
+            continue;
+        }
+        if (!unchanged && has_newer_copy(p, entry) && note_newer(p, entry)) {
             continue;
         }
 
@@ -365,7 +416,7 @@ static void emit_destructive(struct planner *p) {
 
     for (size_t i = p->source->count; i-- > 0;) {
         struct tree_entry *entry = p->source->all[i];
-        if (entry->staged == entry) {
+        if (entry->staged == entry && (entry->changes || !entry->counterpart)) {
             emit(p, ACTION_SWAP, entry, NULL);
         }
         if (p->options->direction != PLAN_MOVE) {
@@ -404,7 +455,8 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
 
     find_changes(&p);
     /* A source without files is probably a mistake, and would empty the destination. */
-    if (out->selected == 0 && out->deletions > 0 && out->failures == 0 && !options->allow_empty) {
+    const bool is_empty = out->selected == 0 && !source->all[0]->has_other_files;
+    if (is_empty && out->deletions > 0 && out->failures == 0 && !options->allow_empty) {
         out->refusal = PLAN_EMPTY_SOURCE;
         out->count = 0;
         return;

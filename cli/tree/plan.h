@@ -15,6 +15,8 @@ struct plan_options {
     bool skip_unchanged;
     bool checksum;      /* compare digests instead of times */
     bool keep_existing; /* a file that would be replaced is an obstacle */
+    bool keeps_newer;   /* a file stays if it was modified later than its source */
+    bool stages;        /* the destination is a folder that cannot hold a file and a directory of one name */
     bool delete_extra;
     bool allow_empty;
     uint64_t max_delete; /* files and links */
@@ -30,7 +32,7 @@ enum action_kind {
     ACTION_LINK,      /* make it a hard link to entry->link_target, after all transfers */
     ACTION_DELETE,    /* `entry` is in the destination */
     ACTION_VACATE,    /* remove a source folder whose content has moved */
-    /* A local file becomes a directory or the reverse. The new one was written under a temporary name, the old one has
+    /* A file becomes a directory or the reverse. The new one was written under a temporary name, the old one has
      * just been deleted, and `entry` now gets its name. */
     ACTION_SWAP
 };
@@ -54,6 +56,8 @@ struct tree_plan {
     enum plan_refusal refusal;
     uint64_t selected, unchanged, deletions; /* files and links */
     uint64_t failures;                       /* number of ACTION_FAIL */
+    uint64_t kept_newer, replaced_newer;     /* files and links that differ, and are newer in the destination */
+    const struct tree_entry *first_newer;    /* of the latter */
 };
 
 /* Both listings are finished. The actions point into them, and the planner's fields in their entries are set. */
@@ -65,5 +69,11 @@ bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded);
 /* Returns true if the planner will compare the digests of two files or links, so the local one has to be computed. */
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options);
+/* A file system keeps a link as plain text, so it must remove a file with server-side encryption first. */
+bool plan_link_replaces_sse(const struct tree_entry *source, const struct tree_entry *destination);
+/* Whether both sides have stored names, which are copied as they are. */
+bool plan_keeps_names(const struct plan_options *options);
+/* Whether the entry is a file or link that shows that its tree is not empty. */
+bool plan_takes_file(struct filter *filter, const struct tree_entry *entry);
 
 #endif

@@ -1,4 +1,4 @@
-/* Lists a stored folder as a tree, and maps its names to local paths and back. */
+/* Describes the names of a stored folder as a tree, and maps them to local paths and back. */
 #include "cli/tree/remote_index.h"
 
 #include <limits.h>
@@ -11,8 +11,9 @@
 #include "crypto/minmax.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/sse.h"
-#include "cli/tree/worker_pool.h"
-#include "cli/tree/snapshot_listing.h"
+#include "cli/term/bucket_keys.h"
+#include "crypto/name_cipher.h"
+#include "crypto/sealed_file.h"
 #include "crypto/check.h"
 
 #define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */
@@ -34,14 +35,13 @@ bool remote_name(const char *prefix, const struct tree_entry *entry, char out[RE
     return size - bucket_size <= SHOAL_FILE_KEY_MAX;
 }
 
-/* ---- listing ----------------------------------------------------------------------------------------------------- */
+/* The bucket's key is looked up only if encryption would not fit. */
+bool remote_name_fits_encrypted(const char *name) {
+    const char *key = name + strcspn(name, "/") + 1;
+    return name_cipher_size(key) <= NAME_CIPHER_MAX || !bucket_keys_may_have(name);
+}
 
-struct index_reader {
-    const char *prefix;
-    bool for_local_paths;
-    bool keeps_prefix; /* it is a bucket, and becomes the first component of the path */
-    struct tree_entries *entries;
-};
+/* ---- listing ----------------------------------------------------------------------------------------------------- */
 
 /* Resolves empty components, "." and "..". Returns false if a ".." leads out of the tree; it is kept in the path. */
 static bool normalize(const char *name, char *out) {
@@ -72,18 +72,18 @@ static bool is_special(uint32_t mode) {
     return S_ISFIFO(mode) || S_ISSOCK(mode) || S_ISCHR(mode) || S_ISBLK(mode);
 }
 
-static bool add_entry(void *ctx, const struct shoal_file *listed) {
-    const struct index_reader *r = ctx;
+struct tree_entry *remote_index_add(struct tree_entries *entries, const char *prefix, bool for_local_paths,
+                                    const struct shoal_file *listed) {
     char name[REMOTE_NAME_SIZE + sizeof("default/")], path[sizeof(name)];
     bool has_bucket = strchr(listed->name, '/') != NULL;
     int size = snprintf(name, sizeof(name), "%s%s", has_bucket ? "" : "default/", listed->name);
-    if (strncmp(name, r->prefix, strlen(r->prefix)) != 0) {
-        return true;
+    if (strncmp(name, prefix, strlen(prefix)) != 0) {
+        return NULL;
     }
 
-    const size_t kept = r->keeps_prefix ? strlen(r->prefix) : 0;
+    const size_t kept = prefix[0] == '\0' ? strcspn(name, "/") + 1 : 0;
     memcpy(path, name, kept);
-    bool is_inside = normalize(name + strlen(r->prefix), path + kept);
+    bool is_inside = normalize(name + strlen(prefix) + kept, path + kept);
     if (kept > 0 && path[kept] == '\0') {
         path[kept - 1] = '\0';
     }
@@ -98,15 +98,17 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
         }
     }
 
-    struct tree_entry *entry =
-        entries_add(r->entries, is_directory || path[0] != '\0' ? path : "unnamed", is_directory);
-    entry->state = is_inside || !r->for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
+    struct tree_entry *entry = entries_add(entries, is_directory || path[0] != '\0' ? path : "unnamed", is_directory);
+    entry->state = is_inside || !for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
     if (entry->state == ENTRY_PRESENT && is_special(listed->attributes.mode) && listed->size == 0) {
         entry->state = ENTRY_SPECIAL;
     }
 
     entry->name = strdup(name);
     CHECK(entry->name);
+    entry->key = entry->name + strlen(prefix);
+    entry->stored_ms = listed->modified_ms;
+    entry->is_revised = listed->revision > 0;
     entry->size = listed->size;
     entry->has_digest = true;
     entry->has_record = listed->attributes.mode & METADATA_RECORD;
@@ -116,20 +118,13 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     memcpy(entry->digest.bytes, listed->digest.bytes, sizeof(entry->digest.bytes));
     if (listed->has_sse) {
         sse_describe(entry, listed);
+    } else if (!for_local_paths && seal_is_present(listed->system.summary, listed->system.summary_size, NULL)) {
+        digest_of(listed->system.summary, listed->system.summary_size, &entry->digest); /* it covers the metadata too */
     }
     metadata_decode(
         &(const struct shoal_attributes){.mode = listed->attributes.mode, .mtime_ns = listed->attributes.mtime_ns},
         &entry->metadata);
-    return true;
-}
-
-int remote_index_read(const struct tree_options *options, const char *prefix, struct tree_entries *out) {
-    bool for_local_paths = options->plan.direction == PLAN_STORE || options->plan.direction == PLAN_RESTORE;
-    struct index_reader r = {.prefix = prefix, .for_local_paths = for_local_paths, .entries = out};
-    const struct listing_params params = {.prefix = prefix, .each = add_entry, .ctx = &r};
-    int exit_code = snapshot_list(options->args, &params, options->at_ms, &out->is_incomplete);
-    entries_finish(out);
-    return exit_code;
+    return entry;
 }
 
 static bool is_covered(const struct shoal_client *rights, const char *name) {
@@ -145,47 +140,69 @@ static void mark_unlisted(const struct shoal_client *rights, const char *prefix,
     size_t files = 0;
     for (size_t i = 0; i < local->count; i++) {
         struct tree_entry *entry = local->all[i];
-        char name[REMOTE_NAME_SIZE];
-        entry->is_unlisted = !remote_name(prefix, entry, name) || !is_covered(rights, name);
+        char name[2 * REMOTE_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "%s%s", prefix, entry->key ? entry->key : "");
+        const bool has_name = entry->key || remote_name(prefix, entry, name);
+        entry->is_unlisted = !has_name || !is_covered(rights, name);
         if (entry->is_unlisted && !entry->is_directory) {
             files++;
         }
     }
 
     if (files > 0) {
-        cli_error(
-            "warning: this client may list only a part of %s; local files outside its prefixes are not deleted: %zu",
-            prefix, files);
+        cli_error("warning: this client may list only a part of %s; files outside its prefixes are not deleted: %zu",
+                  prefix, files);
     }
 }
 
-int remote_index_find_unlisted(const struct tree_options *options, const char *prefix, struct tree_entries *local) {
-    struct shoal *shoal;
-    int exit_code = cli_connect(options->args, &(const struct cli_connect_params){.lazy = true}, -1, &shoal);
-    if (exit_code == CLI_DONE && shoal_is_remote(shoal)) {
-        const struct shoal_client *rights;
-        struct shoal_op *op = shoal_rights(shoal);
-        exit_code = cli_report(op, shoal_rights_result(op, &rights));
-        if (exit_code == CLI_DONE && !is_covered(rights, prefix)) {
-            mark_unlisted(rights, prefix, local);
-        }
-        shoal_op_free(op);
+static int apply_rights(struct shoal *shoal, const char *prefix, struct tree_entries *destination,
+                        bool *ret_is_restricted) {
+    const struct shoal_client *rights;
+    *ret_is_restricted = false;
+    if (!shoal_is_remote(shoal)) {
+        return CLI_DONE;
     }
-    shoal_close(shoal);
+    struct shoal_op *op = shoal_rights(shoal);
+    const int exit_code = cli_report(op, shoal_rights_result(op, &rights));
+    if (exit_code == CLI_DONE && !is_covered(rights, prefix)) {
+        *ret_is_restricted = true;
+        mark_unlisted(rights, prefix, destination);
+    }
+    shoal_op_free(op);
     return exit_code;
 }
 
-struct tree_entry *remote_index_add(struct tree_entries *entries, const struct shoal_file *listed) {
-    char bucket[REMOTE_NAME_SIZE];
-    const char *name = strchr(listed->name, '/') ? listed->name : "default/";
-    (void)snprintf(bucket, sizeof(bucket), "%.*s/", (int)strcspn(name, "/"), name);
-    struct index_reader r = {.prefix = bucket, .for_local_paths = true, .keeps_prefix = true, .entries = entries};
-    (void)add_entry(&r, listed);
-    return entries->all[entries->count - 1];
+int remote_index_is_restricted(struct shoal *shoal, const char *prefix, bool *ret_is_restricted) {
+    return apply_rights(shoal, prefix, &(struct tree_entries){0}, ret_is_restricted);
+}
+
+int remote_index_find_unlisted(struct shoal *shoal, const char *prefix, struct tree_entries *destination) {
+    return apply_rights(shoal, prefix, destination, &(bool){false});
 }
 
 bool remote_index_is_empty(const struct tree_entries *entries) {
     return entries->count == 1 && entries->all[0]->is_implied;
+}
+
+static bool spells_path(const char *key, const struct tree_entry *entry) {
+    const size_t size = strlen(entry->path);
+    return strncmp(key, entry->path, size) == 0 && strcmp(key + size, entry->is_directory && size > 0 ? "/" : "") == 0;
+}
+
+bool remote_index_has_odd_names(const struct tree_entries *entries) {
+    for (size_t i = 0; i < entries->count; i++) {
+        const struct tree_entry *entry = entries->all[i];
+        char key[REMOTE_NAME_SIZE];
+        if (!entry->key || spells_path(entry->key, entry)) {
+            continue;
+        }
+        (void)snprintf(key, sizeof(key), "%s", entry->key);
+        name_unescape(key);
+        if (!spells_path(key, entry)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- substitute paths -------------------------------------------------------------------------------------------- */
@@ -230,7 +247,7 @@ void remote_index_make_restorable(struct tree_entries *entries) {
         struct tree_entry *entry = entries->all[i];
         char path[PATH_MAX];
         bool is_first = entries_find(entries, entry->path, entry->is_directory) == entry;
-        if (entry->is_implied || (entry->is_directory && !is_first)) {
+        if (entry->is_directory && !is_first) {
             continue;
         }
         const bool is_also_folder = !entry->is_directory && entries_find(entries, entry->path, true);
@@ -270,11 +287,9 @@ static int load_record(void *ctx, struct pool_worker *worker, void *job) {
     return exit_code;
 }
 
-int remote_index_load_records(const struct tree_options *options, struct tree_entries *entries,
-                              const struct tree_entries *local) {
-    struct worker_pool *pool = malloc(sizeof(*pool));
-    CHECK(pool);
-    pool_start(pool, &(const struct pool_params){.args = options->args, .interrupt_fd = -1, .work = load_record});
+int remote_index_load_records(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local) {
+    const struct tree_options *options = t->options;
+    transfer_start_pool(t, load_record, NULL);
     for (size_t i = 0; i < entries->count; i++) {
         struct tree_entry *entry = entries->all[i];
         bool is_compared = options->plan.skip_unchanged && entries_find(local, entry->path, entry->is_directory);
@@ -282,12 +297,10 @@ int remote_index_load_records(const struct tree_options *options, struct tree_en
         if (!entry->has_record || (!is_compared && !is_planned)) {
             continue;
         }
-        if (!pool_submit(pool, entry)) {
+        if (!pool_submit(&t->pool, entry)) {
             break;
         }
     }
 
-    int exit_code = pool_finish(pool);
-    free(pool);
-    return exit_code;
+    return pool_finish(&t->pool);
 }

@@ -1,28 +1,31 @@
-/* Lists the names below a stored folder for the planner, and maps between names and local paths. */
+/* Turns the names below a stored folder into entries for the planner, and maps between names and local paths. */
 #ifndef SHOAL_REMOTE_INDEX_H
 #define SHOAL_REMOTE_INDEX_H
 
-#include "cli/tree/options.h"
+#include "cli/tree/transfer.h"
 
 #define REMOTE_NAME_SIZE (SHOAL_NAME_MAX + 2)
 
 /* Writes the name under which a local entry is stored below `prefix`. Returns false if it would be too long. */
 bool remote_name(const char *prefix, const struct tree_entry *entry, char out[REMOTE_NAME_SIZE]);
-/* Fills an empty listing with the names below `prefix`, as of --at if that was given, and finishes it. Empty components
- * and "." are dropped from the paths. Prints errors and returns an exit code. */
-int remote_index_read(const struct tree_options *options, const char *prefix, struct tree_entries *out);
-/* Sets `is_unlisted` of the local entries whose names below `prefix` are outside this client's rights, with a warning.
- * Prints errors and returns an exit code. */
-int remote_index_find_unlisted(const struct tree_options *options, const char *prefix, struct tree_entries *local);
-/* Appends a name as remote_index_read does for a restore. The first component of its path is the bucket. */
-struct tree_entry *remote_index_add(struct tree_entries *entries, const struct shoal_file *listed);
+/* Whether the name also fits after any encryption. */
+bool remote_name_fits_encrypted(const char *name);
+/* Appends a name, or returns NULL if it is not below `prefix`. Empty components and "." are dropped from its path. With
+ * the prefix "", the first component is the bucket. */
+struct tree_entry *remote_index_add(struct tree_entries *entries, const char *prefix, bool for_local_paths,
+                                    const struct shoal_file *listed);
+/* These two print errors and return an exit code. The first finds whether the client's rights hide a part of the
+ * folder. The second sets `is_unlisted` in the destination for that part, with a warning. */
+int remote_index_is_restricted(struct shoal *shoal, const char *prefix, bool *ret_is_restricted);
+int remote_index_find_unlisted(struct shoal *shoal, const char *prefix, struct tree_entries *destination);
 bool remote_index_is_empty(const struct tree_entries *entries);
+/* Whether a key differs from its path in more than its escapes. */
+bool remote_index_has_odd_names(const struct tree_entries *entries);
 /* Gives a substitute path, with a notice, to each file that no local file system could hold under its own: its path is
  * also a folder's or another name's, or has a component of more than NAME_MAX bytes. */
 void remote_index_make_restorable(struct tree_entries *entries);
 /* Fetches the metadata that listings leave out: of directories, hard links, and the entries that are also in `local`.
  * Prints errors and returns an exit code. */
-int remote_index_load_records(const struct tree_options *options, struct tree_entries *entries,
-                              const struct tree_entries *local);
+int remote_index_load_records(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local);
 
 #endif

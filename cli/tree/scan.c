@@ -10,13 +10,11 @@
 #include <unistd.h>
 
 #include "cli/tree/digest_file.h"
-#include "cli/term/bucket_keys.h"
 #include "cli/term/interrupt.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
 #include "cli/tree/secret_file.h"
-#include "crypto/name_cipher.h"
 #include "node/system/kernel.h"
 #include "node/system/system.h"
 
@@ -42,35 +40,30 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
     entry->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &entry->metadata);
 }
 
-/* Whether the name fits, also after encryption. The bucket's key is looked up only if encryption would not fit. */
 static bool can_be_stored(const char *prefix, const struct tree_entry *entry) {
     char name[REMOTE_NAME_SIZE];
-    if (!remote_name(prefix, entry, name)) {
-        return false;
-    }
-    const char *key = name + strcspn(name, "/") + 1;
-    return name_cipher_size(key) <= NAME_CIPHER_MAX || !bucket_keys_may_have(name);
+    return remote_name(prefix, entry, name) && remote_name_fits_encrypted(name);
 }
 
 static void add_child(const struct scan_params *params, struct tree_entries *entries, const struct tree_entry *above,
-                      int at, const struct dirent *child) {
+                      int at, const char *name, bool seems_directory) {
     char path[PATH_MAX];
     struct stat st;
-    (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", child->d_name);
+    (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", name);
     if (params->only && !entries_find(params->only, path, false) && !entries_find(params->only, path, true)) {
         return;
     }
-    if (fstatat(at, child->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+    if (fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         int error = errno;
         if (error != ENOENT) {
-            mark_unreadable(entries_add(entries, path, child->d_type == DT_DIR), error);
+            mark_unreadable(entries_add(entries, path, seems_directory), error);
         }
         return;
     }
 
     struct tree_entry *entry = entries_add(entries, path, S_ISDIR(st.st_mode));
     describe(params, entry, &st, -1);
-    entry->is_mount = entry->is_directory && (entry->device != above->device || sys_is_mount_point(at, child->d_name));
+    entry->is_mount = entry->is_directory && (entry->device != above->device || sys_is_mount_point(at, name));
     if (!entry->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         entry->state = ENTRY_SPECIAL;
     } else if (params->prefix && !can_be_stored(params->prefix, entry)) {
@@ -82,7 +75,25 @@ static void add_child(const struct scan_params *params, struct tree_entries *ent
     }
 }
 
-static void read_directory(const struct scan_params *params, struct tree_entries *entries, struct tree_entry *entry) {
+/* Looks up the paths of the scope in a directory, without reading it. Those below it directly follow its own. */
+static void add_marked(const struct scan_params *params, const struct tree_entries *paths, struct tree_entries *entries,
+                       const struct tree_entry *directory, int fd) {
+    const size_t first = entries_position(paths, directory->path, true);
+    const size_t size = strlen(directory->path);
+    for (size_t i = first + 1; i < paths->count && strncmp(paths->all[i]->path, directory->path, size) == 0; i++) {
+        if (paths->all[i]->parent == paths->all[first]) {
+            add_child(params, entries, directory, fd, paths->all[i]->path + (size > 0 ? size + 1 : 0), false);
+        }
+    }
+}
+
+static bool has_enough(const struct scan_params *params, const struct tree_scope *scope,
+                       const struct tree_entries *entries) {
+    return scope->needs_one_file && plan_takes_file(params->filter, entries->all[entries->count - 1]);
+}
+
+static void read_directory(const struct scan_params *params, const struct tree_scope *scope,
+                           struct tree_entries *entries, struct tree_entry *entry) {
     int fd = safe_open(params->root, entry->path, O_RDONLY | O_DIRECTORY);
     DIR *directory = NULL;
     if (fd >= 0) {
@@ -94,11 +105,16 @@ static void read_directory(const struct scan_params *params, struct tree_entries
         return;
     }
 
-    if (node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
+    if (params->guard &&
+        node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
         entry->state = ENTRY_NODE;
     }
 
-    while (entry->state == ENTRY_PRESENT) {
+    const bool is_partial = scope_is_partial(scope, entry->path);
+    if (is_partial && entry->state == ENTRY_PRESENT) {
+        add_marked(params, &scope->paths, entries, entry, fd);
+    }
+    while (!is_partial && entry->state == ENTRY_PRESENT && !has_enough(params, scope, entries)) {
         errno = 0;
         const struct dirent *child = readdir(directory);
         if (!child && errno != 0) {
@@ -106,14 +122,14 @@ static void read_directory(const struct scan_params *params, struct tree_entries
         } else if (!child) {
             break;
         } else if (strcmp(child->d_name, ".") != 0 && strcmp(child->d_name, "..") != 0) {
-            add_child(params, entries, entry, fd, child);
+            add_child(params, entries, entry, fd, child->d_name, child->d_type == DT_DIR);
         }
     }
     (void)closedir(directory);
 }
 
 /* The listing is its own queue, so only one directory is open at a time. */
-void scan_tree(const struct scan_params *params, struct tree_entries *out) {
+void scan_tree(const struct scan_params *params, const struct tree_scope *scope, struct tree_entries *out) {
     struct tree_entry *root = entries_add(out, "", true);
     struct stat st;
 
@@ -123,7 +139,7 @@ void scan_tree(const struct scan_params *params, struct tree_entries *out) {
         describe(params, root, &st, params->root);
     }
 
-    for (size_t i = 0; i < out->count; i++) {
+    for (size_t i = 0; i < out->count && !has_enough(params, scope, out); i++) {
         struct tree_entry *entry = out->all[i];
         if (!entry->is_directory || entry->state != ENTRY_PRESENT) {
             continue;
@@ -131,7 +147,7 @@ void scan_tree(const struct scan_params *params, struct tree_entries *out) {
         if (interrupt_came(params->interrupt_fd)) {
             mark_unreadable(entry, EINTR);
         } else {
-            read_directory(params, out, entry);
+            read_directory(params, scope, out, entry);
         }
     }
     entries_finish(out);

@@ -5,14 +5,14 @@
 #include <sys/types.h>
 
 #include "cli/tree/node_guard.h"
-#include "cli/tree/plan.h"
+#include "cli/tree/scope.h"
 
 struct scan_params {
     int root;
     const char *root_path;
     const char *prefix; /* of the stored names, which limits the length of a path; or NULL */
-    const struct filter *filter;
-    const struct node_guard *guard;
+    struct filter *filter;
+    const struct node_guard *guard;  /* or NULL */
     const struct tree_entries *only; /* if set, paths that are not in this listing are passed over */
     struct metadata_policy policy;
     bool defers_xattrs; /* those of regular files are read when the file is open, which is cheaper */
@@ -21,7 +21,7 @@ struct scan_params {
 };
 
 /* Fills an empty listing and finishes it. What cannot be read becomes an ENTRY_UNREADABLE. */
-void scan_tree(const struct scan_params *params, struct tree_entries *out);
+void scan_tree(const struct scan_params *params, const struct tree_scope *scope, struct tree_entries *out);
 /* Gives the state ENTRY_SECRET to the files that secret_file.h recognizes. */
 void scan_secrets(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored);
 /* Computes the local digests that the planner needs. A file that cannot be read gets none and counts as changed. */

@@ -343,21 +343,24 @@ static int list_at_time(struct shoal *shoal, const struct listing_params *params
 int snapshot_list(const struct cli_args *args, const struct listing_params *params, uint64_t at_ms,
                   bool *ret_is_incomplete) {
     struct snapshot s = {.at_ms = at_ms, .version_limit = 1};
-    struct shoal *shoal;
+    struct shoal *shoal = params->shoal;
     if (args->stale && at_ms != SNAPSHOT_NOW) {
         cli_error("--at cannot be used with --stale, because a replica may lack the versions of that time");
         return CLI_USAGE;
     }
-    int exit_code = cli_connect(args, NULL, -1, &shoal);
-
-    if (exit_code == CLI_DONE) {
-        if (at_ms == SNAPSHOT_NOW) {
-            exit_code = list(shoal, params);
-        } else {
-            exit_code = list_at_time(shoal, params, &s);
-        }
+    if (!shoal) {
+        TRY(cli_connect(args, NULL, -1, &shoal));
     }
-    cli_disconnect(args, shoal);
+
+    int exit_code;
+    if (at_ms == SNAPSHOT_NOW) {
+        exit_code = list(shoal, params);
+    } else {
+        exit_code = list_at_time(shoal, params, &s);
+    }
+    if (!params->shoal) {
+        cli_disconnect(args, shoal);
+    }
     if (ret_is_incomplete) {
         *ret_is_incomplete = s.is_incomplete;
     }

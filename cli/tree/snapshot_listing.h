@@ -8,6 +8,7 @@
 #define SNAPSHOT_NOW UINT64_MAX
 
 struct listing_params {
+    struct shoal *shoal; /* NULL: the listing opens a handle */
     const char *prefix;
     struct shoal_list_options options;
     bool (*each)(void *ctx, const struct shoal_file *f); /* false ends the listing */

@@ -98,14 +98,11 @@ static int compare_entry(void *ctx, struct pool_worker *worker, void *job) {
     return exit_code;
 }
 
-int sse_compare(struct tree_options *options, const struct scan_params *scan, struct tree_entries *local,
-                const struct tree_entries *stored) {
+int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored) {
+    struct tree_options *options = t->options;
     const bool stores = options->plan.direction == PLAN_STORE;
-    struct sse_comparison c = {.root = scan->root, .stored = stored};
-    struct worker_pool *pool = malloc(sizeof(*pool));
-    CHECK(pool);
-    pool_start(pool, &(const struct pool_params){
-                         .args = options->args, .interrupt_fd = scan->interrupt_fd, .work = compare_entry, .ctx = &c});
+    struct sse_comparison c = {.root = root, .stored = stored};
+    transfer_start_pool(t, compare_entry, &c);
     for (size_t i = 0; i < stored->count; i++) {
         const struct tree_entry *other = stored->all[i];
         const bool is_paired = other->has_sse && entries_find(stored, other->path, false) == other;
@@ -124,21 +121,18 @@ int sse_compare(struct tree_options *options, const struct scan_params *scan, st
         if (filter_judge(&options->filter, entry->path, false) != FILTER_TAKEN) {
             continue;
         }
-        if (!pool_submit(pool, entry)) {
+        if (!pool_submit(&t->pool, entry)) {
             break;
         }
     }
 
-    const int exit_code = pool_finish(pool);
-    free(pool);
-    return exit_code;
+    return pool_finish(&t->pool);
 }
 
-static bool is_empty(const struct tree_options *options, const char *folder) {
+static bool is_empty(const struct cli_args *swarm, const char *folder) {
     const struct shoal_file *file;
     struct shoal *shoal;
-    if (cli_connect(options->args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &shoal) !=
-        CLI_DONE) {
+    if (cli_connect(swarm, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &shoal) != CLI_DONE) {
         return false;
     }
     struct shoal_op *op = shoal_list(shoal, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
@@ -147,9 +141,11 @@ static bool is_empty(const struct tree_options *options, const char *folder) {
     return rc == SHOAL_DONE;
 }
 
-bool sse_may_be_replaced(const struct tree_options *options, const char *folder, const struct tree_entries *stored) {
-    if (!options->plan.skip_unchanged) {
-        return !bucket_keys_may_have(folder) && !is_empty(options, folder);
+bool sse_may_be_replaced(const struct transfer *t) {
+    const struct cli_args *swarm = t->target_side.tree->swarm;
+    const struct tree_entries *stored = &t->destination;
+    if (!t->options->plan.skip_unchanged) {
+        return swarm && !bucket_keys_may_have(t->to) && !is_empty(swarm, t->to);
     }
     for (size_t i = 0; i < stored->count; i++) {
         if (stored->all[i]->has_sse) {

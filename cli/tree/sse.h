@@ -3,14 +3,12 @@
 #ifndef SHOAL_TREE_SSE_H
 #define SHOAL_TREE_SSE_H
 
-#include "cli/tree/options.h"
-#include "cli/tree/scan.h"
+#include "cli/tree/transfer.h"
 
 void sse_describe(struct tree_entry *entry, const struct shoal_file *listed);
 /* As scan_digests, for such entries: a local one with equal content gets the same `digest`. Returns an exit code. */
-int sse_compare(struct tree_options *options, const struct scan_params *scan, struct tree_entries *local,
-                const struct tree_entries *stored);
-/* Returns false if the folder certainly has no such entry. `stored` is its listing, if the command has read one. */
-bool sse_may_be_replaced(const struct tree_options *options, const char *folder, const struct tree_entries *stored);
+int sse_compare(struct transfer *t, int root, struct tree_entries *local, const struct tree_entries *stored);
+/* Returns false if the folder that is the target certainly has no such entry. */
+bool sse_may_be_replaced(const struct transfer *t);
 
 #endif

@@ -10,14 +10,19 @@
 
 #include "cli/term/bucket_sse.h"
 #include "cli/term/format.h"
+#include "cli/term/last_error.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/filter_review.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/secret_file.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
+#include "node/system/system.h"
 
 #define SHOWN_PATH_SIZE (2 * PATH_MAX)
+#define STAGE_TAG_SIZE 8  /* bytes of a digest */
+#define SCRATCH_WORKERS 8 /* an agent runs many tasks at once */
 
 static const struct {
     const char *action, *done;
@@ -26,26 +31,52 @@ static const struct {
              [PLAN_COPY] = {"copy", "copied"},
              [PLAN_MOVE] = {"move", "moved"}};
 
-void transfer_init(struct transfer *t, struct tree_options *options, const char *from, const char *to) {
-    *t = (struct transfer){.options = options, .from = from, .to = to, .interrupt_fd = -1};
-    progress_init(&t->progress, options->plan.direction == PLAN_STORE ? to : from, PROGRESS_SIZE_UNKNOWN);
+void transfer_init(struct transfer *t, struct tree_options *options, const struct tree *source,
+                   const struct tree *target, struct tree_pass *pass) {
+    *t = (struct transfer){.options = options,
+                           .pass = pass,
+                           .source_side = {.transfer = t, .tree = source, .shoal = source->shoal, .root = -1},
+                           .target_side = {.transfer = t, .tree = target, .shoal = target->shoal, .root = -1},
+                           .from = source->root,
+                           .to = target->root,
+                           .interrupt_fd = pass ? pass->interrupt_fd : -1};
+    temp_name(t->stage);
+    progress_init(&t->progress, options->plan.direction == PLAN_STORE ? t->to : t->from, PROGRESS_SIZE_UNKNOWN);
+    t->progress.enabled &= !source->is_scratch && !target->is_scratch;
+}
+
+static void release_side(struct tree_side *side) {
+    if (side->shoal != side->tree->shoal) {
+        cli_disconnect(side->tree->swarm, side->shoal);
+    }
+    if (!side->tree->is_scratch) {
+        sys_close(side->root);
+    }
 }
 
 void transfer_release(struct transfer *t) {
+    release_side(&t->source_side);
+    release_side(&t->target_side);
     plan_release(&t->plan);
     entries_release(&t->source);
     entries_release(&t->destination);
 }
 
-int transfer_remove_name(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, bool *ret_removed) {
-    int rc = shoal_finish(
-        shoal_remove(shoal, entry->name, SHOAL_OPTIONS(shoal_change_options, .if_version = entry->version)));
-    *ret_removed = rc == 0;
-    if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
+int transfer_connect(struct tree_side *side) {
+    if (side->shoal) {
         return CLI_DONE;
     }
-    progress_clear(&t->progress);
-    return cli_report_last(rc);
+    return cli_connect(side->tree->swarm, NULL, side->transfer->interrupt_fd, &side->shoal);
+}
+
+const char *transfer_stage_name(const struct transfer *t, const struct tree_entry *staged,
+                                char out[TRANSFER_STAGE_SIZE]) {
+    char tag[HEX_SIZE(STAGE_TAG_SIZE)];
+    struct digest digest;
+    digest_of(staged->path, strlen(staged->path), &digest);
+    hex_encode(digest.bytes, STAGE_TAG_SIZE, tag);
+    (void)snprintf(out, TRANSFER_STAGE_SIZE, "%s-%s", t->stage, tag);
+    return out;
 }
 
 /* ---- messages ---------------------------------------------------------------------------------------------------- */
@@ -70,6 +101,30 @@ int transfer_error(struct transfer *t, const char *root, const char *path, const
         cli_error("%s: %s", shown, cause);
     }
     return CLI_FAILED;
+}
+
+int transfer_report(struct transfer *t, const struct shoal_op *op, int status) {
+    if (status >= 0) {
+        return CLI_DONE;
+    }
+    progress_clear(&t->progress);
+    if (status == SHOAL_ERR_ABORTED) {
+        return CLI_FAILED;
+    }
+    return cli_report(op, status);
+}
+
+void transfer_note_error(struct transfer *t, int exit_code) {
+    if (t->pass && !atomic_exchange(&t->has_noted_error, true)) {
+        t->pass->exit_code = exit_code;
+        (void)snprintf(t->pass->error, sizeof(t->pass->error), "%s", cli_last_error());
+    }
+}
+
+void transfer_fail(struct transfer *t, struct tree_entry *entry) {
+    transfer_note_error(t, CLI_FAILED);
+    entry->has_failed = true;
+    t->failed++;
 }
 
 static const char *state_text(const struct tree_entry *entry) {
@@ -102,13 +157,13 @@ static const char *obstacle_text(const struct transfer *t, const struct tree_ent
     if (obstacle->state != ENTRY_PRESENT && obstacle->state != ENTRY_NOT_WALKED) {
         return state_text(obstacle);
     }
-    if (t->options->source) {
-        if (obstacle->counterpart) {
-            return "differs from the backup, and was not replaced; use --overwrite, or another directory";
-        }
+    if (obstacle->counterpart) {
+        return "differs from the backup, and was not replaced; use --overwrite, or another directory";
+    }
+    if (t->options->plan.direction != PLAN_STORE && !t->source_side.tree->swarm) {
         return "a file or link and a directory have this name: move it away";
     }
-    if (t->options->plan.direction == PLAN_STORE) {
+    if (t->options->plan.direction != PLAN_RESTORE && !t->options->plan.delete_extra) {
         if (obstacle->is_directory) {
             return "the swarm still has a folder of this name: use --delete to remove it";
         }
@@ -125,7 +180,7 @@ static const char *obstacle_text(const struct transfer *t, const struct tree_ent
 }
 
 static void report_problem(struct transfer *t, const struct plan_action *action) {
-    const char *local_root = t->options->plan.direction == PLAN_RESTORE ? t->to : t->from;
+    const char *local_root = t->options->plan.direction == PLAN_STORE ? t->from : t->to;
     if (action->obstacle == action->entry) {
         (void)transfer_error(t, t->to, action->entry->path,
                              "the source has no files for this mount point; mount its disk, exclude it, or use "
@@ -138,7 +193,7 @@ static void report_problem(struct transfer *t, const struct plan_action *action)
         (void)transfer_error(t, local_root, action->entry->path, state_text(action->entry));
     }
     if (action->kind == ACTION_FAIL) {
-        t->failed++;
+        transfer_fail(t, action->entry);
     }
     if (action->kind == ACTION_SKIP) {
         t->skipped++;
@@ -179,7 +234,7 @@ static void print_action(struct transfer *t, const struct plan_action *action) {
 
     progress_clear(&t->progress);
     flockfile(stdout);
-    if (t->options->json) {
+    if (t->options->json && !t->pass) {
         if (!action->entry->name && t->options->plan.direction == PLAN_RESTORE) {
             CHECK(name_escape(name, escaped, sizeof(escaped))); /* JSON is UTF-8 */
             name = escaped;
@@ -200,7 +255,7 @@ static void print_action(struct transfer *t, const struct plan_action *action) {
 void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name) {
     const bool is_plain_file =
         !entry->is_directory && !S_ISLNK(entry->metadata.mode) && entry->size > 0 && !entry->has_sse;
-    if (!is_plain_file) {
+    if (!is_plain_file || !t->target_side.tree->swarm) {
         return;
     }
     const bool was_checked = atomic_exchange(&t->has_checked_sse, true);
@@ -224,10 +279,19 @@ void transfer_done(struct transfer *t, const struct plan_action *action) {
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
 
+static void warn_of_newer(const struct transfer *t) {
+    char shown[SHOWN_PATH_SIZE];
+    if (t->plan.replaced_newer > 0 && t->options->warns_of_newer) {
+        cli_error("warning: replacing files that are newer than their source (%" PRIu64
+                  ", such as %s); --update keeps such files",
+                  t->plan.replaced_newer, join(t->to, t->plan.first_newer->path, shown));
+    }
+}
+
 bool transfer_plan(struct transfer *t) {
     struct tree_options *options = t->options;
     plan_make(&t->source, &t->destination, &options->filter, &options->plan, &t->plan);
-    t->has_doubtful_pattern = !filter_review(t);
+    t->has_doubtful_pattern = !t->is_partial && !filter_review(t); /* most patterns have no effect on a part */
     if (t->has_doubtful_pattern) {
         return false;
     }
@@ -244,6 +308,7 @@ bool transfer_plan(struct transfer *t) {
         }
     }
 
+    warn_of_newer(t);
     if (t->source.is_incomplete && t->plan.deletions > 0) {
         cli_error("%s: --delete could remove files that existed at that time: give a later time, or omit --delete",
                   options->command);
@@ -262,15 +327,43 @@ bool transfer_plan(struct transfer *t) {
     return false;
 }
 
+void transfer_start_pool(struct transfer *t, transfer_work *work, void *ctx) {
+    const bool restores = t->options->plan.direction == PLAN_RESTORE;
+    const struct tree_side *side = restores ? &t->source_side : &t->target_side;
+    pool_start(&t->pool, &(const struct pool_params){.args = side->tree->swarm,
+                                                     .shoal = side->shoal,
+                                                     .other = restores ? NULL : t->source_side.shoal,
+                                                     .interrupt_fd = t->interrupt_fd,
+                                                     .work = work,
+                                                     .ctx = ctx});
+    if (t->source_side.tree->is_scratch || t->target_side.tree->is_scratch) {
+        t->pool.workers_max = MIN(t->pool.workers_max, SCRATCH_WORKERS);
+    }
+}
+
+struct action_runner {
+    struct transfer *transfer;
+    transfer_work *work;
+    void *ctx;
+};
+
+static int run_action(void *ctx, struct pool_worker *worker, void *action) {
+    const struct action_runner *runner = ctx;
+    const int exit_code = runner->work(runner->ctx, worker, action);
+    if (exit_code != CLI_DONE) {
+        transfer_note_error(runner->transfer, exit_code);
+        ((struct plan_action *)action)->entry->has_failed = true;
+    }
+    return exit_code;
+}
+
 void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void *ctx) {
     if (t->gave_up != CLI_DONE) {
         return;
     }
 
-    pool_start(&t->pool, &(const struct pool_params){.args = t->options->source ? NULL : t->options->args,
-                                                     .interrupt_fd = t->interrupt_fd,
-                                                     .work = work,
-                                                     .ctx = ctx});
+    struct action_runner runner = {t, work, ctx};
+    transfer_start_pool(t, run_action, &runner);
     for (size_t i = 0; i < t->plan.count; i++) {
         const bool is_selected = (kinds & (1u << t->plan.actions[i].kind)) != 0;
         if (!is_selected) {
@@ -297,6 +390,9 @@ bool transfer_may_delete(struct transfer *t) {
         cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", options->command,
                   t->to);
     }
+    for (size_t i = 0; !may && i < t->plan.count; i++) {
+        t->plan.actions[i].entry->has_failed |= t->plan.actions[i].kind >= ACTION_DELETE;
+    }
     return may;
 }
 
@@ -322,6 +418,9 @@ static void print_json_summary(const struct transfer *t) {
     JSON_PUT(&writer, json_uint("failed", t->failed), json_uint("size", t->progress.files_bytes),
              json_uint("already_stored", t->already_stored), json_uint("unchanged", t->plan.unchanged),
              json_uint("removed", t->removed), json_uint("skipped", t->skipped), json_uint("sent", t->sent));
+    if (options->plan.keeps_newer) {
+        JSON_PUT(&writer, json_uint("newer", t->plan.kept_newer));
+    }
     json_end(&writer);
 }
 
@@ -336,7 +435,7 @@ static void print_summary(const struct transfer *t) {
     char size[FORMAT_SIZE_MAX];
 
     printf("%" PRIu64 " %s", t->progress.files, verbs[options->direction].done);
-    if (options->direction == PLAN_STORE || options->direction == PLAN_RESTORE) {
+    if (!plan_keeps_names(options) || options->skip_unchanged) {
         format_size(t->progress.files_bytes, size);
         printf(", %s", size);
     }
@@ -344,6 +443,7 @@ static void print_summary(const struct transfer *t) {
     if (options->skip_unchanged) {
         printf("; %" PRIu64 " unchanged", t->plan.unchanged);
     }
+    print_count(t->plan.kept_newer, "newer and kept");
     print_count(t->removed, "removed");
     print_count(t->skipped, "left out");
     print_count(t->failed, "failed");
@@ -359,9 +459,9 @@ int transfer_finish(struct transfer *t) {
         return CLI_FAILED;
     }
 
-    if (t->options->json) {
+    if (!t->pass && t->options->json) {
         print_json_summary(t);
-    } else if (!t->options->dry_run) {
+    } else if (!t->pass && !t->options->dry_run) {
         print_summary(t);
     }
     int written = cli_finish_output();

@@ -5,16 +5,33 @@
 #ifndef SHOAL_TRANSFER_H
 #define SHOAL_TRANSFER_H
 
+#include <limits.h>
 #include <stdatomic.h>
 
 #include "cli/term/json.h"
 #include "cli/term/progress.h"
-#include "cli/tree/options.h"
+#include "cli/tree/node_guard.h"
+#include "cli/tree/safe_path.h"
+#include "cli/tree/tree.h"
 #include "cli/tree/worker_pool.h"
+
+#define TRANSFER_STAGE_SIZE (TEMP_NAME_SIZE + 17)
+
+/* The source or the target during a run. */
+struct tree_side {
+    struct transfer *transfer;
+    const struct tree *tree;
+    struct shoal *shoal; /* of a folder, after transfer_connect */
+    bool is_restricted;  /* the client's rights hide a part of that folder; known only for a partial run */
+    int root;            /* of a directory, or -1 */
+    struct node_guard guard;
+};
 
 struct transfer {
     struct tree_options *options;
-    const char *from, *to; /* a local directory, or a stored folder with its final slash */
+    struct tree_pass *pass; /* or NULL */
+    struct tree_side source_side, target_side;
+    const char *from, *to; /* their roots */
     struct tree_entries source, destination;
     struct tree_plan plan;
     struct progress progress; /* also counts the transferred files and their bytes */
@@ -22,9 +39,12 @@ struct transfer {
     int interrupt_fd;
     int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */
     bool has_listed, has_doubtful_pattern;
-    struct json_writer json; /* valid with --json once an action is listed */
+    bool is_partial; /* the listings show only a scope */
+    bool is_applied;
+    char stage[TEMP_NAME_SIZE]; /* the start of the temporary names of staged entries */
+    struct json_writer json;    /* valid with --json once an action is listed */
     uint64_t skipped;
-    atomic_bool has_checked_sse;
+    atomic_bool has_checked_sse, has_noted_error;
     atomic_ullong failed, removed, already_stored;
     atomic_ullong uploaded, sent; /* bytes of the stored files, and those that were sent for them */
 };
@@ -32,8 +52,16 @@ struct transfer {
 /* Executes one action and prints its errors. Returns an exit code. */
 typedef int transfer_work(void *ctx, struct pool_worker *w, void *action);
 
-void transfer_init(struct transfer *t, struct tree_options *options, const char *from, const char *to);
+void transfer_init(struct transfer *t, struct tree_options *options, const struct tree *source,
+                   const struct tree *target, struct tree_pass *pass);
 void transfer_release(struct transfer *t);
+/* Gives a folder its handle. Prints errors and returns an exit code. */
+int transfer_connect(struct tree_side *side);
+/* Starts t->pool. Its workers are connected to the target, or to the source if the target is a directory. */
+void transfer_start_pool(struct transfer *t, transfer_work *work, void *ctx);
+/* Returns the temporary name of an entry that is staged for ACTION_SWAP. */
+const char *transfer_stage_name(const struct transfer *t, const struct tree_entry *staged,
+                                char out[TRANSFER_STAGE_SIZE]);
 /* Makes the plan from the two listings, and prints its notices, warnings and errors. Returns true if the plan is to be
  * executed. For a dry run it prints the plan and returns false. */
 bool transfer_plan(struct transfer *t);
@@ -47,18 +75,13 @@ void transfer_done(struct transfer *t, const struct plan_action *action);
 void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name);
 /* Prints an error about a path below `root` and returns CLI_FAILED. Thread-safe. */
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
+/* As cli_report, but silent after an interrupt. Thread-safe. */
+int transfer_report(struct transfer *t, const struct shoal_op *op, int status);
+/* Counts a failure outside of transfer_run, after its error has been printed. */
+void transfer_fail(struct transfer *t, struct tree_entry *entry);
+/* Gives the pass this thread's last error, unless it has one. Thread-safe. */
+void transfer_note_error(struct transfer *t, int exit_code);
 /* Prints the summary and returns the exit code of the command. */
 int transfer_finish(struct transfer *t);
-/* Removes the listed version of a stored entry. A name that has been removed or written since is no error. Prints
- * errors and returns an exit code. */
-int transfer_remove_name(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, bool *ret_removed);
-
-/* The commands. Each prints its errors and its summary, and returns an exit code. */
-int tree_store(struct tree_options *options, const char *directory, const char *folder,
-               const struct shoal_attributes *pairs);
-int tree_restore(struct tree_options *options, const char *folder, const char *directory);
-/* The same for a finished listing of options->source, which it takes over. */
-int tree_restore_entries(struct tree_options *options, struct tree_entries *entries, const char *directory);
-int tree_copy(struct tree_options *options, const char *from, const char *to, bool if_absent);
 
 #endif

@@ -196,8 +196,6 @@ static uint64_t read_limit(const struct upload *u) {
     return u->in_tree ? GENERATED_FILE_MAX : UINT64_MAX;
 }
 
-/* ---- sending ----------------------------------------------------------------------------------------------------- */
-
 /* Reads a block. At the end, it also checks that the input may be stored. It reports its errors. */
 static bool next_block(struct upload *u, struct upload_reader *reader, size_t *ret_size) {
     const char *cause = NULL;
@@ -220,26 +218,28 @@ static bool next_block(struct upload *u, struct upload_reader *reader, size_t *r
     return true;
 }
 
-/* Returns a status of libshoal. Sets *ret_exit if the input could not be read. *shown counts the bytes that the
- * progress line includes, which a second pass does not add again. */
-static int send_content(struct upload *u, struct shoal_op *op, uint64_t *shown, int *ret_exit) {
+int upload_read(void *upload, tree_sink *sink, void *ctx) {
+    struct upload *u = upload;
+    if (u->was_read && lseek(u->fd, u->start, SEEK_SET) != u->start) {
+        cli_error("%s: cannot read it again for another node: %s", u->path, strerror(errno));
+        return CLI_FAILED;
+    }
+    u->was_read = true;
+
     struct upload_reader reader = {.limit = read_limit(u)};
     while (!reader.at_end) {
         size_t size = 0;
         if (!next_block(u, &reader, &size)) {
-            *ret_exit = CLI_FAILED;
-            return 0;
+            return CLI_FAILED;
         }
         if (!reader.at_end || size > 0) {
-            TRY(shoal_write(op, u->block, size, NULL));
-        }
-        if (reader.total > *shown) {
-            progress_add(u->progress, reader.total - *shown);
-            *shown = reader.total;
+            TRY(sink(ctx, u->block, size));
         }
     }
-    return shoal_write_end(op);
+    return CLI_DONE;
 }
+
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 void upload_report_xattrs(const char *path, int error) {
     cli_error("%s: stored without its extended attributes: %s; use --no-xattrs to accept that", path,
@@ -258,21 +258,15 @@ void upload_print_savings(uint64_t size, uint64_t before, uint64_t sent) {
     }
 }
 
-/* Combines the metadata with the user's pairs. The attributes of `out` point into `space`. */
-static int encode_options(struct upload *u, struct buf *space, struct shoal_change_options *out) {
-    *out = u->options;
-    out->size = sizeof(*out);
-    buf_init(space, SHOAL_ATTRIBUTES_MAX);
-
-    int rc = metadata_encode(u->metadata, &u->options.attributes, space, &out->attributes);
+int upload_describe(struct upload *u, struct buf *space, struct shoal_attributes *out) {
+    int rc = metadata_encode(u->metadata, &u->options.attributes, space, out);
     if (rc != 0 && u->metadata->xattrs_size > 0) {
         metadata_release(u->metadata);
         u->metadata->flags |= METADATA_NO_XATTRS;
         u->xattr_error = E2BIG;
-        rc = metadata_encode(u->metadata, &u->options.attributes, space, &out->attributes);
+        rc = metadata_encode(u->metadata, &u->options.attributes, space, out);
     }
     if (rc != 0) {
-        buf_release(space);
         cli_error("%s: --meta leaves no space for the owner or hard links: shorten it, or use --no-owners", u->path);
         return CLI_FAILED;
     }
@@ -280,6 +274,7 @@ static int encode_options(struct upload *u, struct buf *space, struct shoal_chan
 }
 
 static int report_result(struct upload *u, const struct shoal_op *op, int rc, const struct shoal_file *stored) {
+    u->status = rc;
     if (rc != 0 || u->xattr_error) {
         progress_clear(u->progress);
     }
@@ -298,69 +293,101 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     return CLI_DONE;
 }
 
-/* Sends the content, again from its start after each SHOAL_REWIND, and returns an exit code. */
-static int send_all(struct upload *u, struct shoal_op *op) {
-    const struct shoal_file *stored = NULL;
-    uint64_t shown = 0;
-    int rc = 0;
+struct upload_sending {
+    struct progress *progress;
+    struct shoal_op *op;
+    int status;            /* of libshoal */
+    uint64_t total, shown; /* bytes of this pass, and those that the progress line includes */
+};
 
-    if (!S_ISREG(u->opened.st_mode)) {
-        /* An empty write sends the request at once, so that a refusal need not wait for the pipe's first block. */
-        rc = shoal_write(op, NULL, 0, NULL);
+static int send_bytes(void *ctx, const uint8_t *bytes, size_t size) {
+    struct upload_sending *s = ctx;
+    s->status = shoal_write(s->op, bytes, size, NULL);
+    if (s->status != 0) {
+        return CLI_FAILED;
     }
-
-    while (rc == 0 && !stored) {
-        int exit_code = CLI_DONE;
-        rc = send_content(u, op, &shown, &exit_code);
-        if (exit_code != CLI_DONE) {
-            return exit_code;
-        }
-        if (rc == 0) {
-            rc = shoal_file_info(op, &stored);
-        }
-        if (rc == SHOAL_REWIND) {
-            if (lseek(u->fd, u->start, SEEK_SET) != u->start) {
-                cli_error("%s: cannot read it again for another node: %s", u->path, strerror(errno));
-                return CLI_FAILED;
-            }
-            rc = 0;
-        }
+    s->total += size;
+    if (s->total > s->shown) {
+        progress_add(s->progress, s->total - s->shown);
+        s->shown = s->total;
     }
-    return report_result(u, op, rc, stored);
+    return CLI_DONE;
 }
 
-bool upload_offers_digests(const struct upload *u) {
-    return shoal_is_remote(u->shoal) && S_ISREG(u->opened.st_mode) && u->expected_size >= OFFERED_SIZE_MIN;
+/* Sends the content, again from its start after each SHOAL_REWIND. */
+static int send_all(struct upload *u, struct upload_sending *s, upload_supplier *supply, void *ctx) {
+    const struct shoal_file *stored = NULL;
+    while (s->status == 0 && !stored) {
+        s->total = 0;
+        const int exit_code = supply(ctx, send_bytes, s);
+        if (s->status == 0) {
+            TRY(exit_code);
+            s->status = shoal_write_end(s->op);
+        }
+        if (s->status == 0) {
+            s->status = shoal_file_info(s->op, &stored);
+        }
+        if (s->status == SHOAL_REWIND) {
+            s->status = 0;
+        }
+    }
+    return report_result(u, s->op, s->status, stored);
+}
+
+bool upload_offers_digests(struct shoal *shoal, uint64_t size) {
+    return shoal_is_remote(shoal) && size >= OFFERED_SIZE_MIN;
+}
+
+int upload_send(struct upload *u, struct shoal_change_options *options, upload_supplier *supply, void *ctx) {
+    options->offer_digests = upload_offers_digests(u->shoal, options->expected_size);
+    struct upload_sending s = {.progress = u->progress, .op = shoal_put(u->shoal, u->name, options)};
+    if (!options->rewindable) {
+        /* An empty write sends the request at once, so that a refusal need not wait for the pipe's first block. */
+        s.status = shoal_write(s.op, NULL, 0, NULL);
+    }
+    const int exit_code = send_all(u, &s, supply, ctx);
+    shoal_op_free(s.op);
+    return exit_code;
+}
+
+int upload_send_block(struct upload *u, const struct shoal_change_options *options, size_t size) {
+    const struct shoal_file *stored = NULL;
+    struct shoal_op *op = shoal_put_bytes(u->shoal, u->name, u->block, size, options);
+    const int rc = shoal_file_info(op, &stored);
+    const int exit_code = report_result(u, op, rc, stored);
+    u->sent = size;
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* The caller releases `space` in any case. */
+static int encode_options(struct upload *u, struct buf *space, struct shoal_change_options *out) {
+    *out = u->options;
+    out->size = sizeof(*out);
+    buf_init(space, SHOAL_ATTRIBUTES_MAX);
+    return upload_describe(u, space, &out->attributes);
 }
 
 int upload_run(struct upload *u) {
     struct shoal_change_options options;
     struct buf space;
-    if (encode_options(u, &space, &options) != CLI_DONE) {
-        return CLI_FAILED;
+    int exit_code = encode_options(u, &space, &options);
+    if (exit_code == CLI_DONE) {
+        options.rewindable = S_ISREG(u->opened.st_mode);
+        options.expected_size = options.rewindable ? u->expected_size : 0;
+        exit_code = upload_send(u, &options, upload_read, u);
     }
-    options.rewindable = S_ISREG(u->opened.st_mode);
-    options.expected_size = options.rewindable ? u->expected_size : 0;
-    options.offer_digests = upload_offers_digests(u);
-    struct shoal_op *op = shoal_put(u->shoal, u->name, &options);
     buf_release(&space);
-    int exit_code = send_all(u, op);
-    shoal_op_free(op);
     return exit_code;
 }
 
 int upload_block(struct upload *u, size_t size) {
     struct shoal_change_options options;
-    const struct shoal_file *stored = NULL;
     struct buf space;
-    if (encode_options(u, &space, &options) != CLI_DONE) {
-        return CLI_FAILED;
+    int exit_code = encode_options(u, &space, &options);
+    if (exit_code == CLI_DONE) {
+        exit_code = upload_send_block(u, &options, size);
     }
-    struct shoal_op *op = shoal_put_bytes(u->shoal, u->name, u->block, size, &options);
     buf_release(&space);
-    int rc = shoal_file_info(op, &stored);
-    int exit_code = report_result(u, op, rc, stored);
-    u->sent = size;
-    shoal_op_free(op);
     return exit_code;
 }

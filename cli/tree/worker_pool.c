@@ -48,6 +48,9 @@ static void check_connection(struct pool_worker *worker) {
     if (worker->shoal) {
         rc = shoal_finish(shoal_connect(worker->shoal));
     }
+    if (rc == 0 && pool->params.other) {
+        rc = shoal_finish(shoal_connect(pool->params.other));
+    }
     pthread_mutex_lock(&pool->lock);
     pool->failed++;
     if (rc != 0 && pool->gave_up == CLI_DONE) {
@@ -94,7 +97,10 @@ void pool_start(struct worker_pool *pool, const struct pool_params *params) {
 
 /* A bandwidth limit applies to one handle, so all workers then share the first. */
 static bool owns_handle(const struct worker_pool *pool, uint32_t worker) {
-    if (pool->params.args && pool->params.args->bandwidth > 0) {
+    if (!pool->params.args || (worker == 0 && pool->params.shoal)) {
+        return false;
+    }
+    if (pool->params.args->bandwidth > 0) {
         return worker == 0;
     }
     return worker % POOL_WORKERS_PER_HANDLE == 0;
@@ -105,11 +111,11 @@ static int add_worker(struct worker_pool *pool) {
     const struct cli_connect_params connect = {.lazy = pool->worker_count > 0, .quiet = pool->worker_count > 0};
     struct pool_worker *worker = &pool->workers[pool->worker_count];
     bool owns = owns_handle(pool, pool->worker_count);
+    struct shoal *shared = pool->worker_count > 0 ? worker[-1].shoal : pool->params.shoal;
 
-    *worker =
-        (struct pool_worker){.pool = pool, .shoal = owns ? NULL : worker[-1].shoal, .block = malloc(UPLOAD_BLOCK)};
+    *worker = (struct pool_worker){.pool = pool, .shoal = owns ? NULL : shared, .block = malloc(UPLOAD_BLOCK)};
     int exit_code = CLI_DONE;
-    if (owns && pool->params.args) {
+    if (owns) {
         exit_code = cli_connect(pool->params.args, &connect, pool->params.interrupt_fd, &worker->shoal);
     }
     if (exit_code == CLI_DONE && worker->block) {

@@ -18,7 +18,9 @@ struct pool_worker {
 };
 
 struct pool_params {
-    const struct cli_args *args; /* NULL: the workers need no swarm, and have no handle */
+    const struct cli_args *args; /* NULL: the workers open no handle */
+    struct shoal *shoal;         /* the caller's handle for the first workers, or NULL */
+    struct shoal *other;         /* a handle of another swarm that the jobs need, or NULL */
     int interrupt_fd;            /* as for cli_connect */
     /* Runs a job and prints its errors. Returns an exit code. */
     int (*work)(void *ctx, struct pool_worker *w, void *job);

@@ -69,7 +69,7 @@ struct page_walk {
 };
 
 /* A tree being checked, with the pages and entries counted so far. */
-struct tree {
+struct page_tree {
     struct page_walk *walk;
     struct tree_head head;
     bool named; /* it is a table, and `name` is valid */
@@ -125,7 +125,7 @@ static void report_page_fault(struct page_walk *w, uint64_t page, const char *re
     report_fault(w, page * w->page_size, reason);
 }
 
-static void report_lost(const struct tree *t, struct key_range bounds) {
+static void report_lost(const struct page_tree *t, struct key_range bounds) {
     const struct pages_visit *visit = t->walk->options->visit;
     if (visit && visit->lost && !t->is_free) {
         visit->lost(visit->ctx, t->named ? &t->name : NULL, bounds.first, bounds.last);
@@ -143,7 +143,7 @@ static bool must_stop(struct page_walk *w) {
 }
 
 /* Skips the subtree that starts at `first`. The next slice begins at the first such subtree. */
-static void leave_out(struct tree *t, struct slice first) {
+static void leave_out(struct page_tree *t, struct slice first) {
     struct pages_position *next = &t->walk->next;
     struct slice table = first, key = {0};
     if (t->named) {
@@ -258,14 +258,14 @@ static uint64_t key_number(struct slice key) {
     return u64_at(key.bytes);
 }
 
-static bool has_valid_size(const struct tree *t, struct slice key) {
+static bool has_valid_size(const struct page_tree *t, struct slice key) {
     if (t->head.flags & TREE_NUMBERS) {
         return key.size == sizeof(uint64_t);
     }
     return key.size > 0 && key.size <= TXN_KEY_MAX;
 }
 
-static int compare(const struct tree *t, struct slice a, struct slice b) {
+static int compare(const struct page_tree *t, struct slice a, struct slice b) {
     if (t->head.flags & TREE_NUMBERS) {
         uint64_t left = key_number(a), right = key_number(b);
         return (left > right) - (left < right);
@@ -284,7 +284,7 @@ static int compare(const struct tree *t, struct slice a, struct slice b) {
  * Checks that the nodes fill the page from its upper end without gaps, and that their keys ascend within the bounds.
  * LMDB ignores the first key of a branch page, which stands for the lower bound.
  */
-static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool leaf, struct key_range bounds) {
+static const char *nodes_fault(const struct page_tree *t, const uint8_t *page, bool leaf, struct key_range bounds) {
     const struct page_walk *w = t->walk;
     const struct page_head h = head_of(page);
     struct slice before = bounds.first;
@@ -343,7 +343,7 @@ static void check_exact_head(struct page_walk *w, uint64_t first, uint64_t count
  * Checks the overflow run of a large value, and returns false if the value is lost. A run may be longer than its value
  * needs, because LMDB keeps the pages when a smaller value overwrites a larger one.
  */
-static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_node *node, uint64_t *ret_offset) {
+static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct page_node *node, uint64_t *ret_offset) {
     struct page_walk *w = t->walk;
     struct page_head h;
     uint64_t first = u64_at(node->data), count = ((uint64_t)PAGE_HEAD - 1 + node->size) / w->page_size + 1;
@@ -379,7 +379,7 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
 }
 
 /* Checks a free list record: a count, followed by page numbers. */
-static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
+static void check_free_list(struct page_tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
     struct page_walk *w = t->walk;
     if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || u64_at(data) > size / sizeof(uint64_t) - 1) {
         report_page_fault(w, leaf, "the free page list is invalid");
@@ -395,7 +395,7 @@ static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, 
     }
 }
 
-static void check_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uint32_t size) {
+static void check_free_run(struct page_tree *t, uint64_t leaf, uint64_t offset, uint32_t size) {
     uint8_t *data = malloc(size);
     if (!data) {
         t->walk->error = ERR_NOMEM;
@@ -408,7 +408,7 @@ static void check_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uint3
 }
 
 /* Whether earlier slices have covered all keys up to `limit`. */
-static bool is_behind(const struct tree *t, struct slice limit) {
+static bool is_behind(const struct page_tree *t, struct slice limit) {
     const struct pages_position *from = t->walk->from;
     if (!from || t->is_free || limit.size == 0) {
         return false;
@@ -421,7 +421,7 @@ static bool is_behind(const struct tree *t, struct slice limit) {
 }
 
 /* Whether the check needs any key from `first` on and below `limit`. A single key is passed as both. */
-static bool is_wanted(const struct tree *t, struct slice first, struct slice limit) {
+static bool is_wanted(const struct page_tree *t, struct slice first, struct slice limit) {
     const struct pages_range *r = t->walk->range;
     if (!r) {
         return !is_behind(t, limit);
@@ -460,7 +460,7 @@ static void visit_row(struct page_walk *w, struct pages_row *row) {
 }
 
 /* An entry of the main tree is the header of a table. */
-static void check_table(struct tree *t, uint64_t leaf, const struct page_node *node) {
+static void check_table(struct page_tree *t, uint64_t leaf, const struct page_node *node) {
     struct tree_head head;
     if (node->flags != NODE_TREE || node->size != sizeof(head)) {
         report_page_fault(t->walk, leaf, "a table has no header");
@@ -471,7 +471,7 @@ static void check_table(struct tree *t, uint64_t leaf, const struct page_node *n
     check_tree(t->walk, &head, &node->key, false);
 }
 
-static void check_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *node) {
+static void check_entry(struct page_tree *t, const uint8_t *page, uint64_t number, const struct page_node *node) {
     struct page_walk *w = t->walk;
     const struct pages_visit *visit = w->options->visit;
     const bool overflows = node->flags & NODE_BIG;
@@ -514,9 +514,10 @@ static struct key_range bounds_of(const struct page_walk *w, const uint8_t *page
     return bounds;
 }
 
-static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range bounds);
+static void check_page(struct page_tree *t, uint64_t number, unsigned depth, struct key_range bounds);
 
-static void check_nodes(struct tree *t, const uint8_t *page, uint64_t number, unsigned depth, struct key_range bounds) {
+static void check_nodes(struct page_tree *t, const uint8_t *page, uint64_t number, unsigned depth,
+                        struct key_range bounds) {
     const struct page_head h = head_of(page);
     bool leaf = depth == t->head.depth;
     if (leaf) {
@@ -545,7 +546,8 @@ static void check_nodes(struct tree *t, const uint8_t *page, uint64_t number, un
 }
 
 /* Reads and validates a tree page. Returns a description of the fault, or NULL. */
-static const char *load_page(const struct tree *t, uint64_t number, bool leaf, struct key_range bounds, uint8_t *page) {
+static const char *load_page(const struct page_tree *t, uint64_t number, bool leaf, struct key_range bounds,
+                             uint8_t *page) {
     const struct page_walk *w = t->walk;
     if ((number + 1) * w->page_size > w->file_bytes) {
         return "the file is truncated";
@@ -560,7 +562,7 @@ static const char *load_page(const struct tree *t, uint64_t number, bool leaf, s
     return nodes_fault(t, page, leaf, bounds);
 }
 
-static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range bounds) {
+static void check_page(struct page_tree *t, uint64_t number, unsigned depth, struct key_range bounds) {
     struct page_walk *w = t->walk;
     bool claimed = claim(w, number, 1);
     uint8_t *page = malloc(w->page_size);
@@ -583,7 +585,7 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
 }
 
 static void check_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free) {
-    struct tree t = {.walk = w, .head = *head, .named = name != NULL, .is_free = is_free};
+    struct page_tree t = {.walk = w, .head = *head, .named = name != NULL, .is_free = is_free};
     const bool was_corrupt = w->corrupt;
     if (name) {
         t.name = *name;

@@ -52,9 +52,13 @@ found 3 --arcs 2 --replicas 1
 rm -r keys
 expect 0 "a restore of buckets, without their keys" shoal 3 restore kinds private home synced sealed watched
 check_swarm 3 default
-expect 3 "a plain name in an encrypted bucket" shoal 3 restore kinds private/docs/letter
+expect 0 "a plain name in an encrypted bucket" "$SHOAL" restore --to plain kinds private/docs/letter
+must_be_same 3 private/docs/letter plain/private/docs/letter
+mv keys keys.away
+expect 3 "the same without its key" shoal 3 restore kinds private/docs/letter
 grep -q 'private is encrypted' stderr || fail "it does not name the cause"
 refused 0 'private is encrypted' "a restore to a directory warns of ciphertext" "$SHOAL" restore --to out kinds private
+rm -rf keys && mv keys.away keys
 
 must shoal 2 bucket set sealed sse=required
 must shoal 2 backup new

@@ -188,7 +188,25 @@ expect 0 "the output of find" "$SHOAL" run --each found --null --template --in '
     fail "the outputs are: $(find copy)"
 expect 0 "directories" "$SHOAL" run --in tree/ --out whole/sub/ -- cp -r tree/. whole/sub
 "$SHOAL" get -r whole/sub/ whole >/dev/null && diff -r tree whole || fail "the directory has changed"
-refused 1 'symbolic link' "a link in a directory" "$SHOAL" run --out links/ -- ln -s /etc links/etc
+shape() { (cd "$1" && find . -mindepth 1 -printf '%p %M %l\n' | sort); }
+mkdir -p shaped/empty shaped/private && echo 1 >shaped/private/file && chmod 700 shaped/private &&
+    chmod 440 shaped/private/file && ln -s /etc shaped/etc && "$SHOAL" put -r shaped shaped/ >/dev/null &&
+    "$SHOAL" bucket create shaped-fs layout=fs >/dev/null || fail "cannot store a tree"
+for output in shaped-flat shaped-fs; do
+    expect 0 "links, modes and empty directories" "$SHOAL" run --in shaped/ --in shaped/private/file --out "$output/" -- \
+        cp -a shaped/. "$output"
+    "$SHOAL" get -r "$output/" "$output" >/dev/null && [ "$(shape shaped)" = "$(shape "$output")" ] ||
+        fail "the tree has become: $(shape "$output")"
+done
+expect 0 "a schedule with a link" "$SHOAL" job add linked --cron @yearly --in shaped/ -- test -L shaped/etc -a -d shaped/empty
+printf /etc | "$SHOAL" put - shaped/etc >/dev/null || fail "cannot replace the link"
+expect 0 "its copy has the link" "$SHOAL" job run linked --wait 60s
+"$SHOAL" rm -r jobs/default/linked/ >/dev/null || fail "cannot remove the copy"
+expect 126 "the signature covers the type of a file" "$SHOAL" job run linked --wait 60s
+complains 'does not match'
+refused 1 'not a regular file' "a pipe in a directory" "$SHOAL" run --out odd/ -- mkfifo odd/pipe
+refused 1 'Permission denied' "a file that the job cannot read" "$SHOAL" run --out odd/ -- install -m 0 /dev/null odd/key
+refused 1 'symbolic link' "a link in place of a directory" "$SHOAL" run --out odd/ -- sh -c 'rmdir odd; ln -s /etc odd'
 refused 3 'has no files' "a missing directory" "$SHOAL" run --in tree/none/ -- true
 expect 0 "a schedule with a directory" "$SHOAL" job add daily --cron @yearly --in tree/deep/ -- sh -c 'exit $(cat tree/deep/*)'
 echo 3 | "$SHOAL" put - tree/deep/c.txt >/dev/null || fail "cannot add a file"

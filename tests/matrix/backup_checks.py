@@ -6,7 +6,7 @@ import itertools
 from clients import S3, Command, Release030, Release040, Remote, clients_for, read_local
 from file_checks import verify_rules
 from kinds import ENCRYPTED, KINDS_WITH_KEYS, LAYOUT, SSE, kinds_named, name_in
-from outcomes import Failure, Warned, failure_of, may_refuse
+from outcomes import Failure, failure_of, may_refuse
 from samples import compare, owners, store_sample
 from testbed import Testbed, new_directory
 
@@ -73,7 +73,8 @@ def restore_into(bed, kind, target_kind):
         "object lock": kind.name == "locked" and target_kind.name != "locked",
     }
     sample = backup.samples[0]
-    selected = f"{backup.bucket}/" if kind.is_encrypted else sample.name
+    has_key = not kind.is_encrypted or target_kind.is_encrypted
+    selected = sample.name if has_key else f"{backup.bucket}/"
     with may_refuse([cause for cause in possible if possible[cause]], lambda: bed.versions(sample.name)):
         bed.admin.run("restore", backup.path, selected)
     verify_rules(bed, target_kind, sample.name)
@@ -83,15 +84,12 @@ def restore_into(bed, kind, target_kind):
 def restore_directory(bed, kind):
     backup, directory = Backup(kind, Command), new_directory()
     failure = failure_of(bed.admin.run, "restore", "--to", directory, backup.path)
-    if kind.is_encrypted and not failure:
-        assert "encrypted" in bed.admin.warnings, "it has written ciphertext without a warning"
-        raise Warned(bed.admin.warnings.strip())
     written = {str(path.relative_to(directory)): path for path in directory.glob("*/*/*")}
     files = {sample.name: sample.file for sample in backup.samples}
     assert written.keys() <= files.keys(), "it has written other names"
     for name, path in written.items():
         compare(read_local(path), files[name])
-    with may_refuse([SSE] if kind.sse or kind.is_encrypted else []):
+    with may_refuse([SSE] if kind.sse else []):
         if failure:
             raise Failure(failure)
     assert written.keys() == files.keys(), "files are missing"

@@ -635,3 +635,39 @@ def test_a_default_of_release_0_4_moves_into_the_record(keyed, small, keys, safe
     wait_for("the record has the default", put_encrypts)
     small.shoal("kv", "rm", CONFIG, row)
     assert keyed.put_object(Bucket=safe, Key="a", Body=b"data")["ServerSideEncryption"] == "AES256"
+
+
+@pytest.mark.parametrize("setting", ["layout=flat", "layout=fs", "sse=required"])
+def test_sync_through_a_login_keeps_all_but_access(
+    small: Swarm, keyed_gateway: Gateway, key_file: pathlib.Path, safe: str, tmp_path: pathlib.Path, setting: str
+) -> None:
+    """With --to-swarm the content passes through the command, although this login leads to the same swarm."""
+    keyed, copy, env = keyed_gateway.client(), f"{safe}-copy", {"XDG_CONFIG_HOME": str(tmp_path)}
+    if setting == "sse=required":
+        env["SHOAL_S3_SSE_KEYS_FILE"] = str(key_file)
+    ticket = small.shoal("invite", "--client", "--name", copy).encode()
+    subprocess.run([SHOAL, "login", "--as", "far"], input=ticket, env={**os.environ, **env}, check=True)
+    small.shoal("bucket", "create", copy, setting)
+    small.shoal("key", "allow", "main", copy, "--owner")
+
+    def sync() -> int:
+        return json.loads(small.shoal("sync", "--json", "--to-swarm", "far", safe, copy, env=env))["copied"]
+
+    keyed.put_object(Bucket=safe, Key="page", Body=b"text", ACL="public-read", ContentType="text/css", Tagging="a=b")
+    keyed.put_object(Bucket=safe, Key="c", Body=b"data", **KEY)
+    keyed.put_object(Bucket=safe, Key="s3", Body=content(MIB), **SSE)
+    upload = {"Bucket": safe, "Key": "parts"}
+    upload["UploadId"] = keyed.create_multipart_upload(**upload)["UploadId"]
+    part = {"PartNumber": 1, "ETag": keyed.upload_part(**upload, PartNumber=1, Body=content(MIB))["ETag"]}
+    etag = keyed.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})["ETag"]
+    assert (sync(), sync()) == (4, 0)
+
+    assert read(keyed, copy, "c", **KEY) == b"data"
+    assert read(keyed, copy, "s3") == read(keyed, copy, "parts") == content(MIB)
+    assert keyed.head_object(Bucket=copy, Key="parts")["ETag"] == etag
+    assert keyed.head_object(Bucket=copy, Key="page")["ContentType"] == "text/css"
+    assert error_of(keyed_gateway.client(None).get_object, Bucket=copy, Key="page") == (403, "AccessDenied")
+    tags = [{"Key": "a", "Value": "c"}]
+    keyed.put_object_tagging(Bucket=safe, Key="page", Tagging={"TagSet": tags})
+    assert (sync(), sync()) == (1, 0)
+    assert keyed.get_object_tagging(Bucket=copy, Key="page")["TagSet"] == tags

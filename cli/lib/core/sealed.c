@@ -81,34 +81,18 @@ bool sealed_set_child(struct sealed *s, struct client_op *child) {
     return true;
 }
 
-static bool open_metadata(const struct bucket_key *key, const struct seal *seal, const struct system_part *system,
-                          uint8_t out[ATTRIBUTES_USER_MAX]) {
-    struct digest digest;
-    digest_of(system->details_size > 0 ? system->details : out, system->details_size, &digest);
-    if (!digest_equal(&digest, &seal->metadata)) {
-        return false;
-    }
-    if (system->details_size > ATTRIBUTES_USER_MAX + SEALED_METADATA_OVERHEAD) {
-        return false;
-    }
-    if (system->details_size == 0) {
-        return true;
-    }
-    return sealed_metadata_decrypt(key, system->details, system->details_size, out);
-}
-
 bool sealed_describe(const struct bucket_key *key, const char *name, struct sealed_description description,
                      uint8_t user[ATTRIBUTES_USER_MAX], struct seal *ret_seal) {
     const struct system_part stored = description.attributes->system;
+    size_t user_size = 0;
     if (!seal_open(key, stored.summary, stored.summary_size, name, ret_seal)) {
         return false;
     }
-    if (user && !open_metadata(key, ret_seal, &stored, user)) {
+    if (user && !seal_open_metadata(key, ret_seal, stored.details, stored.details_size, ATTRIBUTES_USER_MAX, user,
+                                    &user_size)) {
         return false;
     }
-
-    const bool is_empty = *description.size == 0 && ret_seal->size == 0;
-    if (!is_empty && *description.size != sealed_stored_size(ret_seal->size)) {
+    if (!seal_has_stored_size(ret_seal, *description.size)) {
         return false;
     }
 
@@ -118,9 +102,9 @@ bool sealed_describe(const struct bucket_key *key, const char *name, struct seal
         .mode = ret_seal->mode,
         .changed_ns = ret_seal->changed_ns,
         .system = {.lock = stored.lock, .flags = stored.flags & SYSTEM_VERSIONED, .revision = stored.revision}};
-    if (user && stored.details_size > 0) {
+    if (user_size > 0) {
         description.attributes->user = user;
-        description.attributes->user_size = stored.details_size - SEALED_METADATA_OVERHEAD;
+        description.attributes->user_size = user_size;
     }
     return true;
 }

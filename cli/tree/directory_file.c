@@ -5,59 +5,49 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/tree/directory_internal.h"
 #include "cli/tree/metadata_io.h"
-#include "cli/tree/restore_internal.h"
-#include "cli/tree/snapshot_listing.h"
 #include "crypto/errors.h"
 #include "node/system/kernel.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
-#define STAGE_TAG_SIZE 8 /* bytes of a digest */
+#define NS_PER_MS 1000000
 
 struct file_restoring {
     struct tree_restoring *tree;
     struct tree_entry *entry;
     struct pool_worker *worker;
-    struct shoal_op *get;
+    struct tree_file source;
     uint64_t taken; /* bytes of the content */
     int parent;
     const char *base;
     struct temp_file temp; /* fd -1: the content is a link's target and goes into the worker's block */
-    struct file_metadata metadata;
     struct metadata_failure failure;
 };
 
 const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]) {
-    char tag[HEX_SIZE(STAGE_TAG_SIZE)];
-    struct digest digest;
+    char stage[TRANSFER_STAGE_SIZE];
     if (!entry->staged || tree->swapped) {
         return entry->path;
     }
     const char *above = entry->staged->parent->path;
-    size_t size = strlen(entry->staged->path);
-    digest_of(entry->staged->path, size, &digest);
-    hex_encode(digest.bytes, STAGE_TAG_SIZE, tag);
-    (void)snprintf(out, PATH_MAX, "%s%s%s-%s%s", above, above[0] != '\0' ? "/" : "", tree->stage, tag,
-                   entry->path + size);
+    (void)snprintf(out, PATH_MAX, "%s%s%s%s", above, above[0] != '\0' ? "/" : "",
+                   transfer_stage_name(tree->transfer, entry->staged, stage),
+                   entry->path + strlen(entry->staged->path));
     return out;
 }
 
 static int fail(struct file_restoring *f, const char *cause) {
-    return transfer_error(&f->tree->transfer, f->tree->transfer.to, f->entry->path, cause);
-}
-
-static int fail_request(struct file_restoring *f, int rc) {
-    progress_clear(&f->tree->transfer.progress);
-    if (rc == SHOAL_ERR_ABORTED) {
-        return CLI_FAILED;
-    }
-    return cli_report(f->get, rc);
+    return transfer_error(f->tree->transfer, f->tree->transfer->to, f->entry->path, cause);
 }
 
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_restoring *f = ctx;
     int error = 0;
+    if (size > f->source.size - f->taken) {
+        return fail(f, "its source is longer than announced");
+    }
 
     /* NULL stands for a hole of `size` bytes. */
     if (!bytes) {
@@ -65,13 +55,13 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
             error = errno;
         }
     } else if (f->temp.fd >= 0) {
-        error = file_write(f->temp.fd, bytes, size, f->metadata.flags & METADATA_SPARSE);
+        error = file_write(f->temp.fd, bytes, size, f->source.metadata.flags & METADATA_SPARSE);
     } else {
         memcpy(f->worker->block + f->taken, bytes, size);
     }
 
     f->taken += size;
-    progress_add(&f->tree->transfer.progress, size);
+    progress_add(&f->tree->transfer->progress, size);
     if (error) {
         return fail(f, strerror(error));
     }
@@ -79,21 +69,36 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
 }
 
 static int receive(struct file_restoring *f) {
-    const struct tree_source *source = f->tree->transfer.options->source;
-    const uint8_t *bytes;
-    size_t size;
-    int rc;
-    if (source) {
-        return source->read_content(source->ctx, f->entry, take_bytes, f);
+    TRY(f->source.side->tree->kind->read(&f->source, take_bytes, f));
+    if (f->taken != f->source.size) {
+        return fail(f, "its source is shorter than announced");
     }
+    return CLI_DONE;
+}
 
-    while ((rc = shoal_read(f->get, &bytes, &size)) == 0) {
-        if (take_bytes(f, bytes, size) != CLI_DONE) {
-            return CLI_FAILED;
-        }
+/* With --update, a file that was edited since the scan must stay too. */
+static bool was_edited(const struct tree_restoring *tree, const struct tree_entry *entry, int parent,
+                       const char *base) {
+    struct stat st;
+    if (!tree->transfer->options->plan.keeps_newer || fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return false;
     }
-    if (rc != SHOAL_DONE) {
-        return fail_request(f, rc);
+    return !entry->counterpart || metadata_time_of(&st.st_mtim) != entry->counterpart->metadata.mtime_ns;
+}
+
+static int check_not_edited(struct file_restoring *f) {
+    if (was_edited(f->tree, f->entry, f->parent, f->base)) {
+        return fail(f, "changed during the run: not replaced");
+    }
+    return CLI_DONE;
+}
+
+/* With the time of its download, a file could seem newer to --update than its next version. */
+static int date_for_update(struct file_restoring *f) {
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(f->entry->stored_ms * NS_PER_MS)};
+    const bool needs_date = f->tree->transfer->options->plan.keeps_newer && f->source.metadata.mode == 0;
+    if (needs_date && futimens(f->temp.fd, times) != 0) {
+        return fail(f, strerror(errno));
     }
     return CLI_DONE;
 }
@@ -114,8 +119,9 @@ static int write_link(struct file_restoring *f, uint64_t size) {
     }
 
     f->temp.is_named = true;
-    (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer.to, restore_path(f->tree, f->entry->parent, path));
-    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &f->metadata);
+    (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer->to, restore_path(f->tree, f->entry->parent, path));
+    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &f->source.metadata);
+    TRY(check_not_edited(f));
     if (renameat(f->parent, f->temp.name, f->parent, f->base) != 0) {
         return fail(f, strerror(errno));
     }
@@ -125,32 +131,34 @@ static int write_link(struct file_restoring *f, uint64_t size) {
 
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
-    bool keeps_mode = f->metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
-    const bool starts_private = f->metadata.mode != 0 || keeps_mode;
+    bool keeps_mode = f->source.metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
+    const bool starts_private = f->source.metadata.mode != 0 || keeps_mode;
     int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
     if (error) {
         return fail(f, strerror(error));
     }
     TRY(receive(f));
-    if ((f->metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)size) != 0) {
+    if ((f->source.metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)size) != 0) {
         return fail(f, strerror(errno));
     }
 
-    if (replaced && !(f->metadata.flags & METADATA_OWNER) && S_ISREG(replaced->metadata.mode)) {
+    if (replaced && !(f->source.metadata.flags & METADATA_OWNER) && S_ISREG(replaced->metadata.mode)) {
         const struct stat st = {.st_uid = replaced->metadata.uid, .st_gid = replaced->metadata.gid};
-        metadata_inherit_owner(&f->metadata, &st);
+        metadata_inherit_owner(&f->source.metadata, &st);
     }
-    f->failure = metadata_apply(f->temp.fd, &f->metadata);
+    f->failure = metadata_apply(f->temp.fd, &f->source.metadata);
     if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
         return fail(f, strerror(errno));
     }
+    TRY(date_for_update(f));
     /* Sync before replacing a file, so that a crash cannot lose both versions. New files share one syncfs at the
      * end. */
     const bool needs_sync = replaced || !sys_syncfs_reports_errors();
-    if (needs_sync && fsync(f->temp.fd) != 0) {
+    if (needs_sync && !f->tree->transfer->target_side.tree->is_scratch && fsync(f->temp.fd) != 0) {
         return fail(f, strerror(errno));
     }
 
+    TRY(check_not_edited(f));
     error = temp_file_commit(&f->temp, f->base);
     if (error) {
         return fail(f, strerror(error));
@@ -158,36 +166,16 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     return CLI_DONE;
 }
 
-static int write_entry(struct file_restoring *f, uint64_t size) {
-    if (metadata_restrict(&f->metadata, false, &f->tree->transfer.options->policy)) {
+static int write_entry(struct file_restoring *f) {
+    TRY(tree_file_open(&f->source));
+    const uint64_t size = f->source.size;
+    if (metadata_restrict(&f->source.metadata, false, &f->tree->transfer->options->policy)) {
         f->tree->withheld = true;
     }
-    if (S_ISLNK(f->metadata.mode)) {
+    if (S_ISLNK(f->source.metadata.mode)) {
         return write_link(f, size);
     }
     return write_file(f, size);
-}
-
-/* The metadata comes with the content, so the two match even if the name was written since the listing. */
-static int fetch(struct file_restoring *f) {
-    const struct tree_options *options = f->tree->transfer.options;
-    const struct shoal_version version = options->at_ms != SNAPSHOT_NOW ? f->entry->version : (struct shoal_version){0};
-    const struct shoal_file *stored;
-    if (options->source) {
-        options->source->read_metadata(options->source->ctx, f->entry, &f->metadata);
-        return write_entry(f, f->entry->size);
-    }
-
-    f->get = shoal_get(f->worker->shoal, f->entry->name, SHOAL_OPTIONS(shoal_get_options, .version = version));
-    int rc = shoal_file_info(f->get, &stored);
-    if (rc != 0) {
-        return fail_request(f, rc);
-    }
-    if (memcmp(&stored->version, &f->entry->version, sizeof(stored->version)) != 0) {
-        f->entry->blocked = true; /* its hard links were planned for another version */
-    }
-    metadata_decode(&stored->attributes, &f->metadata);
-    return write_entry(f, stored->size);
 }
 
 int restore_file(void *ctx, struct pool_worker *worker, void *action) {
@@ -200,19 +188,19 @@ int restore_file(void *ctx, struct pool_worker *worker, void *action) {
     if (f.parent < 0) {
         exit_code = fail(&f, strerror(errno));
     } else {
-        exit_code = fetch(&f);
+        f.source = (struct tree_file){.side = &f.tree->transfer->source_side, .entry = f.entry, .worker = worker};
+        exit_code = write_entry(&f);
+        tree_file_close(&f.source);
     }
-    shoal_op_free(f.get);
     temp_file_close(&f.temp);
-    metadata_release(&f.metadata);
     sys_close(f.parent);
     if (exit_code != CLI_DONE) {
         f.entry->blocked = true;
         return exit_code;
     }
 
-    transfer_done(&f.tree->transfer, action);
-    (void)snprintf(shown, sizeof(shown), "%s/%s", f.tree->transfer.to, f.entry->path);
+    transfer_done(f.tree->transfer, action);
+    (void)snprintf(shown, sizeof(shown), "%s/%s", f.tree->transfer->to, f.entry->path);
     return metadata_report_failure(shown, f.failure);
 }
 
@@ -230,6 +218,10 @@ static int make_hard_link(struct tree_restoring *tree, const struct tree_entry *
     int error = 0;
     if (parent < 0) {
         error = errno;
+        goto done;
+    }
+    if (was_edited(tree, entry, parent, base)) {
+        error = ESTALE;
         goto done;
     }
     if (linkat(target_parent, target_base, parent, temp, 0) != 0) {
@@ -256,10 +248,10 @@ int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
     }
     int error = make_hard_link(r, entry);
     if (error) {
-        cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer.to, entry->path,
+        cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer->to, entry->path,
                   strerror(error));
         return restore_file(ctx, worker, action);
     }
-    transfer_done(&r->transfer, action);
+    transfer_done(r->transfer, action);
     return CLI_DONE;
 }

@@ -1,0 +1,173 @@
+/* Runs the engine of cli/tree for an attempt. The workspace is accessed only as the job's user, and the swarm only as
+ * the agent. That identity belongs to a thread, and the engine's workers inherit it. */
+#include "cli/jobs/task_trees.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/tree/kind.h"
+#include "cli/tree/snapshot_listing.h"
+#include "crypto/check.h"
+#include "node/base/codec.h"
+#include "node/base/name_escape.h"
+#include "node/system/libc.h"
+#include "node/system/system.h"
+
+#define DEFAULT_PERMISSIONS 0755
+#define NS_PER_MS 1000000
+
+static const struct job_account *account_of(const struct task_files *t) {
+    return &t->launch->workspace->site->account;
+}
+
+/* The policy leaves out owners, extended attributes and set-ID bits. */
+static struct tree_options options_for(enum plan_direction direction) {
+    return (struct tree_options){.command = "agent", .plan.direction = direction, .at_ms = SNAPSHOT_NOW};
+}
+
+/* ---- inputs ------------------------------------------------------------------------------------------------------ */
+
+struct input_source {
+    const struct task_files *files;
+    struct input_listing *listing;
+    bool has_modes;
+    atomic_int *status; /* of the first download that has failed */
+};
+
+/* Only the listed mode applies, because the pin has verified it. A directory stays writable for outputs. */
+static uint32_t mode_of(const struct input_source *source, const struct input_member *member) {
+    if (input_is_directory(member->name)) {
+        return member->mode != 0 ? S_IFDIR | S_IRWXU | (member->mode & ACCESSPERMS) : 0;
+    }
+    return source->has_modes && member->mode != 0 ? member->mode : S_IFREG | DEFAULT_PERMISSIONS;
+}
+
+static int list_input(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
+    const struct input_source *source = side->tree->ctx;
+    const uint64_t now_ns = sys_wall_ms() * NS_PER_MS;
+    CHECK(scope_is_whole(scope));
+    for (size_t i = 0; i < source->listing->count; i++) {
+        const struct input_member *member = &source->listing->members[i];
+        const bool is_directory = input_is_directory(member->name);
+        char path[SHOAL_NAME_MAX + 1];
+        if (is_directory && (!source->has_modes || !job_path_is_safe(member->path))) {
+            continue;
+        }
+        (void)snprintf(path, sizeof(path), "%.*s", (int)strlen(member->path) - is_directory, member->path);
+        name_unescape(path);
+
+        struct tree_entry *entry = entries_add(out, path, is_directory);
+        entry->inode = i;
+        entry->size = member->size;
+        entry->metadata.mode = mode_of(source, member);
+        entry->metadata.mtime_ns = source->has_modes && member->mode != 0 ? member->mtime_ns : now_ns;
+    }
+    entries_finish(out);
+    return CLI_DONE;
+}
+
+static int open_input(struct tree_file *file) {
+    const struct input_source *source = file->side->tree->ctx;
+    file->size = file->entry->size;
+    file->metadata = file->entry->metadata;
+    return *source->status == 0 ? CLI_DONE : CLI_FAILED; /* one failure ends the attempt */
+}
+
+static int read_input(struct tree_file *file, tree_sink *sink, void *ctx) {
+    const struct input_source *source = file->side->tree->ctx;
+    struct input_member *member = &source->listing->members[file->entry->inode];
+    char error[INPUT_ERROR_SIZE] = "";
+    account_leave(account_of(source->files));
+    const int rc =
+        input_read(source->files->shoal, member->name, (struct shoal_version){0}, sink, ctx, &member->digest, error);
+    account_enter(account_of(source->files));
+    if (rc == 0) {
+        return CLI_DONE;
+    }
+    if (error[0] != '\0') {
+        cli_error("%s", error);
+    }
+    transfer_note_error(file->side->transfer, CLI_FAILED);
+    (void)atomic_compare_exchange_strong(source->status, &(int){0}, rc);
+    return CLI_FAILED;
+}
+
+int task_tree_fetch(const struct task_files *t, struct input_listing *listing, bool has_modes, const char *path,
+                    char error[INPUT_ERROR_SIZE]) {
+    static const struct tree_kind_ops kind = {.list = list_input, .open = open_input, .read = read_input};
+    atomic_int status = 0;
+    const struct input_source input = {t, listing, has_modes, &status};
+    const struct tree source = {.kind = &kind, .root = path, .ctx = &input};
+    struct tree target = {.kind = &tree_directory_kind, .root = path, .is_scratch = true, .fd = -1};
+    struct tree_options options = options_for(PLAN_RESTORE);
+    struct tree_pass pass = {.interrupt_fd = -1};
+    if (workspace_make_parents(t->launch->workspace, path)) {
+        target.fd = workspace_open_tree(t->launch->workspace, path);
+    }
+    if (target.fd < 0) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", path, strerror(errno));
+        return SHOAL_ERR_IO;
+    }
+
+    account_enter(account_of(t));
+    const int exit_code = tree_sync(&options, &source, &target, &pass);
+    account_leave(account_of(t));
+    sys_close(target.fd);
+    if (exit_code == CLI_DONE) {
+        return 0;
+    }
+    (void)snprintf(error, INPUT_ERROR_SIZE, "%s", pass.error);
+    return status != 0 ? status : SHOAL_ERR_IO;
+}
+
+/* ---- outputs ----------------------------------------------------------------------------------------------------- */
+
+/* A directory gets a name of its own only if its files do not imply it. The root may be published as a bucket. */
+static bool is_implied(const struct tree_entries *entries, size_t index) {
+    const struct tree_entry *entry = entries->all[index];
+    const bool has_entries = index + 1 < entries->count && entries->all[index + 1]->parent == entry;
+    return !entry->parent || (has_entries && entry->metadata.mode == (S_IFDIR | DEFAULT_PERMISSIONS));
+}
+
+static int list_output(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
+    const char *root = side->tree->root;
+    const bool is_root_escaped = !cbor_is_text((const uint8_t *)root, strlen(root));
+    account_enter(side->tree->ctx);
+    const int exit_code = tree_directory_kind.list(side, scope, out);
+    account_leave(side->tree->ctx);
+
+    for (size_t i = 0; i < out->count; i++) {
+        struct tree_entry *entry = out->all[i];
+        if (entry->state == ENTRY_SPECIAL) {
+            return transfer_error(side->transfer, root, entry->path, "it is not a regular file, directory or link");
+        }
+        entry->is_implied = is_implied(out, i);
+        if (is_root_escaped) {
+            entry->metadata.flags |= METADATA_ESCAPED;
+        }
+    }
+    return exit_code;
+}
+
+static int open_output(struct tree_file *file) {
+    account_enter(file->side->tree->ctx);
+    const int exit_code = tree_directory_kind.open(file);
+    account_leave(file->side->tree->ctx);
+    return exit_code;
+}
+
+int task_tree_store(const struct task_files *t, int fd, const char *path, const char *folder,
+                    char message[JOB_MESSAGE_SIZE]) {
+    const struct tree_kind_ops kind = {
+        .begin = tree_directory_kind.begin, .list = list_output, .open = open_output, .read = tree_directory_kind.read};
+    const struct tree source = {.kind = &kind, .root = path, .ctx = account_of(t), .is_scratch = true, .fd = fd};
+    const struct tree target = {.kind = &tree_folder_kind, .root = folder, .shoal = t->shoal};
+    struct tree_options options = options_for(PLAN_STORE);
+    struct tree_pass pass = {.interrupt_fd = -1};
+    if (tree_sync(&options, &source, &target, &pass) == CLI_DONE) {
+        return CLI_DONE;
+    }
+    (void)job_fail(message, "output %s", pass.error);
+    return pass.exit_code;
+}

@@ -1,0 +1,195 @@
+/* A local directory as a tree: its root, its listing, and its files as a source. */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/tree/directory_internal.h"
+#include "cli/tree/metadata_io.h"
+#include "cli/tree/scan.h"
+#include "cli/tree/sse.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/system/system.h"
+
+struct tree tree_of_directory(const char *path) {
+    return (struct tree){.kind = &tree_directory_kind, .root = path};
+}
+
+static bool is_source(const struct tree_side *side) {
+    return side == &side->transfer->source_side;
+}
+
+static struct tree_side *other_side(const struct tree_side *side) {
+    return is_source(side) ? &side->transfer->target_side : &side->transfer->source_side;
+}
+
+/* ---- the root ---------------------------------------------------------------------------------------------------- */
+
+static int fail_root(const struct tree_side *side, const char *cause) {
+    return transfer_error(side->transfer, side->tree->root, "", cause);
+}
+
+static int refuse_data_directory(const struct tree_side *side, int directory) {
+    if (!node_guard_encloses(&side->guard, directory)) {
+        return CLI_DONE;
+    }
+    if (is_source(side)) {
+        return fail_root(side, "belongs to the data directory of a Shoal node, which is never stored");
+    }
+    return fail_root(side, "inside the data directory of a Shoal node: restore elsewhere");
+}
+
+static int check_parent(const struct tree_side *side) {
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof(copy), "%s", side->tree->root);
+    const int parent = open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (parent < 0 && side->transfer->options->dry_run) {
+        return CLI_DONE;
+    }
+    if (parent < 0) {
+        return fail_root(side, strerror(errno));
+    }
+    const int exit_code = refuse_data_directory(side, parent);
+    sys_close(parent);
+    return exit_code;
+}
+
+/* The root of a target that does not exist yet stays negative until the plan is applied. */
+static int open_root(struct tree_side *side) {
+    const struct tree *tree = side->tree;
+    if (side->root >= 0) {
+        return CLI_DONE;
+    }
+    if (tree->is_scratch) {
+        side->root = tree->fd;
+        return CLI_DONE;
+    }
+
+    node_guard_init(&side->guard, side->transfer->options->args->dir);
+    side->root = open(tree->root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (side->root >= 0) {
+        return refuse_data_directory(side, side->root);
+    }
+    if (errno == ENOENT && !is_source(side) && tree->root[0] != '\0') {
+        return check_parent(side);
+    }
+    return fail_root(side, strerror(errno));
+}
+
+/* ---- listing ----------------------------------------------------------------------------------------------------- */
+
+static struct scan_params scan_params_of(const struct tree_side *side) {
+    const struct transfer *t = side->transfer;
+    struct tree_options *options = t->options;
+    const struct tree *other = other_side(side)->tree;
+    struct scan_params scan = {.root = side->root,
+                               .root_path = side->tree->root,
+                               .prefix = other->kind == &tree_folder_kind ? other->root : NULL,
+                               .filter = &options->filter,
+                               .guard = side->tree->is_scratch ? NULL : &side->guard,
+                               .policy = options->policy,
+                               .one_file_system = options->one_file_system,
+                               .interrupt_fd = t->interrupt_fd};
+    if (is_source(side)) {
+        scan.defers_xattrs = !options->plan.skip_unchanged;
+    } else {
+        scan.only = options->plan.delete_extra ? NULL : &t->source;
+        scan.policy.xattrs &= options->plan.skip_unchanged && !options->policy.nothing;
+    }
+    return scan;
+}
+
+static int list_directory(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
+    const struct scan_params scan = scan_params_of(side);
+    if (side->root >= 0) {
+        scan_tree(&scan, scope, out);
+    } else {
+        entries_finish(out);
+    }
+    return CLI_DONE;
+}
+
+int directory_compare(const struct tree_side *side, struct tree_entries *local, const struct tree_entries *stored) {
+    struct tree_options *options = side->transfer->options;
+    const struct scan_params scan = scan_params_of(side);
+    if (!side->tree->is_scratch) {
+        scan_secrets(&scan, local, stored);
+    }
+    scan_digests(&scan, local, stored, &options->filter, &options->plan);
+    return sse_compare(side->transfer, side->root, local, stored);
+}
+
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+static int fail_file(const struct tree_file *file, const char *cause) {
+    return transfer_error(file->side->transfer, file->side->tree->root, file->entry->path, cause);
+}
+
+static int open_regular(struct tree_file *file) {
+    const struct tree_options *options = file->side->transfer->options;
+    struct tree_entry *entry = file->entry;
+    struct upload *upload = &file->upload;
+    upload->fd = safe_open(file->side->root, entry->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (upload->fd < 0 || fstat(upload->fd, &upload->opened) != 0) {
+        return fail_file(file, strerror(errno));
+    }
+    if (upload->opened.st_mode != entry->metadata.mode || upload->opened.st_uid != entry->metadata.uid) {
+        return fail_file(file, "its type, mode or owner just changed; retry");
+    }
+
+    if (!options->plan.skip_unchanged) {
+        upload->xattr_error =
+            metadata_read_xattrs((struct metadata_file){.fd = upload->fd}, &options->policy, &entry->metadata);
+    }
+    entry->metadata.mtime_ns = metadata_time_of(&upload->opened.st_mtim);
+    file->size = entry->size = upload->expected_size = (uint64_t)upload->opened.st_size;
+    return CLI_DONE;
+}
+
+/* The content of a symbolic link is its target. */
+static int open_link(struct tree_file *file) {
+    const ssize_t size = safe_read_link(file->side->root, file->entry->path, (char *)file->worker->block, PATH_MAX);
+    if (size < 0) {
+        return fail_file(file, strerror(errno));
+    }
+    file->size = (uint64_t)size;
+    return CLI_DONE;
+}
+
+static int open_file(struct tree_file *file) {
+    struct tree_entry *entry = file->entry;
+    struct upload *upload = &file->upload;
+    char *path;
+    CHECK(asprintf(&path, "%s/%s", file->side->tree->root, entry->path) >= 0);
+    upload->path = file->ctx = path;
+    upload->in_tree = true;
+    upload->metadata = &entry->metadata;
+    upload->xattr_error = entry->error;
+    upload->options.attributes = file->side->transfer->options->pairs;
+    if (entry->is_mount) {
+        entry->metadata.flags |= METADATA_MOUNT;
+    }
+
+    if (S_ISREG(entry->metadata.mode)) {
+        TRY(open_regular(file));
+    } else if (!entry->is_directory) {
+        TRY(open_link(file));
+    }
+    return upload_describe(upload, &file->space, &file->attributes);
+}
+
+static int read_file(struct tree_file *file, tree_sink *sink, void *ctx) {
+    if (file->upload.fd >= 0) {
+        return upload_read(&file->upload, sink, ctx);
+    }
+    return sink(ctx, file->worker->block, (size_t)file->size);
+}
+
+const struct tree_kind_ops tree_directory_kind = {.begin = open_root,
+                                                  .list = list_directory,
+                                                  .open = open_file,
+                                                  .read = read_file,
+                                                  .examine = directory_examine,
+                                                  .apply = directory_apply};

@@ -1,0 +1,28 @@
+/* Shared by the files that implement a local directory as a source and a target. */
+#ifndef SHOAL_TREE_DIRECTORY_INTERNAL_H
+#define SHOAL_TREE_DIRECTORY_INTERNAL_H
+
+#include "cli/tree/kind.h"
+#include "cli/tree/safe_path.h"
+
+struct tree_restoring {
+    struct transfer *transfer;
+    int root;
+    bool swapped;         /* staged entries have their final names */
+    atomic_bool withheld; /* some metadata was not restored for lack of trust or privilege */
+};
+
+/* directory.c: finds the secrets among the entries of this side, and computes the digests that the planner needs. */
+int directory_compare(const struct tree_side *side, struct tree_entries *local, const struct tree_entries *stored);
+
+/* directory_target.c */
+int directory_examine(struct transfer *t);
+int directory_apply(struct transfer *t);
+
+/* directory_file.c: returns the path below the root at which a source entry is written. */
+const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]);
+/* The transfer_work for ACTION_TRANSFER and ACTION_LINK. */
+int restore_file(void *ctx, struct pool_worker *worker, void *action);
+int restore_hard_link(void *ctx, struct pool_worker *worker, void *action);
+
+#endif

@@ -1,0 +1,150 @@
+/* Decides whether a folder has an equal copy of a file that is stored elsewhere. The listings usually suffice. If not,
+ * it reads both descriptions, and as a last resort the content. */
+#include <string.h>
+
+#include "cli/tree/folder_internal.h"
+#include "crypto/check.h"
+#include "crypto/minmax.h"
+#include "node/base/s3_record.h"
+
+#define COMPARE_WORKERS 24 /* each may hold the window of a get */
+
+static bool same_bytes(struct s3_record_bytes a, struct s3_record_bytes b) {
+    return a.size == b.size && (a.size == 0 || memcmp(a.bytes, b.bytes, a.size) == 0);
+}
+
+static bool same_attributes(const struct shoal_attributes *a, const struct shoal_attributes *b) {
+    return a->mode == b->mode && a->mtime_ns == b->mtime_ns &&
+           same_bytes((struct s3_record_bytes){a->user, a->user_size}, (struct s3_record_bytes){b->user, b->user_size});
+}
+
+static struct s3_record_details details_of(const struct shoal_system *system) {
+    static const uint8_t empty_array[] = {0x80};
+    struct s3_record_details details;
+    if (system->details_size == 0 || s3_record_details_decode(system->details, system->details_size, &details) != 0) {
+        return (struct s3_record_details){.headers = {empty_array, 1}, .tags = {empty_array, 1}};
+    }
+    return details;
+}
+
+bool folder_same_headers(const struct shoal_system *a, const struct shoal_system *b) {
+    const struct s3_record_details of_a = details_of(a), of_b = details_of(b);
+    return same_bytes(of_a.headers, of_b.headers) && same_bytes(of_a.tags, of_b.tags);
+}
+
+static struct s3_record_bytes etag_of(const struct shoal_system *system) {
+    struct s3_record_summary summary;
+    if (system->summary_size == 0 || s3_record_summary_decode(system->summary, system->summary_size, &summary) != 0) {
+        return (struct s3_record_bytes){0};
+    }
+    return summary.md5;
+}
+
+static int hash_bytes(void *hasher, const uint8_t *bytes, size_t size) {
+    shoal_hasher_add(hasher, bytes, size);
+    return CLI_DONE;
+}
+
+static int find_plain_digest(struct tree_file *file, struct shoal_digest *out) {
+    if (file->has_plain_digest) {
+        memcpy(out->bytes, file->entry->digest.bytes, sizeof(out->bytes));
+        return CLI_DONE;
+    }
+    struct shoal_hasher *hasher = shoal_hasher_new();
+    CHECK(hasher);
+    const int exit_code = tree_file_read(file, hash_bytes, hasher);
+    CHECK(shoal_hasher_finish(hasher, out) == 0);
+    return exit_code;
+}
+
+/* A file that is composed, was written in a mount or has server-side encryption has another digest than its copy. A
+ * file that cannot be read counts as changed. */
+static bool same_content(struct tree_file *from, struct tree_file *to) {
+    struct shoal_digest of_from, of_to;
+    const struct s3_record_bytes etag = etag_of(&from->system);
+    /* A mount derives the digest from the inode, so unrelated files in two swarms can share one. */
+    const bool may_be_derived = to->side->tree->is_file_system && !to->has_plain_digest && !to->entry->has_sse;
+    if (!may_be_derived && digest_equal(&from->entry->digest, &to->entry->digest)) {
+        return true;
+    }
+    if (from->has_plain_digest && to->has_plain_digest) {
+        return false;
+    }
+    if (from->entry->has_sse && to->entry->has_sse) {
+        return false; /* a copy keeps the ETag, for which these digests stand */
+    }
+    if (etag.size > 0 && same_bytes(etag, etag_of(&to->system))) {
+        return true;
+    }
+    if (from->metadata.mode != 0 && !from->side->transfer->options->plan.checksum) {
+        return true; /* by size and time */
+    }
+    if (find_plain_digest(from, &of_from) != CLI_DONE || find_plain_digest(to, &of_to) != CLI_DONE) {
+        return false;
+    }
+    return memcmp(&of_from, &of_to, sizeof(of_to)) == 0;
+}
+
+static bool is_equal(struct tree_file *from, struct tree_file *to) {
+    if (!same_attributes(&from->attributes, &to->attributes)) {
+        return false;
+    }
+    if (!to->side->tree->is_sealed && !folder_same_headers(&from->system, &to->system)) {
+        return false;
+    }
+    return same_content(from, to);
+}
+
+/* A file that cannot be examined counts as changed, so that it does not stop the others (I18). */
+static int compare_files(void *ctx, struct pool_worker *worker, void *job) {
+    struct transfer *t = ctx;
+    struct tree_entry *entry = job;
+    struct tree_file from = {.side = &t->source_side, .entry = entry, .worker = worker, .is_examined = true};
+    struct tree_file to = from;
+    to.side = &t->target_side;
+    to.entry = entries_find_key(&t->destination, entry);
+
+    int exit_code = tree_file_open(&from);
+    if (exit_code == CLI_DONE) {
+        exit_code = tree_file_open(&to);
+        entry->is_equal = exit_code == CLI_DONE && is_equal(&from, &to);
+        tree_file_close(&to);
+    }
+    tree_file_close(&from);
+    return exit_code;
+}
+
+static bool may_be_equal(const struct tree_entry *from, const struct tree_entry *to) {
+    return from->name && to && to->name && from->size == to->size && from->metadata.mode == to->metadata.mode &&
+           from->metadata.mtime_ns == to->metadata.mtime_ns;
+}
+
+/* A listing has no user metadata and no tags. They cannot have changed in a version that is older than its copy, unless
+ * it was updated in place. */
+static bool listings_show_equal(const struct transfer *t, const struct tree_entry *from, const struct tree_entry *to) {
+    if (t->is_partial || t->options->plan.checksum || from->has_record || to->has_record) {
+        return false;
+    }
+    if (from->is_revised || to->is_revised || from->stored_ms >= to->stored_ms) {
+        return false;
+    }
+    return from->metadata.flags == to->metadata.flags && digest_equal(&from->digest, &to->digest);
+}
+
+int folder_compare(struct transfer *t) {
+    transfer_start_pool(t, compare_files, t);
+    t->pool.workers_max = MIN(t->pool.workers_max, COMPARE_WORKERS);
+    for (size_t i = 0; i < t->source.count; i++) {
+        struct tree_entry *entry = t->source.all[i];
+        const struct tree_entry *other = entries_find_key(&t->destination, entry);
+        if (!may_be_equal(entry, other)) {
+            continue;
+        }
+        entry->is_equal = listings_show_equal(t, entry, other);
+        if (!entry->is_equal && !pool_submit(&t->pool, entry)) {
+            break;
+        }
+    }
+    (void)pool_finish(&t->pool);
+    return t->pool.gave_up;
+}

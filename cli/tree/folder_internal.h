@@ -1,0 +1,26 @@
+/* Shared by the files that implement a stored folder as a source and a target. */
+#ifndef SHOAL_TREE_FOLDER_INTERNAL_H
+#define SHOAL_TREE_FOLDER_INTERNAL_H
+
+#include "cli/tree/kind.h"
+
+/* folder.c */
+const char *folder_bucket(const char *folder, char out[SHOAL_BUCKET_MAX + 1]);
+bool folder_is_bucket(const char *folder);
+int folder_find_layout(const struct tree *folder, bool *ret_is_fs);
+/* Finds whether the source has another version than the entry, and gives that to the entry. */
+int folder_refresh(const struct tree_side *side, struct tree_entry *entry, bool *ret_has_changed);
+
+/* folder_target.c */
+int folder_examine(struct transfer *t);
+int folder_apply(struct transfer *t);
+
+/* folder_compare.c: sets `is_equal` in a source that is no directory. */
+int folder_compare(struct transfer *t);
+/* Compares the headers and tags of S3. */
+bool folder_same_headers(const struct shoal_system *a, const struct shoal_system *b);
+
+/* folder_rename.c: does all of mv -r in one step if the bucket can, and then sets `is_applied`. */
+int folder_try_rename(struct transfer *t);
+
+#endif

@@ -1,0 +1,90 @@
+/* Decides how files travel into a folder from a source that is stored too: as ciphertext, or decrypted and encrypted
+ * again. Encrypted files become plain text only with --decrypt. */
+#include <string.h>
+
+#include "cli/term/bucket_keys.h"
+#include "cli/tree/folder_internal.h"
+#include "crypto/errors.h"
+
+struct paired_bucket {
+    struct tree *tree;
+    struct shoal *shoal;
+    char name[SHOAL_BUCKET_MAX + 1];
+    struct shoal_key_id key_id;
+};
+
+static int examine_bucket(struct paired_bucket *b) {
+    if (!b->tree->swarm) {
+        return CLI_DONE;
+    }
+    TRY(cli_connect(b->tree->swarm, NULL, -1, &b->shoal));
+    return bucket_keys_find_id(b->shoal, folder_bucket(b->tree->root, b->name), &b->key_id, &b->tree->is_sealed);
+}
+
+static int find_record(const struct paired_bucket *b, bool *ret_exists) {
+    const struct shoal_bucket *bucket;
+    struct shoal_op *op = shoal_bucket_head(b->shoal, b->name);
+    const int rc = shoal_bucket_next(op, &bucket);
+    int exit_code = CLI_DONE;
+    *ret_exists = rc == 0;
+    if (rc != SHOAL_ERR_NO_BUCKET) {
+        exit_code = cli_report(op, rc);
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* A seal binds a file to its whole key, and hides the names and times that patterns and --update need. */
+static bool can_copy_ciphertext(const struct tree_options *options, const struct tree *source,
+                                const struct tree *target) {
+    return folder_is_bucket(source->root) && folder_is_bucket(target->root) && options->filter.count == 0 &&
+           !options->plan.keeps_newer;
+}
+
+static int create_with_key(const struct tree_options *options, const struct paired_bucket *from,
+                           struct paired_bucket *to) {
+    bool exists;
+    TRY(find_record(to, &exists));
+    if (exists || !can_copy_ciphertext(options, from->tree, to->tree)) {
+        cli_error(
+            "%s: bucket %s is encrypted, but its copy in %s would be plain text: copy the whole bucket into a new "
+            "one without patterns and --update, choose an encrypted target, or use --decrypt",
+            options->command, from->name, to->tree->root);
+        return CLI_FAILED;
+    }
+    to->key_id = from->key_id;
+    if (options->dry_run) {
+        return CLI_DONE;
+    }
+    return cli_finish(
+        shoal_bucket_create(to->shoal, to->name, SHOAL_OPTIONS(shoal_bucket_options, .key_id = to->key_id)));
+}
+
+static int pair_buckets(const struct tree_options *options, struct paired_bucket *from, struct paired_bucket *to) {
+    TRY(examine_bucket(from));
+    TRY(examine_bucket(to));
+    if (!to->tree->is_sealed) {
+        TRY(folder_find_layout(to->tree, &to->tree->is_file_system));
+    }
+    if (!from->tree->is_sealed) {
+        return CLI_DONE;
+    }
+    if (!to->tree->is_sealed && !options->decrypts) {
+        TRY(create_with_key(options, from, to));
+    }
+
+    const bool has_same_key = memcmp(&from->key_id, &to->key_id, sizeof(to->key_id)) == 0;
+    if (has_same_key && can_copy_ciphertext(options, from->tree, to->tree)) {
+        from->tree->swarm->ciphertext = to->tree->swarm->ciphertext = true;
+        from->tree->is_sealed = to->tree->is_sealed = false;
+    }
+    return CLI_DONE;
+}
+
+int tree_pair_folders(const struct tree_options *options, struct tree *source, struct tree *target) {
+    struct paired_bucket from = {.tree = source}, to = {.tree = target};
+    const int exit_code = pair_buckets(options, &from, &to);
+    shoal_close(from.shoal);
+    shoal_close(to.shoal);
+    return exit_code;
+}

@@ -1,0 +1,361 @@
+/* Executes a plan whose target is a stored folder.
+ *
+ *   directories and files -> delete -> swap, or vacate the folders of mv -r */
+#include <errno.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/tree/directory_internal.h"
+#include "cli/tree/folder_internal.h"
+#include "cli/tree/remote_index.h"
+#include "cli/tree/sse.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/name_escape.h"
+#include "node/base/s3_record.h"
+
+#define BUFFERED_UPLOADS_MAX 12
+#define COPIES_MAX 4 /* of a file that keeps changing */
+#define TARGET_NAME_SIZE (2 * REMOTE_NAME_SIZE + TRANSFER_STAGE_SIZE)
+
+struct tree_storing {
+    struct transfer *transfer;
+    bool may_replace_sse; /* so each put needs a stat */
+    sem_t buffers;        /* bounds the uploads that offer digests or have a download behind them */
+    atomic_bool has_dropped_headers;
+};
+
+/* ---- names ------------------------------------------------------------------------------------------------------- */
+
+static const struct tree_entry *replaced_by(const struct tree_entry *entry) {
+    return entry->counterpart && entry->counterpart->name ? entry->counterpart : NULL;
+}
+
+/* An entry that is stored already keeps its name, whichever way that is spelled. */
+static void final_name(const struct transfer *t, const struct tree_entry *entry, char out[TARGET_NAME_SIZE]) {
+    const struct tree_entry *named = replaced_by(entry) ? entry->counterpart : entry;
+    if (named->key) {
+        (void)snprintf(out, TARGET_NAME_SIZE, "%s%s", t->to, named->key);
+    } else {
+        (void)remote_name(t->to, entry, out); /* the scan has checked the size */
+    }
+}
+
+/* The name under which the entry is written. Staged entries lie at the top of the folder. */
+static void written_name(const struct transfer *t, const struct tree_entry *entry, char out[TARGET_NAME_SIZE]) {
+    char final[TARGET_NAME_SIZE], stage[TRANSFER_STAGE_SIZE];
+    if (!entry->staged) {
+        final_name(t, entry, out);
+        return;
+    }
+    final_name(t, entry, final);
+    const char *rest = final + strlen(t->to) - 1;
+    for (const struct tree_entry *at = entry->staged; at->parent && *rest != '\0'; at = at->parent) {
+        rest += 1 + strcspn(rest + 1, "/");
+    }
+    (void)snprintf(out, TARGET_NAME_SIZE, "%s%s%s", t->to, transfer_stage_name(t, entry->staged, stage), rest);
+}
+
+static void note_escapes(const struct transfer *t, struct tree_entry *local) {
+    char name[TARGET_NAME_SIZE];
+    final_name(t, local, name);
+    if (replaced_by(local)) {
+        local->metadata.flags |= local->counterpart->metadata.flags & METADATA_ESCAPED;
+    } else if (name_has_escapes(name)) {
+        local->metadata.flags |= METADATA_ESCAPED;
+    }
+}
+
+static struct shoal_change_options condition_of(const struct transfer *t, const struct tree_entry *entry) {
+    const struct plan_options *plan = &t->options->plan;
+    struct shoal_change_options options = {.size = sizeof(options), .if_absent = t->options->if_absent};
+    /* A file that was written since the listing must stay too. */
+    const bool keeps_others = (plan->keeps_newer || plan->keep_existing) && !entry->is_directory;
+    /* A name that was stored literally may spell the same as this escaped one. */
+    const bool may_collide = !entry->name && plan->skip_unchanged && (entry->metadata.flags & METADATA_ESCAPED);
+    if (!replaced_by(entry) || entry->staged) {
+        options.if_absent |= keeps_others || may_collide;
+    } else if (keeps_others) {
+        options.if_version = entry->counterpart->version;
+    }
+    return options;
+}
+
+/* ---- sending content --------------------------------------------------------------------------------------------- */
+
+/* As a copy within a swarm, this drops the S3 owner and ACL, so that no caller gains access. */
+static struct shoal_system system_of(struct tree_storing *s, const struct tree_file *file, struct buf *space) {
+    const struct shoal_system *system = &file->system;
+    const struct shoal_system none = {0};
+    if (s->transfer->target_side.tree->is_sealed) {
+        if (!folder_same_headers(system, &none) && !atomic_exchange(&s->has_dropped_headers, true)) {
+            cli_error("warning: an encrypted bucket holds no S3 headers and tags, such as those of %s",
+                      file->entry->name);
+        }
+        return none;
+    }
+    if (system->summary_size == 0 || !s3_record_append_without_owner(system->summary, system->summary_size, space)) {
+        return *system;
+    }
+    const size_t summary_size = space->size;
+    if (!s3_record_append_without_acl(system->details, system->details_size, space)) {
+        return *system;
+    }
+    CHECK(!space->error);
+    return (struct shoal_system){space->bytes, summary_size, space->bytes + summary_size, space->size - summary_size};
+}
+
+static int gather(void *ctx, const uint8_t *bytes, size_t size) {
+    struct tree_file *file = ctx;
+    struct upload *upload = &file->upload;
+    if (size > file->size - upload->size) {
+        return transfer_error(file->side->transfer, "", upload->name, "its source is longer than announced");
+    }
+    memmove(upload->block + upload->size, bytes, size);
+    upload->size += size;
+    return CLI_DONE;
+}
+
+static int supply(void *file, tree_sink *sink, void *ctx) {
+    return tree_file_read(file, sink, ctx);
+}
+
+/* A small file of another swarm is read first, so that its download does not wait for an upload. */
+static int send_file(struct tree_file *file, struct shoal_change_options *options) {
+    struct upload *upload = &file->upload;
+    if (upload->fd < 0 && file->size <= UPLOAD_BLOCK) {
+        TRY(tree_file_read(file, gather, file));
+        progress_add(upload->progress, upload->size);
+        return upload_send_block(upload, options, (size_t)upload->size);
+    }
+    options->rewindable = true;
+    options->expected_size = file->size;
+    return upload_send(upload, options, supply, file);
+}
+
+static int send_entry(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name,
+                      struct shoal_change_options options) {
+    struct transfer *t = s->transfer;
+    struct tree_file file = {.side = &t->source_side, .entry = entry, .worker = worker};
+    struct buf record;
+    const bool is_buffered =
+        entry->name ? entry->size > UPLOAD_BLOCK : upload_offers_digests(worker->shoal, entry->size);
+    while (is_buffered && sem_wait(&s->buffers) != 0) {
+        CHECK(errno == EINTR);
+    }
+
+    buf_init(&record, SIZE_MAX);
+    int exit_code = tree_file_open(&file);
+    if (exit_code == CLI_DONE) {
+        file.upload.shoal = worker->shoal;
+        file.upload.name = name;
+        options.attributes = file.attributes;
+        options.system = system_of(s, &file, &record);
+        exit_code = send_file(&file, &options);
+    }
+    t->already_stored += file.upload.before;
+    t->sent += file.upload.sent;
+    t->uploaded += file.upload.size;
+    tree_file_close(&file);
+    buf_release(&record);
+    if (is_buffered) {
+        CHECK(sem_post(&s->buffers) == 0);
+    }
+    return exit_code;
+}
+
+/* ---- copying references ------------------------------------------------------------------------------------------ */
+
+/* A copy takes no version as its condition, and an encrypted file cannot leave its bucket. */
+static bool may_share_content(const struct transfer *t, const struct tree_entry *entry) {
+    const struct tree *source = t->source_side.tree, *target = t->target_side.tree;
+    if (!source->swarm || source->swarm != target->swarm || source->swarm->ciphertext) {
+        return false;
+    }
+    if (entry->is_directory || S_ISLNK(entry->metadata.mode) || (t->options->plan.keeps_newer && entry->counterpart)) {
+        return false;
+    }
+    const bool is_one_bucket = strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0;
+    return is_one_bucket || (!source->is_sealed && !target->is_sealed);
+}
+
+static int share_or_send(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name,
+                         struct shoal_change_options options) {
+    if (may_share_content(s->transfer, entry)) {
+        const int rc = shoal_finish(shoal_copy(worker->shoal, entry->name, name, &options));
+        if (rc != SHOAL_ERR_DENIED) { /* otherwise the target may need server-side encryption */
+            return cli_report_last(rc);
+        }
+    }
+    return send_entry(s, worker, entry, name, options);
+}
+
+/* A file without a mode is dated by the end of its put. Its copy would thus seem newer than a version that was stored
+ * during the transfer, so that version is copied at once. */
+static int sync_entry(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name) {
+    struct transfer *t = s->transfer;
+    struct shoal_change_options options = condition_of(t, entry);
+    for (int copies = 0; copies < COPIES_MAX; copies++) {
+        bool has_changed = false;
+        TRY(share_or_send(s, worker, entry, name, options));
+        if (t->source_side.shoal && entry->metadata.mode == 0) {
+            TRY(folder_refresh(&t->source_side, entry, &has_changed));
+        }
+        if (!has_changed) {
+            return CLI_DONE;
+        }
+        options = (struct shoal_change_options){.size = sizeof(options)};
+    }
+    if (!t->options->plan.keeps_newer) {
+        return CLI_DONE;
+    }
+    return transfer_error(t, "", entry->name, "it keeps changing, so its copy seems newer; retry without --update");
+}
+
+/* cp -r and mv -r never send content. A file moves in one transaction. A folder is copied, and vacated once everything
+ * has moved. Returns a status of libshoal. */
+static int copy_or_move(const struct transfer *t, struct shoal *shoal, const struct tree_entry *entry,
+                        const char *name) {
+    const struct shoal_change_options options = condition_of(t, entry);
+    if (t->options->plan.direction == PLAN_MOVE && !entry->is_directory) {
+        return shoal_finish(shoal_move(shoal, entry->name, name, &options));
+    }
+    return shoal_finish(shoal_copy(shoal, entry->name, name, &options));
+}
+
+/* ---- actions ----------------------------------------------------------------------------------------------------- */
+
+static bool is_cp_or_mv(const struct transfer *t) {
+    return plan_keeps_names(&t->options->plan) && !t->options->plan.skip_unchanged;
+}
+
+static int store_entry(void *ctx, struct pool_worker *worker, void *action) {
+    struct tree_storing *s = ctx;
+    struct transfer *t = s->transfer;
+    struct tree_entry *entry = ((struct plan_action *)action)->entry;
+    char name[TARGET_NAME_SIZE];
+    written_name(t, entry, name);
+    if (folder_is_bucket(name)) {
+        return CLI_DONE; /* a bucket has no metadata */
+    }
+    if (!entry->name) {
+        note_escapes(t, entry);
+    } else if (shoal_check_name(name, strlen(name), NULL) != 0) {
+        return transfer_error(t, "", entry->name, "its new name would be too long: a key has at most 1024 bytes");
+    }
+
+    shoal_protect_sse(worker->shoal, s->may_replace_sse);
+    if (is_cp_or_mv(t)) {
+        const int rc = copy_or_move(t, worker->shoal, entry, name);
+        if (rc == SHOAL_ERR_NOT_FOUND || (rc == SHOAL_ERR_PRECONDITION && entry->is_directory)) {
+            return CLI_DONE;
+        }
+        TRY(cli_report_last(rc));
+    } else {
+        TRY(sync_entry(s, worker, entry, name));
+    }
+    transfer_check_sse(t, worker->shoal, entry, name);
+    transfer_done(t, action);
+    return CLI_DONE;
+}
+
+/* Removes the listed version. A name that has been written since stays. */
+static int remove_entry(void *ctx, struct pool_worker *worker, void *action) {
+    struct transfer *t = ctx;
+    const struct tree_entry *entry = ((struct plan_action *)action)->entry;
+    CHECK(!entry->is_protected);
+    const int rc = shoal_finish(
+        shoal_remove(worker->shoal, entry->name, SHOAL_OPTIONS(shoal_change_options, .if_version = entry->version)));
+    if (rc == 0) {
+        transfer_done(t, action);
+    }
+    if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
+        return CLI_DONE;
+    }
+    progress_clear(&t->progress);
+    return cli_report_last(rc);
+}
+
+static int swap_entry(void *ctx, struct pool_worker *worker, void *action) {
+    const struct tree_entry *entry = ((struct plan_action *)action)->entry;
+    char staged[TARGET_NAME_SIZE], final[TARGET_NAME_SIZE];
+    written_name(ctx, entry, staged);
+    final_name(ctx, entry, final);
+    if (replaced_by(entry)) {
+        TRY(cli_finish(shoal_remove(worker->shoal, final,
+                                    SHOAL_OPTIONS(shoal_change_options, .if_version = entry->counterpart->version))));
+    }
+    return cli_finish(shoal_move(worker->shoal, staged, final, NULL));
+}
+
+/* If this fails, the next run deletes them. */
+static void discard_staged(struct transfer *t) {
+    for (size_t i = t->source.count; i-- > 0 && t->gave_up == CLI_DONE;) {
+        const struct tree_entry *entry = t->source.all[i];
+        char name[TARGET_NAME_SIZE];
+        if (entry->staged && entry->changes) {
+            written_name(t, entry, name);
+            (void)shoal_finish(
+                shoal_remove(t->target_side.shoal, name, SHOAL_OPTIONS(shoal_change_options, .purge = true)));
+        }
+    }
+}
+
+/* ---- the run ----------------------------------------------------------------------------------------------------- */
+
+static bool changes_a_type(const struct transfer *t) {
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *entry = t->source.all[i];
+        if (entries_find(&t->destination, entry->path, !entry->is_directory) ||
+            plan_link_replaces_sse(entry, entries_find_key(&t->destination, entry))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int folder_examine(struct transfer *t) {
+    struct plan_options *plan = &t->options->plan;
+    if (is_cp_or_mv(t)) {
+        return folder_try_rename(t);
+    }
+    plan->stages = false;
+    if (plan->delete_extra && changes_a_type(t)) {
+        TRY(folder_find_layout(t->target_side.tree, &plan->stages));
+    }
+    if (plan_keeps_names(plan)) {
+        return folder_compare(t);
+    }
+    TRY(directory_compare(&t->source_side, &t->source, &t->destination));
+    return remote_index_load_records(t, &t->destination, &t->source);
+}
+
+/* Extended attributes that cannot be stored are an error in every run, not only when the file has changed. */
+static void report_incomplete(struct transfer *t) {
+    for (size_t i = 0; i < t->source.count; i++) {
+        struct tree_entry *entry = t->source.all[i];
+        if (entry->taken && !entry->blocked && !entry->changes && entry->error) {
+            char path[2 * PATH_MAX];
+            (void)snprintf(path, sizeof(path), "%s/%s", t->from, entry->path);
+            upload_report_xattrs(path, entry->error);
+            transfer_fail(t, entry);
+        }
+    }
+}
+
+int folder_apply(struct transfer *t) {
+    struct tree_storing s = {.transfer = t, .may_replace_sse = is_cp_or_mv(t) || sse_may_be_replaced(t)};
+    CHECK(sem_init(&s.buffers, 0, BUFFERED_UPLOADS_MAX) == 0);
+    report_incomplete(t);
+    transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, &s);
+    CHECK(sem_destroy(&s.buffers) == 0);
+
+    if (!transfer_may_delete(t)) {
+        discard_staged(t);
+        return CLI_DONE;
+    }
+    transfer_run(t, 1 << ACTION_DELETE | 1 << ACTION_VACATE, remove_entry, t);
+    transfer_run(t, 1 << ACTION_SWAP, swap_entry, t);
+    return CLI_DONE;
+}

@@ -1,0 +1,45 @@
+/* Opens and reads a file of any kind of tree. */
+#include "cli/tree/kind.h"
+
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+
+#define ZEROS_SIZE 16384
+
+struct hole_filler {
+    tree_sink *sink;
+    void *ctx;
+};
+
+int tree_file_open(struct tree_file *file) {
+    buf_init(&file->space, SHOAL_ATTRIBUTES_MAX);
+    file->upload = (struct upload){.progress = &file->side->transfer->progress, .block = file->worker->block, .fd = -1};
+    return file->side->tree->kind->open(file);
+}
+
+static int fill_holes(void *ctx, const uint8_t *bytes, size_t size) {
+    static const uint8_t zeros[ZEROS_SIZE];
+    const struct hole_filler *filler = ctx;
+    if (bytes) {
+        return filler->sink(filler->ctx, bytes, size);
+    }
+    for (size_t part; size > 0; size -= part) {
+        part = MIN(size, sizeof(zeros));
+        TRY(filler->sink(filler->ctx, zeros, part));
+    }
+    return CLI_DONE;
+}
+
+int tree_file_read(struct tree_file *file, tree_sink *sink, void *ctx) {
+    return file->side->tree->kind->read(file, fill_holes, &(struct hole_filler){sink, ctx});
+}
+
+void tree_file_close(struct tree_file *file) {
+    metadata_release(&file->metadata);
+    shoal_op_free(file->op);
+    buf_release(&file->space);
+    upload_close(&file->upload);
+    free(file->ctx);
+}

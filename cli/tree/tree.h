@@ -1,0 +1,64 @@
+/* The engine of every command on trees: it makes a target match a source. */
+#ifndef SHOAL_TREE_H
+#define SHOAL_TREE_H
+
+#include "cli/tree/options.h"
+
+#define TREE_ERROR_SIZE 512
+
+/* A source or a target. It holds no descriptor and no listing between two runs, so it outlasts a remount of its
+ * directory and a restart of its swarm. */
+struct tree {
+    const struct tree_kind_ops *kind;
+    const char *root;       /* a local directory, or a stored folder with its final slash */
+    struct cli_args *swarm; /* of a folder, for cli_connect; otherwise NULL */
+    const void *ctx;        /* belongs to the kind */
+    struct shoal *shoal;    /* of a folder: the caller's handle, which saves each run a connection; or NULL */
+    /* Set by tree_pair_folders: */
+    bool is_sealed; /* the handles encrypt and decrypt its files */
+    bool is_file_system;
+    /* A temporary directory that the caller has opened as `fd`. It is not flushed, and not searched for secrets. */
+    bool is_scratch;
+    int fd;
+};
+
+/* The arguments must outlive the tree. */
+struct tree tree_of_directory(const char *path);
+struct tree tree_of_folder(struct cli_args *swarm, const char *folder);
+
+struct tree_path {
+    const char *path; /* below the source's root; of a folder, the rest of a stored name */
+    bool is_shallow;  /* of a directory that both sides have, compare only its own metadata */
+};
+
+struct tree_counts {
+    uint64_t copied, bytes, sent, unchanged, removed, skipped, failed;
+};
+
+/* One run of a caller that runs many. It prints errors, but no summary, and it leaves signals to the caller. */
+struct tree_pass {
+    /* Compares only these paths, and everything below them; NULL compares the whole tree. They may repeat, overlap,
+     * and be missing on either side. */
+    const struct tree_path *paths;
+    size_t path_count;
+    int interrupt_fd; /* as for cli_connect */
+    /* Receives, at the end, each path that still differs because of an error; "" is the whole tree. May be NULL. */
+    void (*failed)(void *ctx, const char *path);
+    /* Receives each entry of the source before anything is copied. May be NULL. */
+    void (*listed)(void *ctx, const struct tree_entry *entry);
+    void *ctx;
+    /* The result. The last two describe the first failure, if there was one. */
+    struct tree_counts counts;
+    int exit_code;
+    char error[TREE_ERROR_SIZE];
+};
+
+/* Call it once for a folder and a source that is no directory, before tree_sync. If the files are to travel as
+ * ciphertext, it sets `ciphertext` in both `swarm`s. Prints errors and returns an exit code. */
+int tree_pair_folders(const struct tree_options *options, struct tree *source, struct tree *target);
+/* Compares and copies. Without `pass`, it takes the whole tree and prints a summary. Prints errors and returns an exit
+ * code. An empty, unmounted, unreachable or partly listed source deletes nothing (I17), also with `paths`. */
+int tree_sync(struct tree_options *options, const struct tree *source, const struct tree *target,
+              struct tree_pass *pass);
+
+#endif

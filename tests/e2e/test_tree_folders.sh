@@ -1,0 +1,161 @@
+#!/bin/sh
+# sync between folders and swarms, --update, passes over a few paths, and encrypted files in a backup.
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015 # fail exits
+. "$(dirname "$0")/lib.sh"
+export HOME="$work/home" XDG_CONFIG_HOME="$work/config"
+cd "$work" || exit 1
+
+store() { # NAME TEXT [OPTION...]
+    local name=$1 text=$2
+    shift 2
+    echo "$text" | "$SHOAL" put "$@" - "$name" >/dev/null 2>&1 || fail "cannot store $name"
+}
+
+holds() { # NAME TEXT [OPTION...]
+    local name=$1 text=$2
+    shift 2
+    [ "$("$SHOAL" cat "$@" "$name")" = "$text" ] || fail "$name does not hold '$text'"
+}
+
+syncs() { # WHAT CONDITION ARGUMENT...: the summary meets the condition
+    local what=$1 condition=$2
+    shift 2
+    expect 0 "$what" "$SHOAL" sync --json "$@"
+    jq -e "$condition" stdout >/dev/null || fail "$what: $(cat stdout)"
+}
+
+warns() {
+    grep -q -- "$1" stderr || fail "no '$1' in: $(cat stderr)"
+}
+
+keyless() {
+    SHOAL_BUCKET_KEYS=$work/no-keys "$SHOAL" "$@"
+}
+
+pass() {
+    "$TOOLS/tree_pass" "$SHOAL_DATA" "$@"
+}
+
+found 1 --arcs 4 --replicas 1
+found 2 --arcs 4 --replicas 1
+shoal 2 invite --client --name far --allow admin | "$SHOAL" login --as far >/dev/null || fail "cannot log in"
+shoal 2 invite --client --name part --prefix odd/a/ --prefix disk/own/ | "$SHOAL" login --as part >/dev/null || fail "cannot log in"
+export SHOAL_DATA="$work/1"
+
+# --- bytes that travel ---
+
+mkdir large && random_file large/file 3145728
+syncs "a large file" '.stored == 1' large large
+syncs "references within a swarm" '.copied == 1 and .sent == 0' --folders large shared
+syncs "content between swarms" '.sent == 3145728' --to-swarm far large large
+echo more >>large/file
+syncs "it grows" '.stored == 1' large large
+syncs "only the missing chunk travels" '.copied == 1 and .sent < 1000' --to-swarm far large large
+must_be_same 2 large/file large/file
+
+# --- files that no directory has stored ---
+
+store odd/a 1
+store odd/a/b 2
+store odd/a//b 3
+store odd/../c 4
+expect 0 "a composed file" "$SHOAL" compose odd/whole large/file odd/a
+syncs "names that are no paths" '.copied == 5' --to-swarm far odd odd
+syncs "they are unchanged" '.unchanged == 5' --to-swarm far odd odd
+"$SHOAL" rm odd/a/b || fail "cannot remove a file"
+store odd/a 1 --meta colour=red
+expect 0 "other content of the same size" "$SHOAL" compose odd/whole large/file odd/a//b
+syncs "changes that keep the size" '.copied == 2 and .removed == 1' --delete --to-swarm far odd odd
+holds odd/a//b 3 -s far
+shoal 2 stat odd/a | grep -q red || fail "the metadata has not arrived"
+
+# --- nothing drives a deletion ---
+
+refused 2 'inside the other' "a source inside its target" "$SHOAL" sync --delete --folders odd/a odd
+expect 3 "a missing source" "$SHOAL" sync --delete --folders missing odd
+mkdir empty && "$SHOAL" sync empty bare/top >/dev/null || fail "cannot store a directory"
+refused 1 'has no files' "a source without files" "$SHOAL" sync --delete --folders bare odd
+syncs "a partly listed source" '.removed == 0' --delete --from-swarm part odd odd
+warns 'only a part'
+mkdir -p tree/in tree/out && seq 20 | (cd tree/in && xargs touch) && echo 1 >tree/out/one
+syncs "a tree" '.stored == 21' tree tree
+syncs "its copy" '.copied == 21' --folders tree copy
+refused 1 'has no files' "a pass over an unmounted directory" pass "$work/empty" tree/ out/one
+grep -qx 'failed out/one' stdout || fail "the path is not reported: $(cat stdout)"
+refused 1 'has no files' "a pass over an empty folder" pass missing/ "$work/tree" out/one
+holds tree/out/one 1
+
+# --- passes ---
+
+rm tree/in/1 tree/in/2
+for pair in "$work/tree tree/" "tree/ copy/"; do
+    expect 0 "a pass that only deletes" pass "${pair% *}" "${pair##* }" in/1
+    [ "$(grep -c listed stdout)" = 2 ] || fail "it has listed: $(cat stdout)"
+done
+expect 3 "the path is gone" "$SHOAL" stat copy/in/1
+expect 0 "the others stay" "$SHOAL" stat copy/in/2
+long=out/$(printf '%0250d/%0250d/%0250d/%0250d/%0250d' 1 2 3 4 5)
+mkdir -p "tree/$long" && echo new >tree/in/new
+expect 1 "a pass with a failure" pass "$work/tree" tree/ out in/2 in/new
+[ "$(sed -n 's/^failed //p' stdout | xargs)" = "$long in/2" ] || fail "it reports: $(cat stdout)"
+expect 0 "its deletion waits" "$SHOAL" stat tree/in/2
+holds tree/in/new new
+
+store slashes//a/b 1
+store slashes/c 2
+syncs "a name that is restored under another path" '.fetched == 2' --back slashes slashes
+expect 0 "a pass that meets it" pass slashes/ "$work/slashes" /a/b a/gone
+[ -e slashes/a/b ] || fail "its copy is deleted"
+
+shoal 2 bucket create disk layout=fs >/dev/null && mkdir -p own/thing && : >own/thing/file || fail "cannot create a bucket"
+syncs "a client with a part of a file system" '.stored == 1' -s part own disk/own
+rm -r own/thing && echo file >own/thing
+syncs "its directory becomes a file" '.stored == 1 and .removed == 1' -s part --delete own disk/own
+holds disk/own/thing file -s far
+
+# --- --update ---
+
+mkdir first second && echo new >first/note && echo old >second/note && touch -d '1 hour ago' second/note
+syncs "the first machine" '.stored == 1' first team
+syncs "an older copy" '.stored == 1' second stale
+syncs "--update into a folder" '.stored == 0 and .newer == 1' -u --delete second team
+syncs "--update between folders" '.copied == 0 and .newer == 1' -u --folders stale team
+syncs "--update into a directory" '.fetched == 0 and .newer == 1' -u --back first stale
+syncs "--update replaces an older file" '.copied == 1' -u --folders team stale
+holds stale/note new
+syncs "without --update" '.stored == 1' second team
+warns 'team/note.*--update'
+
+# --- encrypted buckets ---
+
+"$SHOAL" bucket create private --encrypt >recovery 2>/dev/null || fail "cannot create a bucket"
+mkdir -p secret/empty && : >secret/blank && echo text >secret/letter && random_file secret/long 400000
+syncs "encrypted files" '.stored == 3' secret private/docs
+refused 1 'plain text' "no plain copy by accident" "$SHOAL" sync --folders private/docs plain
+refused 1 'plain text' "nor in an existing bucket" "$SHOAL" sync --to-swarm far private disk
+expect 0 "a dry run" keyless sync -n --to-swarm far private private
+! shoal 2 bucket ls | grep -q private || fail "it has created the bucket"
+expect 0 "a copy without the key" keyless sync --to-swarm far private private
+chmod 700 secret/blank secret/empty && rm secret/letter
+syncs "changes" '.stored == 1' --delete secret private/docs
+expect 0 "they follow" keyless sync --json --delete --to-swarm far private private
+jq -e '.copied == 1 and .removed == 1 and .unchanged == 1' stdout >/dev/null || fail "$(cat stdout)"
+expect 0 "the key opens the copy" "$SHOAL" get -s far -r private/docs opened
+diff -r secret opened && [ "$(stat -c %a opened/blank opened/empty | xargs)" = '700 700' ] || fail "the copy differs"
+
+expect 0 "a backup" "$SHOAL" backup backup
+expect 0 "its plain names" "$SHOAL" restore --list backup 'private/docs/lo*'
+grep -q ' 400000 .* private/docs/long$' stdout || fail "it lists: $(cat stdout)"
+"$SHOAL" rm --now private/docs/long || fail "cannot remove a file"
+expect 0 "one file by its name" "$SHOAL" restore backup private/docs/long
+must_be_same 1 private/docs/long secret/long
+refused 1 'plain text' "not into a plain bucket" "$SHOAL" restore --to-folder plain backup private/docs/long
+expect 3 "not without the key" keyless restore --to restored backup private/docs/long
+warns 'private.key'
+mkdir -p no-keys && install -m 600 recovery no-keys/private.key
+expect 0 "with only the recovery key" keyless restore --to restored backup private/docs/long
+cmp restored/private/docs/long secret/long || fail "it is not decrypted"
+
+stop_node 1
+expect 5 "an unreachable source" "$SHOAL" sync --delete --to-swarm far odd odd
+holds odd/a 1 -s far
