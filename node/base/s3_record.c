@@ -45,13 +45,18 @@ static const struct field details_fields[] = {F_OWN(struct s3_record_details, he
                                               F_ANY_BYTES(struct s3_record_details, part_table)};
 static const struct schema details_schema = {SCHEMA(struct s3_record_details, details_fields)};
 
-static void encode(const struct schema *schema, const void *value, struct buf *out) {
-    cbor_put_array(out, 1 + schema_items(schema));
+/* The number `appended` follows the schema's items, unless it is 0. */
+static void encode(const struct schema *schema, const void *value, uint64_t appended, struct buf *out) {
+    cbor_put_array(out, 1 + schema_items(schema) + (appended != 0 ? 1 : 0));
     cbor_put_uint(out, FORMAT);
     schema_put(schema, value, out);
+    if (appended != 0) {
+        cbor_put_uint(out, appended);
+    }
 }
 
-static int decode(const struct schema *schema, const uint8_t *bytes, size_t size, void *out) {
+/* An appended item never causes an error, so that nodes of all releases accept the same records. */
+static int decode(const struct schema *schema, const uint8_t *bytes, size_t size, void *out, uint64_t *ret_appended) {
     struct cbor_reader reader;
     cbor_reader_init(&reader, bytes, size);
     const uint64_t items = cbor_get_array(&reader, size);
@@ -61,6 +66,10 @@ static int decode(const struct schema *schema, const uint8_t *bytes, size_t size
     schema_get(schema, &reader, out);
     if (reader.error || items < 1 + schema_items(schema)) {
         return ERR_CORRUPT;
+    }
+    *ret_appended = 0;
+    if (items > 1 + schema_items(schema)) {
+        *ret_appended = cbor_get_uint(&reader, UINT64_MAX);
     }
     return 0;
 }
@@ -94,19 +103,19 @@ static bool append_without(const struct schema *schema, size_t offset, void *scr
 }
 
 void s3_record_summary_encode(const struct s3_record_summary *summary, struct buf *out) {
-    encode(&summary_schema, summary, out);
+    encode(&summary_schema, summary, summary->copy_mark, out);
 }
 
 void s3_record_details_encode(const struct s3_record_details *details, struct buf *out) {
-    encode(&details_schema, details, out);
+    encode(&details_schema, details, 0, out);
 }
 
 int s3_record_summary_decode(const uint8_t *bytes, size_t size, struct s3_record_summary *out) {
-    return decode(&summary_schema, bytes, size, out);
+    return decode(&summary_schema, bytes, size, out, &out->copy_mark);
 }
 
 int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record_details *out) {
-    return decode(&details_schema, bytes, size, out);
+    return decode(&details_schema, bytes, size, out, &(uint64_t){0});
 }
 
 void s3_record_renew(struct s3_record_summary *summary, struct s3_record_details *details, struct s3_record_bytes etag,

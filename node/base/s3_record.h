@@ -27,6 +27,7 @@ struct s3_record_summary {
     struct s3_record_bytes owner; /* UTF-8 */
     bool encrypted;
     uint64_t size;
+    uint64_t copy_mark; /* appended after release 0.4.0, and stored only if it is not 0 */
 };
 
 struct s3_record_details {

@@ -112,7 +112,7 @@ def test_rules_are_stored_or_refused(swarm: Swarm, notifier: Gateway, s3: Any, o
         rule("three"),
         {**rule(), "QueueArn": "http://127.0.0.1:1/"},
         rule(events=["s3:ObjectAccessed:*"]),
-        rule(events=["s3:ObjectCreated:Copy"]),
+        rule(events=["s3:ObjectCreated:Post"]),
         rule(prefix="a*"),
         rule(prefix="a", Prefix="b"),
     ):
@@ -184,6 +184,7 @@ def test_all_routes_notify(swarm: Swarm, receiver: Receiver, notifier: Gateway, 
     swarm.shoal("undo", f"{bucket}/moved")
     s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/moved")
     s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/copy", MetadataDirective="REPLACE")
+    swarm.shoal("cp", f"{bucket}/copy", f"{bucket}/third")
     upload = {"Bucket": bucket, "Key": "parts"}
     upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
     etag = s3.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]
@@ -192,9 +193,8 @@ def test_all_routes_notify(swarm: Swarm, receiver: Receiver, notifier: Gateway, 
     expiry = {"Rules": [{"Status": "Enabled", "Filter": {"Prefix": "copy"}, "Expiration": past}]}
     s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration=expiry)
     completed = ["s3:ObjectCreated:CompleteMultipartUpload"]
-    receiver.expect(
-        bucket, {"command": [PUT, DELETE], "moved": [PUT, DELETE, PUT], "copy": [PUT, PUT, DELETE], "parts": completed}
-    )
+    copies = {"copy": ["s3:ObjectCreated:Copy"] * 2 + [DELETE], "third": [PUT]}
+    receiver.expect(bucket, {"command": [PUT, DELETE], "moved": [PUT, DELETE, PUT], "parts": completed, **copies})
     s3.delete_bucket_lifecycle(Bucket=bucket)
     wait_for("the backlog is empty", lambda: notifier.metric("shoal_s3_event_backlog") == 0)
     receiver.expect(bucket, {"command": [DELETE]}, "two")

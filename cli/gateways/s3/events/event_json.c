@@ -87,7 +87,7 @@ static void put_record(struct json_writer *writer, struct http_arena *arena, con
     char time[HTTP_DATE_SIZE];
     const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(arena, file, &object) == 0;
     http_format_iso_date(change->time_ms, time);
-    JSON_PUT(writer, json_text("eventTime", time), json_text("eventName", s3_event_name(change->kind)));
+    JSON_PUT(writer, json_text("eventTime", time), json_text("eventName", s3_event_name(change)));
     JSON_PUT_OBJECT(writer, "userIdentity", json_text("principalId", has_content ? object.summary.owner : ""));
     JSON_PUT_OBJECT(writer, "requestParameters", json_text("sourceIPAddress", ""));
     JSON_PUT_OBJECT(writer, "responseElements", json_text("x-amz-request-id", ""), json_text("x-amz-id-2", ""));
@@ -118,7 +118,7 @@ char *s3_event_json(const char *region, const char *bucket, const struct s3_even
     CHECK(out);
 
     struct json_writer writer = json_begin_object(out);
-    JSON_PUT(&writer, json_text("EventName", s3_event_name(change->kind)),
+    JSON_PUT(&writer, json_text("EventName", s3_event_name(change)),
              json_text("Key", http_arena_printf(&arena, "%s/%s", bucket, change->file->key)));
     json_open_array(&writer, "Records");
     json_open_object(&writer, NULL);

@@ -4,16 +4,19 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/objects/object_record.h"
 #include "crypto/check.h"
 
 #define EVENT_RULES_MAX 100
 #define KIND(name) (1u << SHOAL_CHANGE_##name)
-#define REPORTED_AS_PUT (KIND(MARKED) << 1) /* no change has this kind */
+#define COPY_ROW (SHOAL_CHANGE_MARKED + 1)
+#define COPIED (1u << COPY_ROW)
+#define REPORTED_AS_PUT (COPIED << 1) /* no change has this kind */
 
 /* arn:PARTITION:sqs:REGION:NAME:webhook */
 enum { ARN_SCHEME, ARN_PARTITION, ARN_SERVICE, ARN_REGION, ARN_NAME, ARN_TYPE, ARN_FIELDS };
 
-/* The first rows are in the order of enum shoal_change_kind. */
+/* The first rows are in the order of enum shoal_change_kind, and COPY_ROW follows them. */
 static const struct event_type {
     const char *name;
     unsigned kinds;
@@ -21,14 +24,22 @@ static const struct event_type {
                    {"s3:ObjectCreated:CompleteMultipartUpload", KIND(COMPLETED)},
                    {"s3:ObjectRemoved:Delete", KIND(REMOVED)},
                    {"s3:ObjectRemoved:DeleteMarkerCreated", KIND(MARKED)},
-                   {"s3:ObjectCreated:*", KIND(STORED) | KIND(COMPLETED)},
+                   {"s3:ObjectCreated:Copy", COPIED},
+                   {"s3:ObjectCreated:*", KIND(STORED) | KIND(COMPLETED) | COPIED},
                    {"s3:ObjectRemoved:*", KIND(REMOVED) | KIND(MARKED)},
-                   {"s3:ObjectCreated:Post", REPORTED_AS_PUT},
-                   {"s3:ObjectCreated:Copy", REPORTED_AS_PUT}};
+                   {"s3:ObjectCreated:Post", REPORTED_AS_PUT}};
 
-const char *s3_event_name(enum shoal_change_kind kind) {
-    CHECK(kind <= SHOAL_CHANGE_MARKED);
-    return event_types[kind].name;
+static int row_of(const struct shoal_change *change) {
+    struct s3_summary summary;
+    CHECK(change->kind <= SHOAL_CHANGE_MARKED);
+    if (change->kind != SHOAL_CHANGE_STORED || s3_summary_decode(change->file, &summary) != 0) {
+        return change->kind;
+    }
+    return summary.copy_mark == s3_copy_mark(change->file->name) ? COPY_ROW : change->kind;
+}
+
+const char *s3_event_name(const struct shoal_change *change) {
+    return event_types[row_of(change)].name;
 }
 
 static unsigned kinds_of(const char *name) {
@@ -53,7 +64,7 @@ static bool read_events(const struct s3_element *element, struct s3_event_rule *
     }
     if ((rule->kinds & REPORTED_AS_PUT) && !(rule->kinds & KIND(STORED))) {
         return s3_refuse(why, S3_InvalidArgument,
-                         "Copies and POST uploads are reported as s3:ObjectCreated:Put; add that event to the rule.");
+                         "POST uploads are reported as s3:ObjectCreated:Put; add that event to the rule.");
     }
     return true;
 }
@@ -154,9 +165,10 @@ static bool passes_filter(const struct s3_event_rule *rule, const char *key) {
 
 const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
                                                  const struct shoal_change *change) {
+    const unsigned kind = 1U << row_of(change);
     for (size_t i = 0; i < rules->count; i++) {
         const struct s3_event_rule *rule = &rules->rules[i];
-        const bool has_kind = (rule->kinds & 1U << change->kind) != 0;
+        const bool has_kind = (rule->kinds & kind) != 0;
         if (has_kind && strcmp(rule->webhook, webhook) == 0 && passes_filter(rule, change->file->key)) {
             return rule;
         }

@@ -17,7 +17,7 @@
 
 struct s3_event_rule {
     const char *id, *webhook, *prefix, *suffix; /* none is NULL */
-    unsigned kinds;                             /* bit N stands for the enum shoal_change_kind N */
+    unsigned kinds;                             /* bit N stands for row N of the event types */
 };
 struct s3_event_rules {
     struct s3_event_rule *rules;
@@ -31,6 +31,6 @@ bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *roo
 const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
                                                  const struct shoal_change *change);
 /* Such as "s3:ObjectCreated:Put". */
-const char *s3_event_name(enum shoal_change_kind kind);
+const char *s3_event_name(const struct shoal_change *change);
 
 #endif

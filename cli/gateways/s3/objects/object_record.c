@@ -79,7 +79,8 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
                                .part_count = (uint32_t)stored.part_count,
                                .checksum.algorithm = (enum s3_algorithm)stored.algorithm,
                                .composite = stored.composite,
-                               .encrypted = stored.encrypted};
+                               .encrypted = stored.encrypted,
+                               .copy_mark = stored.copy_mark};
     copy_bytes(out->md5, stored.md5);
     copy_bytes(out->checksum.bytes, stored.checksum);
     copy_bytes(out->owner, stored.owner);
@@ -180,7 +181,8 @@ static void encode_summary(struct buf *buf, const struct s3_summary *summary) {
         .composite = summary->composite,
         .owner = {(const uint8_t *)summary->owner, strlen(summary->owner)},
         .encrypted = summary->encrypted,
-        .size = summary->size};
+        .size = summary->size,
+        .copy_mark = summary->copy_mark};
     s3_record_summary_encode(&record, buf);
 }
 
@@ -232,6 +234,12 @@ bool s3_object_encode(struct http_arena *arena, const struct s3_object *o, struc
     }
     buf_release(&b);
     return fits;
+}
+
+uint64_t s3_copy_mark(const char *name) {
+    uint8_t hash[S3_HASH_MAX];
+    s3_hash_bytes(S3_CRC64NVME, name, strlen(name), hash);
+    return get_u64(hash) | 1;
 }
 
 /* ---- texts ------------------------------------------------------------------------------------------------------ */

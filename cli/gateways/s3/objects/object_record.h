@@ -21,6 +21,7 @@ struct s3_summary {
     bool composite; /* the checksum covers the checksums of the parts, and not the content */
     bool encrypted;
     char owner[SHOAL_OWNER_MAX + 1]; /* empty: the owner of the bucket */
+    uint64_t copy_mark;              /* see s3_copy_mark; 0 unless CopyObject has stored the object */
 };
 
 struct s3_object {
@@ -63,6 +64,10 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out);
 int s3_object_decode(struct http_arena *arena, const struct shoal_file *file, struct s3_object *out);
 /* Returns false if the object exceeds the limits of a system part. */
 bool s3_object_encode(struct http_arena *arena, const struct s3_object *o, struct shoal_system *out);
+
+/* CopyObject stores this hash of "BUCKET/KEY", which is never 0, so that its event differs from that of a put. A flag
+ * would not do, because commands carry a record to other names. */
+uint64_t s3_copy_mark(const char *name);
 
 /* With quotes. */
 void s3_etag_text(const struct s3_summary *summary, char out[S3_ETAG_SIZE]);

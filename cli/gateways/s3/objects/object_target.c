@@ -114,6 +114,9 @@ void s3_target_set_content(struct s3_target *t, uint64_t size, const uint8_t md5
 
 static bool encode(struct s3_request *r, struct s3_target *t, bool is_provisional) {
     struct s3_object stored = t->object;
+    if (r->route->operation == S3_OP_CopyObject) {
+        stored.summary.copy_mark = s3_copy_mark(r->name);
+    }
     s3_cipher_mask_checksum(t->cipher, &stored.summary);
     s3_cipher_wrap(r, t->cipher, is_provisional, &stored);
     t->options.size = sizeof(t->options);
