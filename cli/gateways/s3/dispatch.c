@@ -77,7 +77,7 @@ static bool route(struct s3_request *r) {
     if (r->route) {
         return true;
     }
-    if (r->query_count == 0 && (r->on_website || strcmp(r->method, "POST") == 0)) {
+    if (r->query_count == 0 && (r->on_website || (r->bucket && strcmp(r->method, "POST") == 0))) {
         if (r->on_website) {
             s3_add_header(r, "Allow", "GET, HEAD, OPTIONS");
         }
@@ -158,7 +158,9 @@ static struct s3_verdict read_form_key(struct s3_request *r, struct s3_form *for
 static void form_fields_read(struct s3_request *r) {
     struct s3_call *c = s3_call_of(r);
     struct s3_form *form = c->body->form;
-    if (!s3_rejected(r, read_form_key(r, form))) {
+    if (http_pair_value(form->fields, form->field_count, "x-minio-fanout-list")) {
+        s3_failf(r, S3_NotImplemented, "The gateway does not support MinIO's fan-out uploads; use CopyObject.");
+    } else if (!s3_rejected(r, read_form_key(r, form))) {
         authenticate(c, s3_parse_form_credentials(r, form->fields, form->field_count, &c->credentials));
     }
 }

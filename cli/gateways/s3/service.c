@@ -10,6 +10,8 @@
 /* No bucket name has an underscore. */
 #define HEALTH_PATH "/_shoal/health"
 #define METRICS_PATH "/_shoal/metrics"
+#define MINIO_LIVE_PATH "/minio/health/live"
+#define MINIO_READY_PATHS "/minio/health/ready /minio/health/cluster /minio/health/cluster/read"
 
 static bool is_healthy(const struct s3_service *service) {
     for (size_t i = 0; i < service->shared->thread_count; i++) {
@@ -45,6 +47,13 @@ static void send_metrics(struct s3_call *c) {
     buf_release(&text);
 }
 
+/* "minio" is also a valid name of a bucket, so signed requests for these paths go to its objects. So does the query
+ * whether the server may be stopped, to which the gateway's own health is no response. */
+static bool is_minio_probe(const struct s3_call *c, const char *paths) {
+    const struct s3_request *r = &c->request;
+    return r->query_count == 0 && s3_is_listed(paths, c->raw_path) && !s3_header(r, "authorization");
+}
+
 static void begin_request(struct http_request *http, struct s3_service *service, bool on_website) {
     struct s3_call *c = http->data = s3_call_new(service, http);
     struct s3_request *r = &c->request;
@@ -64,8 +73,10 @@ static void begin_request(struct http_request *http, struct s3_service *service,
     }
 
     bool reads = !r->virtual_host && (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0);
-    if (reads && strcmp(c->raw_path, HEALTH_PATH) == 0) {
+    if (reads && (strcmp(c->raw_path, HEALTH_PATH) == 0 || is_minio_probe(c, MINIO_READY_PATHS))) {
         send_health(c);
+    } else if (reads && is_minio_probe(c, MINIO_LIVE_PATH)) {
+        s3_send(r, 200);
     } else if (reads && strcmp(c->raw_path, METRICS_PATH) == 0) {
         send_metrics(c);
     } else {

@@ -34,6 +34,9 @@ static const struct restricted_header {
     /* SSE-KMS is not supported. These operations have a message of their own for it, so its headers pass here. */
     {"x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context",
      "PutObject PostObject CopyObject CreateMultipartUpload"},
+    /* MinIO's extensions. Without force, an operation on a bucket either has the same result or fails. */
+    {"x-minio-force-create x-minio-force-delete", "CreateBucket DeleteBucket"},
+    {"x-minio- x-amz-meta-snowball-auto-extract", ""},
 };
 
 /* Whether a parameter can be ignored, with or without a value. The names of a presigned URL are expected only if the
@@ -89,13 +92,25 @@ static struct s3_verdict check_header(struct s3_request *r, const char *name) {
     return S3_ACCEPT;
 }
 
+/* MinIO selects some operations with a parameter that has a value. */
+static bool selects_minio_operation(const struct s3_request *r, const char *name) {
+    return s3_is_listed(r->key ? "lambdaArn" : "events replication- minio-", name);
+}
+
 /* A GET of a bucket with an unknown subresource (a name without a value) is routed to ListObjects. The client would
  * parse the listing as an empty configuration, so the request is refused. Other reads ignore unknown parameters, which
  * links to objects often carry to bypass caches. */
 static struct s3_verdict check_read(struct s3_request *r) {
-    for (size_t i = 0; i < r->query_count && r->route->operation == S3_OP_ListObjects; i++) {
+    const bool lists = r->route->operation == S3_OP_ListObjects;
+    if (s3_header(r, "x-minio-extract")) {
+        return check_header(r, "x-minio-extract");
+    }
+    for (size_t i = 0; i < r->query_count; i++) {
         const struct http_pair *p = &r->query[i];
-        if (!p->value[0] && !s3_is_listed(LISTING_PARAMETERS, p->name) && !is_harmless(r, p->name)) {
+        if (selects_minio_operation(r, p->name)) {
+            return unknown_parameter(r, p->name);
+        }
+        if (lists && !p->value[0] && !s3_is_listed(LISTING_PARAMETERS, p->name) && !is_harmless(r, p->name)) {
             return unknown_parameter(r, p->name);
         }
     }

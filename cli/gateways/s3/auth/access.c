@@ -79,7 +79,9 @@ static bool allows(const struct s3_request *r, enum s3_action action) {
 
 static void check_access(struct s3_request *r) {
     const char *expected_owner = s3_header(r, "x-amz-expected-bucket-owner");
-    if (!r->settings && r->bucket && r->route->operation != S3_OP_CreateBucket) {
+    if (!r->settings && r->name && http_starts_with(r->name, "minio/")) {
+        s3_failf(r, S3_NotImplemented, "The gateway has neither MinIO's admin API nor a bucket named minio.");
+    } else if (!r->settings && r->bucket && r->route->operation != S3_OP_CreateBucket) {
         s3_fail(r, S3_NoSuchBucket);
     } else if (r->settings && expected_owner && strcmp(expected_owner, r->settings->record.owner) != 0) {
         s3_failf(r, S3_AccessDenied, "The bucket does not have the expected owner.");

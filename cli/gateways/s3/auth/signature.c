@@ -106,6 +106,20 @@ static void put_v4_value(struct buf *buf, const char *value) {
     }
 }
 
+/* The JavaScript SDK v2 moves the x-amz- headers into a presigned URL, and still lists them as signed headers. */
+static const char *signed_value(const struct s3_request *r, const struct s3_credentials *c, const char *name) {
+    const char *value = s3_header(r, name);
+    if (value || c->place != S3_IN_QUERY || !http_starts_with(name, "x-amz-")) {
+        return value;
+    }
+    for (size_t i = 0; i < r->query_count; i++) {
+        if (strcasecmp(r->query[i].name, name) == 0) {
+            return r->query[i].value;
+        }
+    }
+    return NULL;
+}
+
 static bool matches_v4(struct s3_request *r, const char *path, struct s3_credentials *c) {
     char digest_text[S3_SIGNATURE_SIZE], expected[S3_SIGNATURE_SIZE];
     uint8_t digest[S3_SHA256_SIZE];
@@ -119,7 +133,7 @@ static bool matches_v4(struct s3_request *r, const char *path, struct s3_credent
         const char *name = http_arena_copy(&r->arena, at, strcspn(at, ";"));
         put(&b, name);
         put(&b, ":");
-        put_v4_value(&b, s3_header(r, name));
+        put_v4_value(&b, signed_value(r, c, name));
         put(&b, "\n");
         at += strlen(name);
     }

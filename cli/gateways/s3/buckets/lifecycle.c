@@ -111,7 +111,7 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
         return false;
     }
 
-    if (!s3_expect_children(noncurrent, "NoncurrentDays NewerNoncurrentVersions?", why)) {
+    if (!s3_expect_children(noncurrent, "NoncurrentDays? NewerNoncurrentVersions?", why)) {
         return false;
     }
     if (!s3_child_number(noncurrent, "NoncurrentDays", 1, INT32_MAX, &rule->noncurrent_days, why)) {
@@ -119,6 +119,10 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     }
     if (!s3_child_number(noncurrent, "NewerNoncurrentVersions", 0, NEWER_VERSIONS_MAX, &rule->newer_kept, why)) {
         return false;
+    }
+    if (noncurrent && rule->noncurrent_days == 0 && rule->newer_kept == 0) {
+        return s3_refuse(why, S3_MalformedXML, "<%s> needs <NoncurrentDays> or <NewerNoncurrentVersions>.",
+                         noncurrent->name);
     }
 
     if (!s3_expect_children(uploads, "DaysAfterInitiation", why)) {
@@ -271,6 +275,9 @@ static uint64_t rule_due_ms(const struct lifecycle_rule *rule, const struct s3_l
         if (item->newer < rule->newer_kept) {
             return S3_NEVER;
         }
+        if (rule->newer_kept > 0 && rule->noncurrent_days == 0) {
+            return 0; /* As in MinIO, the count alone decides. */
+        }
         return after_days(item->since_ms, rule->noncurrent_days);
     case S3_ITEM_LONE_MARKER:
         return rule->removes_markers ? 0 : expiry_ms;
@@ -298,8 +305,8 @@ const char *s3_lifecycle_prefix(struct http_arena *arena, const struct s3_lifecy
     char *common = NULL;
     for (size_t i = 0; l && i < l->count; i++) {
         const struct lifecycle_rule *rule = &l->rules[i];
-        bool on_objects =
-            rule->days > 0 || rule->date_ms != S3_NEVER || rule->removes_markers || rule->noncurrent_days > 0;
+        bool on_objects = rule->days > 0 || rule->date_ms != S3_NEVER || rule->removes_markers ||
+                          rule->noncurrent_days > 0 || rule->newer_kept > 0;
         if (rule->enabled && (uploads ? rule->upload_days > 0 : on_objects)) {
             size_t size = 0;
             if (!common) {

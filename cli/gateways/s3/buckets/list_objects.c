@@ -3,11 +3,13 @@
 
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/buckets/encrypted.h"
-#include "cli/gateways/s3/objects/object_record.h"
+#include "cli/gateways/s3/objects/object_headers.h"
+#include "cli/gateways/s3/objects/tags.h"
 #include "cli/gateways/s3/routes.h"
 #include "crypto/minmax.h"
 
 #define PAGE_KEYS_MAX 1000
+#define METADATA_PAGE_SIZE ((size_t)512 << 10) /* of the records that one page reads */
 
 enum listing_api { LIST_V1, LIST_V2, LIST_VERSIONS };
 
@@ -30,7 +32,14 @@ struct object_listing {
     char last_key[SHOAL_FILE_KEY_MAX + 1];
     char last_version[S3_VERSION_ID_SIZE]; /* empty after a folder */
     struct version_marker marker;
+
+    /* MinIO's parameter metadata=true costs one more request to the node for each object. */
+    bool with_metadata;
+    size_t metadata_size;
+    struct shoal_op *list, *head; /* while there is a head, the element of the last object is open */
 };
+
+static s3_op_step entries_ready;
 
 static const char *parameter(const struct s3_request *r, const char *name) {
     const char *value = s3_query(r, name);
@@ -46,8 +55,45 @@ static void write_key(struct s3_request *r, const char *element, const char *tex
     s3_xml_text(l->xml, element, text);
 }
 
+static void write_metadata(struct s3_request *r, const struct shoal_file *file) {
+    struct object_listing *l = r->state;
+    const struct s3_address address = {.bucket = r->settings, .key = l->last_key};
+    const bool is_version = l->api == LIST_VERSIONS;
+    struct s3_object object;
+    l->metadata_size += file->system.details_size + file->attributes.user_size;
+    if (s3_object_decode(&r->arena, file, &object) != 0) {
+        return;
+    }
+    if (!s3_needs_customer_key(&object) &&
+        s3_allows_object(r, &address, is_version ? S3_GET_OBJECT_VERSION : S3_GET_OBJECT, &object)) {
+        s3_xml_metadata(r, l->xml, &object);
+    }
+    if (object.tag_count > 0 &&
+        s3_allows_object(r, &address, is_version ? S3_GET_OBJECT_VERSION_TAGGING : S3_GET_OBJECT_TAGGING, &object)) {
+        s3_xml_text(l->xml, "UserTags", s3_tags_text(&r->arena, object.tags, object.tag_count));
+    }
+}
+
+/* An object that has been removed since it was listed stays without metadata. */
+static void metadata_read(struct s3_request *r, struct shoal_op *op, int status) {
+    struct object_listing *l = r->state;
+    const struct shoal_file *file = NULL;
+    const int rc = s3_file_result(op, status, &file);
+    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        s3_fail_op(r, op, rc);
+        return;
+    }
+    if (rc == 0) {
+        write_metadata(r, file);
+    }
+    s3_xml_close(l->xml);
+    s3_drop(r, op);
+    l->head = NULL;
+    entries_ready(r, l->list, 0);
+}
+
 static void write_object(struct s3_request *r, const struct shoal_file *file) {
-    const struct object_listing *l = r->state;
+    struct object_listing *l = r->state;
     struct s3_summary summary;
     char etag[S3_ETAG_SIZE];
     /* One entry that this release cannot decode must not hide the others, or itself. */
@@ -79,7 +125,12 @@ static void write_object(struct s3_request *r, const struct shoal_file *file) {
     if (l->with_owner) {
         s3_xml_user(l->xml, "Owner", s3_object_owner(r->settings, decoded ? summary.owner : NULL));
     }
-    s3_xml_close(l->xml);
+    if (l->with_metadata && !file->is_marker) {
+        l->head = shoal_head(r->shoal, file->name, &file->version);
+        s3_await(r, l->head, metadata_read);
+    } else {
+        s3_xml_close(l->xml);
+    }
 }
 
 static void take_entry(struct s3_request *r, const struct shoal_file *file) {
@@ -144,7 +195,7 @@ static bool has_lost_position(const struct object_listing *l, const struct shoal
 static void entries_ready(struct s3_request *r, struct shoal_op *op, int status) {
     struct object_listing *l = r->state;
     const struct shoal_file *file;
-    while ((status = shoal_file_next(op, &file)) == 0) {
+    while (!l->head && (status = shoal_file_next(op, &file)) == 0) {
         if (s3_is_hidden(r, file->key)) {
             continue;
         }
@@ -154,7 +205,7 @@ static void entries_ready(struct s3_request *r, struct shoal_op *op, int status)
                      "previous page.");
             return;
         }
-        if (l->count == l->keys_max) {
+        if (l->count == l->keys_max || l->metadata_size >= METADATA_PAGE_SIZE) {
             if (strcmp(file->key, l->last_key) == 0) {
                 l->marker.next = file->version;
             } else {
@@ -166,7 +217,7 @@ static void entries_ready(struct s3_request *r, struct shoal_op *op, int status)
     }
     if (status < 0) {
         s3_fail_op(r, op, status);
-    } else if (status != SHOAL_PENDING) {
+    } else if (status != SHOAL_PENDING && !l->head) {
         send_page(r, status == 0);
     }
 }
@@ -188,6 +239,7 @@ static struct object_listing *begin(struct s3_request *r, enum listing_api api) 
     l->api = api;
     l->url_encoded = encoding[0] != '\0';
     l->with_owner = api != LIST_V2 || strcmp(parameter(r, "fetch-owner"), "true") == 0;
+    l->with_metadata = api != LIST_V1 && strcmp(parameter(r, "metadata"), "true") == 0;
     l->keys_max = MIN(requested, PAGE_KEYS_MAX);
     l->folders = s3_alloc(r, (l->keys_max + 1) * sizeof(*l->folders));
     l->options = *SHOAL_OPTIONS(shoal_list_options, .as_object = true, .old_versions = api == LIST_VERSIONS,
@@ -221,7 +273,8 @@ static void list_after(struct s3_request *r, const char *after) {
     } else if (l->keys_max == 0 || strlen(prefix) > SHOAL_FILE_KEY_MAX) {
         send_page(r, false);
     } else {
-        s3_follow(r, shoal_list(r->shoal, s3_printf(r, "%s/%s", r->bucket, prefix), &l->options), entries_ready);
+        l->list = shoal_list(r->shoal, s3_printf(r, "%s/%s", r->bucket, prefix), &l->options);
+        s3_follow(r, l->list, entries_ready);
     }
 }
 

@@ -1,11 +1,10 @@
 /* Writes the body of an event in MinIO's format. */
 #include "cli/gateways/s3/events/event_json.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
-#include "cli/gateways/s3/objects/object_record.h"
+#include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
 
@@ -43,14 +42,8 @@ static const char *as_utf8(struct http_arena *arena, const char *text) {
     return converted;
 }
 
-/* Receivers that were written for MinIO look for X-Amz-Meta-Name, but for content-type. */
 static void put_metadata(struct json_writer *writer, struct http_arena *arena, const char *header, const char *value) {
-    char *name = http_lowercase(arena, header, strlen(header));
-    for (size_t i = 0; name[i] && http_starts_with(header, META_PREFIX); i++) {
-        if (i == 0 || name[i - 1] == '-') {
-            name[i] = (char)toupper((unsigned char)name[i]);
-        }
-    }
+    const char *name = s3_minio_header_name(arena, header);
     JSON_PUT(writer, json_text(as_utf8(arena, name), as_utf8(arena, value)));
 }
 

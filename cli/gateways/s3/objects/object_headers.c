@@ -1,6 +1,7 @@
 /* Converts the metadata of an object from and to headers. */
 #include "cli/gateways/s3/objects/object_headers.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -12,6 +13,7 @@
 #define META_PREFIX_SIZE (sizeof(META_PREFIX) - 1)
 #define HEADERS_MAX 8192 /* bytes in the values of the content headers */
 #define ARRAY_HEAD_MAX 3 /* bytes that CBOR needs for the length of the metadata array */
+#define ELEMENT_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 #define TOKEN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~"
 
 struct s3_content_header {
@@ -298,4 +300,36 @@ void s3_inherit_metadata(struct s3_request *r, struct s3_object *object, const s
         headers[object->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
     }
     object->attributes = source->attributes;
+}
+
+/* ---- MinIO's formats -------------------------------------------------------------------------------------------- */
+
+const char *s3_minio_header_name(struct http_arena *arena, const char *header) {
+    char *name = http_lowercase(arena, header, strlen(header));
+    for (size_t i = 0; name[i] && is_metadata(header); i++) {
+        if (i == 0 || name[i - 1] == '-') {
+            name[i] = (char)toupper((unsigned char)name[i]);
+        }
+    }
+    return name;
+}
+
+/* A name that no element can have is left out, because it would make the whole listing unreadable. */
+static void write_pair(struct s3_request *r, struct s3_xml *x, const char *header, const char *value) {
+    if (isalpha((unsigned char)header[0]) && header[strspn(header, ELEMENT_CHARACTERS)] == '\0') {
+        s3_xml_text(x, s3_minio_header_name(&r->arena, header), value);
+    }
+}
+
+void s3_xml_metadata(struct s3_request *r, struct s3_xml *x, const struct s3_object *object) {
+    struct cbor_reader reader;
+    struct http_pair pair;
+    s3_xml_open(x, "UserMetadata");
+    for (size_t i = 0; i < object->header_count; i++) {
+        write_pair(r, x, object->headers[i].name, object->headers[i].value);
+    }
+    for (uint64_t left = open_user_pairs(object, &reader); next_user_pair(r, object, &reader, &left, &pair);) {
+        write_pair(r, x, s3_printf(r, META_PREFIX "%s", pair.name), pair.value);
+    }
+    s3_xml_close(x);
 }

@@ -24,5 +24,9 @@ void s3_add_date_header(struct s3_request *r, const struct s3_object *object);
 void s3_add_checksum_header(struct s3_request *r, const struct s3_summary *summary);
 void s3_xml_checksum(struct s3_request *r, struct s3_xml *xml, const struct s3_summary *summary);
 void s3_xml_etag(struct s3_xml *xml, const struct s3_summary *summary);
+/* Writes <UserMetadata>, MinIO's extension of a listing. */
+void s3_xml_metadata(struct s3_request *r, struct s3_xml *x, const struct s3_object *object);
+/* Clients of MinIO look for X-Amz-Meta-Name, but for content-type. */
+const char *s3_minio_header_name(struct http_arena *arena, const char *header);
 
 #endif

@@ -7,8 +7,11 @@
 #include <strings.h>
 
 #include "cli/gateways/http/encoding.h"
+#include "cli/gateways/s3/head.h"
 
 #define ELEMENT_NAME_MAX 48
+#define MINIO_ELEMENTS \
+    "ExcludedPrefixes ExcludeFolders PurgeOnDelete DelMarkerExpiration ExpiredObjectAllVersions AllVersionsExpiration"
 
 bool s3_refuse(struct s3_refusal *why, enum s3_error error, const char *format, ...) {
     va_list list;
@@ -72,6 +75,9 @@ bool s3_expect_children(const struct s3_element *element, const char *names, str
         return s3_refuse(why, S3_MalformedXML, "<%s> must hold elements, not text.", element->name);
     }
     for (const struct s3_element *child = element->children; child; child = child->next) {
+        if (s3_is_listed(MINIO_ELEMENTS, child->name)) {
+            return s3_refuse(why, S3_NotImplemented, "MinIO's extension <%s> is not supported.", child->name);
+        }
         if (!is_expected(child, names)) {
             return s3_refuse(why, S3_MalformedXML, "<%s> has an unexpected <%s>.", element->name, child->name);
         }
