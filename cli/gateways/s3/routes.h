@@ -41,6 +41,9 @@ enum s3_body_kind {
     X(PutBucketPolicy, "PUT", S3_ON_BUCKET, "policy", S3_PUT_BUCKET_POLICY, S3_BODY_DOCUMENT, s3_put_setting) \
     X(DeleteBucketPolicy, "DELETE", S3_ON_BUCKET, "policy", S3_DELETE_BUCKET_POLICY, S3_BODY_NONE, s3_delete_setting) \
     X(GetBucketPolicyStatus, "GET", S3_ON_BUCKET, "policyStatus", S3_GET_BUCKET_POLICY_STATUS, S3_BODY_NONE, s3_get_policy_status) \
+    X(GetBucketMinioMode, "GET", S3_ON_BUCKET, "minioMode", S3_GET_BUCKET_POLICY, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketMinioMode, "PUT", S3_ON_BUCKET, "minioMode", S3_PUT_BUCKET_POLICY, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketMinioMode, "DELETE", S3_ON_BUCKET, "minioMode", S3_DELETE_BUCKET_POLICY, S3_BODY_NONE, s3_delete_setting) \
     X(GetPublicAccessBlock, "GET", S3_ON_BUCKET, "publicAccessBlock", S3_GET_PUBLIC_ACCESS_BLOCK, S3_BODY_NONE, s3_get_setting) \
     X(PutPublicAccessBlock, "PUT", S3_ON_BUCKET, "publicAccessBlock", S3_PUT_PUBLIC_ACCESS_BLOCK, S3_BODY_DOCUMENT, s3_put_setting) \
     X(DeletePublicAccessBlock, "DELETE", S3_ON_BUCKET, "publicAccessBlock", S3_PUT_PUBLIC_ACCESS_BLOCK, S3_BODY_NONE, s3_delete_setting) \

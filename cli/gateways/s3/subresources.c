@@ -10,9 +10,9 @@ static const char *const subresources[] = {
     "abac", "accelerate", "acl", "analytics", "annotation", "append", "attributes", "cors", "default-storage-class",
     "delete", "encryption", "intelligent-tiering", "inventory", "legal-hold", "lifecycle", "list-type", "location",
     "logging", "metadataAnnotationTable", "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable",
-    "metadataTable", "metrics", "notification", "object-lock", "ownershipControls", "part", "policy", "policyStatus",
-    "publicAccessBlock", "renameObject", "replication", "requestPayment", "restore", "retention", "select", "session",
-    "tagging", "torrent", "uploadId", "uploads", "versioning", "versions", "website",
+    "metadataTable", "metrics", "minioMode", "notification", "object-lock", "ownershipControls", "part", "policy",
+    "policyStatus", "publicAccessBlock", "renameObject", "replication", "requestPayment", "restore", "retention",
+    "select", "session", "tagging", "torrent", "uploadId", "uploads", "versioning", "versions", "website",
 };
 /* clang-format on */
 

@@ -237,7 +237,8 @@ static bool stores(const struct web_s3_user *u) {
 /* Returns NULL, or the reason why only an S3 gateway can apply this setting of the bucket. */
 static const char *obstacle_in(struct web_request *r, const struct shoal_key *row) {
     const char *setting = strrchr(row->key, '/') + 1;
-    if (strcmp(setting, s3_setting_name(S3_SETTING_POLICY)) == 0) {
+    if (strcmp(setting, s3_setting_name(S3_SETTING_POLICY)) == 0 ||
+        strcmp(setting, s3_setting_name(S3_SETTING_MINIO_MODE)) == 0) {
         const struct s3_policy *policy =
             s3_policy_parse(&r->arena, r->s3->bucket, row->value, row->value_size, &(struct s3_refusal){0});
         if (!policy || s3_policy_has_deny(policy)) {

@@ -70,6 +70,9 @@ const char *s3_key_secret(const struct s3_key *key) {
 /* ---- authorization ---------------------------------------------------------------------------------------------- */
 
 static bool allows(const struct s3_request *r, enum s3_action action) {
+    if (strcmp(r->route->selector, "minioMode") == 0) {
+        return s3_has_owner_right(r); /* A key could otherwise rewrite the policy that restricts it. */
+    }
     bool lists = s3_action_info(action)->resource == S3_RESOURCE_LISTING;
     if (lists) {
         return s3_allows(r, r->settings, action, s3_query(r, "prefix"), NULL);
@@ -94,6 +97,10 @@ static void check_access(struct s3_request *r) {
 }
 
 static void decide(struct s3_request *r) {
+    if (r->settings && r->key && r->key[0] == '/') {
+        r->key = s3_bucket_stored_key(r->settings, r->key);
+        r->name = s3_printf(r, "%s/%s", r->bucket, r->key);
+    }
     if (r->settings && strcmp(r->method, "OPTIONS") != 0) {
         (void)s3_cors_add_headers(r, r->settings->cors);
     }

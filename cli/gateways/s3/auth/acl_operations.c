@@ -6,7 +6,7 @@
 #include "cli/gateways/s3/routes.h"
 
 static void send_acl(struct s3_request *r, const char *acl, const char *owner) {
-    bool disabled = r->settings->ownership == S3_BUCKET_OWNER_ENFORCED;
+    bool disabled = r->settings->ownership == S3_BUCKET_OWNER_ENFORCED || r->settings->key_policy;
     s3_acl_write(s3_begin_xml(r, "AccessControlPolicy"), acl && !disabled ? acl : "", owner);
     s3_send_xml(r, 200);
 }

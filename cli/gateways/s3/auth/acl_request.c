@@ -12,6 +12,10 @@ bool s3_acl_is_acceptable(struct s3_request *r, const struct s3_bucket *bucket, 
         s3_fail(r, S3_AccessControlListNotSupported);
         return false;
     }
+    if (acl[0] != '\0' && bucket->key_policy) {
+        s3_failf(r, S3_NotImplemented, "A bucket in MinIO mode has no ACLs; use its policy.");
+        return false;
+    }
     if (bucket->blocks_public_acls && s3_acl_is_public(acl)) {
         s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow public ACLs.");
         return false;
@@ -29,6 +33,10 @@ bool s3_acl_is_acceptable(struct s3_request *r, const struct s3_bucket *bucket, 
 bool s3_acl_from_request(struct s3_request *r, char out[S3_ACL_TEXT_MAX]) {
     const struct s3_acl_owners owners = {s3_new_object_owner(r), r->settings->record.owner};
     struct s3_refusal why;
+    if (r->settings->key_policy) {
+        out[0] = '\0'; /* MinIO ignores the ACL of a put. */
+        return true;
+    }
     if (!s3_acl_from_headers(r->headers, r->header_count, owners, out, &why)) {
         s3_fail_as(r, &why);
         return false;

@@ -25,7 +25,7 @@ static enum s3_decision key_verdict(const struct s3_request *r, const struct s3_
 static bool acl_allows(const struct s3_request *r, const struct s3_bucket *bucket, const struct s3_action_info *action,
                        const struct s3_object_facts *object) {
     const char *acl = bucket->acl;
-    if (bucket->ownership == S3_BUCKET_OWNER_ENFORCED) {
+    if (bucket->ownership == S3_BUCKET_OWNER_ENFORCED || bucket->key_policy) {
         return false;
     }
     if (action->acl == S3_RESOURCE_OBJECT) {
@@ -59,8 +59,9 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     }
 
     enum s3_decision by_policy = S3_UNDECIDED;
-    if (bucket->policy) {
-        by_policy = s3_policy_verdict(bucket->policy, &attempt);
+    const struct s3_policy *policy = r->caller && bucket->key_policy ? bucket->key_policy : bucket->policy;
+    if (policy) {
+        by_policy = s3_policy_verdict(policy, &attempt);
     }
     if (by_policy == S3_DENIED) {
         return false;
@@ -68,7 +69,7 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     if (by_key == S3_ALLOWED) {
         return true;
     }
-    if (by_policy == S3_ALLOWED && !(bucket->restricts_public_policy && s3_policy_is_public(bucket->policy))) {
+    if (by_policy == S3_ALLOWED && !(bucket->restricts_public_policy && s3_policy_is_public(policy))) {
         return true;
     }
     return acl_allows(r, bucket, info, object);
@@ -83,6 +84,9 @@ static bool grants_only_to_owner(const struct s3_request *r) {
 bool s3_put_may_also(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object) {
     const struct s3_bucket *bucket = r->settings;
     const struct s3_attempt attempt = {r, action, bucket->name, r->key, object};
+    if (bucket->key_policy) {
+        return true; /* MinIO requires only s3:PutObject. */
+    }
     if (key_verdict(r, bucket, r->key, S3_RIGHT_WRITE) == S3_ALLOWED ||
         acl_allows(r, bucket, s3_action_info(S3_PUT_OBJECT), NULL) ||
         (action == S3_PUT_OBJECT_ACL && grants_only_to_owner(r))) {
@@ -92,7 +96,14 @@ bool s3_put_may_also(const struct s3_request *r, enum s3_action action, const st
 }
 
 bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *bucket, const char *key) {
+    if (bucket->key_policy && s3_allows(r, bucket, S3_GET_OBJECT, key, NULL)) {
+        return true;
+    }
     return s3_allows(r, bucket, S3_LIST_BUCKET, key, NULL);
+}
+
+bool s3_has_owner_right(const struct s3_request *r) {
+    return key_verdict(r, r->settings, NULL, S3_RIGHT_OWNER) == S3_ALLOWED;
 }
 
 bool s3_is_hidden(const struct s3_request *r, const char *key) {
@@ -103,7 +114,7 @@ const char *s3_new_object_owner(const struct s3_request *r) {
     const struct s3_bucket *bucket = r->settings;
     const char *canned = s3_header(r, "x-amz-acl");
     bool given =
-        bucket->ownership == S3_BUCKET_OWNER_ENFORCED ||
+        bucket->key_policy || bucket->ownership == S3_BUCKET_OWNER_ENFORCED ||
         (bucket->ownership == S3_BUCKET_OWNER_PREFERRED && canned && strcmp(canned, "bucket-owner-full-control") == 0);
     if (!r->caller || given || key_verdict(r, bucket, r->key, S3_RIGHT_WRITE) == S3_ALLOWED) {
         return bucket->record.owner;

@@ -30,5 +30,7 @@ bool s3_is_hidden(const struct s3_request *r, const char *key);
 const char *s3_new_object_owner(const struct s3_request *r);
 /* The owner of an existing object. `stored` may be NULL or empty. */
 const char *s3_object_owner(const struct s3_bucket *bucket, const char *stored);
+/* Whether the caller owns the request's bucket, or has that right by a rule of its key. No policy can grant this. */
+bool s3_has_owner_right(const struct s3_request *r);
 
 #endif

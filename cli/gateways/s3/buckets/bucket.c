@@ -49,6 +49,11 @@ struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucke
     return b;
 }
 
+const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key) {
+    const char *rest = key + strspn(key, "/");
+    return b->key_policy && rest[0] != '\0' ? rest : key;
+}
+
 bool s3_bucket_is_visible(const struct shoal_bucket *bucket) {
     return bucket->record.created_ms != 0 || bucket->files > 0;
 }
@@ -174,6 +179,7 @@ static const struct setting_kind {
     [S3_SETTING_ACL] = {"acl", NULL, NULL},
     [S3_SETTING_POLICY] = {"policy", NULL, NULL},
     [S3_SETTING_PUBLIC_ACCESS] = {"public-access", "PublicAccessBlockConfiguration", read_public_access},
+    [S3_SETTING_MINIO_MODE] = {"minio-mode", NULL, NULL},
     [S3_SETTING_OWNERSHIP] = {"ownership", "OwnershipControls", read_ownership},
     [S3_SETTING_CORS] = {"cors", "CORSConfiguration", read_cors},
     [S3_SETTING_WEBSITE] = {"website", "WebsiteConfiguration", read_website},
@@ -233,6 +239,13 @@ bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *d
     if (setting == S3_SETTING_POLICY) {
         b->policy = s3_policy_parse(&b->arena, b->name, document, size, why);
         if (!b->policy) {
+            return false;
+        }
+    }
+    if (setting == S3_SETTING_MINIO_MODE) {
+        b->ignores_public_acls = true;
+        b->key_policy = s3_policy_parse(&b->arena, b->name, document, size, why);
+        if (!b->key_policy) {
             return false;
         }
     }

@@ -13,6 +13,7 @@ enum s3_setting {
     S3_SETTING_ACL,
     S3_SETTING_POLICY,
     S3_SETTING_PUBLIC_ACCESS,
+    S3_SETTING_MINIO_MODE,
     S3_SETTING_OWNERSHIP,
     S3_SETTING_CORS,
     S3_SETTING_WEBSITE,
@@ -33,6 +34,9 @@ struct s3_bucket {
     bool unreadable;                    /* a stored setting that controls access is corrupt, or from a later release */
     const char *acl;                    /* never NULL */
     const struct s3_policy *policy;
+    /* Not NULL in MinIO mode. It replaces `policy` for signed requests, ACLs have no effect, and keys lose their
+     * leading slashes. */
+    const struct s3_policy *key_policy;
     bool blocks_public_acls, ignores_public_acls, blocks_public_policy, restricts_public_policy;
     enum s3_ownership ownership;
     const struct s3_element *cors;
@@ -55,6 +59,9 @@ struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucke
 void s3_bucket_keep(struct s3_request *r, struct s3_bucket *b);
 /* The last part of the setting's key in the configuration space. */
 const char *s3_setting_name(enum s3_setting setting);
+
+/* The key under which the bucket stores an object. It points into `key`, and is empty only if that is. */
+const char *s3_bucket_stored_key(const struct s3_bucket *b, const char *key);
 
 /* Whether S3 sees the bucket: it has a record, or files that commands have stored. */
 bool s3_bucket_is_visible(const struct shoal_bucket *bucket);

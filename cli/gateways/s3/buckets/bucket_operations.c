@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "cli/gateways/s3/auth/acl_request.h"
+#include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/objects/tags.h"
@@ -14,6 +15,12 @@
 
 static bool may_use(const struct s3_key *key, const char *bucket, const char *owner) {
     return strcmp(key->name, owner) == 0 || s3_key_reaches(key, bucket);
+}
+
+/* MinIO shows a key the buckets on which it has one of these actions. */
+static bool key_policy_shows(const struct s3_request *r, const struct s3_bucket *b) {
+    return b->key_policy &&
+           (s3_allows(r, b, S3_LIST_BUCKET, "", NULL) || s3_allows(r, b, S3_GET_BUCKET_LOCATION, NULL, NULL));
 }
 
 static bool is_signed(struct s3_request *r) {
@@ -31,22 +38,34 @@ struct bucket_listing {
     uint64_t left;
 };
 
-static bool is_selected(const struct bucket_listing *l, const struct s3_key *caller,
-                        const struct shoal_bucket *bucket) {
+static bool is_shown(const struct s3_request *r, const struct shoal_bucket *bucket) {
+    if (may_use(r->caller, bucket->name, bucket->record.owner)) {
+        return true;
+    }
+    if (!s3_config_has_setting(r->config, bucket, S3_SETTING_MINIO_MODE)) {
+        return false;
+    }
+    struct s3_bucket *b = s3_config_new_bucket(r->config, bucket);
+    const bool shown = key_policy_shows(r, b);
+    s3_bucket_unref(b);
+    return shown;
+}
+
+static bool is_selected(const struct s3_request *r, const struct bucket_listing *l, const struct shoal_bucket *bucket) {
     if (l->prefix && !http_starts_with(bucket->name, l->prefix)) {
         return false;
     }
     if (l->after && strcmp(bucket->name, l->after) <= 0) {
         return false;
     }
-    return s3_bucket_is_visible(bucket) && may_use(caller, bucket->name, bucket->record.owner);
+    return s3_bucket_is_visible(bucket) && is_shown(r, bucket);
 }
 
 static void buckets_listed(struct s3_request *r, struct shoal_op *op, int status) {
     struct bucket_listing *l = r->state;
     const struct shoal_bucket *b;
     while ((status = shoal_bucket_next(op, &b)) == 0) {
-        if (!is_selected(l, r->caller, b)) {
+        if (!is_selected(r, l, b)) {
             continue;
         }
         if (l->left == 0) {
@@ -101,7 +120,7 @@ static void report_existing(struct s3_request *r) {
     const struct s3_bucket *draft = r->state, *b = r->settings;
     if (!b) {
         s3_fail(r, S3_OperationAborted);
-    } else if (!may_use(r->caller, b->name, b->record.owner)) {
+    } else if (!may_use(r->caller, b->name, b->record.owner) && !key_policy_shows(r, b)) {
         s3_fail(r, S3_BucketAlreadyExists);
     } else if (strcmp(r->caller->name, b->record.owner) == 0 && r->body_size == 0 && !has_settings(draft) &&
                !has_settings(b)) {

@@ -17,6 +17,7 @@ static const struct setting_route {
     enum s3_setting setting;
     enum s3_error missing;
 } setting_routes[] = {{"policy", S3_SETTING_POLICY, S3_NoSuchBucketPolicy},
+                      {"minioMode", S3_SETTING_MINIO_MODE, S3_NoSuchBucketPolicy},
                       {"publicAccessBlock", S3_SETTING_PUBLIC_ACCESS, S3_NoSuchPublicAccessBlockConfiguration},
                       {"ownershipControls", S3_SETTING_OWNERSHIP, S3_OwnershipControlsNotFoundError},
                       {"cors", S3_SETTING_CORS, S3_NoSuchCORSConfiguration},
@@ -34,6 +35,10 @@ static const struct setting_route *route_of(const struct s3_request *r) {
     return &setting_routes[i];
 }
 
+static bool is_policy(enum s3_setting setting) {
+    return setting == S3_SETTING_POLICY || setting == S3_SETTING_MINIO_MODE;
+}
+
 void s3_get_setting(struct s3_request *r) {
     const struct setting_route *route = route_of(r);
     const char *document = r->settings->documents[route->setting];
@@ -44,14 +49,14 @@ void s3_get_setting(struct s3_request *r) {
     if (route->setting == S3_SETTING_LIFECYCLE) { /* There are no transitions, but Terraform waits for this default. */
         s3_add_header(r, "x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
     }
-    s3_add_header(r, "Content-Type", route->setting == S3_SETTING_POLICY ? "application/json" : "application/xml");
+    s3_add_header(r, "Content-Type", is_policy(route->setting) ? "application/json" : "application/xml");
     s3_send_bytes(r, 200, document, strlen(document));
 }
 
 /* A policy is stored as UTF-8 without a byte order mark, which gateways of every release can read. */
 static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting,
                        struct s3_refusal *why) {
-    if (setting != S3_SETTING_POLICY) {
+    if (!is_policy(setting)) {
         return s3_bucket_apply(draft, setting, (const char *)r->body, r->body_size, why);
     }
     struct text text;
@@ -75,18 +80,19 @@ void s3_put_setting(struct s3_request *r) {
         return;
     }
 
+    const struct s3_policy *policy = draft->key_policy ? draft->key_policy : draft->policy;
     if (r->settings->is_encrypted && !s3_suits_encrypted_bucket(draft, &why)) {
         s3_fail_as(r, &why);
-    } else if (draft->policy && s3_policy_flaw(draft->policy)) {
-        s3_failf(r, S3_MalformedPolicy, "%s", s3_policy_flaw(draft->policy));
-    } else if (draft->policy && s3_policy_is_public(draft->policy) && r->settings->blocks_public_policy) {
+    } else if (policy && s3_policy_flaw(policy)) {
+        s3_failf(r, S3_MalformedPolicy, "%s", s3_policy_flaw(policy));
+    } else if (policy && s3_policy_is_public(policy) && r->settings->blocks_public_policy) {
         s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow a public policy.");
     } else if (draft->ownership == S3_BUCKET_OWNER_ENFORCED && r->settings->acl[0] != '\0') {
         s3_failf(r, S3_InvalidBucketAclWithObjectOwnership, "Make the bucket's ACL private first.");
     } else if (setting == S3_SETTING_ENCRYPTION) {
         s3_change_default_encryption(r, draft->documents[setting]);
     } else {
-        s3_store_setting(r, setting, draft->documents[setting], setting == S3_SETTING_POLICY ? 204 : 200);
+        s3_store_setting(r, setting, draft->documents[setting], is_policy(setting) ? 204 : 200);
     }
 }
 

@@ -225,14 +225,23 @@ static void report_flaw(const struct s3_config *c, struct setting_row *row, cons
     }
 }
 
+static struct setting_row *find_row(const struct s3_config *c, const char *bucket, uint64_t created_ms,
+                                    enum s3_setting setting) {
+    char key[SHOAL_KEY_MAX];
+    struct setting_row *row;
+    (void)snprintf(key, sizeof(key), S3_BUCKET_ROW_FORMAT, bucket, created_ms, s3_setting_name(setting));
+    HASH_FIND_STR(c->rows, key, row);
+    return row;
+}
+
+bool s3_config_has_setting(const struct s3_config *c, const struct shoal_bucket *found, enum s3_setting setting) {
+    return find_row(c, found->name, found->record.created_ms, setting) != NULL;
+}
+
 static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
     for (unsigned i = 0; i < S3_SETTINGS; i++) {
-        char key[SHOAL_KEY_MAX];
-        struct setting_row *row;
+        struct setting_row *row = find_row(c, bucket->name, bucket->record.created_ms, i);
         struct s3_refusal why;
-        (void)snprintf(key, sizeof(key), S3_BUCKET_ROW_FORMAT, bucket->name, bucket->record.created_ms,
-                       s3_setting_name(i));
-        HASH_FIND_STR(c->rows, key, row);
         if (!row) {
             continue;
         }

@@ -58,6 +58,7 @@ void s3_key_unref(const struct s3_key *key); /* NULL is fine */
 struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name);
 /* Counts the changes of all buckets' rows, and of this bucket's record. */
 uint64_t s3_config_changes(const struct s3_config *c, const char *name);
+bool s3_config_has_setting(const struct s3_config *c, const struct shoal_bucket *found, enum s3_setting setting);
 /* Returns a reference to the bucket with the settings of its rows. */
 struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
 /* Caches such a bucket. `changes` is the count from before its record was requested. */

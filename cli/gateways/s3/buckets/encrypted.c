@@ -29,7 +29,8 @@ bool s3_suits_encrypted_bucket(const struct s3_bucket *draft, struct s3_refusal 
     if (draft->website) {
         return s3_refuse(why, S3_InvalidRequest, S3_ENCRYPTED_NAMES "; put the website into another bucket.");
     }
-    if (draft->policy && s3_policy_has_key_pattern(draft->policy, s3_has_plain_name)) {
+    const struct s3_policy *policy = draft->key_policy ? draft->key_policy : draft->policy;
+    if (policy && s3_policy_has_key_pattern(policy, s3_has_plain_name)) {
         return s3_refuse(why, S3_MalformedPolicy, S3_ENCRYPTED_NAMES "; use the resource BUCKET/*.");
     }
     return true;

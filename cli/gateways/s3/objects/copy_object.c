@@ -13,6 +13,7 @@
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/objects/conditions.h"
 #include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/objects/multipart.h"
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/gateways/s3/objects/object_writer.h"
@@ -246,7 +247,8 @@ static void copy_whole(struct s3_request *r, struct s3_copy *c) {
             return;
         }
     }
-    if (!c->replaces_tags && target->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
+    const bool checks_tags = !c->replaces_tags && target->tag_count > 0 && !c->from.bucket->key_policy;
+    if (checks_tags && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
         s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");
         return;
     }
@@ -322,13 +324,24 @@ static void source_found(struct s3_request *r, struct s3_object *object) {
 
 /* ---- the request ------------------------------------------------------------------------------------------------ */
 
+/* Returns whether the copy is still allowed, because a policy can have a condition on the name of the source. */
+static bool use_stored_key(struct s3_request *r, struct s3_address *from) {
+    from->key = s3_bucket_stored_key(from->bucket, from->key);
+    from->name = s3_printf(r, "%s/%s", from->bucket->name, from->key);
+    s3_replace_header(r, "x-amz-copy-source", http_url_encode(&r->arena, from->name, true));
+    return s3_allows(r, r->settings, S3_PUT_OBJECT, r->key, NULL);
+}
+
 static void source_bucket_loaded(struct s3_request *r) {
-    const struct s3_bucket *bucket = ((const struct s3_copy *)r->state)->from.bucket;
+    struct s3_address *from = &((struct s3_copy *)r->state)->from;
+    const struct s3_bucket *bucket = from->bucket;
     const char *owner = s3_header(r, "x-amz-source-expected-bucket-owner");
     if (!bucket) {
         s3_failf(r, S3_NoSuchBucket, "The bucket of the source does not exist.");
     } else if (owner && strcmp(owner, bucket->record.owner) != 0) {
         s3_failf(r, S3_AccessDenied, "The bucket of the source has another owner.");
+    } else if (from->key[0] == '/' && !use_stored_key(r, from)) {
+        s3_fail(r, S3_AccessDenied);
     } else {
         find_source(r);
     }

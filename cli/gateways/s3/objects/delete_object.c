@@ -177,6 +177,7 @@ static bool may_delete(struct s3_request *r, const struct s3_deletion *d, const 
 }
 
 static bool admit(struct s3_request *r, struct s3_deletion *d) {
+    d->key = s3_bucket_stored_key(r->settings, d->key);
     if (!d->key[0]) {
         d->error = S3_InvalidArgument;
         d->message = "The key is empty.";
