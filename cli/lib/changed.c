@@ -32,6 +32,7 @@ struct shoal_op *shoal_changed_since(struct shoal *s, const char *folder, const 
         name_parse_prefix(text.bytes, text.size, &((struct lib_changed_op *)op)->folder) != 0) {
         return lib_refuse(op, ERR_INVALID, "changed: give a cursor, and BUCKET/ or BUCKET/FOLDER/");
     }
+    ((struct lib_changed_op *)op)->page.cursor = *cursor;
     const struct client_message request = {.kind = CLIENT_CHANGED,
                                            .u.ls = {.prefix = text, .cursor = {cursor->bytes, sizeof(cursor->bytes)}}};
     return lib_started(op, client_file_request(s->core, NULL, &request, NULL));
@@ -39,6 +40,15 @@ struct shoal_op *shoal_changed_since(struct shoal *s, const char *folder, const 
 
 static int fail_as_malformed(struct shoal_op *op) {
     return lib_fail(op, ERR_PROTOCOL, "changed: the node has sent a malformed response");
+}
+
+static bool has_other_history(const uint8_t *before, const uint8_t *now) {
+    for (size_t at = 0; at < CHANGED_CURSOR_SIZE; at += CHANGED_PLACE_SIZE) {
+        if (get_u64(before + at) != 0 && get_u64(before + at) != get_u64(now + at)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static int take_page(struct shoal_op *op, void *ret_page) {
@@ -52,6 +62,7 @@ static int take_page(struct shoal_op *op, void *ret_page) {
         c->has_page = true;
         c->rows = message->u.changed.rows;
         c->page.more = c->rows.more;
+        c->page.is_replaced = has_other_history(c->page.cursor.bytes, message->u.changed.cursor.bytes);
         memcpy(c->page.cursor.bytes, message->u.changed.cursor.bytes, CHANGED_CURSOR_SIZE);
     }
     *(const struct shoal_changed_page **)ret_page = &c->page;
