@@ -77,7 +77,7 @@ void scenario_client_followers(struct script *s) {
 }
 
 void scenario_client_tree_followers(struct script *s) {
-    run_load(s, 1u << SPACE_LOAD_FOLLOWERS | 1u << SPACE_LOAD_MOUNTS);
+    run_load(s, 1u << SPACE_LOAD_FOLLOWERS | 1u << SPACE_LOAD_MOUNTS | 1u << SPACE_LOAD_ROLLBACKS);
 }
 
 void scenario_client_barriers(struct script *s) {

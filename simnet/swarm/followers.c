@@ -12,8 +12,8 @@
 #include "simnet/swarm/mounts.h"
 #include "simnet/swarm/space_load.h"
 
-static const char *const folders[] = {"photos/", "vault/", "uploaders/", (MOUNTS_BUCKET "/"), (KEYRINGS_BUCKET "/"),
-                                      "vault/"};
+static const char *const folders[] = {
+    "rolled/", "photos/", "vault/", "uploaders/", (MOUNTS_BUCKET "/"), (KEYRINGS_BUCKET "/"), "vault/"};
 #define FOLLOWERS (sizeof(folders) / sizeof(folders[0]))
 
 struct followed_file {
