@@ -592,6 +592,24 @@ static const char *change_remedy(int status) {
     }
 }
 
+static void leases_recalled(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                            size_t size) {
+    (void)status; /* A timeout has outlasted the leases. */
+    (void)config;
+    (void)result;
+    (void)size;
+    report(ctx);
+}
+
+/* A mount may have cached the root of a deleted bucket. Any query of the tree waits for that recall (fs/LEASES.md). */
+static void await_recalls(struct bucket_work *w) {
+    struct groups *groups = w->files->params.groups;
+    struct query query = {.kind = QUERY_FS, .fs = {.op = FS_GETATTR, .inode = FS_ROOT}};
+    const int rc = fs_name_of(w->bucket.bucket, w->bucket.bucket_size, &query.name);
+    CHECK(rc == 0);
+    groups_query(groups, groups_of(groups, name_position(&query.name)), &query, FILES_TIMEOUT_MS, leases_recalled, w);
+}
+
 static void record_changed(void *ctx, int status, uint32_t which, const struct command_result *results) {
     struct bucket_work *w = ctx;
     bool existed = false;
@@ -613,6 +631,11 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     /* The bucket now refuses plain text. Report success only once no node can have its earlier kind cached. */
     if (status == 0 && bucket_kind_refusal(&w->change.kind, BUCKET_OP_PUT_PLAIN) != 0) {
         timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + CACHES_EXPIRE_MS);
+        return;
+    }
+    if (status == 0 && w->change.action == BUCKET_DELETE &&
+        groups_has_feature(w->files->params.groups, FEATURE_FS_LEASES)) {
+        await_recalls(w);
         return;
     }
     report(w);

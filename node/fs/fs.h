@@ -17,6 +17,7 @@ void fs_free(struct fs *fs); /* Call before files_free. Accepts NULL. */
 void fs_leader(struct fs *fs, uint32_t group, bool leading);
 void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effects, size_t count);
 void fs_respond(struct fs *fs, const struct groups_response *response);
+bool fs_admits(const struct fs *fs, uint32_t group, uint64_t tree);
 
 /* `status` is 0 if there is a response, which may be a refusal. It is valid during the call. */
 typedef void fs_cb(void *ctx, int status, const struct fs_response *response);

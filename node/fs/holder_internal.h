@@ -8,7 +8,7 @@ struct fs_holder {
     struct fs *fs;
     LIST_ENTRY(fs_holder) link;
     uint64_t id;
-    uint64_t tree;     /* its position */
+    uint64_t tree;     /* its position; 0 for the holder of an earlier leader, until it polls */
     uint64_t until_ms; /* the mount uses no lease after this time */
     uint64_t polled_ms, delivered_ms;
     uint64_t barred_until_ms; /* it gets no term until then, because it has delayed other clients */

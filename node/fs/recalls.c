@@ -10,6 +10,7 @@
 #include "node/fs/holder_internal.h"
 
 #define HOLDERS_MAX 2048                  /* on the node; further mounts work without a cache */
+#define TREE_HOLDERS_MAX 1024             /* so that the clients of one bucket cannot take them all */
 #define HELD_BYTES_MAX ((size_t)16 << 20) /* on the node; further requests are retried */
 #define RECENT_CHANGES 512
 #define UNKNOWN_HOLDERS 0 /* an id that stands for the registrations that could not be read */
@@ -17,7 +18,8 @@
 struct held_response {
     TAILQ_ENTRY(held_response) link;
     struct peers_call *call;
-    uint64_t index;
+    uint64_t tree, index;
+    int status;
     size_t size;
     uint8_t body[];
 };
@@ -68,8 +70,8 @@ static void remove_holder(struct fs_holder *holder) {
 
 /* ---- holding responses ---- */
 
-/* Returns the first log entry that some mount's cache may still contradict. */
-static uint64_t first_unsettled(const struct led_trees *led) {
+/* Returns the first log entry that some mount's cache of this tree may still contradict. */
+static uint64_t first_unsettled(const struct led_trees *led, uint64_t tree) {
     const uint64_t now_ms = now_of(led);
     const struct fs_holder *holder;
     if (!led->knows_holders) {
@@ -77,6 +79,9 @@ static uint64_t first_unsettled(const struct led_trees *led) {
     }
     uint64_t index = led->applied + 1;
     LIST_FOREACH(holder, &led->holders, link) {
+        if (tree != 0 && holder->tree != 0 && holder->tree != tree) {
+            continue;
+        }
         if (holder->count > 0 && now_ms < holder->until_ms) {
             index = MIN(index, holder->first_index);
         }
@@ -84,21 +89,36 @@ static uint64_t first_unsettled(const struct led_trees *led) {
     return index;
 }
 
+bool fs_admits(const struct fs *fs, uint32_t group, uint64_t tree) {
+    if (fs->held_bytes < HELD_BYTES_MAX) {
+        return true;
+    }
+    const struct led_trees *led = led_find(fs, group);
+    return !led || TAILQ_EMPTY(&led->held) || led->applied < first_unsettled(led, tree);
+}
+
+/* The retry of a change would add a log entry (I14), so fs_admits limits changes before they are proposed. */
 static void send_or_hold(struct led_trees *led, const struct groups_response *response) {
     struct held_response *held = NULL;
-    if (response->last_index < first_unsettled(led)) {
-        peers_reply(response->call, 0, response->body.bytes, response->body.size);
+    if (response->last_index < first_unsettled(led, response->tree)) {
+        peers_reply(response->call, response->status, response->body.bytes, response->body.size);
         return;
     }
-    if (led->fs->held_bytes < HELD_BYTES_MAX) {
+    if (!response->query || led->fs->held_bytes < HELD_BYTES_MAX) {
         held = malloc(sizeof(*held) + response->body.size);
     }
     if (!held) {
         peers_reply(response->call, ERR_TIMEOUT, NULL, 0);
         return;
     }
-    *held = (struct held_response){.call = response->call, .index = response->last_index, .size = response->body.size};
-    memcpy(held->body, response->body.bytes, held->size);
+    *held = (struct held_response){.call = response->call,
+                                   .tree = response->tree,
+                                   .index = response->last_index,
+                                   .status = response->status,
+                                   .size = response->body.size};
+    if (held->size > 0) {
+        memcpy(held->body, response->body.bytes, held->size);
+    }
     led->fs->held_bytes += sizeof(*held) + held->size;
     TAILQ_INSERT_TAIL(&led->held, held, link);
 }
@@ -141,11 +161,16 @@ static void advance(struct led_trees *led) {
         timer_start(led->fs->params.timers, &led->timer, next_ms);
     }
 
-    const uint64_t unsettled = first_unsettled(led);
+    uint64_t tree = 0;
+    uint64_t unsettled = first_unsettled(led, tree);
     for (struct held_response *held = TAILQ_FIRST(&led->held), *next; held; held = next) {
         next = TAILQ_NEXT(held, link);
+        if (held->tree != tree) {
+            tree = held->tree;
+            unsettled = first_unsettled(led, tree);
+        }
         if (held->index < unsettled) {
-            peers_reply(held->call, 0, held->body, held->size);
+            peers_reply(held->call, held->status, held->body, held->size);
             held_free(led, held);
         }
     }
@@ -247,6 +272,15 @@ static bool is_registered(const struct groups_response *response) {
     return leases_decode(response->body, left, &count) == 0 && count == 1;
 }
 
+static bool has_space_for_holder(const struct led_trees *led, uint64_t tree) {
+    const struct fs_holder *holder;
+    uint32_t count = 0;
+    LIST_FOREACH(holder, &led->holders, link) {
+        count += holder->tree == tree;
+    }
+    return count < TREE_HOLDERS_MAX && led->fs->holders < HOLDERS_MAX;
+}
+
 static void serve_poll(struct led_trees *led, const struct query *query, const struct groups_response *response) {
     struct fs_holder *holder = find_holder(led, query->fs.holder);
     if (!led->knows_holders) {
@@ -260,18 +294,18 @@ static void serve_poll(struct led_trees *led, const struct query *query, const s
         fs_reply(response->call, &(const struct fs_response){.more = true, .number = is_registered(response)});
         return;
     }
-    if (!holder && led->fs->holders >= HOLDERS_MAX) {
+    if (!holder && !has_space_for_holder(led, response->tree)) {
         fs_reply(response->call, &(const struct fs_response){.refusal = FS_TOO_MANY_LOCKS});
         return;
     }
     if (!holder) {
         holder = add_holder(led, query->fs.holder);
     }
+    holder->tree = response->tree;
     if (!is_registered(response)) {
         fs_reply(response->call, &(const struct fs_response){.refusal = FS_LEASE_ENDED});
         return;
     }
-    holder->tree = name_position(&query->name);
     holder_poll(holder, response->call, &query->fs, led->applied);
 }
 
@@ -292,6 +326,16 @@ static struct led_trees *led_get(struct fs *fs, uint32_t group) {
     return led;
 }
 
+/* A wide lock has blocked the query. Its mount narrows it at this recall, as at that of a blocked FS_LOCK. */
+static void recall_wide_lock(struct led_trees *led, const struct groups_response *response) {
+    struct fs_holder *holder;
+    LIST_FOREACH(holder, &led->holders, link) {
+        if (holder->tree == response->tree) {
+            holder_recall(holder, response->query->fs.inode, led->applied);
+        }
+    }
+}
+
 /* It does not check FEATURE_FS_LEASES, because an earlier leader may have learned of the upgrade first. */
 void fs_respond(struct fs *fs, const struct groups_response *response) {
     struct led_trees *led = led_get(fs, response->group);
@@ -305,10 +349,13 @@ void fs_respond(struct fs *fs, const struct groups_response *response) {
     }
 
     led->applied = response->applied;
-    if (query->kind == QUERY_FS_LEASED && query->fs.holder != 0) {
+    if (response->status == ERR_BUSY && query->fs.op == FS_TEST_LOCK) {
+        recall_wide_lock(led, response);
+    }
+    if (response->status == 0 && query->kind == QUERY_FS_LEASED && query->fs.holder != 0) {
         lease_response(led, query, response);
     }
-    if (query->kind == QUERY_FS_POLL) {
+    if (response->status == 0 && query->kind == QUERY_FS_POLL) {
         serve_poll(led, query, response);
     } else {
         send_or_hold(led, response);

@@ -37,6 +37,8 @@ struct groups_tuning {
 struct groups_response {
     struct peers_call *call;
     uint32_t group;
+    uint64_t tree; /* Its position; 0 if that is unknown. */
+    int status;    /* 0; for a query, also ERR_NO_BUCKET or ERR_BUSY. */
     struct space_bytes body;
     uint64_t first_index, last_index; /* It shows the state after an entry in this range. */
     const struct query *query;        /* NULL for a command, whose effects are reported next. */
@@ -66,6 +68,8 @@ struct groups_hooks {
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
     /* Takes over the call, because read leases may delay its response (node/fs/LEASES.md). */
     void (*respond)(void *ctx, const struct groups_response *response);
+    /* Returns false if too many such responses wait, so that a change of this tree must not be proposed now. */
+    bool (*admits)(void *ctx, uint32_t group, uint64_t tree);
     /* The local root state changed; read it with groups_query_local(QUERY_ROOT). */
     void (*root_changed)(void *ctx);
     void (*failed)(void *ctx, int status, const char *reason);

@@ -90,6 +90,7 @@ struct pending {
     struct peers_call *call; /* NULL once the response is sent. */
     size_t size;             /* Size of the entry. */
     enum early_response early;
+    uint64_t tree;           /* As in struct groups_response. */
     uint32_t tree_group;     /* Its group if hooks.respond sends the response, and otherwise 0. */
     bool follows_corruption; /* A corrupt row may have falsified its early response. */
     struct machine_likeness likeness;

@@ -365,7 +365,8 @@ bool txn_part_of(const struct command *command, uint64_t *ret_position, bool *re
 #define COMMAND_KEEPS_PRECEDENTS 16u
 #define COMMAND_KEEPS_BYTES 32u /* It may keep an old version, so it must leave the last free space to purges. */
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
-bool command_is_of_tree(const uint8_t *bytes, size_t size); /* Whether it is a COMMAND_FS, or withdraws one. */
+/* Whether it is a COMMAND_FS, or withdraws one. Only the former sets *ret_tree to the position of its tree. */
+bool command_is_of_tree(const uint8_t *bytes, size_t size, uint64_t *ret_tree);
 /* Returns the date of the oldest chunk reference on which the command relies, or 0 if it has none. */
 uint64_t command_since_ms(const uint8_t *bytes, size_t size);
 

@@ -110,14 +110,21 @@ static const struct command_row *row_of(const uint8_t *bytes, size_t size) {
     return command_row(kind);
 }
 
-bool command_is_of_tree(const uint8_t *bytes, size_t size) {
+bool command_is_of_tree(const uint8_t *bytes, size_t size, uint64_t *ret_tree) {
     struct chunk_ref none[1];
     struct command command;
     const struct command_row *row = row_of(bytes, size);
-    if (row != command_row(COMMAND_WITHDRAW)) {
-        return row == command_row(COMMAND_FS);
+    if (row != command_row(COMMAND_FS) && row != command_row(COMMAND_WITHDRAW)) {
+        return false;
     }
-    return command_decode(bytes, size, none, &command) == 0 && command.u.withdrawn == COMMAND_FS;
+    if (command_decode(bytes, size, none, &command) != 0) {
+        return false;
+    }
+    if (command.kind == COMMAND_WITHDRAW) {
+        return command.u.withdrawn == COMMAND_FS;
+    }
+    *ret_tree = name_position(&command.u.fs.name);
+    return true;
 }
 
 uint64_t command_since_ms(const uint8_t *bytes, size_t size) {

@@ -276,6 +276,11 @@ static void on_applied(void *ctx, uint32_t group, const struct machine_effect *e
     fs_applied(n->fs, group, effects, count);
 }
 
+static bool on_admits(void *ctx, uint32_t group, uint64_t tree) {
+    const struct node *n = ctx;
+    return fs_admits(n->fs, group, tree);
+}
+
 static void on_respond(void *ctx, const struct groups_response *response) {
     struct node *n = ctx;
     fs_respond(n->fs, response);
@@ -511,6 +516,7 @@ static int make_parts(struct node *n) {
                                              .has_lost = on_has_lost,
                                              .renewed = on_renewed,
                                              .respond = on_respond,
+                                             .admits = on_admits,
                                              .root_changed = on_root_changed,
                                              .failed = on_failed,
                                              .retired = on_replica_retired,

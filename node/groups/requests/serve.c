@@ -70,6 +70,12 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         refuse(g, call, ERR_BUSY, r->group);
         return;
     }
+    uint64_t tree = 0;
+    const bool is_of_tree = command_is_of_tree(req->bytes, req->size, &tree);
+    if (is_of_tree && !g->params.hooks.admits(g->params.hooks.ctx, r->group, tree)) {
+        refuse(g, call, ERR_BUSY, r->group);
+        return;
+    }
 
     dates_proposed(g, req->bytes, req->size);
     struct pending *pending = calloc(1, sizeof(*pending));
@@ -90,7 +96,8 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
 
     pending->call = call;
     pending->size = data.size;
-    pending->tree_group = command_is_of_tree(req->bytes, req->size) ? r->group : 0;
+    pending->tree = tree;
+    pending->tree_group = is_of_tree ? r->group : 0;
     pending->since_us = clock_exact_us(g->params.clock);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = data.bytes, .size = data.size}};
     int rc = replica_step(r, &ev);
@@ -159,7 +166,7 @@ static int query_status(const struct read *read, int status) {
 }
 
 /* The query may have seen entries that the disk thread has applied, and that are not reported yet. */
-static void tree_query_respond(struct read *read, const struct query *query) {
+static void tree_query_respond(struct read *read, const struct query *query, int status) {
     struct groups *g = read->groups;
     const struct replica *r = g->replicas[read->group];
     if (!replica_is_leader(r) || r->applied_term != raft_hard(r->raft).term) {
@@ -168,7 +175,9 @@ static void tree_query_respond(struct read *read, const struct query *query) {
     }
     const struct groups_response response = {.call = read->call,
                                              .group = read->group,
-                                             .body = {read->response.bytes, read->response.size},
+                                             .tree = name_position(&query->name),
+                                             .status = status,
+                                             .body = {read->response.bytes, status == 0 ? read->response.size : 0},
                                              .first_index = read->index,
                                              .last_index =
                                                  r->apply == APPLY_RUNNING ? replica_applicable_index(r) : r->applied,
@@ -192,13 +201,14 @@ static void changed_query_respond(struct read *read, const struct query *query) 
 static void query_respond(struct read *read, int status) {
     struct query query;
     const bool is_stale = read->age_ms != 0; /* It needs no leader, and gets no read lease. */
+    const bool shows_state = status == 0 || status == ERR_NO_BUCKET || status == ERR_BUSY;
     const size_t size = status == 0 ? read->response.size : 0;
     if (!read->call) {
         read->cb(read->ctx, status, NULL, read->response.bytes, size);
     } else if (status == ERR_MOVED || status == ERR_NOT_LEADER) {
         groups_reply_route(read->groups, read->call, status, read->group);
-    } else if (status == 0 && !is_stale && query_of_tree(read->query.bytes, read->query.size, &query)) {
-        tree_query_respond(read, &query);
+    } else if (shows_state && !is_stale && query_of_tree(read->query.bytes, read->query.size, &query)) {
+        tree_query_respond(read, &query, status);
     } else if (status == 0 && !is_stale && query_of_changed(read->query.bytes, read->query.size, &query)) {
         changed_query_respond(read, &query);
     } else {

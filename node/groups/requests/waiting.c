@@ -27,6 +27,7 @@ void pending_reply(struct groups *g, struct pending *pending, const struct raft_
     if (pending->tree_group != 0 && !body.error) {
         const struct groups_response response = {.call = pending->call,
                                                  .group = pending->tree_group,
+                                                 .tree = pending->tree,
                                                  .body = {body.bytes, body.size},
                                                  .first_index = pending->index,
                                                  .last_index = pending->index};
