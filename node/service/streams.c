@@ -426,7 +426,8 @@ int streams_receive(struct connection *c, const struct client_message *message) 
     case CLIENT_FREE_SLOTS:
         return shared_slots_freed(c, message->u.shared.slots);
     case CLIENT_PING:
-        (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG}, NULL, 0);
+        (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG, .u.control = message->u.control},
+                          NULL, 0);
         return 0;
     default:
         return ERR_PROTOCOL;

@@ -111,8 +111,8 @@
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
-    X(PING, NOTHING, "the client checks that the node is alive", NO_FIELDS)                                            \
-    X(PONG, NOTHING, "the response to PING; also sent during a remote upload", NO_FIELDS)                              \
+    X(PING, NOTHING, "the client checks that the node is alive; id: from socket protocol 6", FIELDS(ping), .later = 1) \
+    X(PONG, NOTHING, "the response to PING, with its id; also sent during a remote upload", FIELDS(ping), .later = 1)  \
     X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY", NO_FIELDS)                     \
     X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds",                       \
       ROWS(fact, FACTS_MAX))                                                                                           \

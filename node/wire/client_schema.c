@@ -459,6 +459,7 @@ static const struct field stale_age_fields[] = {F_UINT(message, u.stale.age_ms)}
 static const struct field shared_data_fields[] = {F_RANGE(message, u.shared.slot, 0, MULTIPLEX_SLOTS - 1),
                                                   F_RANGE(message, u.shared.size, 1, MULTIPLEX_SLOT_SIZE)};
 static const struct field free_slots_fields[] = {F_UINT(message, u.shared.slots)};
+static const struct field ping_fields[] = {F_UINT(message, u.control.id)};
 static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
 static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
 

@@ -387,6 +387,9 @@ static void send_request(struct client_call *call) {
     call->opened = true;
     call->trusts_checksums = open.trusts_checksums;
     call->opened_ms = call->op.client->now_ms;
+    if (call->params.is_paced && call->op.client->remote && channel->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
+        channel->paced_bytes = call->body.size;
+    }
     client_channel_open(channel, open, call->kind, has_stream, &call->request);
 }
 
@@ -518,7 +521,7 @@ static void check_idle_timeout(struct client_call *call) {
 static void attempt(struct client_call *call) {
     struct client_channel *channel = &call->channel;
     if (channel->state == CHANNEL_DETACHED) {
-        if (client_channel_attach(channel) != 0) {
+        if (client_channel_attach(channel, call->params.is_separate && call->op.client->remote) != 0) {
             client_op_fail_as(&call->op, NULL);
             return;
         }

@@ -30,6 +30,9 @@ struct client_call_params {
     bool reports_unsure;                  /* fails with ERR_UNSURE if the change was sent and its outcome is unknown */
     bool accepts_chunks;                  /* a GET whose caller verifies chunks; see multiplex_open */
     bool trusts_checksums;                /* a GET; see multiplex_open */
+    /* These two keep bulk data from delaying a remote client's other requests. */
+    bool is_paced;            /* its body is sent no faster than the link carries it; see pacer_internal.h */
+    bool is_separate;         /* it uses a second connection, because its response is one large frame */
     bool optional;            /* the caller can do without it, so the failure with an older node is not retried */
     uint64_t window;          /* bytes of responses that may wait for the caller; 0: 64 KiB */
     uint64_t idle_timeout_ms; /* an attempt times out after this long without progress; 0: CLIENT_IDLE_TIMEOUT_MS */

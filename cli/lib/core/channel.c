@@ -38,9 +38,9 @@ void client_channel_reset(struct client_channel *channel) {
     client_channel_init(channel, channel->op);
 }
 
-int client_channel_attach(struct client_channel *channel) {
+int client_channel_attach(struct client_channel *channel, bool is_separate) {
     CHECK(channel->state == CHANNEL_DETACHED);
-    struct client_conn *conn = client_conn_find(channel->op->client);
+    struct client_conn *conn = client_conn_find(channel->op->client, is_separate);
     if (!conn) {
         return ERR_NOMEM;
     }
@@ -84,7 +84,11 @@ size_t client_channel_writable(struct client_channel *channel) {
     }
 
     const size_t step = throttle_step(&conn->client->throttle);
-    const size_t block = MIN(step, DATA_BLOCK);
+    size_t block = MIN(step, DATA_BLOCK);
+    if (channel->paced_bytes > 0) {
+        const size_t allowance = client_pacer_allowance(&conn->pacer);
+        block = MIN(block, allowance);
+    }
     channel->blocked = conn->out.size - conn->out_sent >= UNSENT_MAX;
     conn->has_blocked |= channel->blocked;
     if (channel->blocked) {
@@ -114,6 +118,11 @@ void client_channel_send(struct client_channel *channel, const struct client_mes
         client_conn_send(conn, &(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = channel->id});
     }
     client_conn_send(conn, message);
+    if (message->kind == CLIENT_DATA && channel->paced_bytes > 0) {
+        channel->paced_bytes -= message->u.data.size;
+        const uint64_t id = client_pacer_sent(&conn->pacer, message->u.data.size, conn->client->now_ms);
+        client_conn_send(conn, &(const struct client_message){.kind = CLIENT_PING, .u.control.id = id});
+    }
 }
 
 /* Downloads share a connection in proportion to their windows. While the caller of one waits for content, the others

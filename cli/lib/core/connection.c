@@ -136,7 +136,7 @@ static void win_race(struct client_conn *winner) {
     struct client *client = winner->client;
     struct client_conn *conn;
     LIST_FOREACH(conn, &client->conns, link) {
-        if (conn->node == client->current && conn->state < CLIENT_CONN_READY &&
+        if (conn->node == client->current && conn->state < CLIENT_CONN_READY && conn->node != winner->node &&
             !client->nodes[winner->node].has_failed) {
             client->current = winner->node;
             client->remote->endpoints_revision++;
@@ -249,8 +249,30 @@ static int queue_response(struct client_conn *conn, struct client_frame *frame) 
     return 0;
 }
 
+/* The shortest body continues first, so that a small write does not wait for an upload. */
+static void wake_paced(struct client_conn *conn) {
+    const struct client_channel *shortest = NULL;
+    for (size_t i = 0; i < conn->open_count; i++) {
+        const struct client_channel *channel = conn->open[i];
+        if (channel->paced_bytes > 0 && (!shortest || channel->paced_bytes < shortest->paced_bytes)) {
+            shortest = channel;
+        }
+    }
+    if (!shortest) {
+        return;
+    }
+    client_op_schedule(shortest->op);
+    for (size_t i = 0; i < conn->open_count; i++) {
+        if (conn->open[i]->paced_bytes > 0) {
+            client_op_schedule(conn->open[i]->op);
+        }
+    }
+}
+
 static int handle_control(struct client_conn *conn, const struct client_message *message) {
     if (message->kind == CLIENT_PONG) {
+        client_pacer_acknowledge(&conn->pacer, message->u.control.id, conn->client->now_ms);
+        wake_paced(conn);
         return 0;
     }
     if (message->kind == CLIENT_STALE_AGE) {
@@ -484,7 +506,7 @@ static bool output_of(struct client_conn *conn, struct client_output *out) {
         if (checks_liveness(conn)) {
             timer_start(&client->timers, &conn->timer, client->now_ms + liveness_ms(client));
         }
-        if (client->remote && !client->remote->credentials.login.logs_in) {
+        if (client->remote && !conn->is_separate && !client->remote->credentials.login.logs_in) {
             timer_start(&client->timers, &conn->race_timer, client->now_ms + RACE_AFTER_MS);
         }
         out->kind = CLIENT_OUTPUT_CONNECT;
@@ -554,14 +576,18 @@ static bool takes_channel(const struct client_conn *conn) {
     return !conn->plain || (is_idle && uses_plain(client));
 }
 
-struct client_conn *client_conn_find(struct client *client) {
+struct client_conn *client_conn_find(struct client *client, bool is_separate) {
     struct client_conn *conn;
     LIST_FOREACH(conn, &client->conns, link) {
-        if (takes_channel(conn)) {
+        if (conn->is_separate == is_separate && takes_channel(conn)) {
             return conn;
         }
     }
-    return conn_new(client, client->current);
+    conn = conn_new(client, client->current);
+    if (conn) {
+        conn->is_separate = is_separate;
+    }
+    return conn;
 }
 
 static struct client_conn *conn_new(struct client *client, uint32_t node) {
@@ -582,6 +608,7 @@ static struct client_conn *conn_new(struct client *client, uint32_t node) {
                                  .timer.fire = liveness_due,
                                  .race_timer.fire = race_due};
     buf_init(&conn->out, OUT_MAX);
+    client_pacer_init(&conn->pacer);
     TAILQ_INIT(&conn->waiting);
     LIST_INSERT_HEAD(&client->conns, conn, link);
     client_conn_mark_output(conn);

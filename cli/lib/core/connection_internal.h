@@ -3,13 +3,14 @@
  *   NEW ──output CONNECT──▶ CONNECTING ──▶ NEGOTIATING ──▶ READY ──▶ CLOSING ──output CLOSE──▶ freed
  *                                  └──────── plain ────────▲          ▲ from every state
  *
- * One connection carries all channels to a node (node/wire/multiplex.h). A node of an older release refuses that. Each
- * channel then gets a plain connection, which is reused when its request has ended. The client negotiates again after
- * CLIENT_PLAIN_MS, because the node may have been upgraded. */
+ * One connection carries all channels to a node (node/wire/multiplex.h), except those of separate calls. A node of an
+ * older release refuses that. Each channel then gets a plain connection, which is reused when its request has ended.
+ * The client negotiates again after CLIENT_PLAIN_MS, because the node may have been upgraded. */
 #ifndef SHOAL_CLIENT_CONNECTION_INTERNAL_H
 #define SHOAL_CLIENT_CONNECTION_INTERNAL_H
 
 #include "cli/lib/core/frames_internal.h"
+#include "cli/lib/core/pacer_internal.h"
 
 #define CLIENT_PLAIN_MS 30000
 
@@ -33,6 +34,7 @@ struct client_channel {
     bool has_response;
     bool sends_stream;                 /* END has yet to be sent */
     bool blocked;                      /* its owner waits for client_channel_writable */
+    size_t paced_bytes;                /* the rest of its body, if that is paced */
     uint64_t credit;                   /* for its stream */
     uint64_t window, queued, consumed; /* bytes of responses: allowed, in the queue, and not yet returned as credit */
     uint64_t sends_at_ms;              /* by the bandwidth limit */
@@ -54,6 +56,7 @@ struct client_conn {
     enum client_conn_state state;
     uint32_t node;
     bool plain;
+    bool is_separate;  /* as in struct client_call_params */
     uint64_t protocol; /* the node's newest socket protocol; 0 if that is before SOCKET_PROTOCOL_CHUNKS */
     void *socket;
     struct client_session *session; /* of a remote connection, once its socket has connected */
@@ -78,6 +81,7 @@ struct client_conn {
 
     struct timer timer, race_timer;
     uint64_t received_ms, pinged_ms; /* pinged_ms is 0 unless a response to PING is due */
+    struct client_pacer pacer;
 };
 
 /* ---- connection_channels.c ---- */
@@ -98,7 +102,7 @@ void client_conn_fail(struct client_conn *conn, int status, const char *message)
 /* ---- connection.c ---- */
 
 /* Returns a connection to the current node that can take another channel, or NULL if memory runs out. */
-struct client_conn *client_conn_find(struct client *client);
+struct client_conn *client_conn_find(struct client *client, bool is_separate);
 void client_conn_handle(struct client_conn *conn, const struct client_event *event);
 bool client_conns_next_output(struct client *client, struct client_output *out);
 void client_conn_free(struct client_conn *conn);
@@ -124,7 +128,7 @@ void client_memory_report(struct client_memory *m);
 void client_channel_init(struct client_channel *channel, struct client_op *op);
 /* Abandons its request, drops its responses and leaves it detached. */
 void client_channel_reset(struct client_channel *channel);
-int client_channel_attach(struct client_channel *channel); /* ERR_NOMEM */
+int client_channel_attach(struct client_channel *channel, bool is_separate); /* ERR_NOMEM */
 /* Begins the request on a ready connection. `frame` is the encoded request, and `open` needs no id. */
 void client_channel_open(struct client_channel *channel, struct multiplex_open open, enum client_kind request,
                          bool has_stream, const struct buf *frame);

@@ -363,7 +363,7 @@ const uint8_t *client_session_output(struct client_conn *conn, size_t *ret_size)
     size_t waiting = conn->out.size - conn->out_sent;
 
     if (session->wire.size == 0 && session->admitted && waiting > 0) {
-        session->plain_size = MIN(waiting, BATCH_MAX);
+        session->plain_size = client_pacer_batch(&conn->pacer, MIN(waiting, BATCH_MAX));
         if (session_send(session->noise, conn->out.bytes + conn->out_sent, session->plain_size, wire_reserve, conn) !=
             0) {
             client_conn_fail(conn, ERR_NOMEM, NULL);
