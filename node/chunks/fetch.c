@@ -232,11 +232,17 @@ static bool may_read_part(struct txn *t, const struct fetch_attempt *attempt) {
     return rc == 0 && form == CHUNK_WHOLE;
 }
 
+/* A mount's client states the size, so after a failure only a read of the whole copy can show that it is corrupt. */
 static int read_part(struct txn *t, struct fetch_attempt *attempt) {
     TRY(allocate_bytes(attempt));
-    attempt->found_part = true;
     attempt->size = attempt->trusted.stored_size;
-    return chunk_read_range(t, &attempt->digest, attempt->trusted.range, attempt->bytes, attempt->size);
+    const int rc = chunk_read_range(t, &attempt->digest, attempt->trusted.range, attempt->bytes, attempt->size);
+    attempt->found_part = rc == 0;
+    if (rc != 0) {
+        free(attempt->bytes);
+        attempt->bytes = NULL;
+    }
+    return rc;
 }
 
 static int join(struct fetch_attempt *attempt) {
@@ -257,7 +263,10 @@ static int decompress(struct fetch_attempt *attempt) {
 static int attempt_run(struct txn *t, struct disk_op *op) {
     struct fetch_attempt *attempt = (struct fetch_attempt *)op;
     if (may_read_part(t, attempt)) {
-        return read_part(t, attempt);
+        const int rc = read_part(t, attempt);
+        if (rc != ERR_CORRUPT) {
+            return rc;
+        }
     }
     if (attempt->kind == ATTEMPT_LOCAL) {
         TRY(read_local(t, attempt));

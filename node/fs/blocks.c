@@ -95,16 +95,37 @@ static void store(struct fs_call *call, struct space_bytes patches, uint64_t rev
 
 /* ---- reading ---- */
 
+static bool reads_part(const struct fs_call *call) {
+    return call->request.op == FS_READ && call->request.length != 0;
+}
+
+/* Adds the bytes of the patch that the call reads. */
+static void add_patch(const struct fs_call *call, struct fs_patch patch, struct buf *content) {
+    uint32_t from = patch.offset, to = patch.offset + patch.size;
+    if (reads_part(call)) {
+        from = MAX(from, (uint32_t)call->request.to_offset);
+        to = MIN(to, (uint32_t)(call->request.to_offset + call->request.length));
+    }
+    if (from < to) {
+        fs_patches_write(content, from, patch.bytes + (from - patch.offset), to - from);
+    }
+}
+
 static void content_read(struct fs_call *call, const uint8_t *chunk) {
+    struct space_bytes patches = fs_bytes_of(&call->patches);
     struct buf content;
     buf_init(&content, FS_PATCHES_SIZE_MAX);
     if (chunk) {
-        fs_patches_write(&content, 0, chunk, call->block.valid);
+        add_patch(call, (struct fs_patch){0, call->block.valid, chunk}, &content);
     }
-    fs_patches_merge(&content, fs_bytes_of(&call->patches));
+    for (struct fs_patch patch; fs_patches_next(&patches, &patch);) {
+        add_patch(call, patch, &content);
+    }
     fs_patches_merge(&content, fs_bytes_of(&call->given));
     if (content.error || call->request.op == FS_READ) {
-        finish(call, content.error, &(const struct fs_response){.inode = call->inode, .data = fs_bytes_of(&content)});
+        finish(
+            call, content.error,
+            &(const struct fs_response){.more = reads_part(call), .inode = call->inode, .data = fs_bytes_of(&content)});
     } else {
         store(call, fs_bytes_of(&content), call->block.revision);
     }
@@ -144,7 +165,14 @@ static void chunk_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 }
 
 static void fetch_chunk(struct fs_call *call) {
-    call->fetch = fetch_begin(call->fs->params.chunks, &call->block.chunk.digest, FETCH_READ, chunk_fetched, call);
+    const struct chunk_ref chunk = {.digest = call->block.chunk.digest, .size = call->block.chunk.size};
+    if (!reads_part(call)) {
+        call->fetch = fetch_begin(call->fs->params.chunks, &chunk.digest, FETCH_READ, chunk_fetched, call);
+        return;
+    }
+    const size_t end = (size_t)MIN(call->request.to_offset + call->request.length, chunk.size);
+    const struct chunk_range range = {CHUNK_HEADER_SIZE + (size_t)call->request.to_offset, CHUNK_HEADER_SIZE + end};
+    call->fetch = fetch_range(call->fs->params.chunks, &chunk, range, chunk_fetched, call);
 }
 
 static void reference_checked(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
@@ -208,7 +236,7 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
     call->block.patches = (struct space_bytes){0};
     if (call->patches.error) {
         finish(call, call->patches.error, NULL);
-    } else if (call->block.chunk.size == 0) {
+    } else if (call->block.chunk.size == 0 || (reads_part(call) && call->request.to_offset >= call->block.chunk.size)) {
         content_read(call, NULL);
     } else if (call->attempts >= ATTEMPTS_MAX) {
         /* An unchanged row names a chunk that cannot be read. A changed one means that writes have overtaken the
@@ -232,6 +260,10 @@ static void query_row(struct fs_call *call) {
 void fs_blocks_begin(struct fs_call *call, struct space_bytes patches) {
     const struct fs_request *request = &call->request;
     if (request->offset >= FS_SIZE_MAX / FS_BLOCK) {
+        fs_call_fail_soon(call, ERR_INVALID);
+        return;
+    }
+    if (request->to_offset >= FS_BLOCK || request->length > FS_BLOCK - request->to_offset) {
         fs_call_fail_soon(call, ERR_INVALID);
         return;
     }

@@ -82,10 +82,14 @@ static void lease_renewed(void *ctx, int status) {
     fs_call_end(ctx, status, &(const struct fs_response){0});
 }
 
-static bool is_gated(const struct groups *groups, enum fs_op op) {
-    switch (op) {
+static bool is_gated(const struct groups *groups, const struct fs_request *request) {
+    if (fs_lock_is_wide(&request->lock) && !groups_has_feature(groups, FEATURE_FS_LEASES)) {
+        return true;
+    }
+    switch (request->op) {
     case FS_POLL:
     case FS_RECLAIM:
+    case FS_NARROW:
     case FS_CONTENTS:
         return !groups_has_feature(groups, FEATURE_FS_LEASES);
     case FS_SET_ACL:
@@ -111,7 +115,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     call->params.request = &call->request;
     call->request.name = call->request.to_name = call->request.data = (struct space_bytes){0};
     TAILQ_INSERT_TAIL(&fs->calls, call, link);
-    if (is_gated(groups, request->op)) {
+    if (is_gated(groups, request)) {
         fs_call_fail_soon(call, ERR_INVALID); /* As an older node does; a mount would retry ERR_VERSION. */
         return call;
     }

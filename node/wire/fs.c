@@ -40,7 +40,7 @@ static const struct field set_fields[] = {F_RANGE(struct fs_set, parts, 0, FS_SE
                                           F_INT(struct fs_set, modified_ns)};
 static const struct schema set_schema = {SCHEMA(struct fs_set, set_fields), .later = 6};
 
-static const struct field lock_fields[] = {F_RANGE(struct fs_lock, mode, 0, FS_EXCLUSIVE),
+static const struct field lock_fields[] = {F_RANGE(struct fs_lock, mode, 0, FS_WIDE_EXCLUSIVE),
                                            F_BOOL(struct fs_lock, is_flock),
                                            F_UINT(struct fs_lock, lease),
                                            F_UINT(struct fs_lock, owner),

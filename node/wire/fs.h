@@ -90,12 +90,15 @@ enum fs_op {
     FS_INDEX,           /* after FS_UNINDEXED -> more: repeat. It needs only read access (FEATURE_FS_SCOPES). */
     FS_ROLLBACK,        /* name: a snapshot -> more: continue with the next (FEATURE_FS_ROLLBACK) */
     FS_ROLLBACK_STEP,   /* -> more: repeat; number: the corrupt rows that the last rollback has skipped */
+    FS_NARROW,          /* inode, lock: a wide one; data: the struct fs_lock that replace it (FEATURE_FS_LEASES) */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
-    FS_READ = 96, /* inode, offset: a block's index -> data: its content, as patches */
-    FS_RENEW,     /* lease */
-    FS_STORE,     /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
+    /* inode, offset: a block's index; to_offset and length, unless 0: a part of it -> data: its content, as patches;
+     * more: only that part. A node of release 0.4.0 returns the whole block. */
+    FS_READ = 96,
+    FS_RENEW, /* lease */
+    FS_STORE, /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
     /* lease: the holder, in a field that older nodes can decode; offset: the last token; FS_WAITS, FS_RETURNS
      * -> data: the recalled inodes; number: a token that acknowledges them; more: no term has begun, so repeat */
     FS_POLL
@@ -190,7 +193,11 @@ struct fs_set {
 /* Applies every part but the size. */
 void fs_set_apply(const struct fs_set *set, struct fs_inode *inode);
 
-enum fs_lock_mode { FS_UNLOCKED, FS_SHARED, FS_EXCLUSIVE };
+/* A wide lock (FEATURE_FS_LEASES) covers ranges that only its mount knows. A conflict with it may be false, so such a
+ * request is retried until FS_NARROW has applied the mount's lock calls, in their order. */
+enum fs_lock_mode { FS_UNLOCKED, FS_SHARED, FS_EXCLUSIVE, FS_WIDE_SHARED, FS_WIDE_EXCLUSIVE };
+#define FS_NARROW_MAX 16 /* calls */
+
 /* Locks of flock(2) and of fcntl(2) do not affect each other. */
 struct fs_lock {
     uint8_t mode; /* enum fs_lock_mode */
@@ -200,6 +207,10 @@ struct fs_lock {
     uint32_t pid;
 };
 extern const struct schema fs_lock_schema;
+
+static inline bool fs_lock_is_wide(const struct fs_lock *lock) {
+    return lock->mode >= FS_WIDE_SHARED;
+}
 
 struct fs_request {
     uint8_t op; /* enum fs_op */

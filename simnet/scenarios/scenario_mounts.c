@@ -1,10 +1,15 @@
 /* Situations of a mount (cli/lib/mount) that the workload of swarm/mounts.h seldom reaches. */
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "cli/lib/core/files.h"
 #include "cli/lib/mount/mount.h"
 #include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/remote_internal.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
@@ -34,12 +39,17 @@ static bool has_ended(const void *op) {
     return ((const struct client_op *)op)->status != CLIENT_PENDING;
 }
 
-/* The result has no pointers other than the handle. Its error is ETIMEDOUT if the call does not end. */
-static struct shoal_fs_result call(struct mounted *m, struct shoal_fs_call c) {
+static struct client_op *start_call(struct mounted *m, struct shoal_fs_call c) {
     (void)sim_driver_client(m->driver);
     c.handle = m->handle;
     struct client_op *op = mount_call(m->mount, &c);
     CHECK(op);
+    return op;
+}
+
+/* The result has no pointers other than the handle. Its error is ETIMEDOUT if the call does not end. */
+static struct shoal_fs_result call(struct mounted *m, struct shoal_fs_call c) {
+    struct client_op *op = start_call(m, c);
     const struct shoal_fs_result r = fixture_run_until(m->d, CALL_MS, has_ended, op)
                                          ? *mount_result(op)
                                          : (struct shoal_fs_result){.error = ETIMEDOUT};
@@ -47,23 +57,33 @@ static struct shoal_fs_result call(struct mounted *m, struct shoal_fs_call c) {
     return r;
 }
 
-static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool waits) {
-    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
-    struct mounted m = {.d = d, .driver = sim_driver_new(d->stage.swarm.sim, &p)};
-    m.mount = mount_new(sim_driver_client(m.driver), BUCKET,
-                        &(const struct shoal_fs_options){.waits = waits, .caches = true});
+static struct mounted mount_bucket(struct sim_fixture *d, struct sim_driver *driver, const char *bucket, bool waits) {
+    struct mounted m = {.d = d, .driver = driver};
+    m.mount =
+        mount_new(sim_driver_client(driver), bucket, &(const struct shoal_fs_options){.waits = waits, .caches = true});
     CHECK(m.mount);
     return m;
 }
 
-/* Creates the bucket and a file, and returns its inode. */
-static uint64_t create_file(struct mounted *m) {
-    const struct client_message request = {
-        .kind = CLIENT_BUCKET_CHANGE,
-        .u.bucket = {.bucket = client_text_of(BUCKET), .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS}}};
+static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool waits) {
+    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
+    return mount_bucket(d, sim_driver_new(d->stage.swarm.sim, &p), BUCKET, waits);
+}
+
+static void change_bucket(struct mounted *m, const char *bucket, enum bucket_action action) {
+    struct client_message request = {.kind = CLIENT_BUCKET_CHANGE,
+                                     .u.bucket = {.bucket = client_text_of(bucket), .change.action = (uint8_t)action}};
+    if (action == BUCKET_CREATE) {
+        request.u.bucket.change.kind.layout = LAYOUT_FS;
+    }
     struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
     CHECK(op);
     (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
+}
+
+/* Creates the bucket and a file, and returns its inode. */
+static uint64_t create_file(struct mounted *m) {
+    change_bucket(m, BUCKET, BUCKET_CREATE);
     const struct shoal_fs_result r =
         call(m, (struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = SHOAL_FS_ROOT, .name = "file"});
     script_require(m->d->script, r.error == 0, "a file is created");
@@ -195,9 +215,7 @@ static struct shoal_fs_call on_name(enum shoal_fs_kind kind, const char *name) {
 
 /* Returns the error of a call that needs no request, and otherwise EINPROGRESS. */
 static int call_cached(struct mounted *m, struct shoal_fs_call c) {
-    (void)sim_driver_client(m->driver);
-    struct client_op *op = mount_call(m->mount, &c);
-    CHECK(op);
+    struct client_op *op = start_call(m, c);
     const int error = has_ended(op) ? mount_result(op)->error : EINPROGRESS;
     client_op_free(op);
     return error;
@@ -416,5 +434,200 @@ void scenario_mount_reclaim(struct script *s) {
     script_expect(s, write_byte(&a) == EIO, "a mount reclaims a lock that a rival has held");
     sim_driver_free(a.driver);
     sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
+void scenario_mount_other_tree(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    const uint32_t group = create_tree(d);
+    char bucket[32];
+    unsigned number = 0;
+    do {
+        (void)snprintf(bucket, sizeof(bucket), "other%u/(blocks)", number++);
+    } while (fixture_group(d, bucket) != group);
+    bucket[strcspn(bucket, "/")] = 0;
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    struct mounted other = mount_bucket(d, mount_through(d, 3, true).driver, bucket, true);
+    change_bucket(&a, bucket, BUCKET_CREATE);
+
+    cache_absence(&b, "held");
+    suspend(&b, 2 * FS_TERM_MS);
+    const struct client_op *held = start_call(&a, on_name(SHOAL_FS_MAKE, "held"));
+    fixture_run_for(d, FS_POLL_MS / 4);
+    const struct shoal_fs_call chown = {
+        .kind = SHOAL_FS_SETATTR, .inode = SHOAL_FS_ROOT, .parts = SHOAL_FS_UID, .to.uid = 7};
+    script_expect(s, call(&other, chown).error == 0 && !has_ended(held), "a stopped mount delays another bucket");
+
+    cache_absence(&other, "any");
+    suspend(&other, 2 * FS_TERM_MS);
+    change_bucket(&a, bucket, BUCKET_DELETE);
+    script_expect(s, !seems_absent(&other, "any"), "the deletion of a bucket returns before its recall");
+    change_bucket(&a, bucket, BUCKET_CREATE);
+    cache_absence(&other, "any");
+    script_expect(s, call(&other, on_name(SHOAL_FS_GETATTR, NULL)).stat.uid == 0, "a new bucket has the old root");
+    fixture_end(d);
+}
+
+/* ---- wide locks -------------------------------------------------------------------------------------------------- */
+
+static struct shoal_fs_call on_range(enum shoal_fs_lock_mode mode, uint64_t first, uint64_t last) {
+    return (struct shoal_fs_call){.kind = SHOAL_FS_LOCK,
+                                  .lock = {.first = first, .last = last, .mode = (uint16_t)mode}};
+}
+
+static void unlock_all(struct mounted *m) {
+    script_expect(m->d->script, call(m, on_range(SHOAL_FS_UNLOCKED, 0, INT64_MAX)).error == 0, "an unlock fails");
+}
+
+/* Leaves the bytes 0 and 2 locked, under a wide lock. */
+static void lock_widely(struct mounted *m, enum shoal_fs_lock_mode mode) {
+    for (int round = 0; round < 2; round++) { /* After a pause, the first call only registers a new holder. */
+        fixture_run_for(m->d, FS_LEASE_MS);
+        (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR});
+    }
+    (void)call(m, on_range(mode, 0, 0));
+    (void)call(m, on_range(mode, 2, 2));
+    unlock_all(m);
+    (void)call(m, on_range(mode, 0, 1));
+    script_expect(m->d->script, call_cached(m, on_range(mode, 2, 2)) == 0, "a lock of a series needs a request");
+    script_expect(m->d->script, call_cached(m, on_range(SHOAL_FS_UNLOCKED, 1, 1)) == 0, "an unlock needs a request");
+}
+
+static void expect_free_byte(struct mounted *holder, struct mounted *rival, enum shoal_fs_kind kind) {
+    struct shoal_fs_call c = on_range(SHOAL_FS_EXCLUSIVE, 1, 1);
+    struct script *s = rival->d->script;
+    c.kind = kind;
+    lock_widely(holder, SHOAL_FS_EXCLUSIVE);
+    const struct client_op *op = start_call(rival, c);
+    script_expect(s, fixture_run_until(rival->d, FS_POLL_MS * 3 / 4, has_ended, op), "a rival recalls no wide lock");
+    const struct shoal_fs_result *r = mount_result(op);
+    script_expect(s, r->error == 0 && r->lock.mode == SHOAL_FS_UNLOCKED, "a wide lock refuses a free byte");
+}
+
+void scenario_mount_wide_lock(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    open_file(&b, create_file(&a));
+    expect_free_byte(&a, &b, SHOAL_FS_TEST_LOCK);
+    expect_free_byte(&a, &b, SHOAL_FS_LOCK);
+    script_expect(s, lock_byte(&b, 2) == EAGAIN, "narrowing loses a lock");
+    unlock_all(&b);
+
+    lock_widely(&a, SHOAL_FS_SHARED);
+    script_expect(s, call(&b, on_range(SHOAL_FS_SHARED, 2, 2)).error == 0, "a shared lock excludes another");
+    script_expect(s, lock_byte(&a, 2) == EAGAIN, "a wide shared lock grants an exclusive one");
+    unlock_all(&b);
+
+    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
+    struct shoal_fs_call rival = on_range(SHOAL_FS_SHARED, 2, 2);
+    rival.lock.owner = 1;
+    script_expect(s, call(&a, rival).error == EAGAIN, "two owners share a wide lock");
+
+    lock_widely(&a, SHOAL_FS_SHARED);
+    (void)write_byte(&b);
+    script_expect(s, call(&a, on_range(SHOAL_FS_SHARED, 3, 3)).stat.size == 1, "a lock does not refresh its file");
+
+    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
+    suspend(&a, 3 * FS_LEASE_MS);
+    script_expect(s, write_byte(&a) == 0, "a pause loses a wide lock without a rival");
+    script_expect(s, lock_byte(&b, 2) == EAGAIN, "a reclaimed wide lock does not hold");
+
+    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
+    suspend(&a, 3 * FS_LEASE_MS);
+    script_expect(s, lock_byte(&b, 2) == 0, "a wide lock outlasts its lease");
+    script_expect(s, write_byte(&a) == EIO, "a write under a lost wide lock succeeds");
+    fixture_end(d);
+}
+
+/* ---- a remote mount at 2 Mbit/s ---------------------------------------------------------------------------------- */
+
+#define LINK_BYTES_PER_MS 250
+#define LINK_DELAY_US 15000
+#define PROMPT_MS 500
+#define FILE_BYTES (3 * (size_t)FS_BLOCK)
+#define PAGE 4096
+
+static uint64_t now_ms(const struct sim_fixture *d) {
+    return sim_now_us(d->stage.swarm.sim) / SIM_MS;
+}
+
+static struct mounted open_remotely(struct sim_fixture *d, uint64_t inode) {
+    struct sim_driver *driver = remote_client_new(d, BUCKET "/\n");
+    for (uint32_t node = 1; node <= NODES; node++) {
+        sim_client_link_set(fixture_host(d, node), LINK_DELAY_US, LINK_BYTES_PER_MS);
+    }
+    struct mounted m = mount_bucket(d, driver, BUCKET, true);
+    open_file(&m, inode);
+    return m;
+}
+
+static void write_range(struct mounted *m, uint8_t *model, size_t offset, size_t size) {
+    content_fill(offset + 1, 0, model + offset, size);
+    (void)call(
+        m, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .offset = offset, .data = model + offset, .data_size = size});
+}
+
+static void expect_page(struct mounted *m, const uint8_t *model, size_t offset) {
+    struct client_op *op =
+        start_call(m, (struct shoal_fs_call){.kind = SHOAL_FS_READ, .offset = offset, .length = PAGE});
+    script_expect(m->d->script, fixture_run_until(m->d, 2 * PROMPT_MS, has_ended, op), "a random read moves too much");
+    const struct shoal_fs_result *r = mount_result(op);
+    script_expect(m->d->script, r->data_size == PAGE && memcmp(r->data, model + offset, PAGE) == 0,
+                  "wrong bytes at %zu", offset);
+    client_op_free(op);
+}
+
+void scenario_mount_parts(struct script *s) {
+    static const size_t edges[] = {65536, 196608, 500000, FS_BLOCK, FS_BLOCK + 100000, FS_BLOCK + 131072, 2 * FS_BLOCK};
+    const struct shoal_fs_call sync = {.kind = SHOAL_FS_FSYNC};
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted a = mount_through(d, 1, true);
+    uint8_t *model = fixture_alloc(d, FILE_BYTES);
+    const uint64_t inode = create_file(&a);
+    write_range(&a, model, 0, FS_BLOCK + 100000);
+    write_range(&a, model, FILE_BYTES - 1, 1);
+    (void)call(&a, sync);
+    struct mounted b = open_remotely(d, inode);
+    for (size_t i = 0; i < sizeof(edges) / sizeof(edges[0]); i++) {
+        expect_page(&b, model, edges[i]);
+        expect_page(&b, model, edges[i] - PAGE / 2);
+        write_range(&b, model, edges[i] - 100, 200);
+        (void)call(&b, sync);
+        expect_page(&b, model, edges[i]);
+        expect_page(&b, model, edges[i] - PAGE);
+    }
+    fixture_end(d);
+}
+
+static void expect_prompt_during(struct mounted *m, struct shoal_fs_call transfer) {
+    const uint64_t until_ms = now_ms(m->d) + FILE_BYTES / LINK_BYTES_PER_MS * 5 / 4;
+    const struct client_op *op = start_call(m, transfer);
+    uint64_t longest_ms = 0;
+    while (!has_ended(op) && now_ms(m->d) < until_ms && !m->d->script->failed) {
+        fixture_run_for(m->d, PROMPT_MS);
+        const uint64_t since_ms = now_ms(m->d);
+        (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_USAGE});
+        const uint64_t waited_ms = now_ms(m->d) - since_ms;
+        longest_ms = MAX(longest_ms, waited_ms);
+    }
+    script_expect(m->d->script, longest_ms < PROMPT_MS, "a request waits %" PRIu64 " ms behind call %" PRIu32,
+                  longest_ms, transfer.kind);
+    script_expect(m->d->script, has_ended(op) && mount_result(op)->error == 0, "a transfer does not fill its link");
+}
+
+void scenario_mount_slow_link(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted local = mount_through(d, 1, true);
+    struct mounted m = open_remotely(d, create_file(&local));
+    uint8_t *bytes = fixture_alloc(d, FILE_BYTES);
+    for (int round = 0; round < 5; round++) { /* The delay must not grow within a minute. */
+        write_range(&m, bytes, 0, FILE_BYTES);
+        expect_prompt_during(&m, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+    }
+    expect_prompt_during(&m, (struct shoal_fs_call){.kind = SHOAL_FS_READ, .length = FILE_BYTES});
     fixture_end(d);
 }

@@ -9,6 +9,7 @@
 #include "cli/lib/core/remote.h"
 #include "node/wire/offer.h"
 #include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/remote_internal.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
@@ -113,6 +114,10 @@ static struct login *log_in(struct sim_fixture *d, const char *name, const char 
     login->credentials.login = (struct access_hello){0};
     sim_driver_free(c);
     return login;
+}
+
+struct sim_driver *remote_client_new(struct sim_fixture *d, const char *prefixes) {
+    return remote_client(d, log_in(d, "laptop", prefixes), 1);
 }
 
 /* ---- login ------------------------------------------------------------------------------------------------------ */

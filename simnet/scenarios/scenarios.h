@@ -440,6 +440,10 @@
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \
     X(mount_reclaim, "mount-reclaim", "a mount with a lock pauses, without and with a rival")                          \
+    X(mount_wide_lock, "mount-wide-lock", "rivals of a mount that changes its locks without requests")                 \
+    X(mount_other_tree, "mount-other-tree", "a stopped mount, another bucket of its arc, and the deletion of its own") \
+    X(mount_parts, "mount-parts", "random reads of chunks, patches and holes")                                         \
+    X(mount_slow_link, "mount-slow-link", "small requests of a remote mount during an upload and a download")          \
     X(mount_quota, "mount-quota", "a rename of a closed file whose writes a quota has refused")                        \
     X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \

@@ -15,8 +15,9 @@
 
 /* ---- reading and writing through the kernel's caches ------------------------------------------------------------- */
 
-static uint64_t offset_of(uint32_t page, uint32_t cell) {
-    return (uint64_t)page * SHOAL_FS_BLOCK + (uint64_t)cell * MOUNT_CELL_STRIDE;
+static uint64_t offset_of(const struct program *p, uint32_t cell) {
+    const uint32_t start = p->s.file == MOUNT_SHARED ? p->mounts->page_start : 0;
+    return (uint64_t)p->s.page * SHOAL_FS_BLOCK + start + (uint64_t)cell * MOUNT_CELL_STRIDE;
 }
 
 static void open_file(struct program *p, uint32_t next_step, uint32_t flags) {
@@ -25,10 +26,11 @@ static void open_file(struct program *p, uint32_t next_step, uint32_t flags) {
                  0);
 }
 
+/* A long read loads the whole block. */
 static void ask_page(struct program *p, uint32_t next_step) {
+    const uint64_t length = prng_chance(&p->task.prng, PRNG_MILLION / 4) ? 2 * MOUNT_PART : PAGE_BYTES;
     program_call(p, next_step,
-                 (struct shoal_fs_call){.kind = SHOAL_FS_READ, .offset = offset_of(p->s.page, 0), .length = PAGE_BYTES},
-                 0);
+                 (struct shoal_fs_call){.kind = SHOAL_FS_READ, .offset = offset_of(p, 0), .length = length}, 0);
 }
 
 static void take_page(struct program *p, const struct shoal_fs_result *r) {
@@ -61,24 +63,23 @@ static bool read_page(struct program *p, const struct shoal_fs_result *r, uint32
         f->size = r->stat.size;
         f->size_until_us = now_us + r->stat.valid_ms * SIM_MS;
     }
-    if (!f->has_page[p->s.page] && offset_of(p->s.page, 0) < p->s.size) {
+    if (!f->has_page[p->s.page] && offset_of(p, 0) < p->s.size) {
         ask_page(p, step);
         return false;
     }
     for (uint32_t i = 0; i < MOUNT_PAGE_CELLS; i++) {
-        p->s.seen[i] = offset_of(p->s.page, i) < p->s.size ? f->pages[p->s.page][i] : 0;
+        p->s.seen[i] = offset_of(p, i) < p->s.size ? f->pages[p->s.page][i] : 0;
     }
     return true;
 }
 
 static void write_cell(struct program *p, uint32_t next_step, uint32_t cell, uint64_t value) {
     put_u64(p->s.content, value);
-    program_call(p, next_step,
-                 (struct shoal_fs_call){.kind = SHOAL_FS_WRITE,
-                                        .offset = offset_of(p->s.page, cell),
-                                        .data = p->s.content,
-                                        .data_size = sizeof(value)},
-                 0);
+    program_call(
+        p, next_step,
+        (struct shoal_fs_call){
+            .kind = SHOAL_FS_WRITE, .offset = offset_of(p, cell), .data = p->s.content, .data_size = sizeof(value)},
+        0);
 }
 
 /* Applies the session's last call, a write or a change of the size, to the caches. */
@@ -89,7 +90,7 @@ static void cache_change(struct program *p) {
     f->version++;
     f->size = c->kind == SHOAL_FS_SETATTR ? c->to.size : end > f->size ? end : f->size;
     if (c->kind == SHOAL_FS_WRITE) {
-        f->pages[p->s.page][c->offset % SHOAL_FS_BLOCK / MOUNT_CELL_STRIDE] = get_u64(c->data);
+        f->pages[p->s.page][(c->offset - offset_of(p, 0)) / MOUNT_CELL_STRIDE] = get_u64(c->data);
     }
 }
 
@@ -156,14 +157,30 @@ enum { HOLD_OPENED = 1, HOLD_LOCKED, HOLD_READ, HOLD_WRITTEN, HOLD_CHANGED, HOLD
 
 static void set_lock(struct program *p, uint32_t next_step, enum shoal_fs_lock_mode mode) {
     const bool waits = p->s.is_last || prng_chance(&p->task.prng, PRNG_MILLION / 2);
-    program_call(p, next_step,
-                 (struct shoal_fs_call){.kind = SHOAL_FS_LOCK,
-                                        .flags = waits ? SHOAL_FS_WAIT : 0,
-                                        .lock = {.owner = p->task.number,
-                                                 .last = INT64_MAX,
-                                                 .mode = (uint16_t)mode,
-                                                 .is_flock = p->mounts->uses_flock}},
-                 waits ? 0 : EAGAIN);
+    program_call(
+        p, next_step,
+        (struct shoal_fs_call){.kind = SHOAL_FS_LOCK,
+                               .flags = waits ? SHOAL_FS_WAIT : 0,
+                               .lock = {.owner = p->task.number,
+                                        .last = mode == SHOAL_FS_UNLOCKED || p->mounts->uses_flock ? INT64_MAX : 0,
+                                        .mode = (uint16_t)mode,
+                                        .is_flock = p->mounts->uses_flock}},
+        waits ? 0 : EAGAIN);
+}
+
+/* A series of locks makes the mount widen the next ones. No other session locks their bytes, so none may be refused. */
+static void lock_series(struct program *p) {
+    static const uint16_t modes[] = {SHOAL_FS_SHARED, SHOAL_FS_EXCLUSIVE, SHOAL_FS_UNLOCKED, SHOAL_FS_SHARED};
+    if (p->s.round == p->s.count) {
+        set_lock(p, HOLD_LOCKED, SHOAL_FS_EXCLUSIVE);
+        return;
+    }
+    const uint64_t byte = ++p->mounts->names;
+    struct shoal_fs_lock lock = {.owner = p->task.number, .first = byte, .last = byte, .mode = modes[p->s.round++]};
+    if (lock.mode == SHOAL_FS_UNLOCKED) {
+        lock.first = 0;
+    }
+    program_call(p, HOLD_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_LOCK, .lock = lock}, 0);
 }
 
 static void holder_read(struct program *p) {
@@ -198,10 +215,13 @@ static void lock_holder_run(struct program *p, const struct shoal_fs_result *r) 
     switch (p->s.step) {
     case 0:
         p->s.file = prng_chance(&p->task.prng, PRNG_MILLION / 2) ? MOUNT_LOCKED_CELL : MOUNT_LOCKED_SIZE;
+        if (!p->mounts->uses_flock && prng_chance(&p->task.prng, PRNG_MILLION / 2)) {
+            p->s.count = 3 + (uint32_t)prng_below(&p->task.prng, 2);
+        }
         open_file(p, HOLD_OPENED, SHOAL_FS_WRITES);
         break;
     case HOLD_OPENED:
-        set_lock(p, HOLD_LOCKED, SHOAL_FS_EXCLUSIVE);
+        lock_series(p);
         break;
     case HOLD_LOCKED:
     case HOLD_READ:

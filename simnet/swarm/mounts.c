@@ -210,6 +210,9 @@ static void mounts_init(struct task_group *g) {
         &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type};
     struct mounts *m = (struct mounts *)g;
     cells_init(&m->cells);
+    if (prng_chance(&g->prng, PRNG_MILLION / 2)) {
+        m->page_start = MOUNT_PART - (uint32_t)prng_below(&g->prng, 3) * MOUNT_PAGE_CELLS / 2 * MOUNT_CELL_STRIDE;
+    }
     g->pool->needs_new_nodes = true;
     if (g->pool->swarm->coded) { /* No file is written before the bucket has this policy. */
         storage_draw(0, &g->prng, &m->policy);

@@ -19,11 +19,12 @@
 #define MOUNT_PROGRAMS 18
 #define MOUNT_ANY_ERROR (-1)
 
-/* The shared file has a page of cells at the start of two blocks. The cells do not touch, so each is a patch, and a
+/* The shared file has a page of cells in each of two blocks. The cells do not touch, so each is a patch, and a
  * page has more of them than the row of a block. */
 #define MOUNT_PAGES 2
 #define MOUNT_PAGE_CELLS 40
 #define MOUNT_CELL_STRIDE 16
+#define MOUNT_PART (64 * 1024) /* A mount loads multiples of it for a random read. */
 
 /* The files that are never removed. A lock protects the first cell of one, and the size of the other. */
 enum mount_file_id { MOUNT_SHARED, MOUNT_LOCKED_CELL, MOUNT_LOCKED_SIZE, MOUNT_FILES };
@@ -95,6 +96,7 @@ struct mounts {
     struct task founder;
     uint32_t founded, attempts; /* Steps of the setup. */
     bool is_set_up, uses_flock;
+    uint32_t page_start;        /* Within its block, in the shared file. */
     uint64_t uncached;          /* The process whose mount takes no read leases, if there is one with this number. */
     struct user_request policy; /* The storage policy of the bucket. */
     uint64_t directories[TREE_DIRECTORIES], files[MOUNT_FILES];

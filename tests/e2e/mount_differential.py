@@ -31,6 +31,11 @@ def write(call: Arguments) -> int:
         return os.pwrite(file.fileno(), call.data, call.offset)
 
 
+def read_part(call: Arguments) -> int:
+    with open(call.path, "rb") as file:
+        return zlib.crc32(os.pread(file.fileno(), len(call.data), call.offset))
+
+
 def append(call: Arguments) -> int:
     with open(call.path, "ab") as file:
         file.write(call.data)
@@ -68,6 +73,7 @@ CALLS: dict[str, tuple[int, Callable[[Arguments], object]]] = {
     "stat": (8, describe),
     "list": (4, lambda call: sorted((e.name, e.is_symlink()) for e in os.scandir(call.path.parent))),
     "read": (4, lambda call: zlib.crc32(call.path.read_bytes())),
+    "pread": (4, read_part),
     "sendfile": (4, send),
     "readlink": (1, lambda call: os.readlink(call.path)),
     "write": (2, write),

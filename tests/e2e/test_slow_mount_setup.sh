@@ -154,6 +154,7 @@ long=$(printf %0300d 0)
 for key in tree/many/254 a a.txt a/b odd//x odd/../x odd/. "odd/$long" "odd/$long/x" odd/ok; do store "$key" "$key"; done
 expect 0 "an ordinary bucket mounts" shoal 1 mount flat "$m"
 grep -q 'read-only.*layout=fs' "$work/stderr" || fail "the mount does not say how to get a writable copy"
+cmp -i 1200000 -n 4000 tree/large "$m/tree/large" || fail "a part of a file differs"
 diff -r --no-dereference tree "$m/tree" || fail "the mounted tree differs"
 [ "$(find "$m/tree/many" -mindepth 1 -maxdepth 1 | wc -l)" -eq 258 ] || fail "a name is listed twice"
 [ "$(stat -c '%a %y' "$m/tree/large")" = "750 $(stat -c %y tree/large)" ] || fail "wrong attributes"

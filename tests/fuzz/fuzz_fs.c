@@ -39,7 +39,8 @@ static void apply(struct fuzzed *f, const struct command *c) {
 static void query(struct fuzzed *f, const struct query *q) {
     query_encode(q, &f->in);
     const int rc = machine_query(f->t, &f->arc, f->in.bytes, f->in.size, &f->out);
-    CHECK(rc == 0 || (rc == ERR_CORRUPT && f->effects.alone));
+    const bool meets_wide_lock = rc == ERR_BUSY && q->fs.op == FS_TEST_LOCK;
+    CHECK(rc == 0 || meets_wide_lock || (rc == ERR_CORRUPT && f->effects.alone));
 }
 
 static void install(struct fuzzed *f, const struct fs_request *q) {

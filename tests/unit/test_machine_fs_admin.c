@@ -119,7 +119,7 @@ static void no_request_reaches_beyond_its_scope(void **state) {
     const uint8_t by_inode[] = {FS_LOOKUP,   FS_GETATTR,   FS_READDIR,     FS_BLOCK_ROW, FS_SEEK,
                                 FS_GETXATTR, FS_LISTXATTR, FS_TEST_LOCK,   FS_CREATE,    FS_LINK,
                                 FS_REMOVE,   FS_RENAME,    FS_SETATTR,     FS_WRITE,     FS_PUNCH,
-                                FS_CLONE,    FS_SETXATTR,  FS_REMOVEXATTR, FS_LOCK};
+                                FS_CLONE,    FS_SETXATTR,  FS_REMOVEXATTR, FS_LOCK,      FS_NARROW};
     (void)tree_ok(w, on(FS_REMOVE, given, "removed"));
     (void)tree_ok(w, (struct fs_request){FS_RENAME, .inode = out, .name = bytes_of("given"), .to_inode = in,
                                          .to_name = bytes_of("given")});

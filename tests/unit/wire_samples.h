@@ -500,6 +500,10 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         m.u.put.offered = false;
     } else if (kind == CLIENT_OPEN) {
         m.u.open.plain_only = false;
+    } else if (kind == CLIENT_FS_REPLY) { /* release 0.4.0 had no wide locks */
+        m.u.fs_response.lock.mode = most ? FS_EXCLUSIVE : FS_UNLOCKED;
+    } else if (client_response_kind(kind) == CLIENT_FS_REPLY) {
+        m.u.fs.request.lock.mode = most ? FS_EXCLUSIVE : FS_UNLOCKED;
     }
     if (schema->rows) {
         uint8_t *rows = calloc(2, schema->rows->size);

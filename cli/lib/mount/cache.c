@@ -11,9 +11,10 @@
 
 /* ---- blocks ---- */
 
-struct cached_block *block_find(const struct mount_file *file, uint64_t index) {
+struct cached_block *block_find(const struct mount_file *file, uint64_t offset, uint32_t size) {
+    const uint64_t index = offset / FS_BLOCK, from = offset % FS_BLOCK;
     struct cached_block *block = LIST_FIRST(&file->cached);
-    while (block && block->index != index) {
+    while (block && (block->index != index || from < block->from || from + size > block->to)) {
         block = LIST_NEXT(block, file_link);
     }
     return block;
@@ -65,7 +66,7 @@ struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t c
     if (!block) {
         return NULL;
     }
-    *block = (struct cached_block){.file = file, .index = index, .cost = cost};
+    *block = (struct cached_block){.file = file, .index = index, .to = FS_BLOCK, .cost = cost};
     buf_init(&block->copy, FS_PATCHES_SIZE_MAX);
     TAILQ_INSERT_TAIL(&mount->cached, block, link);
     LIST_INSERT_HEAD(&file->cached, block, file_link);
@@ -73,8 +74,8 @@ struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t c
     return block;
 }
 
-void block_update(struct cached_block *block, struct space_bytes patches) {
-    if (!block || !block->is_loaded || block->error != 0) {
+static void block_update(struct cached_block *block, struct space_bytes patches) {
+    if (!block->is_loaded || block->error != 0) {
         block_free(block); /* its response may be from before the commit */
         return;
     }
@@ -91,6 +92,21 @@ void block_update(struct cached_block *block, struct space_bytes patches) {
     block->cost = sizeof(*block) + block->copy.capacity;
     if (block->copy.error || mount->now.cached_bytes > CACHED_BYTES_MAX) {
         block_free(block);
+    }
+}
+
+/* A part gets the patches beyond its bytes too, so it is dropped if they are much larger. */
+void blocks_update(struct mount_file *file, uint64_t index, const struct buf *patches) {
+    for (struct cached_block *block = LIST_FIRST(&file->cached), *next; block; block = next) {
+        next = LIST_NEXT(block, file_link);
+        if (block->index != index) {
+            continue;
+        }
+        if (patches && patches->size <= 2 * (size_t)(block->to - block->from)) {
+            block_update(block, fs_bytes_of(patches));
+        } else {
+            block_free(block);
+        }
     }
 }
 
@@ -194,7 +210,11 @@ static void slot_evict(struct mount *mount, struct mount_slot *slot) {
         lease_drop(mount, slot->inode.number);
     }
     names_drop(mount, slot);
-    *slot = (struct mount_slot){.dropped_tick = slot->dropped_tick};
+    *slot = (struct mount_slot){.dropped_tick = slot->dropped_tick, .was_open = slot->was_open};
+}
+
+void root_forget(struct mount *mount) {
+    slot_evict(mount, &mount->slots[FS_ROOT]);
 }
 
 struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, unsigned own) {

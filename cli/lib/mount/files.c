@@ -37,6 +37,9 @@ static void file_stop(struct client_op *op) {
     if (file->commit) {
         leases_abandon(file->mount, file->commit_holder);
     }
+    if (file->wide && (file->wide->mode != FS_UNLOCKED || file->wide->request)) {
+        mount_lease_ended(file->mount, file->wide->lease); /* Its call was abandoned, and nothing would narrow it. */
+    }
     batch_clear(file, file->dirty);
     batch_clear(file, file->flushing);
     blocks_drop(file);
@@ -54,9 +57,18 @@ static void file_stop(struct client_op *op) {
     file->mount->now.files--;
 }
 
+/* The caller has no pages of a file that was never open, and is spared their invalidation. */
+static uint64_t take_paged(struct mount *mount, const struct fs_inode *inode) {
+    struct mount_slot *slot = &mount->slots[inode->number % MOUNT_SLOTS];
+    if (!slot->was_open) {
+        slot->was_open = true;
+        return inode->content;
+    }
+    return slot->inode.number == inode->number ? slot->paged : 0;
+}
+
 struct mount_file *file_get(struct mount *mount, const struct fs_inode *inode) {
     static const struct client_op_type type = {.step = file_step, .stop = file_stop};
-    const struct mount_slot *slot = slot_find(mount, inode->number);
     struct mount_file *file = file_find(mount, inode->number);
     if (file) {
         file->refs++;
@@ -71,7 +83,7 @@ struct mount_file *file_get(struct mount *mount, const struct fs_inode *inode) {
     file->mount = mount;
     file->refs = 1;
     file->inode = *inode;
-    file->paged = slot ? slot->paged : 0;
+    file->paged = take_paged(mount, inode);
     file->dirty = &file->batches[0];
     file->flushing = &file->batches[1];
     TAILQ_INIT(&file->dirty->blocks);
@@ -277,7 +289,7 @@ int call_open(struct mount_call *call, const struct fs_inode *inode) {
 
 /* Caches the whole current content, which saves the first read a request. */
 static void keep_content(struct mount_file *file, struct space_bytes patches) {
-    if (patches.size == 0 || !fs_patches_valid(patches) || block_find(file, 0)) {
+    if (patches.size == 0 || !fs_patches_valid(patches) || block_find(file, 0, FS_BLOCK)) {
         return;
     }
     struct cached_block *block = block_new(file, 0, patches.size);

@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "cli/lib/mount/flat_internal.h"
+#include "crypto/minmax.h"
 
 #define RETRY_EVERY_MS 250
 
@@ -147,9 +148,12 @@ static int lookup(struct flat_query *q) {
 }
 
 static int read_block(struct flat_query *q) {
-    struct client_message request = {
-        .kind = CLIENT_GET,
-        .u.get = {.name = {q->path, q->path_size}, .offset = q->request.offset * FS_BLOCK, .length = FS_BLOCK}};
+    const uint32_t from = (uint32_t)q->request.to_offset;
+    q->response.more = q->request.length != 0;
+    struct client_message request = {.kind = CLIENT_GET,
+                                     .u.get = {.name = {q->path, q->path_size},
+                                               .offset = q->request.offset * FS_BLOCK + from,
+                                               .length = q->response.more ? q->request.length : FS_BLOCK}};
     const uint8_t *bytes = NULL;
     size_t size = 0;
     int rc;
@@ -164,7 +168,8 @@ static int read_block(struct flat_query *q) {
     }
 
     while ((rc = client_get_read(q->child, &bytes, &size)) == 0) {
-        fs_patches_write(&q->data, fs_patches_end(fs_bytes_of(&q->data)), bytes, (uint32_t)size);
+        const uint32_t end = fs_patches_end(fs_bytes_of(&q->data));
+        fs_patches_write(&q->data, MAX(from, end), bytes, (uint32_t)size);
     }
     if (rc == CLIENT_DONE) {
         return 0;

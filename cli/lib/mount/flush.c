@@ -414,10 +414,7 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
     for (struct dirty_block *block = TAILQ_FIRST(&file->flushing->blocks), *next; file->committing-- > 0;
          block = next) {
         next = TAILQ_NEXT(block, link);
-        if (!is_last) {
-            block_free(block_find(file, block->index));
-        }
-        block_update(block_find(file, block->index), fs_bytes_of(&block->patches));
+        blocks_update(file, block->index, is_last ? &block->patches : NULL);
         dirty_block_free(file, file->flushing, block);
     }
 

@@ -24,6 +24,7 @@ struct mount_slot {
     struct cached_names *names; /* of a directory; may be NULL */
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
+    bool was_open;              /* this inode, or another that has had the slot */
 
     /* The inode has a lease if the request for it was sent after the last drop. */
     uint64_t leased_tick, dropped_tick;
@@ -81,12 +82,13 @@ struct write_batch {
     bool is_slow; /* its chunks have expired while they waited for the others */
 };
 
-/* A block as the group has it, or the request for it. */
+/* A block or a part of it as the group has it, or the request for it. */
 struct cached_block {
     TAILQ_ENTRY(cached_block) link; /* of the mount, least recently used first */
     LIST_ENTRY(cached_block) file_link;
     struct mount_file *file;
     uint64_t index;
+    uint32_t from, to;      /* within the block */
     struct client_op *load; /* it owns the bytes, unless `copy` does */
     struct buf copy;
     struct space_bytes patches;
@@ -101,6 +103,20 @@ struct lock_owner {
     uint64_t first, last; /* all its locks lie in this range */
     bool is_flock;
     const struct shoal_fs_handle *handle;
+};
+
+/* The lock on a whole file under which one owner changes its locks without requests; see wide_locks.c. */
+struct wide_lock {
+    struct client_op op;
+    struct mount_file *file;
+    uint64_t owner, lease;
+    uint8_t mode;      /* as the group has it */
+    uint8_t sent_mode; /* of `request`; FS_UNLOCKED for FS_NARROW */
+    struct client_op *request;
+    struct fs_lock calls[FS_NARROW_MAX];
+    uint32_t count;
+    uint64_t until_ms; /* it is narrowed then */
+    uint64_t paused_until_ms;
 };
 
 /* A file that is open. Its operation commits the writes, and is the parent of its requests. */
@@ -125,9 +141,12 @@ struct mount_file {
     LIST_HEAD(, cached_block) cached;
     uint64_t read_end; /* the index after the last block that was read */
     uint32_t read_ahead;
+    uint64_t run_from, run_to; /* the bytes of the latest reads that have followed each other */
 
     LIST_HEAD(, lock_owner) owners;
-    uint64_t lease; /* of their locks; 0 without any */
+    uint64_t lease;               /* of their locks; 0 without any */
+    uint32_t series, last_series; /* the locks taken since it had none, and in the period before */
+    struct wide_lock *wide;       /* NULL until its first use */
 };
 
 struct shoal_fs_handle {
@@ -214,16 +233,19 @@ struct mount_call {
     uint32_t stage;
     bool waits; /* for mount_wake */
     bool is_interrupted;
-    bool commits;      /* a write that waits for its commit */
-    int dropped_error; /* of writes to its file that were dropped while it ran */
-    uint64_t batch;    /* that it waits for; 0: none yet */
-    uint64_t done;     /* bytes, or a count of its own */
+    bool is_sequential; /* a read */
+    bool has_sent_wide; /* it has caused a request for the wide lock */
+    bool commits;       /* a write that waits for its commit */
+    int dropped_error;  /* of writes to its file that were dropped while it ran */
+    uint64_t batch;     /* that it waits for; 0: none yet */
+    uint64_t done;      /* bytes, or a count of its own */
     uint64_t resume_ms;
 
     struct client_op *request;
     bool is_requesting;
     bool shuns_lease;
-    bool is_unsent; /* its request waits for the end of FS_RECLAIM */
+    bool has_late_root; /* a drop of all leases has overtaken a response with the root */
+    bool is_unsent;     /* its request waits for the end of FS_RECLAIM */
     uint64_t sent_ms, sent_tick;
     struct fs_request sent;             /* without its names and data */
     const struct fs_response *response; /* of the last request that has ended */
@@ -254,6 +276,8 @@ static inline struct mount_file *file_find(const struct mount *mount, uint64_t n
 
 /* Returns NULL if memory runs out. */
 struct client_op *mount_request(struct mount *mount, struct client_op *parent, const struct fs_request *request);
+/* The same, with the numbers of the open or the locked files as its data. Also NULL if there are none. */
+struct client_op *mount_request_on_files(struct mount *mount, struct fs_request request, bool only_locked);
 /* For a request that has ended, or is NULL: takes its response, or else returns its status and keeps its message. */
 int mount_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response);
 /* The same, without the message. */
@@ -317,11 +341,14 @@ const struct fs_inode *call_cached_inode(const struct mount_call *call);
 struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, unsigned own);
 /* The same for an inode that the call's request has read or created, which may have granted a lease. */
 struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode);
-struct cached_block *block_find(const struct mount_file *file, uint64_t index);
+void root_forget(struct mount *mount); /* because its counters restart if the bucket is created again */
+/* Finds the block or part that has all these bytes of the file. */
+struct cached_block *block_find(const struct mount_file *file, uint64_t offset, uint32_t size);
 struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t cost); /* NULL if memory runs out */
 void block_used(struct cached_block *block);
 void block_free(struct cached_block *block);
-void block_update(struct cached_block *block, struct space_bytes patches); /* after their commit; `block` may be NULL */
+/* After a commit to this block. Without `patches`, it drops the block. */
+void blocks_update(struct mount_file *file, uint64_t index, const struct buf *patches);
 void blocks_drop(struct mount_file *file);
 
 /* ---- flush.c: buffered writes ---- */
@@ -384,5 +411,16 @@ uint64_t call_learn_page(struct mount_call *call, uint64_t names_tick);
 uint64_t lease_step(struct mount *mount);
 /* After FS_LEASE_ENDED: returns true if the request should be repeated once the lease is no longer lapsed. */
 bool lease_reclaim(struct mount *mount, uint64_t lease);
+/* Forgets an owner that has no lock left, so that the end of the lease does not fail the file's later writes. */
+void owner_unlocked(struct mount_file *file, const struct fs_lock *range);
+/* Whether a call has a FS_LOCK for this file. Without a file: whether any call has sent one. */
+bool mount_is_locking(const struct mount *mount, const struct mount_file *file);
+
+/* ---- wide_locks.c ---- */
+
+enum lock_route { LOCK_SENDS, LOCK_WAITS /* for mount_wake */, LOCK_IS_RECORDED };
+/* Decides about a change of a lock, after the commit of the file's writes. `is_last`: it leaves its owner no lock. */
+enum lock_route wide_route(struct mount_call *call, const struct fs_lock *lock, bool is_last);
+void wide_recall(struct mount_file *file); /* accepts NULL */
 
 #endif

@@ -34,32 +34,23 @@ bool lease_reclaim(struct mount *mount, uint64_t lease) {
     return true;
 }
 
-static bool is_locking(const struct mount *mount) {
+bool mount_is_locking(const struct mount *mount, const struct mount_file *file) {
     const struct mount_call *call;
     LIST_FOREACH(call, &mount->calls, link) {
-        if (call->is_requesting && !call->is_unsent && call->sent.op == FS_LOCK) {
+        const bool counts = file ? call->file == file : !call->is_unsent;
+        if (counts && call->is_requesting && call->sent.op == FS_LOCK) {
             return true;
         }
     }
     return false;
 }
 
-static void send_reclaim(struct mount *mount) {
-    const struct mount_file *file;
-    struct buf list;
-    buf_init(&list, FS_DATA_MAX);
-    LIST_FOREACH(file, &mount->files, link) {
-        uint8_t number[sizeof(file->inode.number)];
-        put_u64(number, file->inode.number);
-        if (file->lease != 0) {
-            buf_append(&list, number, sizeof(number));
-        }
+static bool has_wide_request(const struct mount *mount) {
+    const struct mount_file *file = LIST_FIRST(&mount->files);
+    while (file && !(file->wide && file->wide->request)) {
+        file = LIST_NEXT(file, link);
     }
-    const struct fs_request request = {.op = FS_RECLAIM, .offset = mount->lease.group_id, .data = fs_bytes_of(&list)};
-    if (!list.error && list.size > 0) {
-        mount->lease.request = mount_request(mount, &mount->op, &request);
-    }
-    buf_release(&list);
+    return file != NULL;
 }
 
 /* The request must list every locked file, so it waits for the locks that are under way. Returns true at its end. */
@@ -67,10 +58,11 @@ static bool reclaim_step(struct mount *mount) {
     const struct fs_response *response = NULL;
     struct mount_file *file;
     if (!mount->lease.request) {
-        if (is_locking(mount)) {
+        if (mount_is_locking(mount, NULL) || has_wide_request(mount)) {
             return false;
         }
-        send_reclaim(mount);
+        const struct fs_request request = {.op = FS_RECLAIM, .offset = mount->lease.group_id};
+        mount->lease.request = mount_request_on_files(mount, request, true);
     }
     if (mount->lease.request && mount->lease.request->status == CLIENT_PENDING) {
         return false;
@@ -187,21 +179,25 @@ static struct lock_owner *owner_find(const struct mount_file *file, uint64_t own
     return entry;
 }
 
-/* Forgets an owner that has no lock left, so that the end of the lease does not fail the file's later writes. */
-static void owner_unlocked(struct mount_file *file, const struct fs_lock *range) {
+static bool covers(const struct fs_lock *range, const struct lock_owner *owner) {
+    return owner && range->first <= owner->first && range->last >= MIN(owner->last, (uint64_t)INT64_MAX);
+}
+
+void owner_unlocked(struct mount_file *file, const struct fs_lock *range) {
     struct lock_owner *owner = owner_find(file, range->owner, range->is_flock);
-    if (owner && range->first <= owner->first && range->last >= MIN(owner->last, (uint64_t)INT64_MAX)) {
+    if (covers(range, owner)) {
         LIST_REMOVE(owner, link);
         free(owner);
     }
     if (LIST_EMPTY(&file->owners)) {
         file->lease = 0;
+        file->last_series = file->series;
+        file->series = 0;
     }
 }
 
 /* A lock that the mount cannot record could never be released, so it gives up the lease instead. */
-static int owner_add(struct mount_call *call) {
-    const struct fs_lock *lock = &call->sent.lock;
+static int owner_add(struct mount_call *call, const struct fs_lock *lock) {
     struct mount_file *file = call->file;
     struct lock_owner *owner = owner_find(file, lock->owner, lock->is_flock);
 
@@ -220,6 +216,7 @@ static int owner_add(struct mount_call *call) {
     owner->is_flock = lock->is_flock;
     owner->handle = call->in.handle;
     file->lease = lock->lease;
+    file->series++;
     return 0;
 }
 
@@ -282,6 +279,11 @@ static bool unlock(struct mount_call *call, const struct shoal_fs_lock *lock) {
     if (!call->is_requesting && file->lease == 0) {
         return true;
     }
+    const bool is_last = covers(&request.lock, owner_find(file, lock->owner, lock->is_flock));
+    const enum lock_route route = wide_route(call, &request.lock, is_last);
+    if (route != LOCK_SENDS) {
+        return route == LOCK_IS_RECORDED;
+    }
     if (!call_send(call, &request)) {
         return false;
     }
@@ -303,6 +305,12 @@ static void pause_waiter(struct mount_call *call) {
     client_op_schedule(&call->op);
 }
 
+static void lock_taken(struct mount_call *call, const struct fs_lock *lock) {
+    call_describe(call, &call->file->inode);
+    const int error = owner_add(call, lock);
+    call_finish(call, error);
+}
+
 static void lock_responded(struct mount_call *call) {
     const struct fs_response *response = call->response;
     const bool has_ended = response->refusal == FS_LEASE_ENDED || call->sent.lease != call->mount->lease.id;
@@ -316,10 +324,8 @@ static void lock_responded(struct mount_call *call) {
     } else if (response->refusal != FS_OK) {
         call_finish(call, mount_errno(0, response->refusal));
     } else {
-        const struct fs_inode inode = mount_learn(call->mount, &response->inode, 0);
-        call_describe(call, &inode);
-        const int error = owner_add(call);
-        call_finish(call, error);
+        (void)mount_learn(call->mount, &response->inode, 0);
+        lock_taken(call, &call->sent.lock);
     }
 }
 
@@ -394,7 +400,10 @@ void lock_step(struct mount_call *call) {
     }
 
     const struct fs_request request = lock_request(call, FS_LOCK, &call->in.lock);
-    if (call_send(call, &request)) {
+    const enum lock_route route = wide_route(call, &request.lock, false);
+    if (route == LOCK_IS_RECORDED) {
+        lock_taken(call, &request.lock);
+    } else if (route == LOCK_SENDS && call_send(call, &request)) {
         mount_wake(call->mount);
         lock_responded(call);
     }

@@ -18,22 +18,9 @@ _Static_assert(SHOAL_FS_ROOT == FS_ROOT && SHOAL_FS_NAME_MAX == FS_NAME_MAX && S
 /* ---- keeping removed files that are open ---- */
 
 static void send_keep(struct mount *mount) {
-    const struct mount_file *file;
-    struct buf list;
-    buf_init(&list, FS_DATA_MAX);
-    LIST_FOREACH(file, &mount->files, link) {
-        uint8_t number[sizeof(file->inode.number)];
-        put_u64(number, file->inode.number);
-        buf_append(&list, number, sizeof(number));
-    }
-
-    const struct fs_request request = {.op = FS_KEEP, .data = fs_bytes_of(&list)};
-    if (!list.error) {
-        mount->keep.request = mount_request(mount, &mount->op, &request);
-    }
+    mount->keep.request = mount_request_on_files(mount, (struct fs_request){.op = FS_KEEP}, false);
     mount->keep.has_orphans = !mount->keep.request;
     mount->keep.listed_ms = mount_now_ms(mount);
-    buf_release(&list);
 }
 
 /* Handles the response to either request of a round: FS_USAGE, which shows whether any inode has become an orphan, and
@@ -270,6 +257,10 @@ static void call_run(struct client_op *op) {
         call_finish(call, EIO);
     } else {
         kinds[call->in.kind].step(call);
+    }
+    if (call->has_late_root) {
+        call->has_late_root = false;
+        root_forget(call->mount);
     }
 }
 

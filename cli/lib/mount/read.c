@@ -9,16 +9,26 @@
 #define READ_MAX ((uint64_t)16 << 20) /* of one call */
 #define FILE_AHEAD_MAX 8              /* blocks */
 #define MOUNT_AHEAD_MAX 24
+#define PART_SIZE (64 * 1024)       /* a random read loads multiples of it */
+#define SEQUENTIAL_MIN (128 * 1024) /* as the kernel's read-ahead */
 
-/* Returns NULL if memory runs out. */
-static struct cached_block *load(struct mount_file *file, uint64_t index) {
-    CHECK(index * FS_BLOCK < file->inode.size);
+/* Loads these bytes of a block, rounded to parts. Returns NULL if memory runs out. */
+static struct cached_block *load(struct mount_file *file, uint64_t index, uint32_t from, uint32_t to) {
+    CHECK(index * FS_BLOCK < file->inode.size && from < to && to <= FS_BLOCK);
+    from = from / PART_SIZE * PART_SIZE;
+    to = (to + PART_SIZE - 1) / PART_SIZE * PART_SIZE;
     const uint64_t rest = file->inode.size - index * FS_BLOCK;
-    const struct fs_request request = {.op = FS_READ, .inode = file->inode.number, .offset = index};
-    struct cached_block *block = block_new(file, index, MIN(rest, FS_BLOCK));
+    const struct fs_request request = {.op = FS_READ,
+                                       .inode = file->inode.number,
+                                       .offset = index,
+                                       .to_offset = from,
+                                       .length = to - from < FS_BLOCK ? to - from : 0};
+    struct cached_block *block = block_new(file, index, MIN(rest, to - from));
     if (!block) {
         return NULL;
     }
+    block->from = from;
+    block->to = to;
     block->load = mount_request(file->mount, &file->op, &request);
     if (!block->load || block->load->status != CLIENT_PENDING) {
         block_free(block);
@@ -47,6 +57,14 @@ static void block_loaded(struct cached_block *block) {
         return;
     }
     block->patches = response->data;
+    if (!response->more) {
+        block->from = 0;
+        block->to = FS_BLOCK;
+    }
+    if (block->patches.size > block->cost) {
+        file->mount->now.cached_bytes += block->patches.size - block->cost;
+        block->cost = block->patches.size;
+    }
 
     /* While a commit runs, one step of the content counter is assumed to come from it. If another mount made that
      * change, the commit's response reveals it. */
@@ -70,7 +88,11 @@ void loads_step(struct mount_file *file) {
 }
 
 /* The window doubles with each block that follows the last one, and closes after a seek. */
-static void read_ahead(struct mount_file *file, uint64_t index) {
+static void read_ahead(const struct mount_call *call, uint64_t index) {
+    struct mount_file *file = call->file;
+    if (!call->is_sequential) {
+        return;
+    }
     if (index + 1 == file->read_end || index + 2 == file->read_end) {
         return; /* the kernel's own read-ahead may arrive out of order */
     }
@@ -84,10 +106,10 @@ static void read_ahead(struct mount_file *file, uint64_t index) {
 
     file->read_end = index + 1;
     for (uint64_t i = index + 1; i <= index + file->read_ahead && i * FS_BLOCK < file->inode.size; i++) {
-        if (file->mount->now.blocks_ahead >= MOUNT_AHEAD_MAX || block_find(file, i)) {
+        if (file->mount->now.blocks_ahead >= MOUNT_AHEAD_MAX || block_find(file, i * FS_BLOCK, FS_BLOCK)) {
             continue;
         }
-        struct cached_block *block = load(file, i);
+        struct cached_block *block = load(file, i, 0, FS_BLOCK);
         if (block) {
             block->is_ahead = true;
             file->mount->now.blocks_ahead++;
@@ -109,13 +131,16 @@ static int read_part(struct mount_call *call, uint64_t offset, uint32_t size) {
     CHECK(offset % FS_BLOCK + size <= FS_BLOCK);
     struct mount_file *file = call->file;
     const uint64_t index = offset / FS_BLOCK;
-    struct cached_block *block = block_find(file, index);
+    const uint32_t from = (uint32_t)(offset % FS_BLOCK);
+    struct cached_block *block = block_find(file, offset, size);
     if (index * FS_BLOCK < file->inode.size) {
-        if (!block) {
-            block = load(file, index);
+        if (!block && call->is_sequential) {
+            block = load(file, index, 0, FS_BLOCK);
+        } else if (!block) {
+            block = load(file, index, from, from + size);
         }
         if (!block || !block->is_loaded) {
-            read_ahead(file, index);
+            read_ahead(call, index);
             return block ? EAGAIN : ENOMEM;
         }
         block_used(block);
@@ -133,11 +158,11 @@ static int read_part(struct mount_call *call, uint64_t offset, uint32_t size) {
     }
     memset(out, 0, size);
     if (block) {
-        fs_patches_read(block->patches, (uint32_t)(offset % FS_BLOCK), size, out);
+        fs_patches_read(block->patches, from, size, out);
     }
     overlay(file->flushing, offset, size, out);
     overlay(file->dirty, offset, size, out);
-    read_ahead(file, index);
+    read_ahead(call, index);
     return 0;
 }
 
@@ -168,7 +193,20 @@ static int read_range(struct mount_call *call) {
     return 0;
 }
 
+/* Returns whether the read is likely to be followed by those of the next bytes. */
+static bool note_read(struct mount_file *file, uint64_t offset, uint64_t length) {
+    if (offset != file->run_to) {
+        file->run_from = offset;
+    }
+    file->run_to = offset + length;
+    return file->run_from == 0 || file->run_to - file->run_from >= SEQUENTIAL_MIN;
+}
+
 void read_step(struct mount_call *call) {
+    if (call->stage == 0) {
+        call->is_sequential = note_read(call->file, call->in.offset, call->in.length);
+        call->stage++;
+    }
     const int rc = read_range(call);
     call->waits = rc == EAGAIN;
     if (!call->waits) {

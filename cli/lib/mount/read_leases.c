@@ -25,12 +25,13 @@ void lease_drop(struct mount *mount, uint64_t number) {
     }
     mount->leases.dropped_tick = mount->leases.tick;
     names_drop_all(mount);
-    mount->slots[FS_ROOT] = (struct mount_slot){0}; /* Its counters restart if the bucket is created again. */
+    root_forget(mount);
 }
 
 static void lease_recalled(struct mount *mount, uint64_t number) {
     struct mount_slot *slot = slot_find(mount, number);
     lease_drop(mount, number);
+    wide_recall(file_find(mount, number));
     if (!slot) {
         return;
     }

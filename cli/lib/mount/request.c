@@ -10,6 +10,7 @@
 
 #define WAIT_MS ((uint64_t)23 * 3600 * 1000) /* a group recognizes a repeated change for a day */
 #define FREED_MS (FS_ORPHAN_MS + 15000)      /* from a removal until its space is free */
+#define UNPACED_MAX 8192                     /* bytes of a body */
 
 static uint64_t group_lease(const struct mount *mount, uint64_t lease) {
     return lease != 0 && lease == mount->lease.id ? mount->lease.group_id : lease;
@@ -27,10 +28,12 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
     if (fs_is_query(request) || request->op == FS_READ || request->op == FS_POLL || request->op == FS_INDEX) {
         message.kind = CLIENT_FS_QUERY;
         params.effect = CLIENT_EFFECT_NONE;
+        params.is_separate = request->op == FS_READ && request->length == 0;
     } else {
         message.kind = request->op == FS_STORE ? CLIENT_FS_STORE : CLIENT_FS_CHANGE;
         params.effect = fs_is_change(request) ? CLIENT_EFFECT_ONCE : CLIENT_EFFECT_IDEMPOTENT;
         params.body_bytes = &request->data;
+        params.is_paced = request->data.size > UNPACED_MAX;
     }
 
     message.u.fs.request.data = (struct space_bytes){0};
@@ -53,6 +56,26 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
         params.space_due_ms = mount->space_due_ms;
     }
     return client_call(mount->op.client, parent, &params);
+}
+
+struct client_op *mount_request_on_files(struct mount *mount, struct fs_request request, bool only_locked) {
+    const struct mount_file *file;
+    struct client_op *op = NULL;
+    struct buf list;
+    buf_init(&list, FS_DATA_MAX);
+    LIST_FOREACH(file, &mount->files, link) {
+        uint8_t number[sizeof(file->inode.number)];
+        put_u64(number, file->inode.number);
+        if (!only_locked || file->lease != 0) {
+            buf_append(&list, number, sizeof(number));
+        }
+    }
+    request.data = fs_bytes_of(&list);
+    if (!list.error && list.size > 0) {
+        op = mount_request(mount, &mount->op, &request);
+    }
+    buf_release(&list);
+    return op;
 }
 
 int mount_take_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response) {
@@ -141,6 +164,10 @@ void mount_lease_ended(struct mount *mount, uint64_t lease) {
             continue;
         }
         file->lease = file->paged = 0;
+        if (file->wide) {
+            file->wide->mode = FS_UNLOCKED;
+            client_op_schedule(&file->wide->op);
+        }
         LIST_FOREACH(handle, &file->handles, link) {
             handle->has_lost_locks = true;
         }
@@ -216,8 +243,11 @@ bool call_send(struct mount_call *call, const struct fs_request *request) {
     }
     if (rc != 0) {
         call_fail(call, rc);
+        return false;
     }
-    return rc == 0;
+    const bool has_root = call->response->inode.number == FS_ROOT || call->response->directory.number == FS_ROOT;
+    call->has_late_root |= has_root && call->sent_tick < call->mount->leases.dropped_tick;
+    return true;
 }
 
 bool call_get(struct mount_call *call, const struct fs_request *request) {

@@ -22,10 +22,11 @@ bool small_file_find(const struct mount *mount, const struct fs_inode *inode, st
     return false;
 }
 
-static bool is_unread(const struct mount_slot *slot) {
+static bool is_unread(const struct mount *mount, const struct mount_slot *slot) {
     const struct fs_inode *inode = &slot->inode;
     const bool is_small = (inode->mode & FS_TYPE) == FS_FILE && inode->size > 0 && inode->size <= FS_PATCH_BYTES;
-    return is_small && slot->paged != inode->content && slot->ahead == 0;
+    const bool is_ahead = slot->ahead != 0 && slot->ahead + MOUNT_BATCHES_AHEAD > mount->batches_ahead;
+    return is_small && slot->paged != inode->content && !is_ahead;
 }
 
 /* Leaves the call's file and the unread ones after it in call->out. */
@@ -40,7 +41,7 @@ static void choose_files(struct mount_call *call, const struct cached_names *nam
          i++) {
         struct mount_slot *slot = slot_find(call->mount, names_at(names, (first + i) % count)->inode);
         uint8_t number[sizeof(uint64_t)];
-        if (slot && is_unread(slot)) {
+        if (slot && is_unread(call->mount, slot)) {
             put_u64(number, slot->inode.number);
             buf_append(&call->out, number, sizeof(number));
             bytes += slot->inode.size;
@@ -52,7 +53,7 @@ static void choose_files(struct mount_call *call, const struct cached_names *nam
 /* Returns false if the open should fetch only its own file. `done` keeps the number of the batch. */
 static bool begin_batch(struct mount_call *call) {
     const struct mount_slot *slot = slot_current(call->mount, call->in.inode);
-    if (!slot || !is_unread(slot) || (call->in.flags & SHOAL_FS_WRITES)) {
+    if (!slot || !is_unread(call->mount, slot) || (call->in.flags & SHOAL_FS_WRITES)) {
         return false;
     }
     struct cached_names *names = names_current(call->mount, slot->directory, NULL);
@@ -68,6 +69,15 @@ static bool begin_batch(struct mount_call *call) {
     return true;
 }
 
+static void batch_failed(const struct mount_call *call) {
+    for (size_t at = 0; at < call->out.size; at += sizeof(uint64_t)) {
+        struct mount_slot *slot = slot_find(call->mount, get_u64(call->out.bytes + at));
+        if (slot) {
+            slot->ahead = 0;
+        }
+    }
+}
+
 bool call_read_ahead(struct mount_call *call) {
     if (!call->is_requesting && !begin_batch(call)) {
         return true;
@@ -80,6 +90,8 @@ bool call_read_ahead(struct mount_call *call) {
         buf_release(batch);
         buf_init(batch, FS_DATA_MAX + FS_ROW_BYTES_MAX);
         buf_append(batch, call->response->data.bytes, call->response->data.size);
+    } else {
+        batch_failed(call);
     }
     return true;
 }

@@ -68,9 +68,13 @@ static bool are_adjacent(const struct fs_lock *one, const struct fs_lock *other)
     return one->first - other->last == 1;
 }
 
+static bool is_exclusive(const struct fs_lock *lock) {
+    return lock->mode == FS_EXCLUSIVE || lock->mode == FS_WIDE_EXCLUSIVE;
+}
+
 /* Adds to tree->data the remainder of a held lock. The wanted lock absorbs its owner's ranges of the same mode. */
-static void place_beside(struct fs_tree *tree, const struct fs_lock *held, struct fs_lock *wanted, uint32_t *count) {
-    const struct fs_lock *requested = &tree->request->lock;
+static void place_beside(struct fs_tree *tree, const struct fs_lock *held, const struct fs_lock *requested,
+                         struct fs_lock *wanted, uint32_t *count) {
     const bool is_same_kind = held->is_flock == requested->is_flock;
     const bool is_own = is_same_kind && held->lease == requested->lease && held->owner == requested->owner;
     const bool overlaps = is_same_kind && overlap(held, requested);
@@ -91,24 +95,19 @@ static void place_beside(struct fs_tree *tree, const struct fs_lock *held, struc
     }
 
     add_lock(tree, *held, held->first, held->last, count);
-    const bool is_exclusive = held->mode == FS_EXCLUSIVE || requested->mode == FS_EXCLUSIVE;
-    if (overlaps && is_exclusive && requested->mode != FS_UNLOCKED) {
+    if (fs_lock_is_wide(held) && tree->response.lock.mode != FS_UNLOCKED) {
+        return; /* A certain conflict needs no retry. */
+    }
+    if (overlaps && (is_exclusive(held) || is_exclusive(requested)) && requested->mode != FS_UNLOCKED) {
         tree->response.lock = *held;
     }
 }
 
-/* Leaves the inode's locks after the request in tree->data, and a conflict in the response. */
-static int place_lock(struct fs_tree *tree, struct row_key *ret_key, uint32_t *ret_count) {
-    struct fs_lock wanted = tree->request->lock;
-    struct slice value = {0};
+/* Leaves the locks after the requested change in tree->data, and a conflict in the response. */
+static int place_lock(struct fs_tree *tree, struct slice value, const struct fs_lock *requested, uint32_t *ret_count) {
+    struct fs_lock wanted = *requested;
     CHECK(tree->data.size == 0 && *ret_count == 0);
-    if (wanted.first > wanted.last) {
-        return ERR_FS_INVALID;
-    }
-    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
-    fs_key_of(tree, FS_TAG_LOCKS, tree->request->inode, ret_key);
-    TRY(ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(ret_key), &value)));
-
+    CHECK(wanted.first <= wanted.last);
     struct rows_reader rows = locks_of(value);
     while (rows.offset < rows.size) {
         struct fs_lock held;
@@ -118,36 +117,82 @@ static int place_lock(struct fs_tree *tree, struct row_key *ret_key, uint32_t *r
         }
         TRY(fs_lease_exists(tree, held.lease, &holds));
         if (holds) {
-            place_beside(tree, &held, &wanted, ret_count);
+            place_beside(tree, &held, requested, &wanted, ret_count);
         }
     }
 
     if (wanted.mode != FS_UNLOCKED) {
         add_lock(tree, wanted, wanted.first, wanted.last, ret_count);
     }
+    if (fs_lock_is_wide(&tree->response.lock) && !fs_lock_is_wide(requested)) {
+        return ERR_BUSY;
+    }
     return tree->data.error;
+}
+
+static int locks_get(struct fs_tree *tree, struct row_key *ret_key, struct slice *ret_value) {
+    if (tree->request->lock.first > tree->request->lock.last) {
+        return ERR_FS_INVALID;
+    }
+    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
+    fs_key_of(tree, FS_TAG_LOCKS, tree->request->inode, ret_key);
+    return ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(ret_key), ret_value));
 }
 
 int fs_test_lock(struct fs_tree *tree) {
     struct row_key key;
+    struct slice value = {0};
     uint32_t count = 0;
-    int rc = place_lock(tree, &key, &count);
+    TRY(locks_get(tree, &key, &value));
+    const int rc = place_lock(tree, value, &tree->request->lock, &count);
     buf_clear(&tree->data);
     return rc;
 }
 
-static int store_lock(struct fs_tree *tree) {
-    struct row_key key;
+static int change_lock(struct fs_tree *tree, struct slice value, const struct fs_lock *requested) {
     uint32_t count = 0;
-    TRY(place_lock(tree, &key, &count));
+    TRY(place_lock(tree, value, requested, &count));
     CHECK((count == 0) == (tree->data.size == 0));
     if (tree->response.lock.mode != FS_UNLOCKED) {
         return ERR_FS_LOCKED;
     }
-    if (count > FS_LOCKS_MAX) {
-        return ERR_FS_TOO_MANY_LOCKS;
+    /* A wide lock leaves space for its calls, each of which may split a range. */
+    const uint32_t reserved = fs_lock_is_wide(requested) ? 2 * FS_NARROW_MAX : 0;
+    return count + reserved > FS_LOCKS_MAX ? ERR_FS_TOO_MANY_LOCKS : 0;
+}
+
+/* Applies the calls of FS_NARROW to the locks in tree->data. */
+static int replay_calls(struct fs_tree *tree) {
+    struct rows_reader calls = fs_rows(&fs_lock_schema, tree->request->data, FS_NARROW_MAX);
+    while (calls.offset < calls.size) {
+        struct fs_lock call;
+        if (rows_next(&calls, &call) != 0 || call.first > call.last) {
+            return ERR_FS_INVALID;
+        }
+        call.lease = tree->request->lease;
+        struct buf before = tree->data;
+        buf_init(&tree->data, before.limit);
+        const int rc = change_lock(tree, (struct slice){before.bytes, before.size}, &call);
+        buf_release(&before);
+        TRY(rc);
     }
-    if (count == 0) {
+    return 0;
+}
+
+static int store_lock(struct fs_tree *tree) {
+    struct fs_lock lock = tree->request->lock;
+    struct row_key key;
+    struct slice value = {0};
+    const bool narrows = tree->request->op == FS_NARROW;
+    if (narrows) {
+        lock.mode = FS_UNLOCKED;
+    }
+    TRY(locks_get(tree, &key, &value));
+    TRY(change_lock(tree, value, &lock));
+    if (narrows) {
+        TRY(replay_calls(tree));
+    }
+    if (tree->data.size == 0) {
         return apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
     }
     return txn_put(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){tree->data.bytes, tree->data.size});
@@ -159,6 +204,9 @@ int fs_lock(struct fs_tree *tree) {
     }
     const int rc = store_lock(tree);
     buf_clear(&tree->data);
+    if (rc == ERR_BUSY) { /* The recall of its read lease makes the other mount narrow its lock. */
+        TRY(fs_inode_report(tree, tree->request->inode));
+    }
     return rc;
 }
 

@@ -70,6 +70,7 @@ static const struct {
     [FS_REGISTER] = {.run = fs_register, .runs_in_rollback = true, .minds_history = true},
     [FS_RECLAIM] = {.run = fs_reclaim, .minds_history = true},
     [FS_LOCK] = {.run = fs_lock, .minds_history = true},
+    [FS_NARROW] = {.run = fs_lock, .minds_history = true},
     [FS_KEEP] = {.run = fs_keep, .minds_history = true},
     [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true, .minds_history = true},
     [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove, .runs_in_rollback = true, .minds_history = true},
@@ -283,7 +284,12 @@ static int serve_change(struct fs_tree *tree, bool starts_history, struct comman
         return 0;
     }
     TRY(machine_partition_get(tree->context, name->bucket, name->bucket_size, name_partition(name), &tree->partition));
-    TRY(run_change(tree, starts_history));
+    const int rc = run_change(tree, starts_history);
+    if (rc == ERR_BUSY) { /* A wide lock has blocked it, so the proposer retries. */
+        result->status = rc;
+        return 0;
+    }
+    TRY(rc);
     TRY(respond(tree, &tree->context->row));
     result->response = fs_bytes_of(&tree->context->row); /* The caller encodes it before the buffer is reused. */
     result->live = tree->response.more;
