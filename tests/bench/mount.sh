@@ -3,9 +3,8 @@
 # (default build/) and its default caches. Only Shoal syncs every change before it returns. It needs root, Debian's
 # glusterfs-server, and weed from conda-forge's seaweedfs on the PATH. Each figure is the median of RUNS.
 #
-#   SYSTEMS   default "shoal gluster seaweedfs"
-#   PARTS     default "tree synced large"; "many" compares a directory of FILES (default 1000000) with one of 1000;
-#             "trips" counts the requests of Shoal's mount, which include a poll each second
+#   SYSTEMS   default "shoal gluster seaweedfs"; "baseline" is the build of Shoal in BASELINE
+#   PARTS     default "tree synced large"; "many" compares a directory of FILES (default 1000000) with one of 1000
 #   SIZE_MIB  of the large file (default 1024)
 #   RUNS      default 3
 set -eu
@@ -14,6 +13,7 @@ cd "$(dirname "$0")/../.."
 size=${SIZE_MIB:-1024}
 runs=$(seq "${RUNS:-3}")
 peer=
+current=$shoal
 
 # ---- the systems -----------------------------------------------------------------------------------------------------
 
@@ -79,7 +79,7 @@ measure() {
 }
 
 report() {
-    sort -s -k1,1 -k2,2n "$dir/results" | awk -v name="$system" '
+    sort -s -k1,1 -k2,2n "$dir/results" | awk -v name="$label" '
         function flush() {
             if (n == 0) return
             split(rows[int((n + 1) / 2)], m)
@@ -141,46 +141,6 @@ part_large() {
     done
 }
 
-count_trips() { # WHAT COMMAND...
-    what=$1 metric='shoal_operations_total{operation="fs'
-    shift
-    before=$(counter "$metric")
-    measure "$what" 1 "$@"
-    echo "$what: $(($(counter "$metric") - before)) requests"
-}
-
-remount() {
-    umount "$top"
-    wait "$mount_pid"
-    background mount "$shoal" mount -f -d "$dir/1" bench "$top"
-    mount_pid=$!
-    retry mountpoint -q "$top"
-}
-
-part_trips() {
-    [ "$system" = shoal ] || return 0
-    for folder in $(seq 5); do
-        mkdir -p "$top/repo/src/$folder"
-        head -c 80000 /dev/urandom | split -b 2000 - "$top/repo/src/$folder/"
-    done
-    sleep 1 # Git reads the files that are as new as its index.
-    git -C "$top/repo" init -q
-    git -C "$top/repo" add .
-    git -C "$top/repo" -c user.name=bench -c user.email=bench@example.org commit -qm first
-    remount
-    for turn in first repeated; do
-        sleep 2
-        count_trips "$turn-status" git -C "$top/repo" status
-    done
-    remount
-    for turn in first repeated; do
-        sleep 2
-        count_trips "$turn-grep" grep -rc x "$top/repo/src"
-    done
-    count_trips 100-inserts python3 -c 'import sqlite3, sys
-sqlite3.connect(sys.argv[1]).executescript("create table t (a);" + "insert into t values (1);" * 99)' "$top/db"
-}
-
 # The kernel creates one name at a time in a directory, so the rest is spread over several.
 part_many() {
     for total in 1000 "${FILES:-1000000}"; do
@@ -196,7 +156,9 @@ part_many() {
     done
 }
 
-for system in ${SYSTEMS:-shoal gluster seaweedfs}; do
+for label in ${SYSTEMS:-shoal gluster seaweedfs}; do
+    system=$label shoal=$current
+    [ "$label" != baseline ] || system=shoal shoal=$BASELINE
     scratch "${1:-$PWD/build}"
     top=$dir/mount
     mkdir "$top"
