@@ -1,21 +1,15 @@
 /* The mount's counters, and the HTTP server that reports them. They name no file, because it asks for no credentials.
  */
 #include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <string.h>
 #include <uv.h>
 
-#include "cli/gateways/http/server.h"
+#include "cli/gateways/http/metrics_server.h"
 #include "cli/gateways/mount/internal.h"
 #include "cli/term/command.h"
 #include "node/base/prometheus.h"
 #include "node/system/libc.h"
 
-#define METRICS_PATH "/_shoal/metrics"
-#define METRICS_SIZE_MAX ((size_t)1 << 20)
-#define CONNECTIONS_MAX 16
-#define CLIENT_TIMEOUT_MS 30000
 #define ERRORS (EHWPOISON + 1)
 
 static const uint64_t bounds_us[] = {100,    500,    1000,   2500,    5000,     10000,   25000,
@@ -33,8 +27,7 @@ static const char *const kind_names[] = {
 #define KINDS (sizeof(kind_names) / sizeof(kind_names[0]))
 
 struct mount_metrics {
-    uv_loop_t loop;
-    struct http_server *server;
+    struct metrics_server *server;
     struct kind_metrics {
         uint64_t count, sum_us;
         uint64_t durations[BOUNDS + 1];
@@ -73,7 +66,8 @@ static void write_single(struct prometheus *writer, const char *name, const char
     prometheus_sample(writer, NULL, value);
 }
 
-static void write_metrics(const struct fuse_adapter *adapter, struct buf *out) {
+static void write_metrics(void *ctx, struct buf *out) {
+    const struct fuse_adapter *adapter = ctx;
     const struct mount_metrics *m = adapter->metrics;
     struct prometheus writer = {.out = out, .lower_case = true, .short_bounds = true};
     const struct kernel_request *request;
@@ -115,51 +109,22 @@ static void write_metrics(const struct fuse_adapter *adapter, struct buf *out) {
 
 /* ---- the server ---- */
 
-static void head_arrived(struct http_request *http, void *ctx) {
-    const bool reads = strcmp(http->method, "GET") == 0 || strcmp(http->method, "HEAD") == 0;
-    uint8_t *bytes = NULL;
-    size_t size = 0;
-    struct buf text;
-    if (!reads || strcmp(http->target, METRICS_PATH) != 0) {
-        http_respond(http, 404, NULL, 0);
-        return;
-    }
-    buf_init(&text, METRICS_SIZE_MAX);
-    write_metrics(ctx, &text);
-    buf_detach(&text, &bytes, &size);
-    http_add_header(http, "Content-Type", "text/plain; version=0.0.4");
-    http_respond(http, bytes ? 200 : 500, bytes, size);
-}
-
-static void request_finished(struct http_request *http) {
-    (void)http;
-}
-
 bool metrics_open(struct fuse_adapter *adapter) {
-    static const struct http_handlers handlers = {.head = head_arrived, .finished = request_finished};
-    const struct http_options options = {.listen = adapter->params->metrics_listen,
-                                         .connections_max = CONNECTIONS_MAX,
-                                         .timeout_ms = CLIENT_TIMEOUT_MS,
-                                         .handlers = &handlers,
-                                         .ctx = adapter};
-    char error[HTTP_ERROR_SIZE] = "out of memory, or too many open files";
-    if (!options.listen) {
+    char error[HTTP_ERROR_SIZE] = "out of memory";
+    if (!adapter->params->metrics_listen) {
         return true;
     }
 
     struct mount_metrics *m = calloc(1, sizeof(*m));
-    if (m && uv_loop_init(&m->loop) == 0) {
-        (void)signal(SIGPIPE, SIG_IGN);
-        adapter->metrics = m;
-        m->server = http_server_open(&m->loop, &options, error);
-    } else {
-        free(m);
+    adapter->metrics = m;
+    if (m) {
+        m->server = metrics_server_open(adapter->params->metrics_listen, write_metrics, adapter, error);
     }
-    if (!adapter->metrics || !adapter->metrics->server) {
+    if (!m || !m->server) {
         cli_error("mount: --metrics-listen: %s", error);
         return false;
     }
-    cli_error("mount: metrics are at http://%s" METRICS_PATH, http_server_address(adapter->metrics->server));
+    cli_error("mount: metrics are at http://%s" METRICS_SERVER_PATH, metrics_server_address(m->server));
     return true;
 }
 
@@ -167,32 +132,20 @@ int metrics_fd(const struct mount_metrics *m) {
     if (!m) {
         return -1;
     }
-    return uv_backend_fd(&m->loop);
+    return metrics_server_fd(m->server);
 }
 
 int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms) {
     if (!m) {
         return timeout_ms;
     }
-    uv_update_time(&m->loop);
-    if (is_readable || uv_backend_timeout(&m->loop) == 0) {
-        (void)uv_run(&m->loop, UV_RUN_NOWAIT);
-    }
-    const int own_ms = uv_backend_timeout(&m->loop);
-    if (own_ms >= 0 && (timeout_ms < 0 || own_ms < timeout_ms)) {
-        return own_ms;
-    }
-    return timeout_ms;
+    return metrics_server_run(m->server, is_readable, timeout_ms);
 }
 
 void metrics_close(struct mount_metrics *m) {
     if (!m) {
         return;
     }
-    if (m->server) {
-        http_server_close(m->server);
-    }
-    (void)uv_run(&m->loop, UV_RUN_DEFAULT);
-    (void)uv_loop_close(&m->loop);
+    metrics_server_close(m->server);
     free(m);
 }
