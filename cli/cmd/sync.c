@@ -1,6 +1,7 @@
 /* shoal sync: makes a folder or a directory match another one, and transfers only what differs. */
 #include <string.h>
 
+#include "cli/mirror/mirror.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/snapshot_listing.h"
@@ -9,6 +10,7 @@
 
 struct sync_command {
     struct tree_options tree;
+    struct mirror_options mirror;
     bool has_folders;
     const char *from_login, *to_login; /* NULL: the swarm of -d or -s */
 };
@@ -28,6 +30,9 @@ static int sync_read_options(struct cli_args *args, struct sync_command *c) {
     struct tree_options *options = &c->tree;
     struct plan_options *plan = &options->plan;
     if (cli_parse(args, c) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (mirror_check_options(args, &c->mirror) == CLI_STOP) {
         return CLI_STOP;
     }
     c->has_folders |= c->from_login || c->to_login;
@@ -59,6 +64,9 @@ static int sync_read_options(struct cli_args *args, struct sync_command *c) {
 }
 
 static int sync_trees(struct sync_command *c, const struct tree *source, const struct tree *target) {
+    if (c->mirror.watch) {
+        return mirror_run(&c->mirror, &c->tree, source, target);
+    }
     return tree_sync(&c->tree, source, target, NULL);
 }
 
@@ -149,6 +157,7 @@ static const struct cli_option options[] = {
      .refusal = "sync: --max-delete '{value}' is not a number of files"},
     {"checksum", 0, NULL, "Compare content instead of size and modification time.",
      CLI_FLAG(struct sync_command, tree.plan.checksum)},
+    {CLI_INCLUDE(mirror_option_table, struct sync_command, mirror)},
     {CLI_INCLUDE(tree_common_options, struct sync_command, tree)},
     {CLI_INCLUDE(tree_local_options, struct sync_command, tree)},
     {CLI_INCLUDE(tree_restore_options, struct sync_command, tree)},

@@ -169,6 +169,9 @@ bool plan_compares_digests(const struct tree_entry *source, const struct tree_en
     if (!options->skip_unchanged || source->is_directory || source->size != destination->size) {
         return false;
     }
+    if (source->is_marked && source->metadata.mtime_ns == destination->metadata.mtime_ns) {
+        return true;
+    }
     return options->checksum || mode == 0 || S_ISLNK(mode) || has_only_content(destination);
 }
 

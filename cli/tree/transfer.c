@@ -379,6 +379,15 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
     t->gave_up = t->pool.gave_up;
 }
 
+static void postpone_deletions(const struct transfer *t) {
+    for (size_t i = 0; i < t->plan.count; i++) {
+        const struct tree_entry *entry = t->plan.actions[i].entry;
+        if (t->plan.actions[i].kind >= ACTION_DELETE) {
+            t->pass->postponed(t->pass->ctx, entry->key ? entry->key : entry->path);
+        }
+    }
+}
+
 bool transfer_may_delete(struct transfer *t) {
     const struct tree_options *options = t->options;
     bool may = plan_may_delete(&t->plan, t->failed == 0 && t->gave_up == CLI_DONE);
@@ -392,6 +401,10 @@ bool transfer_may_delete(struct transfer *t) {
     }
     for (size_t i = 0; !may && i < t->plan.count; i++) {
         t->plan.actions[i].entry->has_failed |= t->plan.actions[i].kind >= ACTION_DELETE;
+    }
+    if (may && t->pass && t->pass->postponed) {
+        postpone_deletions(t);
+        return false;
     }
     return may;
 }

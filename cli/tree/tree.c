@@ -115,6 +115,9 @@ static int run(struct transfer *t, struct tree_scope *scope) {
     if (t->is_partial) {
         TRY(find_other_files(t, scope));
     }
+    for (size_t i = 0; i < t->source.count; i++) {
+        t->source.all[i]->is_marked = entries_find(&scope->paths, t->source.all[i]->path, true) != NULL;
+    }
     for (size_t i = 0; t->pass && t->pass->listed && i < t->source.count; i++) {
         t->pass->listed(t->pass->ctx, t->source.all[i]);
     }

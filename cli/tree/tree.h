@@ -44,6 +44,8 @@ struct tree_pass {
     int interrupt_fd; /* as for cli_connect */
     /* Receives, at the end, each path that still differs because of an error; "" is the whole tree. May be NULL. */
     void (*failed)(void *ctx, const char *path);
+    /* Unless it is NULL, the pass deletes nothing, and this receives each path that it would have deleted. */
+    void (*postponed)(void *ctx, const char *path);
     /* Receives each entry of the source before anything is copied. May be NULL. */
     void (*listed)(void *ctx, const struct tree_entry *entry);
     void *ctx;

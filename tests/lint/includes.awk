@@ -73,14 +73,15 @@ BEGIN {
     allow("cli/backup", "cli/tree")
     allow("cli/jobs", "cli/tree cli/coord")
     allow("cli/gateways/http", "node/base node/text")
+    allow("cli/mirror", "cli/tree cli/gateways/http")
     allow("cli/gateways/s3", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
     allow("cli/gateways/mount", "cli/gateways/http cli/term cli/proc")
     allow("cli/serve", "cli/gateways/s3 cli/coord")
-    allow("cli/cmd", "cli/serve cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/cmd", "cli/mirror cli/serve cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/serve cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/serve cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/tree/node_guard.h", "node/port/disk.h")

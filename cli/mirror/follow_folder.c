@@ -1,0 +1,86 @@
+/* Marks the changes of a stored folder, by polling its changed names. */
+#include <poll.h>
+
+#include "cli/mirror/internal.h"
+#include "cli/term/connect.h"
+#include "cli/term/interrupt.h"
+#include "crypto/errors.h"
+#include "node/system/system.h"
+
+#define POLL_MS 500
+#define REQUEST_TIMEOUT_MS 30000
+
+struct folder_follower {
+    struct mirror *mirror;
+    struct shoal *shoal;
+    struct shoal_changed_page page;
+    int status; /* of the last request */
+};
+
+/* One lock covers the page, so that both names of a move usually enter the same pass. */
+static int take_page(struct folder_follower *f, struct shoal_op *op) {
+    const struct shoal_changed_page *page;
+    const struct shoal_changed *changed;
+    int rc;
+    TRY(shoal_changed_result(op, &page));
+    if (page->is_replaced) {
+        f->mirror->is_halted = true;
+        return SHOAL_ERR_STALE;
+    }
+    struct dirty_paths *dirty = mirror_lock(f->mirror);
+    while ((rc = shoal_changed_next(op, &changed)) == 0) {
+        if (changed->kind == SHOAL_CHANGED_VERSION) {
+            dirty_add_version(dirty, &changed->version);
+        } else {
+            dirty_add(dirty, changed->kind == SHOAL_CHANGED_FOLDER ? MARK_TREE : MARK_ENTRY, changed->path);
+        }
+    }
+    mirror_unlock(f->mirror);
+    if (rc != SHOAL_DONE) {
+        return rc;
+    }
+    f->page = *page;
+    return 0;
+}
+
+static void read_changes(struct folder_follower *f) {
+    const char *folder = f->mirror->source->root;
+    const uint64_t sent_ms = sys_boot_ms();
+    struct shoal_op *op = shoal_changed_since(f->shoal, folder, &f->page.cursor);
+    f->page.more = false;
+    const int rc = take_page(f, shoal_op_set_timeout(op, REQUEST_TIMEOUT_MS));
+    if (rc == 0 && !f->page.more) {
+        mirror_confirm(f->mirror, sent_ms);
+    }
+    if (f->mirror->is_halted) { /* It does not exit, because a supervisor would restart it. */
+        cli_error("sync: the swarm of %s has been rescued, restored or replaced, and may have lost files, so nothing "
+                  "more is copied or deleted; recover them from the target, and then restart this command",
+                  folder);
+    } else if (rc == 0 && f->status != 0) {
+        cli_error("sync: watching %s again", folder);
+    } else if (rc != f->status && !interrupt_came(f->mirror->stop_fd)) {
+        cli_error("sync: cannot watch %s: %s", folder, shoal_op_error(op));
+    }
+    f->status = rc;
+    shoal_op_free(op);
+}
+
+int follow_folder(struct mirror *mirror) {
+    const struct cli_connect_params params = {.no_thread = true, .lazy = true};
+    struct folder_follower f = {.mirror = mirror};
+    struct pollfd stop = {.fd = mirror->stop_fd, .events = POLLIN};
+    int exit_code = cli_connect(mirror->source->swarm, &params, mirror->stop_fd, &f.shoal);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+
+    read_changes(&f);
+    if (!shoal_status_is_transient(f.status) && !interrupt_came(mirror->stop_fd)) {
+        exit_code = cli_exit_of(f.status);
+    }
+    while (exit_code == CLI_DONE && !mirror->is_halted && poll(&stop, 1, f.page.more ? 0 : POLL_MS) <= 0) {
+        read_changes(&f);
+    }
+    shoal_close(f.shoal);
+    return exit_code;
+}

@@ -1,0 +1,49 @@
+/* The state that the threads of a mirror share. */
+#ifndef SHOAL_MIRROR_INTERNAL_H
+#define SHOAL_MIRROR_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "cli/mirror/dirty_internal.h"
+#include "cli/mirror/mirror.h"
+
+struct mirror {
+    struct tree_options *options;
+    const struct tree *source, *target;
+    struct metrics_server *metrics;
+    int stop_fd;           /* readable when the other threads must end */
+    atomic_int exit_code;  /* any other than CLI_DONE ends the mirror */
+    atomic_bool is_halted; /* the source may have lost files, so no further pass runs */
+    struct mirror_disk *disks;
+    bool has_succeeded; /* some pass has */
+    bool had_key;       /* for the source, at the start */
+
+    pthread_mutex_t mutex; /* guards the rest */
+    struct dirty_paths dirty;
+    uint64_t copied, bytes, removed, whole_passes, failed_passes;
+};
+
+struct dirty_paths *mirror_lock(struct mirror *mirror);
+void mirror_unlock(struct mirror *mirror);
+/* dirty_add and dirty_confirm, under the lock. Times are those of sys_boot_ms. */
+void mirror_mark(struct mirror *mirror, enum mark_kind kind, const char *path);
+void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
+
+/* These mark the changes of the source until the mirror stops. They return an exit code, which is an error only if
+ * they could not begin. */
+int follow_directory(struct mirror *mirror);
+int follow_folder(struct mirror *mirror);
+
+/* disks.c. These remember a mount point below the source's root, and the one that holds the local root. */
+void mirror_disks_add(struct mirror *mirror, const char *path);
+void mirror_disks_add_root(struct mirror *mirror);
+/* Checks the mount points of one of these kinds, and prints an error for each that has newly vanished. */
+bool mirror_disks_are_present(struct mirror *mirror, bool of_root);
+void mirror_disks_release(struct mirror *mirror);
+
+/* metrics.c */
+bool mirror_metrics_open(struct mirror *mirror, const char *address); /* prints its error */
+void *mirror_metrics_main(void *mirror);
+
+#endif

@@ -1,0 +1,224 @@
+/* Runs the passes of a mirror. Other threads follow the source and serve the metrics, so a long pass delays neither. */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+#include "cli/gateways/http/metrics_server.h"
+#include "cli/mirror/internal.h"
+#include "cli/term/bucket_keys.h"
+#include "cli/term/format.h"
+#include "cli/term/interrupt.h"
+#include "crypto/check.h"
+#include "node/system/libc.h"
+#include "node/system/system.h"
+
+#define GATHER_MS 200 /* The pause between passes lets related changes share one. */
+#define RESCAN_MIN_MS 1000
+#define RESCAN_DEFAULT_MS 3600000
+
+const struct cli_option mirror_option_table[] = {
+    {"watch", 0, NULL, "Keep running, and copy each change of the source.", CLI_FLAG(struct mirror_options, watch)},
+    {"rescan", 0, "TIME", "Compare everything this often, with --watch (default 1h).",
+     CLI_DURATION(struct mirror_options, rescan_ms, RESCAN_MIN_MS, INT64_MAX),
+     .refusal = "sync: --rescan '{value}' is not a time of at least 1s, such as 10m"},
+    {"metrics-listen", 0, "ADDRESS", "Serve the lag of --watch at http://HOST:PORT" METRICS_SERVER_PATH ".",
+     CLI_TEXT(struct mirror_options, metrics_listen)},
+    {0}};
+
+int mirror_check_options(struct cli_args *args, const struct mirror_options *options) {
+    if (options->watch) {
+        return cli_check_options(args, "with --watch", cli_given(args, "dry-run at json"), 0);
+    }
+    if (options->rescan_ms != 0 || options->metrics_listen) {
+        return cli_refuse(args, "sync: --rescan and --metrics-listen require --watch");
+    }
+    return CLI_END;
+}
+
+/* ---- the shared state ---- */
+
+struct dirty_paths *mirror_lock(struct mirror *mirror) {
+    CHECK(pthread_mutex_lock(&mirror->mutex) == 0);
+    return &mirror->dirty;
+}
+
+void mirror_unlock(struct mirror *mirror) {
+    CHECK(pthread_mutex_unlock(&mirror->mutex) == 0);
+}
+
+void mirror_mark(struct mirror *mirror, enum mark_kind kind, const char *path) {
+    dirty_add(mirror_lock(mirror), kind, path);
+    mirror_unlock(mirror);
+}
+
+void mirror_confirm(struct mirror *mirror, uint64_t time_ms) {
+    dirty_confirm(mirror_lock(mirror), time_ms);
+    mirror_unlock(mirror);
+}
+
+/* ---- passes ---- */
+
+static void path_listed(void *ctx, const struct tree_entry *entry) {
+    struct mirror *mirror = ctx;
+    if (!mirror->source->swarm && entry->parent && entry->is_mount && entry->state == ENTRY_PRESENT) {
+        mirror_disks_add(mirror, entry->path);
+    }
+    if (entry->key && !entry->is_directory) {
+        dirty_listed(mirror_lock(mirror), entry->key, &entry->version);
+        mirror_unlock(mirror);
+    }
+}
+
+static void path_failed(void *mirror, const char *path) {
+    dirty_failed(mirror_lock(mirror), path);
+    mirror_unlock(mirror);
+}
+
+static void path_postponed(void *mirror, const char *path) {
+    dirty_postponed(mirror_lock(mirror), path);
+    mirror_unlock(mirror);
+}
+
+static void print_pass(const struct tree_pass *pass, bool has_succeeded) {
+    const struct tree_counts *counts = &pass->counts;
+    char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
+    if (pass->paths && has_succeeded && counts->copied == 0 && counts->removed == 0) {
+        return;
+    }
+    format_time(sys_wall_ms(), time);
+    format_size(counts->bytes, size);
+    printf("%s %s: %" PRIu64 " copied (%s), %" PRIu64 " removed%s\n", time, pass->paths ? "changes" : "whole tree",
+           counts->copied, size, counts->removed, has_succeeded ? "" : "; incomplete, will retry");
+}
+
+static bool may_decrypt(const struct mirror *mirror) {
+    const struct tree *source = mirror->source;
+    return source->swarm && mirror->target->swarm && !source->swarm->ciphertext && bucket_keys_may_have(source->root);
+}
+
+static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
+    if (!mirror->had_key && may_decrypt(mirror)) { /* tree_pair_folders has not allowed a copy in plain text. */
+        cli_error("sync: %s has become encrypted; start this command again", mirror->source->root);
+        mirror->exit_code = CLI_FAILED;
+        return CLI_FAILED;
+    }
+    if (!mirror_disks_are_present(mirror, true)) {
+        return CLI_FAILED;
+    }
+    if (!pass->postponed && !mirror->options->plan.allow_empty && !mirror_disks_are_present(mirror, false)) {
+        pass->postponed = path_failed;
+    }
+    const int exit_code = tree_sync(mirror->options, mirror->source, mirror->target, pass);
+    mirror_disks_add_root(mirror);
+    if (exit_code == CLI_DONE && !mirror->has_succeeded &&
+        pass->counts.copied + pass->counts.unchanged + pass->counts.skipped == 0) {
+        cli_error("warning: %s has no files to copy yet", mirror->source->root);
+    }
+    mirror->has_succeeded |= exit_code == CLI_DONE;
+    return exit_code;
+}
+
+static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int interrupt_fd) {
+    struct tree_pass pass = {.paths = batch->paths,
+                             .path_count = batch->count,
+                             .interrupt_fd = interrupt_fd,
+                             .listed = path_listed,
+                             .failed = path_failed,
+                             .postponed = batch->may_delete ? NULL : path_postponed,
+                             .ctx = mirror};
+    const int exit_code = sync_pass(mirror, &pass);
+    const bool is_whole = batch->paths == NULL;
+    if (exit_code == CLI_USAGE && !mirror->has_succeeded) {
+        mirror->exit_code = exit_code;
+    } else if (mirror->exit_code == CLI_DONE && !interrupt_came(interrupt_fd)) {
+        print_pass(&pass, exit_code == CLI_DONE);
+    }
+    (void)fflush(stdout);
+
+    dirty_end(mirror_lock(mirror), exit_code == CLI_DONE, sys_boot_ms());
+    mirror->copied += pass.counts.copied;
+    mirror->bytes += pass.counts.bytes;
+    mirror->removed += pass.counts.removed;
+    mirror->whole_passes += is_whole;
+    mirror->failed_passes += exit_code != CLI_DONE;
+    mirror_unlock(mirror);
+    if (is_whole) {
+        sys_heap_trim();
+    }
+}
+
+static void run_passes(struct mirror *mirror, int interrupt_fd) {
+    struct pollfd interrupt = {.fd = interrupt_fd, .events = POLLIN};
+    while (poll(&interrupt, 1, GATHER_MS) <= 0 && mirror->exit_code == CLI_DONE) {
+        struct mark_batch batch;
+        if (mirror->is_halted) {
+            continue;
+        }
+        const bool is_due = dirty_begin(mirror_lock(mirror), sys_boot_ms(), &batch);
+        mirror_unlock(mirror);
+        if (is_due) {
+            run_pass(mirror, &batch, interrupt_fd);
+        }
+    }
+}
+
+/* ---- threads ---- */
+
+static void *follower_main(void *ctx) {
+    struct mirror *mirror = ctx;
+    int (*follow)(struct mirror *) = mirror->source->swarm ? follow_folder : follow_directory;
+    const int exit_code = follow(mirror);
+    if (exit_code != CLI_DONE) {
+        mirror->exit_code = exit_code;
+    }
+    return NULL;
+}
+
+static void run_threads(struct mirror *mirror, int interrupt_fd) {
+    void *(*const mains[])(void *) = {follower_main, mirror_metrics_main};
+    pthread_t threads[sizeof(mains) / sizeof(mains[0])];
+    size_t count = 0;
+    for (; count < sizeof(mains) / sizeof(mains[0]); count++) {
+        const int error = pthread_create(&threads[count], NULL, mains[count], mirror);
+        if (error != 0) {
+            cli_error("sync: cannot start a thread: %s", strerror(error));
+            mirror->exit_code = CLI_FAILED;
+            break;
+        }
+    }
+    run_passes(mirror, interrupt_fd);
+    CHECK(eventfd_write(mirror->stop_fd, 1) == 0);
+    while (count > 0) {
+        CHECK(pthread_join(threads[--count], NULL) == 0);
+    }
+}
+
+int mirror_run(const struct mirror_options *options, struct tree_options *tree, const struct tree *source,
+               const struct tree *target) {
+    struct mirror mirror = {.options = tree, .source = source, .target = target, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct interrupt interrupt;
+    mirror.stop_fd = eventfd(0, EFD_CLOEXEC);
+    if (mirror.stop_fd < 0) {
+        cli_error("sync: cannot create a descriptor: %s", strerror(errno));
+        return CLI_FAILED;
+    }
+
+    mirror.had_key = may_decrypt(&mirror);
+    interrupt_open(&interrupt);
+    dirty_init(&mirror.dirty, options->rescan_ms ? options->rescan_ms : RESCAN_DEFAULT_MS, sys_boot_ms());
+    if (!options->metrics_listen || mirror_metrics_open(&mirror, options->metrics_listen)) {
+        run_threads(&mirror, interrupt.fd);
+    } else {
+        mirror.exit_code = CLI_FAILED;
+    }
+    metrics_server_close(mirror.metrics);
+    dirty_release(&mirror.dirty);
+    mirror_disks_release(&mirror);
+    sys_close(mirror.stop_fd);
+    interrupt_take(&interrupt);
+    interrupt_close(&interrupt);
+    return mirror.exit_code;
+}

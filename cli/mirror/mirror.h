@@ -1,0 +1,20 @@
+/* shoal sync --watch: keeps a target equal to a source. */
+#ifndef SHOAL_MIRROR_H
+#define SHOAL_MIRROR_H
+
+#include "cli/tree/tree.h"
+
+struct mirror_options {
+    bool watch;
+    uint64_t rescan_ms;         /* 0: the default */
+    const char *metrics_listen; /* or NULL */
+};
+extern const struct cli_option mirror_option_table[];
+
+/* Refuses contradictory options, after all have been read. Returns CLI_END or CLI_STOP. */
+int mirror_check_options(struct cli_args *args, const struct mirror_options *options);
+/* Runs until a signal stops it. Prints errors and returns an exit code. */
+int mirror_run(const struct mirror_options *options, struct tree_options *tree, const struct tree *source,
+               const struct tree *target);
+
+#endif
