@@ -36,6 +36,10 @@ pass() {
     "$TOOLS/tree_pass" "$SHOAL_DATA" "$@"
 }
 
+racing() { # HOOK COMMAND SOURCE TARGET: a whole pass with --update from the other swarm
+    env FROM_SWARM=far UPDATE=1 "$1=$2" "$TOOLS/tree_pass" "$SHOAL_DATA" "$3" "$4" ''
+}
+
 found 1 --arcs 4 --replicas 1
 found 2 --arcs 4 --replicas 1
 shoal 2 invite --client --name far --allow admin | "$SHOAL" login --as far >/dev/null || fail "cannot log in"
@@ -125,6 +129,19 @@ syncs "--update replaces an older file" '.copied == 1' -u --folders team stale
 holds stale/note new
 syncs "without --update" '.stored == 1' second team
 warns 'team/note.*--update'
+
+# --- changes during a run ---
+
+store race/file first -s far
+expect 0 "a new version during a copy" racing AFTER_OPEN "echo second | '$SHOAL' put -s far - race/file" race/ race/
+holds race/file second
+expect 0 "and during a download" racing AFTER_OPEN "echo third | '$SHOAL' put -s far - race/file" race/ "$work/race"
+syncs "the download does not seem newer" '.fetched == 1' -s far -u --back race race
+
+mkdir linked edited && echo stored >linked/a && ln linked/a linked/b && touch -d '1 hour ago' edited/b
+syncs "hard links" '.stored == 2' -s far linked linked
+expect 1 "an edit of a file that is to become a link" racing AFTER_OPEN 'echo edit >edited/b' linked/ "$work/edited"
+[ "$(cat edited/a edited/b | xargs)" = 'stored edit' ] || fail "the edit is lost"
 
 # --- encrypted buckets ---
 
