@@ -1,12 +1,15 @@
 /* shoal sync: makes a folder or a directory match another one, and transfers only what differs. */
 #include <string.h>
 
+#include "cli/lib/shoal_gateway.h"
 #include "cli/mirror/mirror.h"
+#include "cli/term/connect.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/snapshot_listing.h"
 #include "cli/tree/tree.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 struct sync_command {
     struct tree_options tree;
@@ -92,30 +95,49 @@ static struct cli_args swarm_of(const struct cli_args *args, const char *login) 
     return swarm;
 }
 
-static bool is_one_swarm(const struct cli_args *a, const struct cli_args *b) {
+static bool is_one_login(const struct cli_args *a, const struct cli_args *b) {
     return a->swarm == b->swarm || (a->swarm && b->swarm && strcmp(a->swarm, b->swarm) == 0);
 }
 
-static bool is_inside(const char *inner, const char *outer) {
-    return strlen(inner) > strlen(outer) && strncmp(inner, outer, strlen(outer)) == 0;
+static int find_swarm_id(const struct tree *folder, struct shoal_digest *out) {
+    struct shoal *shoal;
+    TRY(cli_connect(folder->swarm, NULL, -1, &shoal));
+    const int exit_code = cli_report_last(shoal_swarm_id(shoal, out));
+    shoal_close(shoal);
+    return exit_code;
+}
+
+/* Such a run would overwrite or delete its own source, or report a copy that does not exist. */
+static int refuse_overlap(const struct tree *source, const struct tree *target) {
+    struct shoal_digest from = {0}, to = {0};
+    if (strncmp(source->root, target->root, MIN(strlen(source->root), strlen(target->root))) != 0) {
+        return CLI_DONE;
+    }
+    if (source->swarm != target->swarm) {
+        TRY(find_swarm_id(source, &from));
+        TRY(find_swarm_id(target, &to));
+    }
+    if (memcmp(&from, &to, sizeof(to)) != 0) {
+        return CLI_DONE;
+    }
+    cli_error("sync: '%s' and '%s' are in the same swarm, and one is inside the other: choose another target",
+              source->root, target->root);
+    return CLI_USAGE;
 }
 
 static int sync_folders(struct cli_args *args, struct sync_command *c) {
     char from[NAMES_TEXT_SIZE], to[NAMES_TEXT_SIZE];
     struct cli_args from_swarm = swarm_of(args, c->from_login), to_swarm = swarm_of(args, c->to_login);
-    const bool is_within = is_one_swarm(&from_swarm, &to_swarm);
+    const bool is_within = is_one_login(&from_swarm, &to_swarm);
     if (names_read_folder(args, args->operands[0], from) == CLI_STOP ||
         names_read_folder(args, args->operands[1], to) == CLI_STOP) {
         return args->exit;
-    }
-    /* Two logins may lead to one swarm, where the run would overwrite or delete its own source. */
-    if (is_inside(from, to) || is_inside(to, from) || (is_within && strcmp(from, to) == 0)) {
-        return cli_refuse(args, "sync: one of '%s' and '%s' is inside the other: choose another target", from, to);
     }
 
     struct tree source = tree_of_folder(&from_swarm, from);
     struct tree target = tree_of_folder(is_within ? &from_swarm : &to_swarm, to);
     c->tree.plan.direction = PLAN_COPY;
+    TRY(refuse_overlap(&source, &target));
     TRY(tree_pair_folders(&c->tree, &source, &target));
     return sync_trees(c, &source, &target);
 }

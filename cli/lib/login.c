@@ -6,6 +6,7 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 
@@ -103,6 +104,25 @@ int shoal_login(const char *ticket, const struct shoal_login_options *options, s
 
 bool shoal_is_remote(const struct shoal *s) {
     return client_credentials(s->core) != NULL;
+}
+
+int shoal_swarm_id(struct shoal *s, struct shoal_digest *out) {
+    _Static_assert(sizeof(out->bytes) == SWARM_ID_SIZE, "a swarm's id has the size of a digest");
+    if (shoal_is_remote(s)) {
+        memcpy(out->bytes, client_credentials(s->core)->swarm, SWARM_ID_SIZE);
+        return 0;
+    }
+
+    const struct shoal_swarm *swarm;
+    struct shoal_op *op = shoal_status_get(s, false);
+    const int rc = shoal_status_result(op, &swarm);
+    if (rc == 0) {
+        memcpy(out->bytes, swarm->id, SWARM_ID_SIZE);
+    } else {
+        (void)lib_set_error(rc, "%s", shoal_op_error(op));
+    }
+    shoal_op_free(op);
+    return rc;
 }
 
 const char *shoal_login_name(const struct shoal *s) {

@@ -42,6 +42,9 @@ int shoal_rights_result(struct shoal_op *op, const struct shoal_client **ret_cli
 
 /* ---- observing the swarm ---------------------------------------------------------------------------------------- */
 
+/* Finds the `id` of struct shoal_swarm. A remote handle needs no rights for that; a local one waits for its node. */
+int shoal_swarm_id(struct shoal *s, struct shoal_digest *out);
+
 struct shoal_arc { /* as the responding node knows it */
     uint32_t number;
     uint32_t leader; /* 0: unknown or unreachable */

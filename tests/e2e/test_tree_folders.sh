@@ -76,6 +76,10 @@ shoal 2 stat odd/a | grep -q red || fail "the metadata has not arrived"
 # --- nothing drives a deletion ---
 
 refused 2 'inside the other' "a source inside its target" "$SHOAL" sync --delete --folders odd/a odd
+refused 2 'same swarm' "a folder onto itself" "$SHOAL" sync -d 2 --to-swarm far odd odd
+refused 2 'same swarm' "two logins to one swarm" "$SHOAL" sync --delete --from-swarm part --to-swarm far odd/a odd
+store site/file 1
+syncs "nested names in two swarms" '.copied == 1' --to-swarm far site site/first
 expect 3 "a missing source" "$SHOAL" sync --delete --folders missing odd
 mkdir empty && "$SHOAL" sync empty bare/top >/dev/null || fail "cannot store a directory"
 refused 1 'has no files' "a source without files" "$SHOAL" sync --delete --folders bare odd
