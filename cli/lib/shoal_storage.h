@@ -35,6 +35,17 @@ struct shoal_op *shoal_stored_size(struct shoal *s, const char *name,
 /* `ret_partial`: a replica did not respond, and its bytes are missing from the sum. */
 int shoal_stored_size_result(struct shoal_op *op, uint64_t *ret_bytes, bool *ret_partial);
 
+struct shoal_chunk {
+    uint64_t offset, size;      /* of its content in the file */
+    struct shoal_digest digest; /* equal for equal chunks, in every swarm */
+};
+/* Lists a page of the chunks of a version, from the one that holds `offset`. The next page begins where this one ends.
+ * The name is sent as it is, so do not pass the plain name of a file in an encrypted bucket. SHOAL_ERR_INVALID if no
+ * chunk holds the offset, as in an inline file; SHOAL_ERR_NOT_FOUND also with the layout fs. */
+struct shoal_op *shoal_chunk_list(struct shoal *s, const char *name, const struct shoal_version *version,
+                                  uint64_t offset);
+int shoal_chunk_next(struct shoal_op *op, const struct shoal_chunk **ret_chunk); /* or SHOAL_DONE */
+
 #ifdef __cplusplus
 }
 #endif

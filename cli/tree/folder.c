@@ -270,6 +270,8 @@ int folder_refresh(const struct tree_side *side, struct tree_entry *entry, bool 
     *ret_has_changed = rc == 0 && memcmp(&stored->version, &entry->version, sizeof(entry->version)) != 0;
     if (*ret_has_changed) {
         entry->version = stored->version;
+        entry->size = stored->size;
+        entry->has_sse = stored->has_sse;
     }
     const int exit_code = transfer_report(side->transfer, op, rc == SHOAL_ERR_NOT_FOUND ? 0 : rc);
     shoal_op_free(op);

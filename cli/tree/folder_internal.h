@@ -20,6 +20,20 @@ int folder_compare(struct transfer *t);
 /* Compares the headers and tags of S3. */
 bool folder_same_headers(const struct shoal_system *a, const struct shoal_system *b);
 
+/* folder_delta.c */
+#define DELTA_UNUSABLE (-1) /* in place of an exit code, and without a message: download the whole file instead */
+struct folder_delta {
+    struct transfer *transfer;
+    const struct tree_entry *entry;
+    struct buf chunks;
+    uint64_t downloaded; /* bytes */
+};
+/* Returns whether the entry's counterpart can save a part of its download. Release the delta in any case. */
+bool folder_delta_plan(struct folder_delta *delta, struct transfer *t, const struct tree_entry *entry);
+/* An upload_supplier of the entry's listed version. */
+int folder_delta_read(void *folder_delta, tree_sink *sink, void *ctx);
+void folder_delta_release(struct folder_delta *delta);
+
 /* folder_rename.c: does all of mv -r in one step if the bucket can, and then sets `is_applied`. */
 int folder_try_rename(struct transfer *t);
 

@@ -122,7 +122,7 @@ static int supply(void *file, tree_sink *sink, void *ctx) {
 }
 
 /* A small file of another swarm is read first, so that its download does not wait for an upload. */
-static int send_file(struct tree_file *file, struct shoal_change_options *options) {
+static int send_file(struct tree_file *file, struct folder_delta *delta, struct shoal_change_options *options) {
     struct upload *upload = &file->upload;
     if (upload->fd < 0 && file->size <= UPLOAD_BLOCK) {
         TRY(tree_file_read(file, gather, file));
@@ -131,34 +131,57 @@ static int send_file(struct tree_file *file, struct shoal_change_options *option
     }
     options->rewindable = true;
     options->expected_size = file->size;
+    if (delta) {
+        return upload_send(upload, options, folder_delta_read, delta);
+    }
     return upload_send(upload, options, supply, file);
+}
+
+/* Takes the content from `delta`, unless that is NULL. */
+static int open_and_send(struct tree_storing *s, struct tree_file file, struct folder_delta *delta, const char *name,
+                         struct shoal_change_options options) {
+    struct transfer *t = s->transfer;
+    struct buf record;
+    buf_init(&record, SIZE_MAX);
+    file.is_examined = delta != NULL;
+    int exit_code = tree_file_open(&file);
+    if (exit_code == CLI_DONE) {
+        file.upload.shoal = file.worker->shoal;
+        file.upload.name = name;
+        options.attributes = file.attributes;
+        options.system = system_of(s, &file, &record);
+        exit_code = send_file(&file, delta, &options);
+    } else if (exit_code == CLI_NOT_FOUND && delta) {
+        exit_code = DELTA_UNUSABLE;
+    }
+
+    t->already_stored += file.upload.before;
+    t->sent += delta ? delta->downloaded : file.upload.sent;
+    t->uploaded += file.upload.size;
+    tree_file_close(&file);
+    buf_release(&record);
+    return exit_code;
 }
 
 static int send_entry(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name,
                       struct shoal_change_options options) {
-    struct transfer *t = s->transfer;
-    struct tree_file file = {.side = &t->source_side, .entry = entry, .worker = worker};
-    struct buf record;
+    const struct tree_file file = {.side = &s->transfer->source_side, .entry = entry, .worker = worker};
+    struct folder_delta delta;
     const bool is_buffered =
         entry->name ? entry->size > UPLOAD_BLOCK : upload_offers_digests(worker->shoal, entry->size);
     while (is_buffered && sem_wait(&s->buffers) != 0) {
         CHECK(errno == EINTR);
     }
 
-    buf_init(&record, SIZE_MAX);
-    int exit_code = tree_file_open(&file);
-    if (exit_code == CLI_DONE) {
-        file.upload.shoal = worker->shoal;
-        file.upload.name = name;
-        options.attributes = file.attributes;
-        options.system = system_of(s, &file, &record);
-        exit_code = send_file(&file, &options);
+    int exit_code = DELTA_UNUSABLE;
+    if (folder_delta_plan(&delta, s->transfer, entry)) {
+        exit_code = open_and_send(s, file, &delta, name, options);
     }
-    t->already_stored += file.upload.before;
-    t->sent += file.upload.sent;
-    t->uploaded += file.upload.size;
-    tree_file_close(&file);
-    buf_release(&record);
+    folder_delta_release(&delta);
+    if (exit_code == DELTA_UNUSABLE) {
+        exit_code = open_and_send(s, file, NULL, name, options);
+    }
+
     if (is_buffered) {
         CHECK(sem_post(&s->buffers) == 0);
     }

@@ -12,7 +12,7 @@ struct tree_file {
     const struct tree_side *side;
     struct tree_entry *entry;
     struct pool_worker *worker;
-    bool is_examined; /* only for a comparison: `open` gives CLI_NOT_FOUND, silently, if the listed version is gone */
+    bool is_examined; /* `open` starts no download, and silently gives CLI_NOT_FOUND if the listed version is gone */
 
     /* Set by `open`: */
     uint64_t size;

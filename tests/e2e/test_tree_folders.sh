@@ -57,6 +57,16 @@ syncs "it grows" '.stored == 1' large large
 syncs "only the missing chunk travels" '.copied == 1 and .sent < 1000' --to-swarm far large large
 must_be_same 2 large/file large/file
 
+echo edit | dd of=large/file bs=1 seek=1500000 conv=notrunc status=none
+put 2 large/file large/file
+syncs "only the missing chunk comes back" '.copied == 1 and .sent == 1048576' --from-swarm far large large
+must_be_same 1 large/file large/file
+store parts/head head -s far
+shoal 2 compose large/file parts/head large/file large/file >/dev/null || fail "cannot compose a file"
+syncs "chunks that have moved and repeat" '.copied == 1 and .sent < 1000' --from-swarm far large large
+echo head | cat - large/file large/file >expected
+must_be_same 1 large/file expected
+
 # --- files that no directory has stored ---
 
 store odd/a 1
@@ -146,6 +156,18 @@ mkdir linked edited && echo stored >linked/a && ln linked/a linked/b && touch -d
 syncs "hard links" '.stored == 2' -s far linked linked
 expect 1 "an edit of a file that is to become a link" racing AFTER_OPEN 'echo edit >edited/b' linked/ "$work/edited"
 [ "$(cat edited/a edited/b | xargs)" = 'stored edit' ] || fail "the edit is lost"
+
+put 1 large/file delta/file
+echo longer >>large/file
+put 2 large/file delta/file
+expect 0 "the old copy vanishes before its chunks are read" \
+    env FROM_SWARM=far AFTER_OPEN="'$SHOAL' rm --now delta/file" "$TOOLS/tree_pass" 1 delta/ delta/ file
+must_be_same 1 delta/file large/file
+echo longer >>large/file
+put 2 large/file delta/file
+expect 0 "so does the source's version" racing AFTER_OPEN \
+    "'$SHOAL' rm -s far --now delta/file; echo short | '$SHOAL' put -s far - delta/file" delta/ delta/
+holds delta/file short
 
 # --- encrypted buckets ---
 
