@@ -46,6 +46,11 @@ static int list_both(struct transfer *t, const struct tree_scope *scope) {
     return list_source(t, scope);
 }
 
+/* A directory that has vanished since the last pass lacks more than the marked paths. */
+static bool lacks_target(const struct transfer *t) {
+    return t->options->plan.direction == PLAN_RESTORE && t->target_side.root < 0;
+}
+
 static int list_enough(struct transfer *t, struct tree_scope *scope) {
     struct tree_options *options = t->options;
     for (;;) {
@@ -57,7 +62,9 @@ static int list_enough(struct transfer *t, struct tree_scope *scope) {
         if (scope_is_whole(scope)) {
             return CLI_DONE;
         }
-        if (!options->has_odd_names && !scope_widen(scope, &t->source, &t->destination)) {
+        if (lacks_target(t)) {
+            scope_make_whole(scope);
+        } else if (!options->has_odd_names && !scope_widen(scope, &t->source, &t->destination)) {
             return CLI_DONE;
         }
     }
@@ -157,7 +164,8 @@ static void report_failed(const struct transfer *t) {
     if (count > 0) {
         return;
     }
-    if (!pass->paths) {
+    const bool has_become_whole = t->is_applied && !t->is_partial;
+    if (!pass->paths || has_become_whole) {
         pass->failed(pass->ctx, "");
         return;
     }

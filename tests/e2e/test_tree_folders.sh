@@ -119,6 +119,9 @@ expect 1 "a pass with a failure" pass "$work/tree" tree/ out in/2 in/new
 expect 0 "its deletion waits" "$SHOAL" stat tree/in/2
 holds tree/in/new new
 
+expect 0 "a pass into a directory that has vanished" pass copy/ "$work/vanished" in/3
+[ -e vanished/out/one ] || fail "it has restored only its own path"
+
 store slashes//a/b 1
 store slashes/c 2
 syncs "a name that is restored under another path" '.fetched == 2' --back slashes slashes
