@@ -1,5 +1,6 @@
 /* shoal sync: makes a folder or a directory match another one, and transfers only what differs. */
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
 #include "cli/mirror/mirror.h"
@@ -142,6 +143,16 @@ static int sync_folders(struct cli_args *args, struct sync_command *c) {
     return sync_trees(c, &source, &target);
 }
 
+static void explain_local_source(const char *source, int exit_code) {
+    struct stat st;
+    const bool may_be_mistaken = exit_code == CLI_USAGE || exit_code == CLI_NOT_FOUND;
+    if (may_be_mistaken && stat(source, &st) == 0 && S_ISDIR(st.st_mode)) {
+        cli_error(
+            "sync: SOURCE is a stored folder; for the local directory '%s', use 'sync [-s NAME] DIRECTORY FOLDER'",
+            source);
+    }
+}
+
 static int sync_run(struct cli_args *args) {
     struct sync_command c = {0};
     int exit_code;
@@ -151,6 +162,7 @@ static int sync_run(struct cli_args *args) {
         exit_code = args->exit;
     } else if (c.has_folders) {
         exit_code = sync_folders(args, &c);
+        explain_local_source(args->operands[0], exit_code);
     } else {
         exit_code = sync_directory(args, &c);
     }

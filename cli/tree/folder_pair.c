@@ -2,6 +2,7 @@
  * again. Encrypted files become plain text only with --decrypt. */
 #include <string.h>
 
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/bucket_keys.h"
 #include "cli/tree/folder_internal.h"
 #include "crypto/errors.h"
@@ -19,6 +20,23 @@ static int examine_bucket(struct paired_bucket *b) {
     }
     TRY(cli_connect(b->tree->swarm, NULL, -1, &b->shoal));
     return bucket_keys_find_id(b->shoal, folder_bucket(b->tree->root, b->name), &b->key_id, &b->tree->is_sealed);
+}
+
+/* Otherwise every file would fail with the same message. */
+static int refuse_reader(const struct tree_options *options, const struct paired_bucket *to) {
+    const struct shoal_client *rights;
+    if (options->dry_run || !shoal_is_remote(to->shoal)) {
+        return CLI_DONE;
+    }
+    struct shoal_op *op = shoal_rights(to->shoal);
+    int exit_code = cli_report(op, shoal_rights_result(op, &rights));
+    if (exit_code == CLI_DONE && rights->access == SHOAL_ACCESS_READ && rights->write_prefix_count == 0) {
+        cli_error("%s: %s: permission denied: the login of its swarm has only read access; use another login",
+                  options->command, to->tree->root);
+        exit_code = CLI_FAILED;
+    }
+    shoal_op_free(op);
+    return exit_code;
 }
 
 static int find_record(const struct paired_bucket *b, bool *ret_exists) {
@@ -63,6 +81,7 @@ static int create_with_key(const struct tree_options *options, const struct pair
 static int pair_buckets(const struct tree_options *options, struct paired_bucket *from, struct paired_bucket *to) {
     TRY(examine_bucket(from));
     TRY(examine_bucket(to));
+    TRY(refuse_reader(options, to));
     if (!to->tree->is_sealed) {
         TRY(folder_find_layout(to->tree, &to->tree->is_file_system));
     }

@@ -103,6 +103,15 @@ grep -qx 'failed out/one' stdout || fail "the path is not reported: $(cat stdout
 refused 1 'has no files' "a pass over an empty folder" pass missing/ "$work/tree" out/one
 holds tree/out/one 1
 
+# --- mistakes ---
+
+shoal 2 invite --client --name reader --allow read | "$SHOAL" login --as reader >/dev/null || fail "cannot log in"
+refused 1 'only read access' "a target that cannot be written" "$SHOAL" sync --to-swarm reader tree tree
+expect 2 "a local directory as a folder" "$SHOAL" sync --to-swarm far "$work/tree" tree
+warns 'local directory'
+expect 3 "also if it could be a bucket" "$SHOAL" sync --to-swarm far empty tree
+warns 'local directory'
+
 # --- passes ---
 
 rm tree/in/1 tree/in/2
