@@ -252,6 +252,7 @@ static uint32_t create_tree(struct sim_fixture *d) {
     (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
     (void)create_file(&m);
     sim_driver_free(m.driver);
+    fixture_run_for(d, 2 * FS_LEASE_MS); /* A new swarm moves its leaders, which recalls all leases. */
     return fixture_group(d, BUCKET "/(blocks)");
 }
 
@@ -330,6 +331,29 @@ void scenario_mount_new_leader(struct script *s) {
     fixture_end(d);
 }
 
+/* A loses the response to its commit, and learns of B's later one before its retry. */
+static void overtake_commit(struct mounted *a, struct mounted *b, uint64_t inode) {
+    const struct shoal_fs_call stat = {.kind = SHOAL_FS_GETATTR};
+    struct sim_fixture *d = a->d;
+    (void)call(a, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
+    open_file(a, inode);
+    open_file(b, inode);
+    (void)call(a, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .data = "a", .data_size = 1});
+    fixture_pause_one(d, 1, 20);
+    const struct client_op *sync = start_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+    fixture_run_for(d, 10);
+    suspend(a, CALL_MS);
+    fixture_run_for(d, FS_POLL_MS);
+    (void)write_byte(b);
+    sim_driver_disconnect(a->driver);
+    fixture_run_for(d, 10);
+    suspend(a, 0);
+    fixture_run_for(d, 1);
+    script_require(d->script, call(a, stat).is_changed && !has_ended(sync), "a later commit overtakes a response");
+    (void)fixture_run_until(d, CALL_MS, has_ended, sync);
+    script_expect(d->script, call(a, stat).is_changed, "the kernel keeps pages with writes that were overwritten");
+}
+
 void scenario_mount_own_change(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
@@ -359,6 +383,7 @@ void scenario_mount_own_change(struct script *s) {
     script_expect(s, !seems_absent(&a, "unsure"), "a mount uses a name that it is changing");
     client_op_free(op);
     script_expect(s, !seems_absent(&a, "unsure"), "a mount uses its cache after a change without a response");
+    overtake_commit(&a, &b, inode);
     sim_driver_free(a.driver);
     sim_driver_free(b.driver);
     fixture_end(d);
