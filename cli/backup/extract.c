@@ -16,6 +16,7 @@
 #include "node/base/s3_record.h"
 
 #define OWN_XATTRS "shoal." /* a mount hides them too */
+#define ACCESS_ACL "system.posix_acl_access"
 
 /* The current version of a name, as its user has stored it. */
 struct saved_file {
@@ -87,11 +88,17 @@ static json_t *find_current(const struct partial_params *params, const struct tr
     return value;
 }
 
+/* A put gives the inode only the ACL, so the record may have more. */
+static bool is_recorded(const struct buf *xattrs, const struct file_metadata *put) {
+    return xattrs->size > 0 && memmem(put->xattrs, put->xattrs_size, xattrs->bytes, xattrs->size);
+}
+
 /* The inode overrides the record of a put, which a mount does not show. Its links belong together within the bucket. */
 static void describe_inode(const char *name, const struct saved_version *version, struct file_metadata *out) {
     struct shoal_fs_stat stat;
     struct saved_xattr xattr;
     struct buf xattrs;
+    const bool had_acl = (out->flags & METADATA_UNDER_ACL) && metadata_has_xattr(out, ACCESS_ACL);
     CHECK(inode_get_stat(version, &stat));
     out->mode = version->attributes.mode;
     out->mtime_ns = version->attributes.mtime_ns;
@@ -123,10 +130,14 @@ static void describe_inode(const char *name, const struct saved_version *version
         buf_append(&xattrs, xattr.value, xattr.size);
     }
     CHECK(!xattrs.error);
-    if (xattrs.size > 0) {
+    if (had_acl && is_recorded(&xattrs, out)) {
+        buf_release(&xattrs);
+    } else if (xattrs.size > 0) {
         metadata_release(out);
         out->xattrs = xattrs.bytes;
         out->xattrs_size = xattrs.size;
+    } else if (had_acl) { /* A mount has removed it. */
+        metadata_release(out);
     }
 }
 

@@ -27,6 +27,8 @@
 #define ABSENT 0           /* as an inode: a dry run would create the directory */
 #define BLOCKED UINT64_MAX /* the directory cannot be created */
 #define ATTRIBUTES (SHOAL_FS_MODE | SHOAL_FS_UID | SHOAL_FS_GID | SHOAL_FS_ACCESSED | SHOAL_FS_MODIFIED)
+#define ACCESS_ACL "system.posix_acl_access"
+#define DEFAULT_ACL "system.posix_acl_default"
 
 struct directory_level {
     size_t path_size;
@@ -136,6 +138,43 @@ static int set_attributes(struct name_job *j, uint64_t inode) {
     return access_do(access, set_stat, j->name);
 }
 
+static int compare_acl(const struct name_job *j, uint64_t inode, const char *name, bool *ret_same) {
+    const struct shoal_fs_call get = {.kind = SHOAL_FS_GETXATTR, .inode = inode, .name = name};
+    struct fs_reply found = {0};
+    struct saved_xattr saved;
+    bool is_saved = false;
+    int rc = CLI_DONE;
+    for (size_t i = 0; !is_saved && inode_get_xattr(&j->version, i, &saved); i++) {
+        is_saved = strcmp(saved.name, name) == 0;
+    }
+    const int error = access_call(&j->loader->access, get, &found);
+    *ret_same = !is_saved;
+    if (error == 0) {
+        *ret_same = is_saved && found.r.data_size == saved.size && memcmp(found.r.data, saved.value, saved.size) == 0;
+    } else if (error != ENODATA && error != ENOTSUP) {
+        rc = access_report(&found, j->name);
+    }
+    shoal_op_free(found.op);
+    return rc;
+}
+
+static int remove_other_acl(const struct name_job *j, const char *name) {
+    const struct shoal_fs_call removal = {.kind = SHOAL_FS_REMOVEXATTR, .inode = j->inode, .name = name};
+    bool is_same;
+    TRY(compare_acl(j, j->inode, name, &is_same));
+    return is_same ? CLI_DONE : access_do(&j->loader->access, removal, j->name);
+}
+
+/* The saved attributes come first, so that the directory is never without an ACL that it should have. */
+static int restore_directory(struct name_job *j) {
+    TRY(set_attributes(j, j->inode));
+    if (!j->loader->params->overwrite) {
+        return CLI_DONE;
+    }
+    TRY(remove_other_acl(j, ACCESS_ACL));
+    return remove_other_acl(j, DEFAULT_ACL);
+}
+
 /* A change of the content deletes the extended attributes that describe it. The content is therefore written and synced
  * before any of them is set. */
 static int write_file(struct name_job *j, uint64_t inode) {
@@ -228,11 +267,23 @@ static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
 
 enum name_state { NAME_ABSENT, NAME_SAME, NAME_UNREADABLE /* but it has the saved size and time */, NAME_DIFFERS };
 
+static int compare_rights(const struct name_job *j, const struct shoal_fs_stat *found, bool *ret_same) {
+    *ret_same = found->mode == j->stat.mode && found->uid == j->stat.uid && found->gid == j->stat.gid;
+    return *ret_same ? compare_acl(j, found->inode, ACCESS_ACL, ret_same) : CLI_DONE;
+}
+
 static int compare_with_saved(const struct name_job *j, const struct shoal_fs_stat *found, enum name_state *out) {
     struct content_read content = {.name = j->name, .stat = found, .progress = &j->loader->params->sender->progress};
     *out = NAME_DIFFERS;
     if ((found->mode & S_IFMT) != (j->stat.mode & S_IFMT) || found->size != j->stat.size ||
         found->device != j->stat.device) {
+        return CLI_DONE;
+    }
+    bool same_rights = true;
+    if (j->loader->params->overwrite) {
+        TRY(compare_rights(j, found, &same_rights));
+    }
+    if (!same_rights) {
         return CLI_DONE;
     }
     if (j->version.extents) {
@@ -358,7 +409,7 @@ static int run_job(void *ctx, struct pool_worker *worker, void *job) {
     (void)worker;
     if (j->inode != BLOCKED && l->failure != CLI_UNAVAILABLE) {
         if (S_ISDIR(j->stat.mode)) {
-            rc = set_attributes(j, j->inode);
+            rc = restore_directory(j);
         } else {
             rc = restore_name(j);
         }

@@ -186,10 +186,7 @@ static void warn_of_plain_text(const struct mount_params *params) {
 }
 
 static void split_source(char *source, struct mount_params *params) {
-    const size_t size = strlen(source);
-    if (size > 1 && source[size - 1] == '/') {
-        source[size - 1] = '\0';
-    }
+    fs_trim_slashes(source);
     params->bucket = strsep(&source, "/");
     params->subdirectory = source;
 }

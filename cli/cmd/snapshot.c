@@ -102,6 +102,7 @@ static int snapshot_run(struct cli_args *args) {
         return args->exit;
     }
 
+    fs_trim_slashes(args->operands[1]);
     if (!lists) {
         call.name = args->operands[2];
     }

@@ -6,6 +6,12 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/term/command.h"
 
+void fs_trim_slashes(char *operand) {
+    for (size_t size = strlen(operand); size > 1 && operand[size - 1] == '/'; size--) {
+        operand[size - 1] = '\0';
+    }
+}
+
 static int report(const char *bucket, int status, const char *message) {
     if (status != 0) {
         cli_error("bucket %s: %s", bucket, message);

@@ -4,6 +4,7 @@
 
 #include "cli/lib/shoal_fs.h"
 
+void fs_trim_slashes(char *operand); /* those at its end */
 /* Prints a failure, and returns an exit code. A refusal is in the result's `error` instead. The result lasts until the
  * handle is closed. */
 int fs_call_or_report(struct shoal *s, const char *bucket, const struct shoal_fs_options *options,

@@ -14,7 +14,7 @@ static bool same_bytes(struct s3_record_bytes a, struct s3_record_bytes b) {
 }
 
 static bool same_attributes(const struct shoal_attributes *a, const struct shoal_attributes *b) {
-    return a->mode == b->mode && a->mtime_ns == b->mtime_ns &&
+    return ((a->mode ^ b->mode) & ~(uint32_t)METADATA_UNDER_ACL) == 0 && a->mtime_ns == b->mtime_ns &&
            same_bytes((struct s3_record_bytes){a->user, a->user_size}, (struct s3_record_bytes){b->user, b->user_size});
 }
 
@@ -85,8 +85,23 @@ static bool same_content(struct tree_file *from, struct tree_file *to) {
     return memcmp(&of_from, &of_to, sizeof(of_to)) == 0;
 }
 
+/* Without pairs, `user` is empty, or has an empty array before its record. */
+static struct s3_record_bytes pairs_of(const struct tree_file *file) {
+    const struct shoal_attributes pairs = metadata_pairs(&file->attributes);
+    return (struct s3_record_bytes){pairs.user, pairs.user_size > 1 ? pairs.user_size : 0};
+}
+
+static bool same_under_acl(const struct tree_file *from, const struct tree_file *to) {
+    const struct file_metadata *a = &from->metadata, *b = &to->metadata;
+    if (!to->side->transfer->options->plan.has_acls || !(b->flags & METADATA_UNDER_ACL)) {
+        return false;
+    }
+    return a->mtime_ns == b->mtime_ns && metadata_same_under_acl(a, b) && metadata_same_xattrs(a, b) &&
+           same_bytes(pairs_of(from), pairs_of(to));
+}
+
 static bool is_equal(struct tree_file *from, struct tree_file *to) {
-    if (!same_attributes(&from->attributes, &to->attributes)) {
+    if (!same_attributes(&from->attributes, &to->attributes) && !same_under_acl(from, to)) {
         return false;
     }
     if (!to->side->tree->is_sealed && !folder_same_headers(&from->system, &to->system)) {
@@ -115,8 +130,10 @@ static int compare_files(void *ctx, struct pool_worker *worker, void *job) {
 }
 
 static bool may_be_equal(const struct tree_entry *from, const struct tree_entry *to) {
-    return from->name && to && to->name && from->size == to->size && from->metadata.mode == to->metadata.mode &&
-           from->metadata.mtime_ns == to->metadata.mtime_ns;
+    if (!from->name || !to || !to->name || from->size != to->size || from->metadata.mtime_ns != to->metadata.mtime_ns) {
+        return false;
+    }
+    return from->metadata.mode == to->metadata.mode || (to->metadata.flags & METADATA_UNDER_ACL);
 }
 
 /* A listing has no user metadata and no tags. They cannot have changed in a version that is older than its copy, unless
@@ -125,7 +142,8 @@ static bool listings_show_equal(const struct transfer *t, const struct tree_entr
     if (t->is_partial || t->options->plan.checksum || from->has_record || to->has_record) {
         return false;
     }
-    if (from->is_revised || to->is_revised || from->stored_ms >= to->stored_ms) {
+    if (from->is_revised || to->is_revised || from->stored_ms >= to->stored_ms ||
+        from->metadata.mode != to->metadata.mode) {
         return false;
     }
     return from->metadata.flags == to->metadata.flags && digest_equal(&from->digest, &to->digest);

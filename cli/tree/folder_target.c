@@ -338,6 +338,15 @@ static bool changes_a_type(const struct transfer *t) {
     return false;
 }
 
+static bool mentions_acls(const struct tree_entries *entries) {
+    for (size_t i = 0; i < entries->count; i++) {
+        if (entries->all[i]->metadata.flags & METADATA_UNDER_ACL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int folder_examine(struct transfer *t) {
     struct plan_options *plan = &t->options->plan;
     if (is_cp_or_mv(t)) {
@@ -346,6 +355,9 @@ int folder_examine(struct transfer *t) {
     plan->stages = false;
     if (plan->delete_extra && changes_a_type(t)) {
         TRY(folder_find_layout(t->target_side.tree, &plan->stages));
+    }
+    if (!plan->has_acls && mentions_acls(&t->destination)) { /* A copy in a flat bucket has the flag too. */
+        TRY(folder_find_layout(t->target_side.tree, &plan->has_acls));
     }
     if (plan_keeps_names(plan)) {
         return folder_compare(t);

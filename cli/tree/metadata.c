@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "node/base/codec.h"
+#include "node/base/posix_acl.h"
 #include "node/system/libc.h"
 
 #define MODE_BITS 0xffffu
@@ -130,6 +131,38 @@ bool metadata_has_xattr(const struct file_metadata *m, const char *name) {
     return false;
 }
 
+static bool find_acl(const struct file_metadata *m, struct metadata_xattr *out) {
+    for (size_t at = 0; metadata_knows_xattrs(m) && metadata_next_xattr(m, &at, out);) {
+        if (strcmp(out->name, "system.posix_acl_access") == 0) {
+            return fs_acl_valid(out->value, out->size);
+        }
+    }
+    return false;
+}
+
+uint32_t metadata_mode_without_acl(const struct file_metadata *m) {
+    struct metadata_xattr acl;
+    return find_acl(m, &acl) ? fs_acl_narrow(acl.value, acl.size, m->mode) : m->mode;
+}
+
+bool metadata_same_under_acl(const struct file_metadata *from, const struct file_metadata *to) {
+    struct metadata_xattr acl;
+    uint32_t compared = S_IFMT | S_IRWXU;
+    if (find_acl(from, &acl)) { /* It replaces the other, and its owner comes with it. */
+        const bool same_owner = !(from->flags & METADATA_OWNER) || (from->uid == to->uid && from->gid == to->gid);
+        if (!same_owner || !find_acl(to, &acl) || (to->mode & ~from->mode) != 0) {
+            return false;
+        }
+    }
+    if (!(from->mode & S_IRWXG)) {
+        compared |= S_IRWXG;
+    }
+    if (!(from->mode & S_IRWXO)) {
+        compared |= S_IRWXO;
+    }
+    return ((from->mode ^ to->mode) & compared) == 0;
+}
+
 bool metadata_xattr_allowed(const char *name, const struct metadata_policy *policy) {
     static const char user[] = "user.", acl[] = "system.posix_acl_";
     if (!policy->xattrs) {
@@ -190,6 +223,9 @@ bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct 
         return false;
     }
 
+    if (!policy->xattrs) {
+        m->mode = metadata_mode_without_acl(m);
+    }
     bool withheld = restrict_xattrs(m, policy);
     if (!policy->owners) {
         m->flags &= ~(uint32_t)METADATA_OWNER;

@@ -27,6 +27,7 @@ enum metadata_flag {
     METADATA_LINKED = 1 << 20,    /* the file had other hard links in its tree */
     METADATA_NO_XATTRS = 1 << 21, /* its extended attributes are unknown, rather than absent */
     METADATA_MOUNT = 1 << 22,     /* the directory was a mount point */
+    METADATA_UNDER_ACL = 1 << 23, /* set by a file system: an ACL may override the mode and the owner of a put */
 };
 
 struct file_metadata {
@@ -78,6 +79,10 @@ bool metadata_xattr_allowed(const char *name, const struct metadata_policy *poli
 bool metadata_knows_xattrs(const struct file_metadata *m);
 /* Ignores SELinux labels, which the local policy assigns to every new file. */
 bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b);
+/* Returns the mode for a copy that does not get the recorded ACL. */
+uint32_t metadata_mode_without_acl(const struct file_metadata *m);
+/* For a file with METADATA_UNDER_ACL: compares only the parts of the mode and the owner that every put can set. */
+bool metadata_same_under_acl(const struct file_metadata *from, const struct file_metadata *to);
 
 uint64_t metadata_time_of(const struct timespec *t);
 struct timespec metadata_timespec(uint64_t ns);

@@ -190,6 +190,9 @@ struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
     if (metadata_knows_xattrs(m)) {
         replace_xattrs(fd, m, &failure);
     }
+    if (failure.error != 0) {
+        permissions &= metadata_mode_without_acl(m);
+    }
     if (m->mode != 0) {
         note_failure(&failure, fchmod(fd, permissions), "mode", "--no-metadata");
     }

@@ -197,6 +197,9 @@ static bool same_metadata(const struct planner *p, const struct file_metadata *f
         const bool same_xattrs = (from->flags & METADATA_NO_XATTRS) || metadata_same_xattrs(from, to);
         const bool same_link =
             from->link_depth == to->link_depth && memcmp(from->link_id, to->link_id, sizeof(to->link_id)) == 0;
+        if (p->options->has_acls && (to->flags & METADATA_UNDER_ACL)) {
+            return metadata_same_under_acl(from, to) && same_xattrs && same_link;
+        }
         return from->mode == to->mode && same_owner(p, from, to) && same_xattrs && same_link;
     }
     /* Set-ID bits that the restore withholds are not taken from a file that is otherwise up to date. */

@@ -370,9 +370,6 @@ static void inode_changed(struct led_trees *led, const struct machine_effect *ef
     const uint64_t author = get_u64(effect->version.bytes + sizeof(inode));
     struct fs_holder *holder;
     led->recent[inode % RECENT_CHANGES] = effect->index;
-    if (inode == FS_ALL_INODES) { /* A rollback may have begun, and its client may not finish it. */
-        leader_task_due(led->fs->reaper, led->group);
-    }
     LIST_FOREACH(holder, &led->holders, link) {
         if (holder->tree != tree) {
             continue;
@@ -388,6 +385,11 @@ static void inode_changed(struct led_trees *led, const struct machine_effect *ef
 void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effects, size_t count) {
     struct led_trees *led = led_find(fs, group);
     struct groups_info info;
+    for (size_t i = 0; i < count; i++) { /* A rollback may have begun, and its client may not finish it. */
+        if (effects[i].kind == EFFECT_INODE_CHANGED && get_u64(effects[i].version.bytes) == FS_ALL_INODES) {
+            leader_task_expedite(fs->reaper, group);
+        }
+    }
     if (!led) {
         return;
     }

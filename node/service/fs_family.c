@@ -1,4 +1,5 @@
 /* The requests for buckets with the layout `fs` (node/wire/fs.h). */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -159,12 +160,22 @@ static bool changes_snapshots(const struct client_message *message) {
     return request->op == FS_SNAPSHOT || request->op == FS_SNAPSHOT_REMOVE || request->op == FS_ROLLBACK;
 }
 
+static void describe_snapshot_change(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    const struct fs_request *request = &message->u.fs.request;
+    const char *verb = "roll back to";
+    if (request->op != FS_ROLLBACK) {
+        verb = request->op == FS_SNAPSHOT ? "create" : "remove";
+    }
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s snapshot %.*s of bucket %.*s", verb, (int)request->name.size,
+                   (const char *)request->name.bytes, (int)message->u.fs.bucket.size, message->u.fs.bucket.bytes);
+}
+
 static const struct operation operations[] = {
     {OPERATION(CLIENT_FS_QUERY, "fs", fs_begin, ACCESS_READ, NAMES_FS), GATE(FEATURE_FS), .abandon = abandon,
      .release = free_work},
     {OPERATION(CLIENT_FS_CHANGE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
      .held = fs_held, .body_max = FS_DATA_MAX, .abandon = abandon, .release = free_work,
-     .rule.needs_admin = changes_snapshots, AUDIT("add, remove or roll back to a snapshot of bucket", u.fs.bucket)},
+     .rule.needs_admin = changes_snapshots, .describe = describe_snapshot_change},
     {OPERATION(CLIENT_FS_STORE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
      .held = fs_held, .abandon = abandon, .release = free_work},
 };

@@ -428,8 +428,11 @@ void scenario_mount_rollback(struct script *s) {
     fixture_run_for(d, FS_POLL_MS / 2);
     suspend(&admin, 2 * CALL_MS);
     fixture_run_for(d, FS_LEASE_MS);
+    const uint64_t since_us = sim_now_us(d->stage.swarm.sim);
     const struct shoal_fs_result r = call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR});
+    const uint64_t waited_ms = (sim_now_us(d->stage.swarm.sim) - since_us) / SIM_MS;
     script_expect(s, r.error == 0 && r.stat.size == 0, "the leader does not finish a rollback");
+    script_expect(s, waited_ms < FS_LEASE_MS, "the leader leaves a rollback to its next scan");
     script_expect(s, write_byte(&a) == EIO, "a lock survives the rollback of its file");
     sim_driver_free(a.driver);
     sim_driver_free(admin.driver);

@@ -75,6 +75,76 @@ shoal 1 backup "$work/backup" >/dev/null || fail 'no backup'
 rm -r a/made/minimal a/made/shared/*
 expect 0 'a restore sets ACLs, and inherits none' shoal 1 restore "$work/backup" home/made/
 same_acls b/made
+setfacl -m u:1004:rw b/made/shared/file b/made/plain
+setfacl -m u:1004:rx,d:u:1004:rx b/made b/made/shared
+chmod 600 b/made/minimal/file
+expect 0 'a restore repairs ACLs and modes' shoal 1 restore --overwrite "$work/backup" home/made/
+same_acls b/made
+
+unreadable() { # ID FILE...
+    local id="$1" file
+    shift
+    for file; do
+        [ -f "$file" ] || fail "$file is missing"
+        ! as_user "$id" cat "$file" 2>/dev/null || fail "user $id reads $file"
+    done
+}
+
+must() { # ARGUMENT...
+    shoal 1 "$@" >/dev/null || fail "shoal $*"
+}
+
+converges() { # ARGUMENT...
+    must sync "$@"
+    shoal 1 sync --dry-run "$@" >planned || fail 'no dry run'
+    ! grep . planned || fail "sync $* does not converge"
+}
+
+mkdir -p public/below a/closed a/named a/staff
+echo text | tee public/pay public/below/file a/staff/pay >a/staff/denied
+setfacl -m d:o::- a/closed
+setfacl -m d:o::-,d:u:1001:rwx a/named
+converges public/ home/public/
+for name in closed named; do
+    must put public/pay home/$name/put
+    must put public/pay home/$name/put
+    must cp home/public/pay home/$name/copy
+    converges public/ home/$name/up/
+    converges --folders home/public/ home/$name/across/
+    unreadable 1004 a/$name/put a/$name/copy a/$name/up/pay a/$name/across/pay
+done
+ok 'a default ACL limits puts and copies'
+
+chown 0:1003 a/staff/pay
+chmod 600 a/staff/pay
+setfacl -m u:1001:rw a/staff/pay
+setfacl -m u:1003:- a/staff/denied
+must cp -r home/staff/ home/copy/
+converges --folders home/staff/ home/across/
+converges --back down/ home/staff/
+converges a/staff/ home/up/
+must get -r --no-xattrs home/up/ bare
+must get home/up/pay single
+must backup "$work/backup"
+must restore --to-folder home/restored/ "$work/backup" home/staff/
+for copy in a/copy a/across down a/up bare "$(dirname "$(find a/restored -name pay)")"; do
+    unreadable 1003 "$copy/pay" "$copy/denied"
+done
+unreadable 1003 single
+expect 0 'a put brings its ACL' as_user 1001 cat a/up/pay
+setfacl -x u:1001 -m g::r a/up/pay
+must cp home/up/pay home/revoked
+must get home/up/pay revoked
+unreadable 1001 a/revoked revoked
+ok 'no copy grants more than its original'
+
+getfacl -n a/staff/pay >before
+converges public/ home/staff/
+must put public/pay home/staff/pay
+getfacl -n a/staff/pay | diff before - || fail 'a put changes an ACL'
+chmod 600 public/pay
+converges public/ home/named/up/
+getfacl a/named/up/pay | grep -q '^group::---' || fail 'sync does not make a file private'
 
 secret=$(shoal 1 key --json new site | jq -r '"\(.access_key):\(.secret_key)"')
 shoal 1 key allow site home --read --write >/dev/null || fail 'no S3 key'
@@ -85,6 +155,11 @@ page() { # CURL-OPTION...
     curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$secret" \
         -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$@" "$(grep -o 'http://[0-9.:]*' s3.out)/home/page.html"
 }
+setfacl -m d:o::- a
+page -X PUT -H "x-amz-copy-source: home/public/pay" >/dev/null || fail "no CopyObject"
+unreadable 1004 a/page.html
+setfacl -k a
+rm a/page.html
 printf one >a/page.html
 [ "$(page -D headers -w ' %{content_type}')" = 'one text/html' ] || fail 'S3 gives a mounted file no content type'
 printf two >a/page.html
@@ -108,7 +183,7 @@ random_file large 1200000
 cp large a/users/alice/
 echo linked >a/users/bob/file
 ln a/users/bob/file a/users/alice/link
-shoal 1 snapshot create home first || fail 'no snapshot'
+shoal 1 snapshot create home/ first || fail 'no snapshot'
 alice=SHOAL_CREDENTIALS=$(shoal 1 invite --client --prefix home/users/alice/ | "$SHOAL" login --print) || fail 'no login'
 for source in home home/users home/users/bob; do
     refused 1 'permission denied' "a limited login cannot mount $source" env "$alice" "$SHOAL" mount $source b
@@ -119,7 +194,7 @@ refused 1 'admin access' 'a rollback needs admin access' env "$alice" "$SHOAL" s
 mount_at b env "$alice" "$SHOAL" mount --snapshot first home/users/alice
 cmp large b/large || fail 'a limited login cannot read its part of a snapshot'
 unmount b
-mount_at b env "$alice" "$SHOAL" mount home/users/alice/
+mount_at b env "$alice" "$SHOAL" mount home/users/alice//
 [ "$(echo b/*) $(cat b/link)" = 'b/large b/link linked' ] || fail 'the subdirectory has other files'
 make_acls b/made || fail 'a limited login cannot write'
 same_acls a/users/alice/made
@@ -142,5 +217,8 @@ same_acls a/made
 expect 0 'a later snapshot stays' shoal 1 snapshot rollback home second
 cmp changed b/large || fail 'the later content does not return'
 refused 3 'no such snapshot' 'a missing snapshot' shoal 1 snapshot rollback home third
+for verb in create 'roll back to'; do
+    wait_for 60 "the audit of '$verb'" grep -q "$verb snapshot first of bucket home" "$work/1.log"
+done
 unmount a
 unmount b

@@ -56,7 +56,7 @@ static void expect_acl(struct world *w, struct fs_inode inode, uint32_t mode) {
     const struct fs_response r =
         tree_ok(w, (struct fs_request){FS_GETXATTR, .inode = inode.number, .name = fs_acl_name(FS_ACCESS_ACL)});
     assert_int_equal(r.data.size, sizeof(shared));
-    assert_int_equal(fs_acl_mode(r.data), mode);
+    assert_int_equal(fs_acl_mode(r.data.bytes, r.data.size), mode);
     assert_int_equal(inode.mode & FS_PERMISSIONS, mode);
 }
 

@@ -82,7 +82,7 @@ void read_acl_or_xattr_step(struct mount_call *call) {
     if (read_cached(call, kind) || !call_get(call, &request)) {
         return;
     }
-    if (!fs_acl_valid(call->response->data)) {
+    if (!fs_acl_valid(call->response->data.bytes, call->response->data.size)) {
         call_finish(call, EIO);
         return;
     }
@@ -102,12 +102,13 @@ static bool change_without_acl(struct mount_call *call, uint32_t kind, struct sp
         return true;
     }
     const uint32_t mode = call->file ? file_inode(call->file).mode : inode->mode;
-    if (kind != FS_ACCESS_ACL || !fs_acl_valid(acl) || !fs_acl_is_minimal(acl) || (mode & FS_SET_GROUP)) {
+    if (kind != FS_ACCESS_ACL || !fs_acl_valid(acl.bytes, acl.size) || !fs_acl_is_minimal(acl.size) ||
+        (mode & FS_SET_GROUP)) {
         return false;
     }
     call->in.kind = SHOAL_FS_SETATTR;
     call->in.parts = SHOAL_FS_MODE;
-    call->in.to.mode = (mode & ~FS_ACL_MODE) | fs_acl_mode(acl);
+    call->in.to.mode = (mode & ~FS_ACL_MODE) | fs_acl_mode(acl.bytes, acl.size);
     setattr_step(call);
     return true;
 }

@@ -5,6 +5,7 @@
 
 #include "crypto/errors.h"
 #include "node/machine/fs/paths_internal.h"
+#include "node/wire/fs_acl.h"
 #include "crypto/minmax.h"
 #include "crypto/check.h"
 
@@ -233,8 +234,60 @@ void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *i
     }
 }
 
-void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
-                      struct attributes *out) {
+/* Returns the valid access ACL among the recorded extended attributes, or nothing. */
+static struct space_bytes recorded_acl(struct attributes attributes) {
+    struct owner_record record;
+    struct cbor_reader reader;
+    size_t left = 0;
+    attributes.mode |= MODE_HAS_OWNER;
+    if ((attributes.mode & MODE_NO_XATTRS) || !owner_read(&attributes, &record) || record.rest.size == 0) {
+        return (struct space_bytes){0};
+    }
+    cbor_reader_init(&reader, record.rest.bytes, record.rest.size);
+    (void)cbor_get_uint(&reader, UINT32_MAX);
+    (void)cbor_get_bytes(&reader, RECORD_LINK_ID_SIZE, &left);
+    const uint8_t *at = cbor_get_bytes(&reader, ATTRIBUTES_USER_MAX, &left);
+    while (reader.error == 0 && left > 0) {
+        const struct space_bytes name = {at, strnlen((const char *)at, left)};
+        const size_t head = name.size + 1 + sizeof(uint16_t);
+        if (head > left || get_u16(at + name.size + 1) > left - head) {
+            break;
+        }
+        const struct space_bytes value = {at + head, get_u16(at + name.size + 1)};
+        if (fs_acl_kind(name) == FS_ACCESS_ACL && fs_acl_valid(value.bytes, value.size) &&
+            !fs_acl_is_minimal(value.size)) {
+            return value;
+        }
+        at += head + value.size;
+        left -= head + value.size;
+    }
+    return (struct space_bytes){0};
+}
+
+int fs_attributes_put(struct fs_tree *tree, const struct fs_place *at, struct attributes *attributes,
+                      struct fs_inode *inode) {
+    const struct fs_inode before = *inode;
+    fs_attributes_apply(attributes, inode);
+    /* ACLs have the same protocol as the history. */
+    if (!fs_has_history(tree) || !(attributes->mode & MODE_BITS) || (inode->mode & FS_TYPE) == FS_SYMLINK) {
+        return 0;
+    }
+
+    const struct space_bytes recorded = recorded_acl(*attributes);
+    const uint32_t wanted = inode->mode;
+    attributes->mode &= ~FS_MODE_UNDER_ACL;
+    if (recorded.size == 0 && at->exists && (at->inode.xattr_bytes & inode->xattr_bytes & FS_ACCESS_ACL)) {
+        return fs_acl_keep(tree, &before, inode);
+    }
+    TRY(fs_acl_impose(tree, &at->directory, recorded, inode));
+    if (recorded.size > 0 || inode->mode != wanted) {
+        attributes->mode |= FS_MODE_UNDER_ACL;
+    }
+    return 0;
+}
+
+static void show_inode(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
+                       struct attributes *out) {
     struct owner_record owner;
     if (description->exists) {
         *out = description->attributes;
@@ -268,6 +321,27 @@ void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const 
     out->mode |= MODE_HAS_RECORD;
     out->user = tree->patches.bytes;
     out->user_size = tree->patches.size;
+}
+
+int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
+                     struct attributes *out) {
+    if (!(inode->xattr_bytes & FS_ACCESS_ACL) && !(description->attributes.mode & FS_MODE_UNDER_ACL)) {
+        show_inode(tree, inode, description, out);
+        return 0;
+    }
+    const struct space_bytes recorded = recorded_acl(description->attributes);
+    struct fs_inode shown = *inode;
+    struct fs_acl_view view;
+    TRY(fs_acl_show(tree, inode, recorded, &view));
+    shown.mode = view.mode;
+    show_inode(tree, &shown, description, out);
+    if (out->mode & MODE_BITS) {
+        out->mode |= FS_MODE_UNDER_ACL;
+    }
+    if (recorded.size > 0 && !view.is_recorded) { /* A copy must not bring back what a mount has revoked. */
+        out->mode |= MODE_NO_XATTRS;
+    }
+    return 0;
 }
 
 /* ---- objects ---- */
@@ -336,7 +410,7 @@ int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_
         rc = find_digest(tree, inode, &object); /* A response with FS_CORRUPT still has the object. */
     }
 
-    fs_attributes_of(tree, inode, &description, &object.attributes);
+    TRY(fs_attributes_of(tree, inode, &description, &object.attributes));
     object.attributes.system.flags = 0;
     object.attributes.system.lock = (struct object_lock){0};
     if (is_whole) {

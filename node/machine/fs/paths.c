@@ -199,7 +199,7 @@ static const struct fs_inode *nearest_inode(const struct fs_place *at) {
 }
 
 static int put_file(struct fs_tree *tree, const struct fs_path_request *request, struct fs_place *at,
-                    const struct fs_description *description) {
+                    struct fs_description *description) {
     struct fs_inode inode = {.stored = request->content.size};
     if (request->inode != 0) {
         TRY(fs_file_get(tree, request->inode, &inode));
@@ -222,14 +222,14 @@ static int put_file(struct fs_tree *tree, const struct fs_path_request *request,
         TRY(fs_acls_inherit(tree, &at->directory, FS_DEFAULT_UMASK, &inode));
     }
     inode.accessed_ns = inode.modified_ns = tree->request->now_ns;
-    fs_attributes_apply(&request->attributes, &inode);
+    TRY(fs_attributes_put(tree, at, &description->attributes, &inode));
     TRY(fs_description_set(tree, &inode, description));
     TRY(link_key(tree, at, &request->attributes, &inode));
     return respond_with(tree, inode);
 }
 
 static bool differ_only_in_time(const struct attributes *a, const struct attributes *b) {
-    return a->mode != 0 && a->mode == b->mode && a->user_size == b->user_size &&
+    return a->mode != 0 && ((a->mode ^ b->mode) & ~FS_MODE_UNDER_ACL) == 0 && a->user_size == b->user_size &&
            (a->user_size == 0 || memcmp(a->user, b->user, a->user_size) == 0);
 }
 
@@ -242,7 +242,7 @@ static int date_directory(struct fs_tree *tree, const struct fs_place *at, struc
         return fs_history_note_put(tree, at);
     }
     TRY(fs_description_get(tree, &at->inode, &before));
-    fs_attributes_of(tree, &at->inode, &before, &shown);
+    TRY(fs_attributes_of(tree, &at->inode, &before, &shown));
     if (before.exists && before.standing == FS_NAMED && differ_only_in_time(&shown, &description->attributes)) {
         description->stored_ms = before.stored_ms;
     } else {
@@ -272,12 +272,14 @@ static int put_directory(struct fs_tree *tree, const struct fs_path_request *req
     TRY(fs_place_make(tree, at, &description->attributes));
     struct fs_inode inode = *nearest_inode(at);
     CHECK(fs_is_directory(&inode));
-    fs_attributes_apply(&description->attributes, &inode);
     if (old) {
+        fs_attributes_apply(&description->attributes, &inode);
         inode.mode = old->mode;
         inode.uid = old->uid;
         inode.gid = old->gid;
         TRY(fs_acls_copy(tree, old, &inode));
+    } else {
+        TRY(fs_attributes_put(tree, at, &description->attributes, &inode));
     }
     TRY(fs_description_set(tree, &inode, description));
     TRY(fs_inode_changed(tree, &inode));
@@ -356,8 +358,9 @@ static int path_move(struct fs_tree *tree, const struct fs_path_request *request
 
 /* ---- changing descriptions ---- */
 
-static int update_description(struct fs_tree *tree, const struct fs_path_request *request, struct fs_inode *inode,
+static int update_description(struct fs_tree *tree, const struct fs_path_request *request, struct fs_place *at,
                               struct buf *space) {
+    struct fs_inode *inode = &at->inode;
     struct fs_description description;
     TRY(fs_description_copy(tree, inode, space, &description));
     struct system_part system = description.attributes.system;
@@ -371,7 +374,7 @@ static int update_description(struct fs_tree *tree, const struct fs_path_request
     system.revision = description.attributes.system.revision + 1;
     if (request->parts & UPDATE_ATTRIBUTES) {
         description.attributes = request->attributes;
-        fs_attributes_apply(&description.attributes, inode);
+        TRY(fs_attributes_put(tree, at, &description.attributes, inode));
     }
     description.attributes.system = system;
     TRY(fs_description_set(tree, inode, &description));
@@ -384,7 +387,7 @@ static int path_update(struct fs_tree *tree, const struct fs_path_request *reque
         return ERR_FS_NO_ENTRY;
     }
     buf_init(&space, FS_XATTR_VALUE_MAX);
-    const int rc = update_description(tree, request, &at->inode, &space);
+    const int rc = update_description(tree, request, at, &space);
     buf_release(&space);
     if (rc != 0) {
         return rc;

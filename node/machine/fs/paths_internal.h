@@ -10,6 +10,7 @@
 #define FS_DEFAULT_FILE (FS_FILE | 0644u)
 #define FS_DEFAULT_DIRECTORY (FS_DIRECTORY | 0755u)
 #define FS_DEFAULT_UMASK 022u
+#define FS_MODE_UNDER_ACL (1u << 23) /* in attributes; METADATA_UNDER_ACL of cli/tree/metadata.h */
 
 /* A directory that is not FS_NAMED vanishes with its last key, and is a key itself only while it is empty. */
 enum fs_standing {
@@ -27,12 +28,30 @@ struct fs_description {
     struct attributes attributes;
 };
 
+struct fs_place;
+
+/* acls.c. `recorded` is empty, or the valid access ACL in the attributes of a put. */
+struct fs_acl_view {
+    uint32_t mode;    /* with which a copy grants no more than the inode */
+    bool is_recorded; /* the inode has the recorded ACL, so a copy gets it too */
+};
+int fs_acl_show(const struct fs_tree *tree, const struct fs_inode *inode, struct space_bytes recorded,
+                struct fs_acl_view *out);
+/* Takes back a put's owner and mode, except for the owner's bits and for a class to which it grants nothing. */
+int fs_acl_keep(struct fs_tree *tree, const struct fs_inode *before, struct fs_inode *inode);
+/* Sets the recorded ACL, and limits the mode by the directory's default ACL. */
+int fs_acl_impose(struct fs_tree *tree, const struct fs_inode *directory, struct space_bytes recorded,
+                  struct fs_inode *inode);
+
 /* The attributes point into the transaction. */
 int fs_description_get(const struct fs_tree *tree, const struct fs_inode *inode, struct fs_description *out);
 /* It adjusts the inode, which the caller writes. */
 int fs_description_set(struct fs_tree *tree, struct fs_inode *inode, const struct fs_description *description);
 /* Gives the inode the permissions, the time and the owner that the attributes record. */
 void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *inode);
+/* The same within the limits of ACLs. It notes in the attributes whether one has had a say. */
+int fs_attributes_put(struct fs_tree *tree, const struct fs_place *at, struct attributes *attributes,
+                      struct fs_inode *inode);
 bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *out); /* false: they record none */
 /* Removes recorded file capabilities, as a write does on a local disk. */
 void fs_attributes_drop_capabilities(struct attributes *attributes);
@@ -40,8 +59,8 @@ struct fs_version fs_version_of(const struct fs_inode *inode);
 bool fs_version_is(const struct fs_version *version, const struct fs_inode *inode);
 bool fs_version_is_blank(const struct fs_version *version);
 /* The attributes of the inode, which point into the transaction or into tree->patches. */
-void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
-                      struct attributes *out);
+int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
+                     struct attributes *out);
 /* Completes the object from the inode, and adds it to the response. */
 int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object object, bool is_whole);
 /* Reads the description, or makes one that shows the inode as before. Its attributes are copied to `space`. */
