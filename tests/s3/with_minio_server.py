@@ -1,8 +1,10 @@
 """Moves a real MinIO server with shoal-migrate. The tests continue one another. e2e/test_slow_minio.sh runs them."""
 
 import base64
+import contextlib
 import datetime
 import hashlib
+import http.server
 import io
 import itertools
 import json
@@ -14,6 +16,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import urllib.parse
 
 import botocore.exceptions
@@ -77,7 +80,7 @@ CALLERS = [None, "root", "ann", "bob", *USERS, *ACCOUNTS]
 
 
 class Minio(Gateway):
-    def __init__(self, folder, certificate):
+    def __init__(self, folder, certificate, **settings):
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
         self.key, self.certificate, self.host = key_of("root"), str(certificate), f"127.0.0.1:{self.port}"
@@ -89,7 +92,7 @@ class Minio(Gateway):
         env |= {"HOME": folder, "MINIO_KMS_SECRET_KEY": "kms:" + base64.b64encode(bytes(32)).decode()}
         env |= {"MINIO_NOTIFY_WEBHOOK_ENABLE_hook": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook": self.url}
         command = ["minio", "server", "--quiet", "--address", self.host, "--certs-dir", folder, folder / "minio"]
-        self.process = subprocess.Popen(command, env=env)
+        self.process = subprocess.Popen(command, env=env | settings)
 
     def ready(self):
         assert self.process.poll() is None
@@ -100,8 +103,8 @@ class Minio(Gateway):
 
     def admin(self, name="root"):
         credentials = minio.credentials.StaticProvider(name, key_of(name).secret_key)
-        http = urllib3.PoolManager(ca_certs=self.certificate)
-        return minio.MinioAdmin(endpoint=self.host, credentials=credentials, http_client=http)
+        pool = urllib3.PoolManager(ca_certs=self.certificate)
+        return minio.MinioAdmin(endpoint=self.host, credentials=credentials, http_client=pool)
 
 
 def add_accounts(old):
@@ -182,15 +185,23 @@ class Move:
         self.new = swarm.start_gateway("--sse-keys-file", folder / "sse.keys", "--webhook", f"hook={old.url}")
         self.new.key = old.key
 
-    def run(self, *options, status=0, patch="", target=None):
+    def run(self, *options, status=0, patch="", target=None, drive=True, **variables):
+        if drive:  # Otherwise the status after a removal depends on when MinIO has counted its objects.
+            options = (*options, "--drive", self.folder / "minio")
         script = f"{patch}\nimport shoal.migrate\nraise SystemExit(shoal.migrate.main())"
         command = [sys.executable, "-c", script, self.old.url, target or self.new.url, "--shoal", SHOAL, *options]
         env = {"PYTHONPATH": PACKAGE, "SHOAL_DATA": self.swarm.data(1), "AWS_CA_BUNDLE": self.old.certificate}
-        env = os.environ | self.old.root | env
+        env = os.environ | self.old.root | env | variables
         result = subprocess.run(command, cwd=self.folder, env=env, capture_output=True, text=True, timeout=5 * LIMIT_S)
         print(output := result.stdout + result.stderr)
         assert result.returncode == status and "Traceback" not in output
         return output
+
+    def run_as_planned(self, *options, status=0):
+        """Returns the output of a dry run, which must predict the failures of the real one."""
+        plan, real = self.run("-n", *options, status=status), self.run(*options, status=status)
+        assert failures(plan.replace("the bucket would be closed", "closing the bucket")) == failures(real)
+        return plan
 
     def assert_equal(self):
         old, new = self.old.client(), self.new.client()
@@ -199,6 +210,10 @@ class Move:
 
     def public_status(self, target):
         return self.new.raw("GET", target, key=None).status
+
+
+def failures(output):
+    return sorted(line for line in output.splitlines() if line.startswith("failed:"))
 
 
 def contents(s3, bucket):
@@ -219,18 +234,96 @@ def contents(s3, bucket):
     return found
 
 
-@pytest.fixture(scope="module")
-def move(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("move")
+@contextlib.contextmanager
+def servers(folder, **settings):
     with Swarm(folder / "node") as swarm:
-        old = Minio(folder, swarm.certificate)
+        old = Minio(folder, swarm.certificate, **settings)
         try:
             wait_for("MinIO is ready", old.ready)
-            add_accounts(old)
-            fill(old)
             yield Move(folder, swarm, old)
         finally:
             old.kill()
+
+
+@pytest.fixture(scope="module")
+def move(tmp_path_factory):
+    with servers(tmp_path_factory.mktemp("move")) as started:
+        add_accounts(started.old)
+        fill(started.old)
+        yield started
+
+
+@pytest.fixture
+def small(tmp_path):
+    """Separate servers, with one public object."""
+    with servers(tmp_path, MINIO_SCANNER_SPEED="fastest") as started:
+        started.old.raw("PUT", "/pub")
+        started.old.raw("PUT", "/pub/a")
+        publish(started.old.client(), "pub", statement("Allow", "GetObject", "pub/*"))
+        yield started
+
+
+def test_the_copy_of_a_deleted_bucket_is_closed(small):
+    options = ("--rename", "pub=web", "--delete")
+    small.run(*options)
+    for target in ("/pub/a", "/pub"):
+        assert small.old.raw("DELETE", target).status == 204
+    assert "would be closed" in small.run("-n", *options, status=1)
+    assert small.public_status("/web/a") == 200
+    assert "MinIO no longer has it" in small.run(*options, status=1)
+    assert (small.public_status("/web/a"), small.new.raw("GET", "/web/a").status) == (403, 200)
+    small.run("--skip", "pub")
+
+
+def test_hidden_objects_are_reported_or_copied(small):
+    def counted():
+        usage = json.loads(small.old.raw("GET", "/minio/admin/v3/datausageinfo").body)
+        return usage["objectsCount"] > 1
+
+    keys = ("a/hidden", "a/hidden/deep", "a/x", "a/d/%C3%A9", "a/d/")
+    for key in keys:
+        assert small.old.raw("PUT", f"/pub/{key}", body=key.rpartition("/")[2].encode()).status == 200
+    wait_for("MinIO has counted a hidden object", counted)
+    output = small.run(drive=False, status=1)
+    assert "but lists 1; add --drive" in output and "only with --drive" in output.splitlines()[-2]
+    assert "a data folder" in small.run("--drive", small.folder, status=1)
+    assert "pub: 6 versions" in small.run("--drive", small.folder / "minio")  # The second drive has the same names.
+    for key in keys:
+        assert small.new.raw("GET", f"/pub/{key}").body == key.rpartition("/")[2].encode()
+    assert "a/x: MinIO hides version" in small.run("--delete", drive=False, status=1)
+
+    small.old.client().put_bucket_versioning(Bucket="pub", VersioningConfiguration={"Status": "Enabled"})
+    small.old.raw("PUT", "/pub/a/x", body=b"second")
+    small.old.raw("DELETE", "/pub/a/hidden")
+    output = small.run("--delete", status=1)
+    assert "a/x: MinIO hides its history" in output and "a/hidden: MinIO hides it," in output
+    assert small.new.raw("GET", "/pub/a/x").body == b"second" and small.public_status("/pub/a/hidden") == 403
+    for key in ("x", "hidden"):
+        assert small.new.raw("GET", f"/pub/a/{key}?versionId=null").body == key.encode()
+
+
+class OldGateway(http.server.BaseHTTPRequestHandler):
+    """Like release 0.4.0, it knows only its own health check."""
+
+    def do_GET(self):
+        self.send_response(200 if self.path == "/_shoal/health" else 404)
+        self.end_headers()
+        self.wfile.write(b"ok\n")
+
+
+def test_an_old_gateway_is_refused_before_any_change(move):
+    before = move.swarm.shoal("key", "ls")
+    with http.server.HTTPServer(("127.0.0.1", 0), OldGateway) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        output = move.run(*RENAME, "--state=old", status=1, target=f"http://127.0.0.1:{server.server_port}")
+        server.shutdown()
+    assert "upgrade Shoal" in output and move.swarm.shoal("key", "ls") == before
+
+
+@pytest.mark.parametrize("name", ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "AWS_DEFAULT_REGION"])
+def test_a_carriage_return_in_a_variable_is_refused(move, name):
+    output = move.run(status=2, **{name: "private\r"})
+    assert f"{name} contains" in output and "private" not in output
 
 
 def test_a_dry_run_and_a_refused_run_change_nothing(move):
@@ -257,6 +350,13 @@ def test_an_interrupted_move_resumes(move):
     move.run(*RENAME)
     move.assert_equal()
     assert source_files() == before
+
+
+def test_a_later_run_needs_the_same_names_and_state(move):
+    for options in ((), ("--rename", "jobs=other")):
+        assert "use --rename jobs=old-jobs" in move.run(*options, status=1)
+    assert move.public_status("/other") == 404
+    assert "the state file new.db" in move.run(*RENAME, "--state", "new.db", status=1)
 
 
 def test_the_settings_have_arrived(move):
@@ -313,7 +413,9 @@ def test_a_later_run_copies_the_changes(move):
     s3.delete_bucket_policy(Bucket="jobs")
     s3.put_object_legal_hold(Bucket="ledger", Key="default", LegalHold={"Status": "ON"})
     move.old.admin().user_remove("bob")
-    assert "add --delete" in move.run(*RENAME, status=1)
+    plan = move.run_as_planned(*RENAME, status=1)
+    assert "add --delete" in plan and "key bob: would be removed" in plan
+    assert "site/private/x: the copy of version null would be removed" in move.run(*RENAME, "-n", "--delete")
     assert move.new.raw("GET", "/site/private/x").status == 200
     move.run(*RENAME, "--delete")
     move.assert_equal()
@@ -329,7 +431,7 @@ def test_changes_in_shoal_are_kept(move):
     for key in ("small", "own"):
         move.new.raw("PUT", f"/vault/{key}", body=b"newer")
     move.new.raw("DELETE", "/vault/parts")
-    assert "incomplete: 3 failed" in move.run(*only("vault"), "--delete", status=1)
+    assert ": 3 failed" in move.run_as_planned(*only("vault"), "--delete", status=1)
     assert move.new.raw("HEAD", "/vault/parts").status == 404
     for key in ("small", "own"):
         assert move.new.raw("GET", f"/vault/{key}").body == b"newer"
@@ -340,7 +442,7 @@ def test_changes_in_shoal_are_kept(move):
 
 def test_an_empty_source_deletes_nothing(move):
     move.old.raw("DELETE", "/jobs/cv")
-    assert "as empty" in move.run(*only("jobs"), *RENAME, "--delete", status=1)
+    assert "as empty" in move.run_as_planned(*only("jobs"), *RENAME, "--delete", status=1)
     assert move.new.raw("GET", "/old-jobs/cv").status == 200
 
 

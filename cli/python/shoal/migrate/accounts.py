@@ -64,13 +64,22 @@ def read(source: Server, report: Report) -> list[Caller]:
     return callers
 
 
+def remove_keys(callers: list[Caller], command: list[str], state: State, report: Report, *, dry_run: bool) -> None:
+    """Removes the keys that an earlier run has imported, and that are not among the callers."""
+    invalid = state.facts("key").keys() - {caller.name for caller in callers}
+    for key in json.loads(shoal(command, "key", "ls", "--json")):
+        if key["access_key"] not in invalid:
+            continue
+        if not dry_run:
+            shoal(command, "key", "rm", key["name"])
+        outcome = "would be removed" if dry_run else "removed"
+        report.line(f"key {key['access_key']}: {outcome}, because it is no longer valid in MinIO")
+
+
 def import_keys(callers: list[Caller], command: list[str], state: State, report: Report) -> list[Caller]:
     """Returns the callers that now have a key, with their names in Shoal. Only the migration's own keys are changed."""
     present = {key["access_key"]: key for key in json.loads(shoal(command, "key", "ls", "--json"))}
     own, imported = state.facts("key"), []
-    for access_key in (own.keys() & present.keys()) - {caller.name for caller in callers}:
-        shoal(command, "key", "rm", present[access_key]["name"])
-        report.line(f"key {access_key}: removed, because it is no longer valid in MinIO")
     for key in present.values():
         if any(right["bucket"] == "*" for right in key["rights"]):
             report.line(f"warning: Shoal's key {key['name']} has a rule for all buckets, including the moved ones")

@@ -11,7 +11,7 @@ import itertools
 from collections.abc import Callable
 from typing import Any
 
-from . import objects
+from . import hidden, objects
 from .objects import Object
 from .report import MigrationError, Report, progress
 from .servers import ERRORS, Version, in_parallel
@@ -46,21 +46,23 @@ class BucketCopy:
         self.skipped: set[str] = set()
         self._is_empty = True
 
-    def run(self) -> bool:
+    def run(self, *, is_created: bool) -> bool:
         """Returns whether the bucket may be opened. A half-copied key would show a replaced or deleted version."""
-        for _ in range(PASSES_MAX):
-            if not (errors := self._pass()):
+        for _ in range(1 if self.options.dry_run else PASSES_MAX):
+            if not (errors := self._pass(is_created)):
                 break
         for text in [*sorted(self.skipped), *errors]:
             self.report.fail(f"{self.bucket.name}/{text}")
+        hidden.compare_counts(self.bucket, self.state, self.report, has_searched=bool(self.options.drive))
         return not errors
 
-    def _pass(self) -> list[str]:
+    def _pass(self, is_created: bool) -> list[str]:
         bucket = self.bucket
         errors: list[str] = []
         self.skipped.clear()
         self.state.store_listing("old", bucket.source.versions(bucket.name))
-        self.state.store_listing("new", () if self.options.dry_run else bucket.target.versions(bucket.new_name))
+        self.skipped.update(hidden.add_to_listing(bucket, self.options.drive, self.state))
+        self.state.store_listing("new", bucket.target.versions(bucket.new_name) if is_created else ())
         count, size = self.state.totals("old")
         self._is_empty = count == 0
         keys = itertools.takewhile(lambda _: len(errors) < ERRORS_MAX, self.state.listed_keys())
@@ -81,7 +83,9 @@ class BucketCopy:
 
         try:
             originals = self._readable(key, history)
-            if not self.options.dry_run:
+            if self.options.dry_run:
+                self._plan_key(key, originals)
+            else:
                 self._copy_key(key, originals, advance)
         except Conflict as conflict:
             if self._has_changed_in_minio(key, originals):
@@ -122,6 +126,14 @@ class BucketCopy:
 
     def _describe_new(self, key: str, version_id: str) -> Object:
         return objects.describe(self.bucket.target, self.bucket.new_name, key, version_id)
+
+    def _plan_key(self, key: str, originals: list[Original]) -> None:
+        _, outdated = self._match(key, originals)
+        if originals and not self.bucket.has_versions:
+            return  # The new copy replaces the old one.
+        for copy in outdated:
+            self._check_removal(key, copy)
+            self.report.line(f"{self.bucket.name}/{key}: the copy of version {copy.old_id} would be removed")
 
     def _copy_key(self, key: str, originals: list[Original], advance: Callable[[int], None]) -> None:
         copies, outdated = self._match(key, originals)
@@ -188,13 +200,17 @@ class BucketCopy:
                 raise MigrationError(f"version {copy.new_id} in Shoal differs; remove it, and add --restore")
         self.state.save(self.bucket.new_name, key, dataclasses.replace(copy, labels=original.labels, compared=True))
 
-    def _remove(self, key: str, copy: Copy) -> None:
+    def _check_removal(self, key: str, copy: Copy) -> None:
+        is_listed = any(version.id == copy.old_id for version in self.state.history("old", key))
+        if not is_listed and objects.exists(self.bucket.source, self.bucket.name, key, copy.old_id):
+            raise MigrationError(f"MinIO hides version {copy.old_id}; add --drive, or move it to another key in MinIO")
         if self._is_empty:
             raise MigrationError("MinIO lists the bucket as empty; if that is right, remove the copies in Shoal")
         if not self.options.delete:
             raise MigrationError(f"MinIO no longer has version {copy.old_id}; add --delete to remove its copy")
-        if not self.state.history("old", key) and objects.exists(self.bucket.source, self.bucket.name, key):
-            raise MigrationError("MinIO has it, but no longer lists it; rename the object that hides it")
+
+    def _remove(self, key: str, copy: Copy) -> None:
+        self._check_removal(key, copy)
         self.bucket.close()
         address = {"Bucket": self.bucket.new_name, "Key": key, "VersionId": copy.new_id}
         self.bucket.target.s3.delete_object(**address, BypassGovernanceRetention=self.bucket.has_lock)

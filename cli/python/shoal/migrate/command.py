@@ -11,12 +11,12 @@ import sys
 import urllib.parse
 from pathlib import Path
 
-from . import accounts, policies
+from . import accounts, hidden, policies
 from .access import Access
 from .bucket_copy import BucketCopy
 from .report import MigrationError, Report
 from .servers import ERRORS, JOBS_MAX, Server, shoal
-from .settings import Bucket
+from .settings import Bucket, withdraw_rights
 from .state import State
 
 RESERVED_BUCKETS = {"default", "jobs"}
@@ -51,6 +51,7 @@ def _parse_options() -> argparse.Namespace:
     add("--skip", metavar="BUCKET", action="append", default=[], help="Leave out a bucket.")
     add("--delete", action="store_true", help="Remove the copies of versions that MinIO no longer has.")
     add("--restore", action="store_true", help="Copy versions again whose copies were removed in Shoal.")
+    add("--drive", metavar="DIR", type=Path, action="append", default=[], help="Find hidden objects on MinIO's drive.")
     add("-j", "--jobs", metavar="N", type=int, default=8, help="Copy N objects at a time (%(default)s).")
     add("--state", metavar="FILE", type=Path, default="shoal-migrate.db", help="Record progress here (%(default)s).")
     add("--shoal", metavar="COMMAND", type=shlex.split, default="shoal", help="Administer the swarm with this command.")
@@ -58,6 +59,9 @@ def _parse_options() -> argparse.Namespace:
     options.root = os.environ.get("MINIO_ROOT_USER"), os.environ.get("MINIO_ROOT_PASSWORD")
     if not all(options.root):
         parser.error("set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
+    for name in ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "AWS_DEFAULT_REGION"):
+        if not os.environ.get(name, "").isprintable():  # The HTTP library's error would quote the signed header.
+            parser.error(f"{name} contains an unprintable character, such as a carriage return; remove it")
     if not 1 <= options.jobs <= JOBS_MAX:
         parser.error(f"--jobs must be from 1 to {JOBS_MAX}")
     return options
@@ -70,7 +74,16 @@ class Migration:
         self.target = Server(options.target, options.root, read_only=options.dry_run)
         if self.target.send("GET", "_shoal/health").content != b"ok\n":
             raise MigrationError(f"{options.target} is not a healthy gateway of Shoal; start one with 'shoal s3'")
+        if not self.target.responds_to("minio/health/live"):  # This path is as old as MinIO mode.
+            raise MigrationError(f"{options.target} has no MinIO mode; upgrade Shoal to a release after 0.4.0")
         self.present = self._creation_times()
+        created = state.facts("created")
+        # The buckets that earlier runs have created and that still exist, with their names in MinIO.
+        self.moved = {
+            new: old
+            for new, old in state.facts("bucket").items()
+            if new in self.present and created.get(new) in ("", self.present[new])
+        }
 
     def _creation_times(self) -> dict[str, str]:
         buckets = json.loads(shoal(self.options.shoal, "bucket", "ls", "--json"))
@@ -78,28 +91,41 @@ class Migration:
 
     def run(self) -> None:
         callers = accounts.read(self.source, self.report)
-        names = self._choose_names()
+        found = [bucket["Name"] for bucket in self.source.s3.list_buckets()["Buckets"]]
+        names = self._choose_names(found)
+        for drive in self.options.drive:
+            if missing := {".minio.sys", *names} - set(os.listdir(drive)):
+                raise MigrationError(f"{drive} has no folder {min(missing)}; give --drive a data folder of this MinIO")
         buckets = [Bucket(old, new, self.source, self.target, self.report) for old, new in names.items()]
         for caller in callers:
             if rights := policies.rights_beyond(caller, list(names)):
                 self.report.note(f"{caller.title}: its rights on {', '.join(rights)}")
-        if not self.options.dry_run:
+        dry_run = self.options.dry_run
+        accounts.remove_keys(callers, self.options.shoal, self.state, self.report, dry_run=dry_run)
+        if not dry_run:
             callers = accounts.import_keys(callers, self.options.shoal, self.state, self.report)
             self._create(buckets, callers[0].name)
+        owner = callers[0].name
+        for new, old in self.moved.items():
+            if old not in found and old not in self.options.skip:
+                self._close(new, owner, f"{old}: MinIO no longer has it, so remove {new} in Shoal or add --skip {old}")
 
         accesses = [Access(bucket, callers[1:], self.options.jobs, self.report) for bucket in buckets]
-        if self.options.dry_run:
-            for access in accesses:
-                self._copy(access)
-            return
-        for step in (self._copy, self._configure, Access.open_to_keys, Access.open_to_public):
+        later_steps = () if dry_run else (self._configure, Access.open_to_keys, Access.open_to_public)
+        for step in (self._copy, *later_steps):
             for access in list(accesses):
                 try:
                     step(access)
                 except ERRORS as error:
                     accesses.remove(access)
-                    self.report.fail(f"{access.bucket.name}: {error}; closing the bucket")
-                    access.bucket.withdraw_rights()
+                    self._close(access.bucket.new_name, owner, f"{access.bucket.name}: {error}")
+
+    def _close(self, bucket: str, owner: str, failure: str) -> None:
+        if self.options.dry_run:
+            self.report.fail(f"{failure}; the bucket would be closed")
+            return
+        self.report.fail(f"{failure}; closing the bucket")
+        withdraw_rights(self.target, bucket, owner)
 
     def _create(self, buckets: list[Bucket], owner: str) -> None:
         for bucket in buckets:
@@ -114,26 +140,30 @@ class Migration:
             self.state.remember("created", bucket.new_name, created[bucket.new_name])
             bucket.prepare(owner, self.options.shoal)
 
-    def _choose_names(self) -> dict[str, str]:
+    def _choose_names(self, found: list[str]) -> dict[str, str]:
         """Maps the buckets to their names in Shoal. An existing bucket would expose its files to the copied policy."""
-        found = [bucket["Name"] for bucket in self.source.s3.list_buckets()["Buckets"]]
-        own, created, renamed = self.state.facts("bucket"), self.state.facts("created"), dict(self.options.rename)
-        if unknown := {*renamed, *self.options.skip} - set(found):
+        renamed = dict(self.options.rename)
+        if unknown := {*renamed, *self.options.skip} - {*found, *self.state.facts("bucket").values()}:
             raise MigrationError(f"MinIO has no bucket {min(unknown)}; check --rename and --skip")
-        for name in sorted(set(own.values()) - set(found)):
-            self.report.note(f"{name}: the removal of the bucket; its copy keeps its objects and rights")
         names = {name: renamed.get(name, name) for name in found if name not in self.options.skip}
+        for new, old in self.moved.items():
+            if names.get(old, new) != new:
+                raise MigrationError(f"{old} was already copied to {new}; use --rename {old}={new}, or remove {new}")
         for old, new in names.items():
-            is_own = own.get(new) == old and created.get(new) in ("", self.present.get(new))
-            is_taken = new in self.present and not is_own
-            if new in RESERVED_BUCKETS or is_taken or list(names.values()).count(new) > 1:
+            taken = f"the bucket name {new} is taken in Shoal"
+            remedy = f"add --rename {old}=NAME or --skip {old}"
+            if new in RESERVED_BUCKETS or list(names.values()).count(new) > 1 or self.moved.get(new, old) != old:
+                raise MigrationError(f"{taken}; {remedy}")
+            if new in self.present and new not in self.moved:
                 raise MigrationError(
-                    f"the bucket name {new} is taken in Shoal; add --rename {old}=NAME or --skip {old}"
+                    f"{taken}, and the state file {self.options.state} has no record of that bucket; "
+                    f"if an earlier run created it, give that run's file with --state; otherwise {remedy}"
                 )
         return names
 
     def _copy(self, access: Access) -> None:
-        if not BucketCopy(access.bucket, self.state, self.options, self.report).run():
+        is_created = not self.options.dry_run or access.bucket.new_name in self.moved
+        if not BucketCopy(access.bucket, self.state, self.options, self.report).run(is_created=is_created):
             raise MigrationError("the copy is incomplete")
         count, size = self.state.totals("old")
         self.report.line(f"{access.bucket.name}: {count:,} versions, {size:,} bytes, for {access.summary()}")
@@ -156,6 +186,8 @@ def run() -> int:
     except ERRORS as error:
         print(f"shoal-migrate: {error}", file=sys.stderr)
         return 1
+    if not options.drive:
+        report.line(f"warning: {hidden.NOT_SEARCHED}")
     outcome = "incomplete" if report.failures else "complete"
     report.line(
         f"{'dry run' if options.dry_run else outcome}: {report.failures} failed, {len(report.notes)} not carried over"

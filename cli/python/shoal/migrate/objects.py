@@ -96,8 +96,8 @@ def describe(server: Server, bucket: str, key: str, version_id: str) -> Object:
     )
 
 
-def exists(server: Server, bucket: str, key: str) -> bool:
-    return bool(server.send("HEAD", f"{bucket}/{urllib.parse.quote(key)}").status_code != 404)
+def exists(server: Server, bucket: str, key: str, version_id: str) -> bool:
+    return bool(server.send("HEAD", f"{bucket}/{urllib.parse.quote(key)}?versionId={version_id}").status_code != 404)
 
 
 def needs_customer_key(error: Any) -> bool:

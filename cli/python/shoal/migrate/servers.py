@@ -80,6 +80,11 @@ class Server:
         botocore.auth.S3SigV4Auth(botocore.credentials.Credentials(*self.root), "s3", self._region).add_auth(request)
         return self._http.send(request.prepare())
 
+    def responds_to(self, path: str) -> bool:
+        """Whether an anonymous GET succeeds."""
+        request = botocore.awsrequest.AWSRequest("GET", f"{self.url}/{path}")
+        return bool(self._http.send(request.prepare()).status_code == 200)
+
     def get(self, path: str) -> bytes:
         """Returns an empty document if there is none."""
         response = self.send("GET", path)
@@ -89,9 +94,9 @@ class Server:
         """An empty document removes the setting."""
         _content(self.send("PUT" if document else "DELETE", path, document))
 
-    def versions(self, bucket: str) -> Iterator[tuple[str, Version]]:
+    def versions(self, bucket: str, prefix: str = "") -> Iterator[tuple[str, Version]]:
         """The versions of a key come newest first."""
-        for page in self.s3.get_paginator("list_object_versions").paginate(Bucket=bucket):
+        for page in self.s3.get_paginator("list_object_versions").paginate(Bucket=bucket, Prefix=prefix):
             objects, markers = iter(page.get("Versions", ())), iter(page.get("DeleteMarkers", ()))
             for is_marker in page["Order"]:
                 entry = next(markers if is_marker else objects)

@@ -35,6 +35,7 @@ class Bucket:
 
         self.policy = json.loads(self._get("policy") or "{}")
         self._versioning = self._read_versioning()
+        self.has_versions = bool(self._versioning)
         self._encrypts = self._read_encryption()
         self._documents = {
             "tagging": self._get("tagging"),
@@ -119,7 +120,7 @@ class Bucket:
         with self._closing:
             if self._is_closed:
                 return
-            self.withdraw_rights()
+            withdraw_rights(self.target, self.new_name, self._owner)
             self._put("lifecycle", b"")
             self._put("notification", b"<NotificationConfiguration/>")
             if self._versioning:
@@ -150,15 +151,19 @@ class Bucket:
         self._put("minioMode", self.key_policy(statements))
 
     def key_policy(self, statements: list[dict[str, Any]]) -> bytes:
-        owner = {"Effect": "Allow", "Principal": {"AWS": self._owner}, "Action": "s3:*", "Resource": "*"}
-        return _policy([owner, *statements])
+        return _key_policy(self._owner, statements)
 
     def open_to_public(self, statements: list[dict[str, Any]]) -> None:
         self._put("policy", _policy(statements) if statements else b"")
 
-    def withdraw_rights(self) -> None:
-        self.open_to_public([])
-        self.open_to_keys([])
+
+def withdraw_rights(target: Server, bucket: str, owner: str) -> None:
+    target.put(f"{bucket}?policy", b"")
+    target.put(f"{bucket}?minioMode", _key_policy(owner, []))
+
+
+def _key_policy(owner: str, statements: list[dict[str, Any]]) -> bytes:
+    return _policy([{"Effect": "Allow", "Principal": {"AWS": owner}, "Action": "s3:*", "Resource": "*"}, *statements])
 
 
 def _policy(statements: list[dict[str, Any]]) -> bytes:

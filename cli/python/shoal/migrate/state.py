@@ -77,12 +77,18 @@ class State:
     def store_listing(self, side: str, versions: Iterable[tuple[str, Version]]) -> None:
         """Listings go to disk, because they can be of any size, and the servers may sort them differently."""
         self._query("DELETE FROM listed WHERE side = ?", side)
+        self.extend_listing(side, versions)
+
+    def extend_listing(self, side: str, versions: Iterable[tuple[str, Version]]) -> None:
         for key, version in versions:
             self._query("INSERT INTO listed VALUES (?, ?, ?, ?, ?, ?, ?)", side, key, *version)
 
     def totals(self, side: str) -> tuple[int, int]:
         count, size = self._query("SELECT count(*), sum(size) FROM listed WHERE side = ?", side)[0]
         return count, size or 0
+
+    def key_count(self, side: str) -> int:
+        return int(self._query("SELECT count(DISTINCT key) FROM listed WHERE side = ?", side)[0][0])
 
     def listed_keys(self) -> Iterator[str]:
         key = ""
