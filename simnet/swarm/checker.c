@@ -218,6 +218,13 @@ void checker_wiped(struct raft_checker *w, uint32_t host) {
 static int read_state(struct raft_checker *w, uint32_t host, uint32_t group, struct applied_row *ret_applied,
                       struct digest *ret_digest);
 
+/* The disk is read only every few seconds, so the node may have run a newer replica than was seen there. */
+static uint64_t newest_replica(const struct raft_checker *w, const struct checker_host *h, uint32_t group) {
+    const struct raft_config *c = checker_config(w, group);
+    const uint64_t running = h->views[group].replica;
+    return c && running < c->next_id && running > h->held[group] ? running : h->held[group];
+}
+
 void checker_restored(struct raft_checker *w, uint32_t host) {
     struct checker_host *h = &w->hosts[host - 1];
     struct txn *t = read_disk(w, host, DISK_LOG);
@@ -227,7 +234,8 @@ void checker_restored(struct raft_checker *w, uint32_t host) {
         if (hard_row_get(t, group, &hard) != 0) {
             hard = (struct hard_row){0};
         }
-        h->forgotten[group] = h->held[group] > h->forgotten[group] ? h->held[group] : h->forgotten[group];
+        const uint64_t newest = newest_replica(w, h, group);
+        h->forgotten[group] = newest > h->forgotten[group] ? newest : h->forgotten[group];
         h->dead[group] = hard.tombstone;
         h->held[group] = voted_replica(w, group, &hard);
         struct applied_row applied;
