@@ -17,7 +17,7 @@ static void evaluate(struct s3_bucket *b) {
         .caller = &caller, .client_address = "10.0.0.1", .headers = headers, .header_count = 2};
     for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
         bool allowed = s3_allows(&r, b, action, "logs/\xc3\xa9", &(struct s3_object_facts){.tags = "a=1"});
-        CHECK(!allowed || b->policy || b->acl[0] != '\0');
+        CHECK(!allowed || b->policy || b->key_policy || b->acl[0] != '\0');
     }
     for (unsigned kind = S3_ITEM_CURRENT; kind <= S3_ITEM_UPLOAD; kind++) {
         const struct s3_lifecycle_item item = {.kind = kind, .key = "logs/a", .size = 100, .tags = "a=1"};
