@@ -497,6 +497,39 @@ void scenario_mount_other_tree(struct script *s) {
     fixture_end(d);
 }
 
+/* The caller has written the files, and reads them after it has dropped its pages. */
+void scenario_mount_lost_pages(struct script *s) {
+    enum { FILES = 30, SINGLE_READS_MAX = 3 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    (void)create_tree(d);
+    struct mounted m = mount_through(d, 1, true);
+    uint64_t inodes[FILES];
+    cache_absence(&m, "any");
+    for (int i = 0; i < FILES; i++) {
+        const char name[] = {(char)('A' + i), '\0'};
+        const struct shoal_fs_result created = call(&m, on_name(SHOAL_FS_CREATE, name));
+        inodes[i] = created.stat.inode;
+        m.handle = created.handle;
+        script_require(s, write_byte(&m) == 0, "a file is written");
+        (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
+        m.handle = NULL;
+        (void)call(&m, on_name(SHOAL_FS_LOOKUP, name));
+    }
+
+    unsigned single_reads = 0;
+    for (int i = 0; i < FILES && !s->failed; i++) {
+        m.handle = call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inodes[i]}).handle;
+        const struct client_op *read = start_call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_READ, .length = 1});
+        single_reads += !has_ended(read);
+        script_expect(s, fixture_run_until(d, CALL_MS, has_ended, read) && mount_result(read)->data_size == 1,
+                      "a read fails");
+        m.handle = NULL;
+    }
+    script_expect(s, single_reads <= SINGLE_READS_MAX, "%u reads need a request of their own", single_reads);
+    fixture_end(d);
+}
+
 /* ---- wide locks -------------------------------------------------------------------------------------------------- */
 
 static struct shoal_fs_call on_range(enum shoal_fs_lock_mode mode, uint64_t first, uint64_t last) {

@@ -441,6 +441,7 @@
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \
     X(mount_reclaim, "mount-reclaim", "a mount with a lock pauses, without and with a rival")                          \
     X(mount_wide_lock, "mount-wide-lock", "rivals of a mount that changes its locks without requests")                 \
+    X(mount_lost_pages, "mount-lost-pages", "small files are read ahead again after the kernel has dropped them")      \
     X(mount_other_tree, "mount-other-tree", "a stopped mount, another bucket of its arc, and the deletion of its own") \
     X(mount_parts, "mount-parts", "random reads of chunks, patches and holes")                                         \
     X(mount_slow_link, "mount-slow-link", "small requests of a remote mount during an upload and a download")          \

@@ -33,6 +33,7 @@ static void file_stop(struct client_op *op) {
     struct mount_slot *slot = slot_find(file->mount, file->inode.number);
     if (slot) {
         slot->paged = file->paged;
+        slot->page_losses = file->mount->page_losses;
     }
     if (file->commit) {
         leases_abandon(file->mount, file->commit_holder);

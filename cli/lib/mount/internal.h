@@ -19,6 +19,7 @@
 struct mount_slot {
     struct fs_inode inode;
     uint64_t paged;             /* `content` of the pages that the caller may have */
+    uint64_t page_losses;       /* the mount's count when the file was last closed */
     uint64_t opened;            /* `change` when an open found that the file is not encrypted */
     uint64_t unprivileged;      /* `change` when it had no attribute security.capability */
     struct cached_names *names; /* of a directory; may be NULL */
@@ -185,6 +186,7 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct buf ahead[MOUNT_BATCHES_AHEAD]; /* the last responses to FS_CONTENTS */
     uint64_t batches_ahead;
+    uint64_t page_losses; /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
     struct mount_slot *slots;         /* MOUNT_SLOTS, by inode number */
@@ -365,7 +367,8 @@ uint64_t file_stored(const struct mount_file *file);
 
 /* ---- small_files.c ---- */
 
-bool call_read_ahead(struct mount_call *call); /* before an open; returns false while it waits */
+bool call_read_ahead(struct mount_call *call);         /* before an open; returns false while it waits */
+void small_file_missed(const struct mount_file *file); /* when a read must load a block */
 /* Finds the content of a file that was read ahead, and so is not encrypted. */
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches);
 

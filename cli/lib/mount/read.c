@@ -135,6 +135,7 @@ static int read_part(struct mount_call *call, uint64_t offset, uint32_t size) {
     struct cached_block *block = block_find(file, offset, size);
     if (index * FS_BLOCK < file->inode.size) {
         if (!block && call->is_sequential) {
+            small_file_missed(file);
             block = load(file, index, 0, FS_BLOCK);
         } else if (!block) {
             block = load(file, index, from, from + size);

@@ -22,11 +22,25 @@ bool small_file_find(const struct mount *mount, const struct fs_inode *inode, st
     return false;
 }
 
+static bool is_small(const struct fs_inode *inode) {
+    return (inode->mode & FS_TYPE) == FS_FILE && inode->size > 0 && inode->size <= FS_PATCH_BYTES;
+}
+
+static bool seems_paged(const struct mount *mount, const struct mount_slot *slot) {
+    return slot->paged == slot->inode.content && slot->page_losses == mount->page_losses;
+}
+
+/* The kernel drops pages without notice. If it lacks those of one file, it probably lacks those of the others too. */
+void small_file_missed(const struct mount_file *file) {
+    const struct mount_slot *slot = slot_find(file->mount, file->inode.number);
+    if (slot && is_small(&slot->inode) && seems_paged(file->mount, slot)) {
+        file->mount->page_losses++;
+    }
+}
+
 static bool is_unread(const struct mount *mount, const struct mount_slot *slot) {
-    const struct fs_inode *inode = &slot->inode;
-    const bool is_small = (inode->mode & FS_TYPE) == FS_FILE && inode->size > 0 && inode->size <= FS_PATCH_BYTES;
     const bool is_ahead = slot->ahead != 0 && slot->ahead + MOUNT_BATCHES_AHEAD > mount->batches_ahead;
-    return is_small && slot->paged != inode->content && !is_ahead;
+    return is_small(&slot->inode) && !seems_paged(mount, slot) && !is_ahead;
 }
 
 /* Leaves the call's file and the unread ones after it in call->out. */
