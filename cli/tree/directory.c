@@ -94,6 +94,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
                                .interrupt_fd = t->interrupt_fd};
     if (is_source(side)) {
         scan.defers_xattrs = !options->plan.skip_unchanged;
+        scan.drops_acls = !options->policy.xattrs;
     } else {
         scan.only = options->plan.delete_extra ? NULL : &t->source;
         scan.policy.xattrs &= options->plan.skip_unchanged && !options->policy.nothing;
@@ -135,7 +136,11 @@ static int open_regular(struct tree_file *file) {
     if (upload->fd < 0 || fstat(upload->fd, &upload->opened) != 0) {
         return fail_file(file, strerror(errno));
     }
-    if (upload->opened.st_mode != entry->metadata.mode || upload->opened.st_uid != entry->metadata.uid) {
+    uint32_t mode = upload->opened.st_mode;
+    if (!options->policy.xattrs) {
+        mode = metadata_narrow_mode((struct metadata_file){.fd = upload->fd}, mode);
+    }
+    if (mode != entry->metadata.mode || upload->opened.st_uid != entry->metadata.uid) {
         return fail_file(file, "its type, mode or owner just changed; retry");
     }
 

@@ -14,7 +14,7 @@ static bool same_bytes(struct s3_record_bytes a, struct s3_record_bytes b) {
 }
 
 static bool same_attributes(const struct shoal_attributes *a, const struct shoal_attributes *b) {
-    return ((a->mode ^ b->mode) & ~(uint32_t)METADATA_UNDER_ACL) == 0 && a->mtime_ns == b->mtime_ns &&
+    return ((a->mode ^ b->mode) & ~METADATA_ACL_FLAGS) == 0 && a->mtime_ns == b->mtime_ns &&
            same_bytes((struct s3_record_bytes){a->user, a->user_size}, (struct s3_record_bytes){b->user, b->user_size});
 }
 
@@ -96,6 +96,9 @@ static bool same_under_acl(const struct tree_file *from, const struct tree_file 
     if (!to->side->transfer->options->plan.has_acls || !(b->flags & METADATA_UNDER_ACL)) {
         return false;
     }
+    if ((a->flags ^ b->flags) & METADATA_NO_XATTRS) { /* A mount has changed a recorded ACL. */
+        return false;
+    }
     return a->mtime_ns == b->mtime_ns && metadata_same_under_acl(a, b) && metadata_same_xattrs(a, b) &&
            same_bytes(pairs_of(from), pairs_of(to));
 }
@@ -146,7 +149,8 @@ static bool listings_show_equal(const struct transfer *t, const struct tree_entr
         from->metadata.mode != to->metadata.mode) {
         return false;
     }
-    return from->metadata.flags == to->metadata.flags && digest_equal(&from->digest, &to->digest);
+    return ((from->metadata.flags ^ to->metadata.flags) & ~METADATA_ACL_FLAGS) == 0 &&
+           digest_equal(&from->digest, &to->digest);
 }
 
 int folder_compare(struct transfer *t) {

@@ -149,6 +149,7 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, struct f
         file.upload.shoal = file.worker->shoal;
         file.upload.name = name;
         options.attributes = file.attributes;
+        options.attributes.mode &= ~METADATA_ACL_FLAGS;
         options.system = system_of(s, &file, &record);
         exit_code = send_file(&file, delta, &options);
     } else if (exit_code == CLI_NOT_FOUND && delta) {

@@ -148,11 +148,16 @@ uint32_t metadata_mode_without_acl(const struct file_metadata *m) {
 bool metadata_same_under_acl(const struct file_metadata *from, const struct file_metadata *to) {
     struct metadata_xattr acl;
     uint32_t compared = S_IFMT | S_IRWXU;
-    if (find_acl(from, &acl)) { /* It replaces the other, and its owner comes with it. */
+    const bool brings_acl = find_acl(from, &acl);
+    if (brings_acl && !find_acl(to, &acl)) {
+        return false;
+    }
+    if (brings_acl || !(to->flags & METADATA_KEEPS_ACL)) { /* Only a default ACL limits the put. */
         const bool same_owner = !(from->flags & METADATA_OWNER) || (from->uid == to->uid && from->gid == to->gid);
-        if (!same_owner || !find_acl(to, &acl) || (to->mode & ~from->mode) != 0) {
+        if (!same_owner || (to->mode & ~from->mode) != 0) {
             return false;
         }
+        compared |= S_ISVTX;
     }
     if (!(from->mode & S_IRWXG)) {
         compared |= S_IRWXG;
@@ -210,6 +215,14 @@ static uint32_t unsafe_mode_bits(const struct file_metadata *m, const struct met
     return policy->setuid ? 0 : S_ISUID;
 }
 
+/* A file system may have changed the mode since the ACL was recorded. */
+static void apply_mode_to_acl(struct file_metadata *m) {
+    struct metadata_xattr acl;
+    if (m->mode != 0 && find_acl(m, &acl)) {
+        fs_acl_chmod(m->xattrs + (acl.value - m->xattrs), acl.size, m->mode);
+    }
+}
+
 bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy) {
     if (m->mode != 0) {
         m->mode = (m->mode & ALLPERMS) | restored_type(m, is_directory);
@@ -223,6 +236,7 @@ bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct 
         return false;
     }
 
+    apply_mode_to_acl(m);
     if (!policy->xattrs) {
         m->mode = metadata_mode_without_acl(m);
     }

@@ -28,7 +28,9 @@ enum metadata_flag {
     METADATA_NO_XATTRS = 1 << 21, /* its extended attributes are unknown, rather than absent */
     METADATA_MOUNT = 1 << 22,     /* the directory was a mount point */
     METADATA_UNDER_ACL = 1 << 23, /* set by a file system: an ACL may override the mode and the owner of a put */
+    METADATA_KEEPS_ACL = 1 << 24, /* likewise: no put has brought the file's ACL, so a put without one keeps it */
 };
+#define METADATA_ACL_FLAGS ((uint32_t)(METADATA_UNDER_ACL | METADATA_KEEPS_ACL))
 
 struct file_metadata {
     uint32_t mode; /* type and permissions; 0 if unknown */
@@ -81,7 +83,7 @@ bool metadata_knows_xattrs(const struct file_metadata *m);
 bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b);
 /* Returns the mode for a copy that does not get the recorded ACL. */
 uint32_t metadata_mode_without_acl(const struct file_metadata *m);
-/* For a file with METADATA_UNDER_ACL: compares only the parts of the mode and the owner that every put can set. */
+/* For a file with METADATA_UNDER_ACL: compares only the parts of the mode and the owner that a put would set. */
 bool metadata_same_under_acl(const struct file_metadata *from, const struct file_metadata *to);
 
 uint64_t metadata_time_of(const struct timespec *t);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "node/base/posix_acl.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
@@ -26,14 +27,19 @@ static int compare_names(const void *a, const void *b) {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
+static ssize_t get_xattr(struct metadata_file file, const char *name, uint8_t *value, size_t size) {
+    return file.fd >= 0 ? fgetxattr(file.fd, name, value, size) : lgetxattr(file.path, name, value, size);
+}
+
+uint32_t metadata_narrow_mode(struct metadata_file file, uint32_t mode) {
+    uint8_t acl[FS_ACL_MAX];
+    const ssize_t size = get_xattr(file, "system.posix_acl_access", acl, sizeof(acl));
+    return size > 0 && fs_acl_valid(acl, (size_t)size) ? fs_acl_narrow(acl, (size_t)size, mode) : mode;
+}
+
 static int append_xattr(struct metadata_file file, const char *name, struct buf *out) {
     uint8_t value[SHOAL_ATTRIBUTES_MAX], size_field[sizeof(uint16_t)];
-    ssize_t size;
-    if (file.fd >= 0) {
-        size = fgetxattr(file.fd, name, value, sizeof(value));
-    } else {
-        size = lgetxattr(file.path, name, value, sizeof(value));
-    }
+    const ssize_t size = get_xattr(file, name, value, sizeof(value));
     if (size < 0) {
         if (errno == ENODATA) {
             return 0;

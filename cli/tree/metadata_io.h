@@ -24,6 +24,8 @@ struct metadata_policy metadata_default_policy(void);
  * `out` is complete in any case, with METADATA_NO_XATTRS after an error. */
 int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,
                   struct file_metadata *out);
+/* Returns the mode for a copy that does not get the file's ACL. */
+uint32_t metadata_narrow_mode(struct metadata_file file, uint32_t mode);
 /* The part of metadata_read that sets the extended attributes and METADATA_NO_XATTRS. */
 int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m);
 /* Applies the owner, extended attributes, mode and time of restricted metadata to an open file or directory. */

@@ -30,7 +30,7 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
     char path[2 * PATH_MAX];
     struct metadata_policy policy = params->policy;
     policy.xattrs &= !params->defers_xattrs || !S_ISREG(st->st_mode);
-    if (policy.xattrs) {
+    if (policy.xattrs || params->drops_acls) {
         (void)snprintf(path, sizeof(path), "%s/%s", params->root_path, entry->path);
     }
     entry->size = entry->is_directory ? 0 : (uint64_t)st->st_size;
@@ -38,6 +38,9 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
     entry->inode = st->st_ino;
     entry->link_count = st->st_nlink;
     entry->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &entry->metadata);
+    if (params->drops_acls) {
+        entry->metadata.mode = metadata_narrow_mode((struct metadata_file){.fd = fd, .path = path}, st->st_mode);
+    }
 }
 
 static bool can_be_stored(const char *prefix, const struct tree_entry *entry) {

@@ -125,17 +125,21 @@ converges --back down/ home/staff/
 converges a/staff/ home/up/
 must get -r --no-xattrs home/up/ bare
 must get home/up/pay single
+converges --no-xattrs a/staff/ home/bare/
+must put --no-xattrs a/staff/pay home/single
 must backup "$work/backup"
 must restore --to-folder home/restored/ "$work/backup" home/staff/
-for copy in a/copy a/across down a/up bare "$(dirname "$(find a/restored -name pay)")"; do
+for copy in a/copy a/across down a/up bare a/bare "$(dirname "$(find a/restored -name pay)")"; do
     unreadable 1003 "$copy/pay" "$copy/denied"
 done
-unreadable 1003 single
+unreadable 1003 single a/single
 expect 0 'a put brings its ACL' as_user 1001 cat a/up/pay
+converges --folders home/up/ home/second/
 setfacl -x u:1001 -m g::r a/up/pay
+converges --folders home/up/ home/second/
 must cp home/up/pay home/revoked
 must get home/up/pay revoked
-unreadable 1001 a/revoked revoked
+unreadable 1001 a/revoked revoked a/second/pay
 ok 'no copy grants more than its original'
 
 getfacl -n a/staff/pay >before
@@ -145,6 +149,30 @@ getfacl -n a/staff/pay | diff before - || fail 'a put changes an ACL'
 chmod 600 public/pay
 converges public/ home/named/up/
 getfacl a/named/up/pay | grep -q '^group::---' || fail 'sync does not make a file private'
+
+mkdir own a/team
+setfacl -m d:g::rwx,d:o::- a/team
+echo text | tee own/granted >own/plain
+chmod 664 own/plain
+setfacl -m u:1002:rw own/granted
+converges own/ home/team/
+converges own/ home/named/own/
+converges own/ home/own/
+converges --back back/ home/team/
+chmod 600 a/team/granted
+converges --back back/ home/team/
+chown 1003 own/plain
+converges own/ home/team/
+[ "$(stat -c '%u %a' a/team/plain)" = '1003 660' ] || fail 'sync ignores an owner below a default ACL'
+expect 0 'sync brings an ACL' as_user 1002 cat a/own/granted
+setfacl -b own/granted
+chmod 640 own/granted own/plain
+converges own/ home/team/
+converges own/ home/named/own/
+converges own/ home/own/
+[ "$(stat -c %a a/team/plain)" = 640 ] || fail 'sync ignores a tighter mode below a default ACL'
+unreadable 1002 a/own/granted
+expect 0 'a revoked ACL gives way to the inherited one' as_user 1001 cat a/named/own/granted
 
 secret=$(shoal 1 key --json new site | jq -r '"\(.access_key):\(.secret_key)"')
 shoal 1 key allow site home --read --write >/dev/null || fail 'no S3 key'

@@ -1,5 +1,6 @@
 /* ACLs, scopes and rollbacks in node/machine/fs. test_machine_fs.c also compares the last two with its model. */
 #include "node/machine/change_notes.h"
+#include "node/machine/fs/paths_internal.h"
 #include "node/wire/fs_acl.h"
 #include "node/wire/fs_path.h"
 #include "tests/unit/fs_world.h"
@@ -100,6 +101,19 @@ static void puts_and_undo_keep_acls(void **state) {
     by_path(w, FS_PATH_REMOVE, "d/");
     by_path(w, FS_PATH_RESTORE, "d/f");
     expect_acl(w, find(w, FS_ROOT, "d"), 0770);
+}
+
+static void acl_flags_mean_nothing_before_their_protocol(void **state) {
+    const struct fs_inode inode = {.mode = FS_DEFAULT_FILE};
+    const struct fs_description put = {.exists = true, .attributes.mode = inode.mode | FS_MODE_ACL_FLAGS};
+    struct fs_tree tree = {0};
+    struct attributes shown;
+    (void)state;
+    assert_int_equal(fs_attributes_of(&tree, &inode, &put, &shown), 0);
+    assert_int_equal(shown.mode, put.attributes.mode);
+    tree.head.history_ms = 1;
+    assert_int_equal(fs_attributes_of(&tree, &inode, &put, &shown), 0);
+    assert_int_equal(shown.mode, inode.mode | FS_MODE_UNDER_ACL);
 }
 
 /* ---- scopes ---- */
@@ -257,6 +271,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {TREE_TEST(a_malformed_acl_is_refused),
                                        TREE_TEST(an_acl_gives_no_program_a_foreign_group),
                                        TREE_TEST(puts_and_undo_keep_acls),
+                                       cmocka_unit_test(acl_flags_mean_nothing_before_their_protocol),
                                        TREE_TEST(no_request_reaches_beyond_its_scope),
                                        TREE_TEST(an_open_file_outlives_its_directory_in_a_scope),
                                        TREE_TEST(the_index_includes_the_changes_between_its_steps),

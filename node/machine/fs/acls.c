@@ -130,6 +130,12 @@ int fs_acl_keep(struct fs_tree *tree, const struct fs_inode *before, struct fs_i
     return acl_put(tree, inode, FS_ACCESS_ACL, acl_bytes(&acl));
 }
 
+int fs_acl_reset(struct fs_tree *tree, const struct fs_inode *directory, struct fs_inode *inode) {
+    struct stored_acl acl;
+    TRY(acl_get(tree, directory, FS_DEFAULT_ACL, &acl));
+    return acl_put(tree, inode, FS_ACCESS_ACL, acl_bytes(&acl));
+}
+
 int fs_acl_impose(struct fs_tree *tree, const struct fs_inode *directory, struct space_bytes recorded,
                   struct fs_inode *inode) {
     struct stored_acl limit;

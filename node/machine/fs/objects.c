@@ -275,9 +275,16 @@ int fs_attributes_put(struct fs_tree *tree, const struct fs_place *at, struct at
 
     const struct space_bytes recorded = recorded_acl(*attributes);
     const uint32_t wanted = inode->mode;
-    attributes->mode &= ~FS_MODE_UNDER_ACL;
+    attributes->mode &= ~FS_MODE_ACL_FLAGS;
     if (recorded.size == 0 && at->exists && (at->inode.xattr_bytes & inode->xattr_bytes & FS_ACCESS_ACL)) {
-        return fs_acl_keep(tree, &before, inode);
+        struct fs_description replaced;
+        struct fs_acl_view view;
+        TRY(fs_description_get(tree, &at->inode, &replaced));
+        TRY(fs_acl_show(tree, &at->inode, recorded_acl(replaced.attributes), &view));
+        if (!view.is_recorded) {
+            return fs_acl_keep(tree, &before, inode);
+        }
+        TRY(fs_acl_reset(tree, &at->directory, inode)); /* What one put has granted, the next can revoke. */
     }
     TRY(fs_acl_impose(tree, &at->directory, recorded, inode));
     if (recorded.size > 0 || inode->mode != wanted) {
@@ -325,7 +332,10 @@ static void show_inode(struct fs_tree *tree, const struct fs_inode *inode, const
 
 int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
                      struct attributes *out) {
-    if (!(inode->xattr_bytes & FS_ACCESS_ACL) && !(description->attributes.mode & FS_MODE_UNDER_ACL)) {
+    const bool has_acl = inode->xattr_bytes & FS_ACCESS_ACL;
+    const bool is_under_acl = has_acl || (description->attributes.mode & FS_MODE_UNDER_ACL);
+    /* Commands store the result, and a put can bring the flag while some replicas do not know it (I16). */
+    if (!fs_has_history(tree) || !is_under_acl) {
         show_inode(tree, inode, description, out);
         return 0;
     }
@@ -335,8 +345,9 @@ int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const s
     TRY(fs_acl_show(tree, inode, recorded, &view));
     shown.mode = view.mode;
     show_inode(tree, &shown, description, out);
+    out->mode &= ~FS_MODE_KEEPS_ACL;
     if (out->mode & MODE_BITS) {
-        out->mode |= FS_MODE_UNDER_ACL;
+        out->mode |= has_acl && !view.is_recorded ? FS_MODE_ACL_FLAGS : FS_MODE_UNDER_ACL;
     }
     if (recorded.size > 0 && !view.is_recorded) { /* A copy must not bring back what a mount has revoked. */
         out->mode |= MODE_NO_XATTRS;

@@ -229,7 +229,7 @@ static int put_file(struct fs_tree *tree, const struct fs_path_request *request,
 }
 
 static bool differ_only_in_time(const struct attributes *a, const struct attributes *b) {
-    return a->mode != 0 && ((a->mode ^ b->mode) & ~FS_MODE_UNDER_ACL) == 0 && a->user_size == b->user_size &&
+    return a->mode != 0 && ((a->mode ^ b->mode) & ~FS_MODE_ACL_FLAGS) == 0 && a->user_size == b->user_size &&
            (a->user_size == 0 || memcmp(a->user, b->user, a->user_size) == 0);
 }
 

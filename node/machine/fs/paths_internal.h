@@ -10,7 +10,10 @@
 #define FS_DEFAULT_FILE (FS_FILE | 0644u)
 #define FS_DEFAULT_DIRECTORY (FS_DIRECTORY | 0755u)
 #define FS_DEFAULT_UMASK 022u
-#define FS_MODE_UNDER_ACL (1u << 23) /* in attributes; METADATA_UNDER_ACL of cli/tree/metadata.h */
+/* In attributes; see cli/tree/metadata.h. */
+#define FS_MODE_UNDER_ACL (1u << 23)
+#define FS_MODE_KEEPS_ACL (1u << 24)
+#define FS_MODE_ACL_FLAGS (FS_MODE_UNDER_ACL | FS_MODE_KEEPS_ACL)
 
 /* A directory that is not FS_NAMED vanishes with its last key, and is a key itself only while it is empty. */
 enum fs_standing {
@@ -39,6 +42,8 @@ int fs_acl_show(const struct fs_tree *tree, const struct fs_inode *inode, struct
                 struct fs_acl_view *out);
 /* Takes back a put's owner and mode, except for the owner's bits and for a class to which it grants nothing. */
 int fs_acl_keep(struct fs_tree *tree, const struct fs_inode *before, struct fs_inode *inode);
+/* Replaces the access ACL by the one that a new file would inherit, if any. */
+int fs_acl_reset(struct fs_tree *tree, const struct fs_inode *directory, struct fs_inode *inode);
 /* Sets the recorded ACL, and limits the mode by the directory's default ACL. */
 int fs_acl_impose(struct fs_tree *tree, const struct fs_inode *directory, struct space_bytes recorded,
                   struct fs_inode *inode);
