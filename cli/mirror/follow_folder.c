@@ -24,7 +24,7 @@ static int take_page(struct folder_follower *f, struct shoal_op *op) {
     int rc;
     TRY(shoal_changed_result(op, &page));
     if (page->is_replaced) {
-        f->mirror->is_halted = true;
+        mirror_halt(f->mirror, f->shoal);
         return SHOAL_ERR_STALE;
     }
     struct dirty_paths *dirty = mirror_lock(f->mirror);
@@ -52,13 +52,9 @@ static void read_changes(struct folder_follower *f) {
     if (rc == 0 && !f->page.more) {
         mirror_confirm(f->mirror, sent_ms);
     }
-    if (f->mirror->is_halted) { /* It does not exit, because a supervisor would restart it. */
-        cli_error("sync: the swarm of %s has been rescued, restored or replaced, and may have lost files, so nothing "
-                  "more is copied or deleted; recover them from the target, and then restart this command",
-                  folder);
-    } else if (rc == 0 && f->status != 0) {
+    if (rc == 0 && f->status != 0) {
         cli_error("sync: watching %s again", folder);
-    } else if (rc != f->status && !interrupt_came(f->mirror->stop_fd)) {
+    } else if (rc != f->status && !f->mirror->is_halted && !interrupt_came(f->mirror->stop_fd)) {
         cli_error("sync: cannot watch %s: %s", folder, shoal_op_error(op));
     }
     f->status = rc;

@@ -2,11 +2,24 @@
 #ifndef SHOAL_MIRROR_INTERNAL_H
 #define SHOAL_MIRROR_INTERNAL_H
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include "cli/mirror/dirty_internal.h"
 #include "cli/mirror/mirror.h"
+
+enum source_id_state {
+    SOURCE_ID_UNKNOWN,
+    SOURCE_ID_GIVEN,   /* by --source-id; it is stored once the source has matched it */
+    SOURCE_ID_SETTLED, /* it is stored, or cannot be */
+};
+
+struct mirror_source_id {
+    enum source_id_state state;
+    struct shoal_digest id;
+    char file[PATH_MAX]; /* empty if there is no state directory */
+};
 
 struct mirror {
     struct tree_options *options;
@@ -15,6 +28,7 @@ struct mirror {
     int stop_fd;           /* readable when the other threads must end */
     atomic_int exit_code;  /* any other than CLI_DONE ends the mirror */
     atomic_bool is_halted; /* the source may have lost files, so no further pass runs */
+    struct mirror_source_id source_id;
     struct mirror_disk *disks;
     bool has_succeeded; /* some pass has */
     bool had_key;       /* for the source, at the start */
@@ -34,6 +48,12 @@ void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
  * they could not begin. */
 int follow_directory(struct mirror *mirror);
 int follow_folder(struct mirror *mirror);
+
+/* source_id.c, for a stored source. The first two print errors and return an exit code. */
+int mirror_source_load(struct mirror *mirror, const struct mirror_options *options);
+int mirror_source_check(void *ctx, struct shoal *source); /* the `check_source` of a pass */
+/* Sets `is_halted`, and prints the reason once. Any thread may call it. */
+void mirror_halt(struct mirror *mirror, struct shoal *source);
 
 /* disks.c. These remember a mount point below the source's root, and the one that holds the local root. */
 void mirror_disks_add(struct mirror *mirror, const char *path);

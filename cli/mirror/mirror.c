@@ -12,12 +12,24 @@
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "crypto/check.h"
+#include "crypto/digest.h"
+#include "crypto/errors.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
 #define GATHER_MS 200 /* The pause between passes lets related changes share one. */
 #define RESCAN_MIN_MS 1000
 #define RESCAN_DEFAULT_MS 3600000
+
+static int read_source_id(const struct cli_value *v) {
+    struct mirror_options *options = v->state;
+    if (hex_decode(v->text, sizeof(options->source_id.bytes), options->source_id.bytes) != 0) {
+        return cli_refuse(v->args, "sync: --source-id '%s' is not the 64 digits of \"swarm\" in 'shoal status --json'",
+                          v->text);
+    }
+    options->has_source_id = true;
+    return CLI_END;
+}
 
 const struct cli_option mirror_option_table[] = {
     {"watch", 0, NULL, "Keep running, and copy each change of the source.", CLI_FLAG(struct mirror_options, watch)},
@@ -26,14 +38,16 @@ const struct cli_option mirror_option_table[] = {
      .refusal = "sync: --rescan '{value}' is not a time of at least 1s, such as 10m"},
     {"metrics-listen", 0, "ADDRESS", "Serve the lag of --watch at http://HOST:PORT" METRICS_SERVER_PATH ".",
      CLI_TEXT(struct mirror_options, metrics_listen)},
+    {"source-id", 0, "ID", "Copy only from the swarm with this id, with --watch (default: that of the last run).",
+     .read = read_source_id},
     {0}};
 
 int mirror_check_options(struct cli_args *args, const struct mirror_options *options) {
     if (options->watch) {
         return cli_check_options(args, "with --watch", cli_given(args, "dry-run at json"), 0);
     }
-    if (options->rescan_ms != 0 || options->metrics_listen) {
-        return cli_refuse(args, "sync: --rescan and --metrics-listen require --watch");
+    if (options->rescan_ms != 0 || options->metrics_listen || options->has_source_id) {
+        return cli_refuse(args, "sync: --rescan, --metrics-listen and --source-id require --watch");
     }
     return CLI_END;
 }
@@ -126,6 +140,7 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
                              .path_count = batch->count,
                              .interrupt_fd = interrupt_fd,
                              .listed = path_listed,
+                             .check_source = mirror->source->swarm ? mirror_source_check : NULL,
                              .failed = path_failed,
                              .postponed = batch->may_delete ? NULL : path_postponed,
                              .ctx = mirror};
@@ -133,7 +148,7 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     const bool is_whole = batch->paths == NULL;
     if (exit_code == CLI_USAGE && !mirror->has_succeeded) {
         mirror->exit_code = exit_code;
-    } else if (mirror->exit_code == CLI_DONE && !interrupt_came(interrupt_fd)) {
+    } else if (mirror->exit_code == CLI_DONE && !mirror->is_halted && !interrupt_came(interrupt_fd)) {
         print_pass(&pass, exit_code == CLI_DONE);
     }
     (void)fflush(stdout);
@@ -200,6 +215,12 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
                const struct tree *target) {
     struct mirror mirror = {.options = tree, .source = source, .target = target, .mutex = PTHREAD_MUTEX_INITIALIZER};
     struct interrupt interrupt;
+    if (source->swarm) {
+        TRY(mirror_source_load(&mirror, options));
+    } else if (options->has_source_id) {
+        cli_error("sync: --source-id requires a stored source, but %s is a local directory", source->root);
+        return CLI_USAGE;
+    }
     mirror.stop_fd = eventfd(0, EFD_CLOEXEC);
     if (mirror.stop_fd < 0) {
         cli_error("sync: cannot create a descriptor: %s", strerror(errno));

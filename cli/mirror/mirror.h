@@ -8,6 +8,8 @@ struct mirror_options {
     bool watch;
     uint64_t rescan_ms;         /* 0: the default */
     const char *metrics_listen; /* or NULL */
+    bool has_source_id;
+    struct shoal_digest source_id;
 };
 extern const struct cli_option mirror_option_table[];
 

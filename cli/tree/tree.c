@@ -131,6 +131,9 @@ static int run(struct transfer *t, struct tree_scope *scope) {
     if (t->options->plan.delete_extra && t->source_side.tree->swarm) {
         TRY(remote_index_find_unlisted(t->source_side.shoal, t->from, &t->destination));
     }
+    if (t->pass && t->pass->check_source) {
+        TRY(t->pass->check_source(t->pass->ctx, t->source_side.shoal));
+    }
 
     TRY(target->examine(t));
     if (!t->is_applied && transfer_plan(t)) {

@@ -48,6 +48,9 @@ struct tree_pass {
     void (*postponed)(void *ctx, const char *path);
     /* Receives each entry of the source before anything is copied. May be NULL. */
     void (*listed)(void *ctx, const struct tree_entry *entry);
+    /* Receives the source's handle after the last listing. Any exit code but CLI_DONE ends the pass before it has
+     * copied or deleted anything. May be NULL. */
+    int (*check_source)(void *ctx, struct shoal *source);
     void *ctx;
     /* The result. The last two describe the first failure, if there was one. */
     struct tree_counts counts;

@@ -11,7 +11,7 @@ ip link set lo up
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
 scratch ""
-export XDG_CONFIG_HOME="$dir/config"
+export XDG_CONFIG_HOME="$dir/config" XDG_STATE_HOME="$dir/state"
 
 mirror() { # STEP
     case $1 in

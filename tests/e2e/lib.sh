@@ -29,6 +29,7 @@ if [ ${#work} -gt 80 ]; then
     rmdir "$work"
     work=$(mktemp -d /tmp/shoal-e2e.XXXXXX) || exit 1
 fi
+export XDG_STATE_HOME="$work/state-home"
 pids= # of the processes to be ended with the test
 
 # --- telling --------------------------------------------------------------------------------------------------------

@@ -124,12 +124,3 @@ rm elected/kept
 wait_for 90 'a rescan' test -e elected/kept
 stop_node second
 ok 'a second candidate takes over, and its timer repairs the target'
-
-mirror standby -d 1 --back standby few/
-stop 1
-rm -r 1
-found 1 --arcs 4
-store few/other
-logs standby 'may have lost files'
-[ -e standby/kept ] || fail 'a new swarm has emptied the target'
-ok 'a source that has been replaced halts the mirror'

@@ -1,0 +1,72 @@
+#!/bin/sh
+# sync --watch keeps the files that its source has lost in a rescue, also after a restart.
+# shellcheck source=tests/e2e/watch_lib.sh
+. "$(dirname "$0")/watch_lib.sh"
+
+halts() { # WHAT ARGUMENT...
+    local what="$1"
+    shift
+    background halted "$SHOAL" sync --watch --delete "$@"
+    logs halted "copy them back.*--source-id $new"
+    stop halted
+    diff -r in standby/out || fail "$what has changed the directory"
+    must_be_same 2 copy/lost in/lost
+    must_be_same 2 copy/changed in/changed
+    ok "$what halts"
+}
+
+found 1 --arcs 4
+found 2 --arcs 4
+shoal 2 invite --client --allow admin | "$SHOAL" login --as far >/dev/null || fail 'no login'
+old=$(status_json 1 .swarm)
+mkdir in standby
+refused 2 '64 digits' 'a short id' shoal 1 sync --watch --source-id 12ab --back in data/
+refused 2 'require --watch' 'an id alone' shoal 1 sync --source-id "$old" --back in data/
+refused 2 'stored source' 'an id for a directory' shoal 1 sync --watch --source-id "$old" in data/
+
+echo old >in/changed
+touch -t 202001010000 in/changed
+expect 0 'the first version' shoal 1 sync in data/
+stop 1
+cp -a 1 survivor
+start 1
+echo newer | tee in/changed >in/lost
+expect 0 'the changes that will be lost' shoal 1 sync in data/
+
+XDG_STATE_HOME=/dev/null mirror stateless -d 1 --back other data/
+logs stateless "cannot remember.*--source-id $old"
+mirror down -d 1 --back standby/out/ data/
+mirror across -d 1 --to-swarm far data/ copy/
+kill_nodes down across 1
+rm -r 1
+expect 0 'a rescue' shoal 1 rescue --from survivor --empty-arcs --yes
+start 1
+new=$(status_json 1 .swarm)
+expect 3 'has lost a file' shoal 1 stat data/lost
+logs stateless "may have lost files.*--source-id $new"
+stop stateless
+expect 0 'a running mirror halts' diff -r in other
+
+shoal 1 invite --client --prefix data/ | "$SHOAL" login --as rescued >/dev/null || fail 'no login'
+halts 'a restarted mirror to a swarm' -d 1 --to-swarm far data/ copy/
+halts 'a restarted mirror to a directory' -d 1 --back standby/out/ data/
+halts 'one with a new login and another spelling' -s rescued --back "$work/standby/./out" data
+XDG_STATE_HOME=/dev/null halts 'one with only the old id' -d 1 --source-id "$old" --back standby/out data/
+
+truncate -s 10 "$XDG_STATE_HOME"/shoal/mirrors/*
+refused 1 'cannot read the id' 'a corrupt file' shoal 1 sync --watch --back standby/out data/
+
+expect 0 'copying back' shoal 1 sync --update standby/out data/
+mirror down -d 1 --source-id "$new" --back standby/out data/
+stop down
+mirror down -d 1 --back standby/out data/
+echo later >in/later
+expect 0 'a later file' put 1 in/later data/later
+converges 'an accepted swarm is remembered' in standby/out
+
+stop 1
+rm -r 1
+found 1 --arcs 4
+expect 0 'a file in another swarm' put 1 in/later data/other
+logs down 'may have lost files'
+expect 0 'a source that has been replaced halts the mirror' diff -r in standby/out
