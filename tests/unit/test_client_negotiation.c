@@ -238,6 +238,20 @@ static void a_lookup_that_outlives_its_request_has_no_effect(void **state) {
     assert_int_equal(keyring_busy_until_ms(f->client), 0);
 }
 
+static void a_node_that_seems_old_does_not_discredit_a_key(void **state) {
+    static const struct client_keyring keyring = {.load = load_key};
+    struct fixture *f = *state;
+    client_set_keyring(f->client, &keyring);
+    (void)node_closes(f);
+    assert_int_equal(node_closes(f), CLIENT_STAT);
+    (void)node_refuses(f, ERR_NOT_FOUND);
+    const struct client_op *op = request(f, &keyed_stat);
+    assert_int_equal(f->last.kind, CLIENT_BUCKET_KEY);
+    (void)node_closes(f);
+    assert_int_equal(op->status, ERR_VERSION);
+    assert_null(strstr(client_op_error(op), "forget"));
+}
+
 static void unreachable_keys_stop_only_buckets_that_were_never_plain(void **state) {
     struct fixture *f = *state;
     use_keyring(f, SOCKET_PROTOCOL_NEWEST);
@@ -259,6 +273,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_node_without_encryption_gets_no_field_that_it_would_refuse, setup, teardown),
         cmocka_unit_test_setup_teardown(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown),
         cmocka_unit_test_setup_teardown(a_lookup_that_outlives_its_request_has_no_effect, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_node_that_seems_old_does_not_discredit_a_key, setup, teardown),
         cmocka_unit_test_setup_teardown(unreachable_keys_stop_only_buckets_that_were_never_plain, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

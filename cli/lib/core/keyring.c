@@ -278,7 +278,8 @@ static int take_id(struct client_op *owner, struct key_lookup *lookup, const str
     if (rc > 0) {
         return rc;
     }
-    if (rc < 0 && rc != ERR_VERSION) {
+    /* A node that keeps restarting looks like an old one, so that must not lead to the advice to forget a key. */
+    if (rc < 0 && (rc != ERR_VERSION || lookup->has_key)) {
         return keyring_fail_as_call(owner, lookup->call, verb, name);
     }
 
