@@ -11,6 +11,7 @@
 
 #define TICK_MS 1000
 #define RETRY_MS 5000
+#define REPEAT_MS 2000
 #define MODE_PROTOCOL 11 /* the first version whose records have the mode */
 
 static struct shoal_op *set_mode(struct shoal *shoal, const char *bucket, uint64_t created_ms, enum shoal_sse sse) {
@@ -69,12 +70,16 @@ void s3_change_default_encryption(struct s3_request *r, const char *document) {
 
 /* ---- the migration ----------------------------------------------------------------------------------------------- */
 
-/* A pass visits the buckets that have a row. For each it reads the mode, the date and the row, and sets the mode. */
+/* A pass visits the buckets that have a row. For each it reads the mode, the date and the row, and sets the mode.
+ *
+ * A client that turns the default off also has a row without the mode, for a moment. The mode is therefore set only in
+ * a repeated pass, if no row has changed since the first. */
 struct s3_default_migration {
     struct shoal *shoal;
     struct s3_config *config;
     uv_timer_t tick;
     uint64_t changes, retry_at_ms;
+    bool is_repeated;
     struct shoal_op *op; /* NULL between passes */
     char bucket[SHOAL_BUCKET_MAX + 1];
     uint64_t created_ms;
@@ -118,6 +123,11 @@ static void row_confirmed(struct shoal_op *op, void *ctx) {
     const int rc = shoal_key_next(op, &row);
     if (rc != 0) {
         next_bucket(m, rc);
+        return;
+    }
+    if (!m->is_repeated) {
+        m->retry_at_ms = shoal_now_ms() + REPEAT_MS;
+        next_bucket(m, 0);
         return;
     }
     start_op(m, set_mode(m->shoal, m->bucket, m->created_ms, SHOAL_SSE_DEFAULT), bucket_migrated);
@@ -167,6 +177,7 @@ static void tick(uv_timer_t *timer) {
     if (m->op || !is_due) {
         return;
     }
+    m->is_repeated = changes == m->changes;
     m->changes = changes;
     m->retry_at_ms = UINT64_MAX;
     m->bucket[0] = '\0';
