@@ -60,13 +60,23 @@ under_load() {
     wait_for 60 'more operations' operations_beyond $(($(wc -l <"$work/history") + 300))
 }
 
+# The bench of protocol 6 reconnects to the same node, which accepts and closes connections until it has exited. There,
+# consecutive failures of one client count once. A client's number grows by $clients after a failure.
+count_interruptions() {
+    awk -F '[:,]' -v clients="$clients" -v protocol="$protocol" '
+        { client = $2 % clients; fails = /"result":"(unknown|fail)"/ }
+        fails && (protocol > 6 || !failing[client]) { count++ }
+        { failing[client] = fails }
+        END { print count + 0 }' "$work/history"
+}
+
 # A node that stops interrupts the operations that it is serving, at most one for each client. Those clients continue
 # on another node. Nothing else may fail.
 interrupted=0
 expect_interrupted() { # MOST WHEN
     local before=$interrupted
     under_load
-    interrupted=$(grep -cE '"result":"(unknown|fail)"' "$work/history")
+    interrupted=$(count_interruptions)
     [ $((interrupted - before)) -le "$1" ] || fail "$((interrupted - before)) operations failed $2"
 }
 
