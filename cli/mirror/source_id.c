@@ -75,19 +75,19 @@ static bool read_id(const char *file, struct shoal_digest *out) {
     return hex_decode(text, sizeof(out->bytes), out->bytes) == 0;
 }
 
-static bool write_id(const char *file, const struct shoal_digest *id) {
-    char text[ID_TEXT_SIZE], path[PATH_MAX + 16];
+static bool write_id(const char *path, const struct shoal_digest *id) {
+    char text[ID_TEXT_SIZE], temporary[PATH_MAX + 16];
     const struct sys_file content = {.bytes = text, .size = sizeof(text), .mode = 0600};
     hex_encode(id->bytes, sizeof(id->bytes), text);
     text[sizeof(text) - 1] = '\n';
-    (void)snprintf(path, sizeof(path), "%s.%d", file, (int)getpid());
-    if (!sys_make_parents(file, 0700) || !sys_replace_file(AT_FDCWD, path, file, &content)) {
+    (void)snprintf(temporary, sizeof(temporary), "%s.%d", path, (int)getpid());
+    if (!sys_make_parents(path, 0700) || !sys_replace_file(AT_FDCWD, temporary, path, &content)) {
         return false;
     }
     /* The directories may be new as well. An older one above them may be unreadable or read-only. */
-    for (char *slash = strrchr(path, '/'); slash != path; slash = strrchr(path, '/')) {
+    for (char *slash = strrchr(temporary, '/'); slash != temporary; slash = strrchr(temporary, '/')) {
         *slash = '\0';
-        (void)sys_sync_parent(AT_FDCWD, path);
+        (void)sys_sync_parent(AT_FDCWD, temporary);
     }
     return true;
 }
