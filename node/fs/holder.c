@@ -1,6 +1,8 @@
 /* The read leases of one mount, their recalls, and its polls. */
 #include <stdlib.h>
 #include <string.h>
+#include "crypto/check.h"
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
 #include <uthash.h>
 
 #include "crypto/check.h"

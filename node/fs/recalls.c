@@ -2,6 +2,8 @@
  * mount can return anything older from its cache. See LEASES.md. */
 #include <stdlib.h>
 #include <string.h>
+#include "crypto/check.h"
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
 #include <uthash.h>
 
 #include "crypto/check.h"

@@ -17,6 +17,8 @@
 #include <bsd/sys/queue.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include "crypto/check.h"
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
 #include <uthash.h>
 
 #include "crypto/digest.h"
