@@ -131,8 +131,15 @@ pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 # Its pkg-config file defines UTF8PROC_EXPORTS, which is meant for building the library itself.
 set_property(TARGET PkgConfig::UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
-# Headers only: these three are loaded when they are needed, so that short commands do not pay for them.
+# The generated code calls protobuf-c directly. With its small static archive, no command has another library to load.
+pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c>=1.3)
+find_library(PROTOBUF_C_ARCHIVE libprotobuf-c.a HINTS ${PROTOBUF_C_LIBRARY_DIRS})
+if(PROTOBUF_C_ARCHIVE)
+  set_property(TARGET PkgConfig::PROTOBUF_C PROPERTY INTERFACE_LINK_LIBRARIES ${PROTOBUF_C_ARCHIVE})
+endif()
+# Headers only: these are loaded when they are needed, so that short commands do not pay for them.
 pkg_check_modules(MICROHTTPD REQUIRED libmicrohttpd>=0.9.71)
+pkg_check_modules(NGHTTP2 REQUIRED libnghttp2>=1.41)
 pkg_check_modules(FUSE REQUIRED fuse3>=3.8)
 pkg_check_modules(ARCHIVE REQUIRED libarchive>=3.4)
 
@@ -165,13 +172,14 @@ shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import
+target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import PkgConfig::PROTOBUF_C
                       PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::EXPAT PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
-                           ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS})
+                           ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)
 include(cli/gateways/web/assets.cmake)
+include(cli/gateways/etcd/schema.cmake)
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 

@@ -27,9 +27,11 @@ add_custom_command(OUTPUT ${packaging_out}/doc/README.md
 add_custom_target(shoal_docs DEPENDS ${packaging_out}/doc/README.md)
 add_dependencies(shoal shoal_docs) # building only the program is enough for `cmake --install`
 install(DIRECTORY ${packaging_out}/doc/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
-# The program contains Chart.js.
-install(FILES /usr/share/doc/libjs-chart.js/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}/licences
-        RENAME libjs-chart.js.txt OPTIONAL)
+# The program contains Chart.js and protobuf-c.
+foreach(package libjs-chart.js libprotobuf-c-dev)
+  install(FILES /usr/share/doc/${package}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}/licences
+          RENAME ${package}.txt OPTIONAL)
+endforeach()
 
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   include(${packaging}/portable.cmake)

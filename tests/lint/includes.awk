@@ -32,6 +32,7 @@ function foreign(pattern, folders) {
 }
 
 BEGIN {
+    exists["cli/gateways/etcd/etcd.pb-c.h"] = 1 # generated in the build directory
     # The architecture: each folder and what stands right below it. In order, so that what is below is known.
     allow("crypto", "")
     allow("dht", "crypto")
@@ -77,11 +78,13 @@ BEGIN {
     allow("cli/gateways/s3", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
     allow("cli/gateways/mount", "cli/gateways/http cli/term cli/proc")
+    allow("cli/gateways/grpc", "cli/gateways/http")
+    allow("cli/gateways/etcd", "cli/gateways/grpc cli/term cli/proc")
     allow("cli/serve", "cli/gateways/s3 cli/coord")
-    allow("cli/cmd", "cli/mirror cli/serve cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/cmd", "cli/mirror cli/serve cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/serve cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/tree/node_guard.h", "node/port/disk.h")
@@ -100,19 +103,21 @@ BEGIN {
     allow("tests/unit", "node/uv simnet cli cli/daemon")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
-    allow("tests/fuzz", "simnet/scenarios tests/unit cli/gateways/s3")
+    allow("tests/fuzz", "simnet/scenarios tests/unit cli/gateways/s3 cli/gateways/etcd")
     allow("tests/e2e", "cli cli/daemon node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
 
-    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/serve tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree")
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^zstd", "node/store cli/backup tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv cli/gateways/http cli/gateways/s3 tests/unit tests/fuzz")
     foreign("^microhttpd\\.h$", "cli/gateways/http")
+    foreign("^nghttp2/", "cli/gateways/grpc tests/unit")
+    foreign("^protobuf-c/", "cli/gateways/grpc cli/gateways/etcd tests/unit tests/fuzz")
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)

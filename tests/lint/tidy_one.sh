@@ -4,7 +4,7 @@ set -eu
 build=$1
 file=$2
 # Where -MM fails (a header is missing) it names nothing, and clang-tidy says why.
-read_files="$file $(clang -MM -std=c17 -D_GNU_SOURCE -I. "$file" 2>/dev/null | sed -e 's/^[^:]*://' -e 's/\\$//')"
+read_files="$file $(clang -MM -std=c17 -D_GNU_SOURCE -I. -I"$build/generated" "$file" 2>/dev/null | sed -e 's/^[^:]*://' -e 's/\\$//')"
 digest=$({ clang-tidy --version; cat .clang-tidy "$0" $read_files; echo "$file"; } | sha256sum | cut -d' ' -f1)
 [ ! -e "$build/tidy/$digest" ] || exit 0
 # The analyzer leaves a function after so many states. By default it looks at ten times as many, for up to ten times as long.

@@ -1,0 +1,20 @@
+# Compiles etcd.proto into shoal_cli. Sources include the result as "cli/gateways/etcd/etcd.pb-c.h".
+
+find_program(PROTOC_C protoc-c)
+if(NOT PROTOC_C)
+  message(FATAL_ERROR "protoc-c is missing: install protobuf-c-compiler")
+endif()
+
+set(schema cli/gateways/etcd/etcd)
+set(generated ${CMAKE_BINARY_DIR}/generated)
+set(schema_command ${PROTOC_C} --proto_path=${CMAKE_SOURCE_DIR} --c_out=${generated} ${CMAKE_SOURCE_DIR}/${schema}.proto)
+if(NOT EXISTS ${generated}/${schema}.pb-c.h) # clang-tidy runs without a build
+  file(MAKE_DIRECTORY ${generated})
+  execute_process(COMMAND ${schema_command} COMMAND_ERROR_IS_FATAL ANY)
+endif()
+add_custom_command(OUTPUT ${generated}/${schema}.pb-c.c ${generated}/${schema}.pb-c.h COMMAND ${schema_command}
+                   DEPENDS ${schema}.proto VERBATIM)
+
+target_sources(shoal_cli PRIVATE ${generated}/${schema}.pb-c.c)
+set_property(SOURCE ${generated}/${schema}.pb-c.c PROPERTY COMPILE_OPTIONS -Wno-cast-qual)
+target_include_directories(shoal_cli SYSTEM PUBLIC ${generated})
