@@ -1,10 +1,10 @@
-/* The server's certificate, and its reloading. libmicrohttpd reads one only at its start, so each connection gets the
- * current credentials before its handshake, and keeps them until it closes. */
+/* Loads GnuTLS, and reads credentials from PEM files. */
+#include "cli/gateways/http/certificate.h"
+
+#include <dlfcn.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include "cli/gateways/http/internal.h"
 
 #define PEM_SIZE_MAX ((size_t)256 * 1024)
 
@@ -21,32 +21,81 @@ static bool read_pem(const char *path, struct text *out, char error[HTTP_ERROR_S
     return true;
 }
 
+static bool load_library(struct http_certificate *c, char error[HTTP_ERROR_SIZE]) {
+    void *library = dlopen(HTTP_GNUTLS_LIBRARY, RTLD_NOW | RTLD_NODELETE);
+    bool loaded = library != NULL;
+#define RESOLVE(name) loaded = loaded && (c->name = dlsym(library, "gnutls_" #name)) != NULL;
+    HTTP_TLS_FUNCTIONS(RESOLVE)
+#undef RESOLVE
+    if (!loaded) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot load GnuTLS: %s; install the package libgnutls30", dlerror());
+    }
+    return loaded;
+}
+
+static gnutls_datum_t datum_of(const struct text *text) {
+    return (gnutls_datum_t){(unsigned char *)text->bytes, (unsigned)text->size};
+}
+
 /* GnuTLS also checks that the key belongs to the certificate. */
-static bool parse(const struct http_server *s, struct http_certificate *c, char error[HTTP_ERROR_SIZE]) {
-    const gnutls_datum_t chain = {(unsigned char *)c->chain.bytes, (unsigned)c->chain.size};
-    const gnutls_datum_t key = {(unsigned char *)c->key.bytes, (unsigned)c->key.size};
-    int rc = s->mhd.certificate_allocate_credentials(&c->credentials);
+static bool read_identity(struct http_certificate *c, const struct http_tls_files *files, char error[HTTP_ERROR_SIZE]) {
+    if (!read_pem(files->cert_path, &c->chain, error)) {
+        return false;
+    }
+    if (!read_pem(files->key_path, &c->key, error)) {
+        return false;
+    }
+    const gnutls_datum_t chain = datum_of(&c->chain), key = datum_of(&c->key);
+    int rc = c->certificate_allocate_credentials(&c->credentials);
     if (rc >= 0) {
-        rc = s->mhd.certificate_set_x509_key_mem(c->credentials, &chain, &key, GNUTLS_X509_FMT_PEM);
+        rc = c->certificate_set_x509_key_mem(c->credentials, &chain, &key, GNUTLS_X509_FMT_PEM);
     }
     if (rc < 0) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "%.150s must be a PEM certificate chain, and %.150s its unencrypted key",
-                       s->options.cert_path, s->options.key_path);
+                       files->cert_path, files->key_path);
     }
     return rc >= 0;
 }
 
-static bool read_files(const struct http_server *s, struct http_certificate *c, char error[HTTP_ERROR_SIZE]) {
-    if (!read_pem(s->options.cert_path, &c->chain, error)) {
+static bool read_authorities(struct http_certificate *c, const char *path, char error[HTTP_ERROR_SIZE]) {
+    struct text text;
+    if (!path) {
+        return true;
+    }
+    if (!read_pem(path, &text, error)) {
         return false;
     }
-    if (!read_pem(s->options.key_path, &c->key, error)) {
-        return false;
+    const gnutls_datum_t pem = datum_of(&text);
+    const int count = c->certificate_set_x509_trust_mem(c->credentials, &pem, GNUTLS_X509_FMT_PEM);
+    text_release(&text);
+    if (count <= 0) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "%.300s must hold the PEM certificate of at least one authority", path);
     }
-    return parse(s, c, error);
+    return count > 0;
 }
 
-void http_certificate_unref(const struct http_server *s, struct http_certificate *c) {
+struct http_certificate *http_certificate_load(const struct http_tls_files *files, char error[HTTP_ERROR_SIZE]) {
+    struct http_certificate *c = calloc(1, sizeof(*c));
+    if (!c) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot load the certificate: out of memory");
+        return NULL;
+    }
+    c->references = 1;
+    if (load_library(c, error) && read_identity(c, files, error) && read_authorities(c, files->client_ca_path, error)) {
+        return c;
+    }
+    http_certificate_unref(c);
+    return NULL;
+}
+
+struct http_certificate *http_certificate_ref(struct http_certificate *c) {
+    if (c) {
+        c->references++;
+    }
+    return c;
+}
+
+void http_certificate_unref(struct http_certificate *c) {
     if (!c) {
         return;
     }
@@ -54,63 +103,13 @@ void http_certificate_unref(const struct http_server *s, struct http_certificate
         return;
     }
     if (c->credentials) {
-        s->mhd.certificate_free_credentials(c->credentials);
+        c->certificate_free_credentials(c->credentials);
     }
     text_release(&c->chain);
     text_release(&c->key);
     free(c);
 }
 
-/* Follows links, as certbot and Kubernetes replace those. A pipe cannot be read twice, so it never changes. */
-static bool note_change(const char *path, struct stat *seen) {
-    struct stat now;
-    if (stat(path, &now) != 0 || !S_ISREG(now.st_mode)) {
-        return false;
-    }
-    const bool changed = now.st_ino != seen->st_ino || now.st_size != seen->st_size ||
-                         now.st_ctim.tv_sec != seen->st_ctim.tv_sec || now.st_ctim.tv_nsec != seen->st_ctim.tv_nsec;
-    *seen = now;
-    return changed;
-}
-
-bool http_certificate_changed(struct http_server *s) {
-    const bool chain_changed = note_change(s->options.cert_path, &s->chain_seen);
-    const bool key_changed = note_change(s->options.key_path, &s->key_seen);
-    return chain_changed || key_changed;
-}
-
-bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
-    struct http_certificate *c = calloc(1, sizeof(*c));
-    (void)http_certificate_changed(s); /* before the files are read, so that no later change is missed */
-    if (!c) {
-        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot load the certificate: out of memory");
-        return false;
-    }
-    c->references = 1;
-    if (!read_files(s, c, error)) {
-        http_certificate_unref(s, c);
-        return false;
-    }
-    http_certificate_unref(s, s->certificate);
-    s->certificate = c;
-    return true;
-}
-
-void http_certificate_reload(struct http_server *s) {
-    char error[HTTP_ERROR_SIZE];
-    if (!S_ISREG(s->chain_seen.st_mode) || !S_ISREG(s->key_seen.st_mode)) {
-        s->options.log("keeping the old certificate: it was read from a pipe");
-    } else if (http_certificate_load(s, error)) {
-        s->options.log("reloaded the certificate %s", s->options.cert_path);
-    } else {
-        s->options.log("keeping the old certificate: %s", error);
-    }
-}
-
-void http_certificate_attach(struct http_connection *connection) {
-    const struct http_library *mhd = &connection->server->mhd;
-    gnutls_session_t session =
-        mhd->get_connection_info(connection->mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
-    (void)mhd->credentials_set(session, GNUTLS_CRD_CERTIFICATE,
-                               connection->certificate->credentials); /* only replaces an entry */
+bool http_certificate_attach(const struct http_certificate *c, gnutls_session_t session) {
+    return c->credentials_set(session, GNUTLS_CRD_CERTIFICATE, c->credentials) == 0;
 }

@@ -58,10 +58,7 @@ static struct http_worker *assign(struct http_server *s, struct http_connection 
     if (!c->host) {
         return NULL;
     }
-    c->certificate = s->certificate;
-    if (c->certificate) {
-        c->certificate->references++;
-    }
+    c->certificate = http_certificate_ref(http_server_certificate(s));
     LIST_INSERT_HEAD(&s->connections, c, server_link);
     s->connection_count++;
 
@@ -71,14 +68,14 @@ static struct http_worker *assign(struct http_server *s, struct http_connection 
     return c->worker;
 }
 
-void http_connections_add(struct http_server *s, int fd, const struct sockaddr_storage *peer, socklen_t peer_size) {
+void http_server_adopt(struct http_server *s, int fd, const struct sockaddr_storage *peer, socklen_t peer_size) {
     struct http_connection *c = malloc(sizeof(*c));
     if (!c) {
         close(fd);
         return;
     }
     *c = (struct http_connection){
-        .server = s, .fd = fd, .peer = *peer, .peer_size = peer_size, .swept.idle_since_ms = uv_now(s->poll.loop)};
+        .server = s, .fd = fd, .peer = *peer, .peer_size = peer_size, .swept.idle_since_ms = uv_now(s->vacancy.loop)};
     http_host_text((const struct sockaddr *)peer, c->address);
 
     pthread_mutex_lock(&s->mutex);
@@ -112,7 +109,7 @@ void http_connection_free(struct http_connection *c) {
     pthread_mutex_unlock(&s->mutex);
 
     (void)uv_async_send(&s->vacancy);
-    http_certificate_unref(s, c->certificate);
+    http_certificate_unref(c->certificate);
     free(c->target);
     free(c);
 }
@@ -121,10 +118,10 @@ void http_connection_free(struct http_connection *c) {
 
 /* The number of clients in the listen queue for which the server has no slot. */
 static size_t count_excess(const struct http_server *s) {
-    if (s->draining) {
+    if (s->draining || !s->listener) {
         return 0;
     }
-    const size_t wanted = s->connection_count + http_listen_queue_length(s->listen_fd);
+    const size_t wanted = s->connection_count + http_listener_queue_length(s->listener);
     return wanted - MIN(wanted, s->options.connections_max);
 }
 

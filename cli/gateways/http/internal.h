@@ -3,15 +3,13 @@
 #define SHOAL_HTTP_INTERNAL_H
 
 #include <bsd/sys/queue.h>
-#include <gnutls/gnutls.h>
 #include <microhttpd.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <sys/stat.h>
 #include <uv.h>
 
+#include "cli/gateways/http/listener.h"
 #include "cli/gateways/http/server.h"
-#include "node/text/text.h"
 
 #define HTTP_SWEEP_INTERVAL_MS 1000
 
@@ -32,26 +30,10 @@
     X(queue_response)                \
     X(destroy_response)
 
-/* These are of the GnuTLS that libmicrohttpd has loaded. */
-#define HTTP_TLS_FUNCTIONS(X)           \
-    X(certificate_allocate_credentials) \
-    X(certificate_set_x509_key_mem)     \
-    X(certificate_free_credentials)     \
-    X(credentials_set)
-
 struct http_library {
 #define HTTP_DECLARE_FUNCTION(name) __typeof__(MHD_##name) *(name);
     HTTP_LIBRARY_FUNCTIONS(HTTP_DECLARE_FUNCTION)
 #undef HTTP_DECLARE_FUNCTION
-#define HTTP_DECLARE_FUNCTION(name) __typeof__(gnutls_##name) *(name);
-    HTTP_TLS_FUNCTIONS(HTTP_DECLARE_FUNCTION)
-#undef HTTP_DECLARE_FUNCTION
-};
-
-struct http_certificate {
-    struct text chain, key;
-    gnutls_certificate_credentials_t credentials;
-    atomic_uint references;
 };
 
 struct http_connection {
@@ -116,18 +98,9 @@ struct http_server {
     /* Constant while the loops run: */
     struct http_library mhd;
     struct http_options options;
-    int listen_fd;
-    char address[HTTP_ADDRESS_SIZE];
+    struct http_listener *listener; /* NULL if the server only adopts connections */
     struct http_worker *workers[HTTP_LOOPS_MAX];
     size_t worker_count;
-
-    /* Of the first loop: */
-    struct http_certificate *certificate; /* for new connections; NULL without TLS */
-    struct stat chain_seen, key_seen;
-    uv_poll_t poll;
-    uv_timer_t timer;
-    uv_signal_t hangup;
-    int closing_handles;
 
     /* Of all threads: */
     uv_async_t vacancy; /* A connection has closed. */
@@ -143,9 +116,7 @@ struct http_server {
 struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop, void *ctx);
 void http_worker_close(struct http_worker *w);
 
-/* connections.c. Hands an accepted socket to a worker, or closes it. */
-void http_connections_add(struct http_server *s, int fd, const struct sockaddr_storage *peer, socklen_t peer_size);
-/* Returns the next connection that was handed to the worker, or NULL. */
+/* connections.c. Returns the next connection that was handed to the worker, or NULL. */
 struct http_connection *http_connections_take_arrival(struct http_worker *worker);
 /* Closes idle connections of the worker if clients wait for a slot, and sets `crowded`. */
 void http_connections_evict(struct http_worker *worker);
@@ -162,26 +133,17 @@ void http_exchange_check(struct http_connection *connection);
 bool http_exchange_is_busy(const struct http_connection *connection);
 void http_exchange_abort(struct http_connection *connection);
 
-/* certificate.c. Reads the files into s->certificate, which is unchanged after a failure. */
-bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]);
-/* The same for a running server, which logs the result. */
-void http_certificate_reload(struct http_server *s);
-/* Whether either file has changed since the last call or load. */
-bool http_certificate_changed(struct http_server *s);
-/* Makes the handshake of a new connection use its certificate. */
-void http_certificate_attach(struct http_connection *connection);
-void http_certificate_unref(const struct http_server *s, struct http_certificate *c); /* NULL is fine */
-
 /* socket.c. Returns a listening socket and its address, or -1 and a message. */
 int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]);
-/* The number of connections that wait to be accepted. */
-size_t http_listen_queue_length(int fd);
 void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]);
 
 /* linger.c. Keeps a copy of `fd` open for a while, and discards its input. */
 void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd);
 /* Closes the sockets whose time has passed at `now_ms`. */
 void http_linger_expire(struct http_lingering *l, uint64_t now_ms);
+
+/* server.c. Returns the certificate for new connections, or NULL. */
+struct http_certificate *http_server_certificate(const struct http_server *s);
 
 /* access_log.c */
 void http_log_request(FILE *log, const struct http_request *request);

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <sys/types.h>
 
 #define HTTP_SIZE_UNKNOWN UINT64_MAX
@@ -56,7 +57,7 @@ struct http_handlers {
 };
 
 struct http_options {
-    const char *listen;               /* HOST:PORT, [IPV6]:PORT or :PORT */
+    const char *listen;               /* HOST:PORT, [IPV6]:PORT or :PORT; NULL if the server only adopts connections */
     const char *cert_path, *key_path; /* PEM files, which are read again after a change or SIGHUP; NULL without TLS */
     unsigned connections_max;         /* further clients wait in the listen queue, and evict idle connections */
     unsigned address_connections_max; /* further connections from one address are closed; 0: no limit */
@@ -74,6 +75,8 @@ struct http_server *http_server_open(struct uv_loop_s *loop, const struct http_o
 /* Also serves connections on this loop, and passes `ctx` to their handler `head`. Call it before any of the loops runs.
  * The limits apply to all loops together. */
 bool http_server_add_loop(struct http_server *server, struct uv_loop_s *loop, void *ctx, char error[HTTP_ERROR_SIZE]);
+/* Takes over a non-blocking stream socket that leads to the client at `peer`. Call it on the first loop. */
+void http_server_adopt(struct http_server *server, int fd, const struct sockaddr_storage *peer, socklen_t peer_size);
 /* Stops accepting connections, and closes each one after its current request. Call it on the first loop. */
 void http_server_drain(struct http_server *server);
 /* Closes all connections, finishes their requests and frees the server. Do not call it from a handler, or while

@@ -133,13 +133,3 @@ int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HT
     }
     return fd;
 }
-
-/* For a listening socket, Linux reports this length in the place of the unacknowledged segments. */
-size_t http_listen_queue_length(int fd) {
-    struct tcp_info info = {0};
-    socklen_t size = sizeof(info);
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
-        return 0;
-    }
-    return info.tcpi_unacked;
-}

@@ -12,7 +12,6 @@
  * once for each request, which is the largest cost of a small one. */
 #define CONNECTION_MEMORY ((size_t)64 * 1024)
 #define RUNS_MAX 4
-#define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
 /* MHD_USE_NO_THREAD_SAFETY, which older headers lack and older libraries ignore. Without it, version 1.0 queues an
  * added connection for a later run; see adopt. */
 #define USE_NO_THREAD_SAFETY (1U << 19)
@@ -23,6 +22,7 @@ static struct http_connection *connection_of(struct http_worker *w, struct MHD_C
     return w->server->mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 }
 
+/* The library reads a certificate only at its start, so each connection gets the current one before its handshake. */
 static struct http_connection *connection_started(struct http_worker *w, struct MHD_Connection *mhd) {
     struct http_connection *c = w->adopting;
     CHECK(c);
@@ -31,7 +31,9 @@ static struct http_connection *connection_started(struct http_worker *w, struct 
     c->idle_since_ms = uv_now(w->loop);
     LIST_INSERT_HEAD(&w->connections, c, link);
     if (c->certificate) {
-        http_certificate_attach(c);
+        const union MHD_ConnectionInfo *info =
+            w->server->mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+        (void)http_certificate_attach(c->certificate, info->tls_session); /* only replaces an entry */
     }
     return c;
 }
@@ -146,6 +148,9 @@ static void sweep_due(uv_timer_t *timer) {
     http_connections_evict(w); /* after the library has read the requests that have arrived */
 
     w->has_swept = true;
+    if (w == w->server->workers[0] && w->server->options.access_log) {
+        (void)fflush(w->server->options.access_log);
+    }
     if (w == w->server->workers[0] && w->server->options.alive) {
         report_alive(w->server);
     }
@@ -180,7 +185,7 @@ static void worker_woken(uv_async_t *wake) {
 
 static struct MHD_Daemon *start_daemon(struct http_worker *w) {
     const struct http_options *o = &w->server->options;
-    const struct http_certificate *tls = w->server->certificate;
+    const struct http_certificate *tls = http_server_certificate(w->server);
     unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | USE_NO_THREAD_SAFETY;
     const char *chain = NULL, *key = NULL;
     if (tls) {
@@ -195,7 +200,7 @@ static struct MHD_Daemon *start_daemon(struct http_worker *w) {
         (unsigned)((o->timeout_ms + 999) / 1000), MHD_OPTION_NOTIFY_CONNECTION, connection_changed, w,
         MHD_OPTION_URI_LOG_CALLBACK, target_arrived, w, MHD_OPTION_NOTIFY_COMPLETED, request_ended, w,
         tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, chain, MHD_OPTION_HTTPS_MEM_KEY, key,
-        MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
+        MHD_OPTION_HTTPS_PRIORITIES, HTTP_TLS_PRIORITIES, MHD_OPTION_END);
 }
 
 struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop, void *ctx) {
