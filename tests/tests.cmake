@@ -40,6 +40,8 @@ foreach(source ${unit_tests})
     shoal_test(${name} ${source} shoal_node unit)
   endif()
 endforeach()
+target_link_libraries(test_cli_grpc PRIVATE gnutls nghttp2)
+target_link_libraries(test_cli_grpc_json PRIVATE gnutls)
 add_test(NAME test_digest_many_fallback COMMAND test_digest_many)
 set_tests_properties(test_digest_many_fallback PROPERTIES LABELS unit
                      ENVIRONMENT GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2)

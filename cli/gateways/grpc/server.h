@@ -43,13 +43,14 @@ struct grpc_message {
 };
 
 struct grpc_handlers {
-    /* A stream gets its next message only after grpc_receive. */
+    /* A stream gets its next message only after grpc_receive, and not while its own queue of responses is full. */
     void (*received)(struct grpc_call *call, struct grpc_message *message);
     /* Streams only: the client has sent its last message. It follows a grpc_receive. */
     void (*input_ended)(struct grpc_call *call);
     /* Streams only, and optional: grpc_is_full has returned true, and would now return false. */
     void (*writable)(struct grpc_call *call);
-    /* The client has gone, its deadline has passed, it has sent a malformed message, or the server closes. */
+    /* The client has gone, its deadline has passed, it has sent a malformed message, it exceeds a limit, or the server
+     * closes. The call has ended, so do not pass it to any function. */
     void (*cancelled)(struct grpc_call *call);
 };
 
@@ -88,7 +89,8 @@ struct grpc_usage {
     uint64_t queued_bytes, received_bytes, sent_bytes;
 };
 
-/* Returns NULL and a message on failure. Run the loop once more after a failure, and after grpc_server_close. */
+/* Raises the process's limit of open files. Returns NULL and a message on failure. Run the loop once more after a
+ * failure, and after grpc_server_close. */
 struct grpc_server *grpc_server_open(struct uv_loop_s *loop, const struct grpc_options *options,
                                      char error[HTTP_ERROR_SIZE]);
 /* Cancels all calls, and frees the server. Do not call it from a handler. */
@@ -102,9 +104,11 @@ void grpc_server_usage(const struct grpc_server *server, struct grpc_usage *out)
 
 /* Requests the next message of a stream. */
 void grpc_receive(struct grpc_call *call);
-/* Encodes and queues a response. A unary call has one, unless it fails. */
+/* Encodes and queues a response. A unary call has one, unless it fails. A response that exceeds a limit fails the call:
+ * that status replaces the one of grpc_end, and `cancelled` follows if the call stays open. */
 void grpc_send(struct grpc_call *call, const ProtobufCMessage *message);
-/* Whether the client has so much unread data that the application should wait for `writable`. */
+/* Whether the client, or all clients together, have so much unread data that the application should wait for
+ * `writable`. */
 bool grpc_is_full(struct grpc_call *call);
 /* Ends the call after the queued responses. No handler is called for it afterwards. `text` is copied, and may be NULL.
  */
