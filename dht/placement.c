@@ -14,6 +14,7 @@
 struct placement {
     uint64_t epoch;
     unsigned bits;
+    unsigned replicas;
     unsigned length; /* of every list */
     unsigned host_limit;
     struct seats seats;
@@ -120,8 +121,12 @@ int placement_new(const struct members *members, unsigned bits, unsigned replica
         return ERR_NOMEM;
     }
 
-    *p = (struct placement){
-        .epoch = members_epoch(members), .bits = bits, .length = length, .host_limit = 1, .seats = seats};
+    *p = (struct placement){.epoch = members_epoch(members),
+                            .bits = bits,
+                            .replicas = replicas,
+                            .length = length,
+                            .host_limit = 1,
+                            .seats = seats};
     if (length > 0) {
         int rc = fill_lists(p, members);
         if (rc != 0) {
@@ -140,6 +145,10 @@ void placement_free(struct placement *p) {
 uint64_t placement_epoch(const struct placement *p) {
     CHECK(p);
     return p->epoch;
+}
+
+unsigned placement_replicas(const struct placement *p) {
+    return p->replicas;
 }
 
 unsigned placement_host_limit(const struct placement *p) {

@@ -24,6 +24,7 @@ struct placement;
 int placement_new(const struct members *members, unsigned bits, unsigned replicas, struct placement **ret_placement);
 void placement_free(struct placement *p);
 uint64_t placement_epoch(const struct placement *p);
+unsigned placement_replicas(const struct placement *p); /* as requested; the lists may be shorter */
 /* The most nodes of one list that may share a host: 1, unless there are fewer hosts than a list has nodes. */
 unsigned placement_host_limit(const struct placement *p);
 bool placement_same(const struct placement *a, const struct placement *b); /* ignores the epochs */

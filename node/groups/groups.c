@@ -45,7 +45,6 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->missing.timer.fire = review_chunks;
     g->apply.timer.fire = defer_apply_fire;
     g->balance.timer.fire = balance_fire;
-    g->passive.grace.fire = passive_grace_fire;
     g->routing.relay_timer.fire = route_relay_fire;
     g->dates.started_ms = g->dates.round_ms = clock_now_ms(params->clock);
     g->compare.timer.fire = compare_fire;
@@ -83,7 +82,7 @@ void groups_stop(struct groups *g) {
     timer_stop(g->params.timers, &g->suspicion.timer);
     timer_stop(g->params.timers, &g->missing.timer);
     timer_stop(g->params.timers, &g->balance.timer);
-    timer_stop(g->params.timers, &g->passive.grace);
+    passive_stop(g);
     timer_stop(g->params.timers, &g->routing.relay_timer);
     timer_stop(g->params.timers, &g->compare.timer);
     timer_stop(g->params.timers, &g->dates.timer);

@@ -125,7 +125,8 @@ void groups_incarnation_confirmed(struct groups *g);
 void groups_set_passive(struct groups *g, bool all_passive);
 /* Removes every replica whose group has other voters: tombstones its id and wipes its state. The other voters hold the
  * committed data, and recreate the replica under a new id. Returns the number removed; *ret_kept is the number kept
- * because they are their group's only voter. The tombstones are in the log writer's queue on return. */
+ * because they are their group's only voter, and no other node leads it. The tombstones are in the log writer's queue
+ * on return. */
 uint32_t groups_retire(struct groups *g, uint32_t *ret_kept);
 /* Returns whether every group can continue without its local replica, so that groups_retire is safe. `epoch` is that of
  * the newest member table that this node has known. `waited` means that every running peer has had time to connect, and

@@ -63,6 +63,8 @@
 #define GROUPS_FORGOTTEN_MS 10000
 /* After startup, wait this long for all voters to confirm the incarnation, although a quorum would suffice. */
 #define GROUPS_GRACE_MS 200
+/* After startup, a sole voter waits this long for another member. One behind NAT must first redial, and call back. */
+#define GROUPS_SOLE_VOTER_WAIT_MS 5000
 #define GROUPS_SLACK 64 /* Number of entries that a follower may lag and still count as caught up. */
 
 struct replica;
@@ -549,7 +551,7 @@ struct groups {
     struct {
         bool all;  /* All replicas are passive, regardless of confirmations. */
         bool copy; /* See groups_begin_copy. */
-        struct timer grace;
+        struct timer grace, sole_voter_wait;
     } passive;
 
     /* inquiry.c */
@@ -709,7 +711,8 @@ struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]);
 /* passive.c: passive replicas */
 void passive_review(struct groups *g);
 bool replica_is_sole_voter(const struct replica *r); /* Whether its group has no other voter. */
-void passive_grace_fire(struct timer *timer);
+void passive_start(struct groups *g);
+void passive_stop(struct groups *g);
 
 /* route_relay.c */
 void route_relay_send_all(struct groups *g, uint32_t node);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "simnet/faults/faults_internal.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/nat.h"
 #include "simnet/swarm/roles.h"
@@ -449,6 +450,24 @@ static void put_copy_back(struct plan_fault *f) {
 }
 
 /*
+ * Returns whether the host is the only voter of a group. An old copy of it serves alone if it reaches no member for a
+ * few seconds, which any later fault can cause (node/peers/README.md). The scenarios sole-voter-* test such copies.
+ */
+static bool votes_alone(const struct swarm *w, uint32_t host) {
+    for (uint32_t group = 0; group <= 1u << w->bits; group++) {
+        const struct raft_config *c = checker_config(w->raft_checker, group);
+        uint32_t others = 0;
+        for (uint32_t i = 0; c && i < c->count; i++) {
+            others += (c->replicas[i].flags & RAFT_VOTER) && copies_host(w, c->replicas[i].node) != host;
+        }
+        if (others == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
  * Copies the host's stores, and later rolls back to the copy. This simulates a restored backup, a reverted machine
  * snapshot, or a disk that loses synced writes.
  */
@@ -459,6 +478,10 @@ void begin_old_copy(struct plan_fault *f) {
     f->until_us = 0;
     if (n->number == 0 || n->left || n->unfit || !swarm_present(f->plan->swarm, f->host)) {
         plan_describe(f, "node %" PRIu32 " holds nothing, or not all", f->host);
+        return;
+    }
+    if (votes_alone(f->plan->swarm, f->host)) {
+        plan_describe(f, "node %" PRIu32 " is a sole voter", f->host);
         return;
     }
     f->copy = sim_disk_copy(plan_host(f->plan, f->host));

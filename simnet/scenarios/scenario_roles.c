@@ -113,6 +113,48 @@ void scenario_part_time_learner(struct script *s) {
     fixture_abandon(d);
 }
 
+/* Copies a server with a laptop, lets the other hosts join, and starts the server from that copy. */
+static struct sim_fixture *roll_back_to_sole_voter(struct script *s, const struct fixture_options *options) {
+    struct sim_fixture *d = sim_fixture_new(s, options);
+    put_files(d, "old");
+    struct sim_copy *copy = fixture_copy(d, 1);
+    for (uint32_t host = options->founders + 1; host <= options->nodes; host++) {
+        fixture_join(d, host, 1);
+        script_require(s, fixture_ready(d, host, SOON_MS), "node %" PRIu32 " joins", host);
+    }
+    fixture_run_for(d, SOON_MS);
+    fixture_wait_healthy(d);
+    put_files(d, "new");
+    fixture_run_for(d, SOON_MS);
+
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_run_for(d, SOON_MS);
+    fixture_roll_back(d, 1, copy, ALL_STORES);
+    sim_copy_free(copy);
+    fixture_start(d, 1);
+    return d;
+}
+
+void scenario_sole_voter_old_copy(struct script *s) {
+    /* A laptop behind NAT needs seconds to find the server again. */
+    for (uint64_t behind_nat = 0; behind_nat <= HOST(2); behind_nat += HOST(2)) {
+        struct sim_fixture *d = roll_back_to_sole_voter(
+            s, &(const struct fixture_options){
+                   .nodes = 3, .founders = 2, .bits = 1, .part_time = HOST(2), .behind_nat = behind_nat});
+        fixture_run_for(d, 2 * SOON_MS);
+        get_files(d, 1, "new");
+        fixture_end(d);
+    }
+}
+
+void scenario_sole_voter_undecided(struct script *s) {
+    struct sim_fixture *d = roll_back_to_sole_voter(
+        s, &(const struct fixture_options){.nodes = 3, .founders = 2, .bits = 1, .replicas = 2, .witnesses = HOST(2)});
+    fixture_run_for(d, 4 * SOON_MS);
+    script_expect(s, fixture_info(d, 1, 1).here && !leads(d, 1), "the old copy does not wait for an operator");
+    fixture_abandon(d);
+}
+
 void scenario_part_time_order(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .part_time = HOST(2) | HOST(3)});

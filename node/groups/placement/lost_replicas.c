@@ -189,6 +189,23 @@ static bool has_part_time_learner(const struct replica *r) {
     return groups_placed_learners(r->groups, r->group, &nodes) > 0;
 }
 
+/* The lost writes of a sole voter may include a configuration with more voters. It is retired if another node leads the
+ * group and the member table explains that, since one report must not delete the only replica (I10). It is kept if no
+ * other node can have the lost writes. In all other cases an operator must choose between two histories. */
+static bool sole_voter_is_decided(const struct replica *r, bool waited, bool ahead) {
+    const struct groups *g = r->groups;
+    const uint32_t *nodes = NULL;
+    const bool is_placed_alone = groups_placed(g, r->group, &nodes) == 1 && nodes[0] == g->self;
+    const bool may_have_grown = placement_replicas(g->placement) > 1 && (ahead || !is_placed_alone);
+    if (r->led_elsewhere) {
+        return may_have_grown;
+    }
+    if (groups_other_members(g) == 0) {
+        return true;
+    }
+    return waited && !may_have_grown && !has_part_time_learner(r);
+}
+
 /* Returns whether the group can continue without this replica. A node that reports lost writes here may have lost
  * writes itself, for example if all nodes lost power or were restored from old copies. If each retired its replicas, no
  * data would remain. The group must therefore have a leader elsewhere, or lack one only because a voter is permanently
@@ -201,6 +218,10 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
     const struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
     uint32_t others = 0, unreachable = 0;
+    if (replica_is_sole_voter(r)) {
+        return sole_voter_is_decided(r, waited, ahead);
+    }
+
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
         if (row->id == r->id || !(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD))) {
@@ -214,9 +235,6 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
         if (!peers_contacted_within(g->params.peers, row->node, GROUPS_LED_LIST_MS)) {
             unreachable++;
         }
-    }
-    if (replica_is_sole_voter(r) && has_part_time_learner(r) && !r->led_elsewhere) {
-        return false; /* The learner may have the only copy of the lost writes, so an operator must choose. */
     }
     if (others == 0 || r->led_elsewhere || ahead) {
         return true;
@@ -260,7 +278,7 @@ uint32_t groups_retire(struct groups *g, uint32_t *ret_kept) {
     *ret_kept = 0;
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && replica_is_sole_voter(r)) {
+        if (r && replica_is_sole_voter(r) && !r->led_elsewhere) {
             (*ret_kept)++;
         } else if (r) {
             retire(r);

@@ -4,9 +4,12 @@
  * The only record of a replica's votes and acknowledgements is the local disk, which may be an old copy or may have
  * lost synced writes. After startup, a replica therefore waits for peers to confirm this incarnation, that is, that
  * they have seen no higher record number than the journal holds (node/peers). Together with this node they must form a
- * quorum, which the replica needs for any progress anyway. A sole voter needs no confirmation, because no other node
- * relies on its votes. If the configuration is so old that its other voters are gone, a majority of the placement's
- * nodes must confirm instead. The member table may be old too, so this is rechecked whenever the table changes.
+ * quorum, which the replica needs for any progress anyway. If the configuration is so old that its other voters are
+ * gone, a majority of the placement's nodes must confirm instead. The member table may be old too, so this is rechecked
+ * whenever the table changes.
+ *
+ * A sole voter is a quorum by itself, but its group may have gained voters since an old copy was made. It therefore
+ * waits for another member, though only for a few seconds: a server must start while all its part-time nodes are away.
  *
  * If the data directory is a copy, the original may still be running. A peer that has confirmed this incarnation
  * refuses the other one. The replica therefore waits until the remaining voters cannot form a quorum with the clone. A
@@ -126,6 +129,15 @@ static bool all_confirmed(const struct groups *g, const struct raft_config *conf
     return true;
 }
 
+static bool sole_voter_may_be_active(const struct groups *g) {
+    uint32_t confirmed, all;
+    if (g->startup.alone || g->passive.sole_voter_wait.slot == 0 || every_member_confirmed(g)) {
+        return true;
+    }
+    count_members(g, &confirmed, &all);
+    return confirmed > 1 && g->passive.grace.slot == 0;
+}
+
 static bool may_be_active(const struct replica *r) {
     struct groups *g = r->groups;
     const struct raft_config *config = raft_config(r->raft);
@@ -141,7 +153,7 @@ static bool may_be_active(const struct replica *r) {
         return no_clone_left(g);
     }
     if (replica_is_sole_voter(r)) {
-        return true;
+        return sole_voter_may_be_active(g);
     }
     if (config->count == 0) {
         count_members(g, &confirmed, &all);
@@ -173,6 +185,10 @@ static void become_active(struct replica *r) {
         replica_set_activity(r, REPLICA_ACTIVE_BY_TABLE);
     }
     timer_start(g->params.timers, &r->timer, raft_wake_ms(r->raft));
+    if (replica_is_sole_voter(r)) {
+        struct raft_event ev = {.kind = RAFT_EV_CAMPAIGN}; /* It need not wait for an election timeout. */
+        (void)replica_step(r, &ev);
+    }
 }
 
 /* Re-evaluates which replicas are passive, after a change in confirmations or membership. */
@@ -192,8 +208,26 @@ void passive_review(struct groups *g) {
     }
 }
 
-void passive_grace_fire(struct timer *timer) {
+static void grace_fire(struct timer *timer) {
     passive_review(CONTAINER(timer, struct groups, passive.grace));
+}
+
+static void sole_voter_wait_fire(struct timer *timer) {
+    passive_review(CONTAINER(timer, struct groups, passive.sole_voter_wait));
+}
+
+void passive_start(struct groups *g) {
+    const uint64_t now = clock_now_ms(g->params.clock);
+    g->passive.grace.fire = grace_fire;
+    g->passive.sole_voter_wait.fire = sole_voter_wait_fire;
+    timer_start(g->params.timers, &g->passive.grace, now + GROUPS_GRACE_MS);
+    timer_start(g->params.timers, &g->passive.sole_voter_wait, now + GROUPS_SOLE_VOTER_WAIT_MS);
+    passive_review(g);
+}
+
+void passive_stop(struct groups *g) {
+    timer_stop(g->params.timers, &g->passive.grace);
+    timer_stop(g->params.timers, &g->passive.sole_voter_wait);
 }
 
 void groups_incarnation_confirmed(struct groups *g) {

@@ -194,20 +194,6 @@ static int begin_group(struct groups *g, uint32_t group, struct load_row *row) {
     return 0;
 }
 
-/* A group whose only voter is here need not wait for an election timeout. */
-static void campaign_alone(struct groups *g) {
-    for (uint32_t i = 0; i < g->count; i++) {
-        struct replica *r = g->replicas[i];
-        if (!r) {
-            continue;
-        }
-        if (replica_is_sole_voter(r)) {
-            struct raft_event ev = {.kind = RAFT_EV_CAMPAIGN};
-            (void)replica_step(r, &ev);
-        }
-    }
-}
-
 static void load_free(struct groups_load *l) {
     for (uint32_t i = 0; i < l->count; i++) {
         load_row_truncate(&l->rows[i], 0);
@@ -243,9 +229,7 @@ static int begin_all(struct groups *g, struct groups_load *l) {
 static void start_running(struct groups *g) {
     g->running = true;
     g->liveness.suspected_ms = clock_now_ms(g->params.clock);
-    timer_start(g->params.timers, &g->passive.grace, clock_now_ms(g->params.clock) + GROUPS_GRACE_MS);
-    passive_review(g);
-    campaign_alone(g);
+    passive_start(g);
     if (g->startup.alone) {
         log_writer_flush(g);
     }
