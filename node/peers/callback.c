@@ -101,12 +101,16 @@ static bool reaches_directly(const struct peer *peer) {
     return out && out->path == PATH_DIRECT;
 }
 
+/* The peer has dialled this node itself. A stale session does not count: the peer may be waiting for an offer. */
+static bool is_called(const struct peer *peer, uint64_t now) {
+    const struct link *in = peer->in[LANE_CONTROL];
+    return in && in->path != PATH_RELAYED && !is_stale(peer, in, now);
+}
+
 /* For how long the peer has failed to connect to this node, although this node reaches it directly. The session to
  * a silent peer is reopened every few seconds, which must not restart this time. */
 static uint64_t uncalled_ms(struct peer *peer, uint64_t now) {
-    const struct link *in = peer->in[LANE_CONTROL];
-    bool is_called = in && in->path != PATH_RELAYED;
-    if (is_called || peer->distant || !peer->path.direct_works) {
+    if (is_called(peer, now) || peer->distant || !peer->path.direct_works) {
         peer->uncalled_since_ms = 0;
         return 0;
     }
@@ -129,7 +133,7 @@ static void conceal_useless_address(struct peers *p, uint64_t waited_ms) {
     }
 }
 
-static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
+static bool needs_offers(const struct peer *peer, uint64_t now, uint64_t waited_ms) {
     const struct peers *p = peer->peers;
     const struct link *in = peer->in[LANE_CONTROL];
     const struct link *out = peer->out[LANE_CONTROL];
@@ -139,11 +143,11 @@ static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
     if (address_behind_nat(peer) && !peer->path.direct_works) {
         return false;
     }
-    if (address_none(p)) {
+    if (address_none(p) || (in && in->path == PATH_CALLBACK)) {
         return true;
     }
-    if (in && in->path != PATH_RELAYED) {
-        return in->path == PATH_CALLBACK;
+    if (is_called(peer, now)) {
+        return false;
     }
     return versions_allow_relays(p) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
 }
@@ -181,7 +185,7 @@ void callback_offer(struct peer *peer) {
     uint64_t now = clock_now_ms(peer->peers->params.clock);
     uint64_t waited_ms = uncalled_ms(peer, now);
     conceal_useless_address(peer->peers, waited_ms);
-    if (!needs_offers(peer, waited_ms)) {
+    if (!needs_offers(peer, now, waited_ms)) {
         return;
     }
 

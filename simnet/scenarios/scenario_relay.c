@@ -306,6 +306,19 @@ void scenario_relay_old_session(struct script *s) {
     fixture_end(d);
 }
 
+/* Node 3 never learns that the session from node 2 has ended, as when a proxy answers its keepalives. */
+void scenario_relay_dead_session(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .detours = true});
+    expect_path(d, 2, 3, PATH_DIRECT, SOON_MS);
+    script_log(s, "a firewall in front of node 3 blocks new connections only");
+    sim_host_set_router(fixture_host(d, 3), 3);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_start(d, 2);
+    expect_path(d, 2, 3, PATH_CALLBACK, SOON_MS);
+    expect_transfer(d, 2, 3, "through a firewall");
+    fixture_end(d);
+}
+
 struct slow_put_watch {
     struct sim_fixture *sim_fixture;
     const struct fixture_call *put;

@@ -297,6 +297,8 @@
     X(relay_detour, "relay-detour", "a broken path and a firewall between nodes that have addresses")                  \
     X(relay_needed, "relay-needed", "I22, of two published addresses only one can be dialled")                         \
     X(relay_old_session, "relay-old-session", "a firewall that keeps established sessions and blocks new ones")        \
+    X(relay_dead_session, "relay-dead-session",                                                                        \
+      "a node behind a new firewall keeps a dead session of a restarted peer")                                         \
     X(relay_slow_receiver, "relay-slow-receiver", "I14, bulk data for a narrow link does not delay pings")             \
     X(relay_before_upgrade, "relay-before-upgrade", "I16, one node behind NAT until protocol 8")                       \
     X(circuit_forged, "circuit-forged", "an outsider, a hasty caller and a false callee dial a relay")                 \
