@@ -46,6 +46,7 @@
     COMMAND(barrier) \
     COMMAND(queue) \
     COMMAND(service) \
+    COMMAND(dns) \
     COMMAND(txn) \
     COMMAND(space) \
     TOPIC("Run jobs") \

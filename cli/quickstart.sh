@@ -20,7 +20,7 @@ fi
 stop="sh $here/cli/quickstart.sh stop"
 packages="gcc libc6-dev cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev
 libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libjs-chart.js uthash-dev
-libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler"
+libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler"
 
 say() {
 	printf '%s\n' "$*"

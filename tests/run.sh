@@ -29,11 +29,11 @@ later_stages='tidy slow release asan tsan fuzz'
 build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev
     libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev uthash-dev libcmocka-dev
     libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libjs-chart.js
-    libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
-test_packages='g++ python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils zstd jq curl python3 rsync attr acl iproute2 dnsmasq-base lmdb-utils zsh fish mandoc tzdata bubblewrap strace'
+    libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
+test_packages='g++ python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils zstd jq curl python3 rsync attr acl iproute2 dnsmasq-base bind9-dnsutils lmdb-utils zsh fish mandoc tzdata bubblewrap strace'
 lint_packages='clang-format shellcheck'
 slow_packages='nftables faketime spin python3-prometheus-client git debootstrap systemd-container procps dpkg-dev file
-    rclone restic fuse3 gocryptfs libaio1 chromium musl-dev busybox-static'
+    rclone restic fuse3 gocryptfs libaio1 chromium musl-dev busybox-static liblua5.3-0 libopentracing-c-wrapper0'
 
 say() {
     printf '%s\n' "$*"

@@ -80,11 +80,12 @@ BEGIN {
     allow("cli/gateways/mount", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/grpc", "cli/gateways/http")
     allow("cli/gateways/etcd", "cli/gateways/grpc cli/term cli/proc")
+    allow("cli/gateways/dns", "cli/gateways/http cli/coord")
     allow("cli/serve", "cli/gateways/s3 cli/coord")
-    allow("cli/cmd", "cli/mirror cli/serve cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/cmd", "cli/mirror cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/tree/node_guard.h", "node/port/disk.h")
@@ -103,7 +104,7 @@ BEGIN {
     allow("tests/unit", "node/uv simnet cli cli/daemon")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
-    allow("tests/fuzz", "simnet/scenarios tests/unit cli/gateways/s3 cli/gateways/etcd")
+    allow("tests/fuzz", "simnet/scenarios tests/unit cli/gateways/s3 cli/gateways/dns cli/gateways/etcd")
     allow("tests/e2e", "cli cli/daemon node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
@@ -116,6 +117,7 @@ BEGIN {
     foreign("^zstd", "node/store cli/backup tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv cli/gateways/http cli/gateways/s3 tests/unit tests/fuzz")
     foreign("^microhttpd\\.h$", "cli/gateways/http")
+    foreign("^ldns/", "cli/gateways/dns")
     foreign("^nghttp2/", "cli/gateways/grpc tests/unit")
     foreign("^protobuf-c/", "cli/gateways/grpc cli/gateways/etcd tests/unit tests/fuzz")
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")

@@ -133,8 +133,7 @@ void http_exchange_check(struct http_connection *connection);
 bool http_exchange_is_busy(const struct http_connection *connection);
 void http_exchange_abort(struct http_connection *connection);
 
-/* socket.c. Returns a listening socket and its address, or -1 and a message. */
-int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]);
+/* socket.c */
 void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]);
 
 /* linger.c. Keeps a copy of `fd` open for a while, and discards its input. */

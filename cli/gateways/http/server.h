@@ -69,6 +69,9 @@ struct http_options {
     void *ctx;
 };
 
+/* Returns a listening socket and its numeric address, or -1 and a message. `text` is as `listen` above. */
+int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]);
+
 /* Returns NULL and a message on failure. Run the loop once more after a failure, and after http_server_close. */
 struct http_server *http_server_open(struct uv_loop_s *loop, const struct http_options *options,
                                      char error[HTTP_ERROR_SIZE]);
