@@ -1,10 +1,26 @@
 #!/bin/sh
-# go.sh ROOT BUILD: the Go client of the benchmarks passes go vet. Go and etcd's library come from Debian's packages.
+# go.sh ROOT BUILD: the Go code passes go vet. The client of bench/versus uses Debian's Go and Debian's copy of etcd's
+# library. The module tests/etcd needs a newer Go and its pinned modules, and must also be formatted.
 set -eu
-[ -d /usr/share/gocode/src/go.etcd.io/etcd/clientv3 ] || {
-    echo "skip: etcd's Go client 3.4 is not installed (Debian 12: golang-etcd-server-dev)"
+export CGO_ENABLED=0
+missing=
+
+if [ -d /usr/share/gocode/src/go.etcd.io/etcd/clientv3 ]; then
+    env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= GOTOOLCHAIN=local GOCACHE="$(realpath "$2")/gocache" \
+        /usr/bin/go vet "$1/tests/bench/etcd_client.go"
+else
+    missing="etcd's Go client 3.4 is not installed (Debian 12: golang-etcd-server-dev)"
+fi
+
+cd "$1/tests/etcd"
+if go mod download; then
+    go vet ./...
+    ! gofmt -l . | grep . || exit 1
+else
+    missing='tests/etcd needs the Go of its go.mod, and its modules'
+fi
+
+[ -z "$missing" ] || {
+    echo "skip: $missing"
     exit 77
 }
-cache=$(realpath "$2")/gocache
-exec env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= GOTOOLCHAIN=local CGO_ENABLED=0 GOCACHE="$cache" \
-    /usr/bin/go vet "$1/tests/bench/etcd_client.go"

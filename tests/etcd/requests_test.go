@@ -1,0 +1,271 @@
+package etcd
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	requestSizeMax = 1536 << 10
+	textKeyMax     = 380
+	binaryKeyMax   = 186
+	daySeconds     = 24 * 60 * 60
+)
+
+// keyParts sort differently as bytes and as text, or are likely to collide with an escape.
+var keyParts = []string{"a", "a", "b", "/", "~", "\x00", "\x01", "\x02", "\x7f", "\x80", "\xc3", "é", "\xed\xa0\x80",
+	"\uffff", "\U0010fffe", "\U0010ffff", "\xf4\x90", "\xfe", "\xff"}
+
+// generator draws requests, valid or not, with the revisions and lease ids of the real etcd.
+type generator struct {
+	*rand.Rand
+	keys      []string // Most requests use these few, so that they meet.
+	large     [][]byte
+	leases    []int64
+	revision  int64
+	compacted int64
+}
+
+func pick[T any](g *generator, choices ...T) T {
+	return choices[g.IntN(len(choices))]
+}
+
+// sometimes returns the value once in so many calls, and otherwise zero.
+func sometimes[T any](g *generator, calls int, value T) (result T) {
+	if g.oneIn(calls) {
+		return value
+	}
+	return result
+}
+
+func (g *generator) oneIn(n int) bool {
+	return g.IntN(n) == 0
+}
+
+func newGenerator(seed uint64) *generator {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), leases: []int64{1, 7, -5, math.MaxInt64}, revision: 1}
+	g.keys = []string{strings.Repeat("é", textKeyMax/2), strings.Repeat(pick(g, "\x00", "\xff"), binaryKeyMax)}
+	for range 20 {
+		g.keys = append(g.keys, g.newKey())
+	}
+	for _, size := range []int{32<<10 - 1, 32 << 10, 32<<10 + 1, 64 << 10, 70_000, 300_000} {
+		g.large = append(g.large, noise(0, size), append(noise(0, size-1), 'x'))
+	}
+	return g
+}
+
+func (g *generator) newKey() (key string) {
+	for range 1 + g.IntN(3) {
+		key += pick(g, keyParts...)
+	}
+	return key
+}
+
+func (g *generator) keyToPut() []byte {
+	switch g.IntN(100) {
+	case 0:
+		return nil
+	case 1, 2:
+		return []byte(g.newKey())
+	}
+	return []byte(pick(g, g.keys...))
+}
+
+// key may be too long to be stored.
+func (g *generator) key() []byte {
+	return append(g.keyToPut(), sometimes(g, 12, strings.Repeat(pick(g, keyParts...), pick(g, 1, 1, 500)))...)
+}
+
+func (g *generator) span() (key, end []byte) {
+	switch g.IntN(7) {
+	case 0:
+		return []byte{0}, []byte{0}
+	case 1:
+		return g.key(), []byte{0}
+	case 2, 3:
+		return g.key(), g.key()
+	case 4:
+		prefix := []byte(pick(g, keyParts...))
+		end = slices.Clone(prefix)
+		end[len(end)-1]++
+		return prefix, end
+	}
+	return g.key(), nil
+}
+
+func (g *generator) value() []byte {
+	switch n := g.IntN(200); {
+	case n == 0:
+		return noise(1, pick(g, 1<<20, requestSizeMax-1024, requestSizeMax-1024, requestSizeMax+1, 2<<20))
+	case n < 20:
+		return pick(g, g.large...)
+	case n < 40:
+		return append([]byte("shoal-etcd:"), noise(2, pick(g, 0, 1, 16, 32, 64))...)
+	}
+	return []byte(pick(g, "", "", "0", "1", "10", "shoal-etcd", "t", "\x00", "\xff\xfe"))
+}
+
+// anyRevision avoids the next revision, at which a transaction writes: the gateway's is not known in advance.
+func (g *generator) anyRevision() int64 {
+	return max(1, pick(g, g.revision, g.revision-g.Int64N(4), g.revision-g.Int64N(40), g.revision-g.Int64N(40),
+		g.compacted, g.compacted-1, g.revision+2))
+}
+
+func (g *generator) lease() int64 {
+	return pick(g, pick(g, g.leases[:4]...), pick(g, g.leases[len(g.leases)-4:]...))
+}
+
+func (g *generator) rangeRequest() *pb.RangeRequest {
+	r := &pb.RangeRequest{
+		Limit:             sometimes(g, 2, g.Int64N(7)-1),
+		Revision:          sometimes(g, 3, g.anyRevision()),
+		SortOrder:         sometimes(g, 3, pb.RangeRequest_SortOrder(g.IntN(31)/10)),
+		SortTarget:        sometimes(g, 3, pb.RangeRequest_SortTarget(g.IntN(51)/10)),
+		Serializable:      g.oneIn(5),
+		KeysOnly:          g.oneIn(5),
+		CountOnly:         g.oneIn(8),
+		MinModRevision:    sometimes(g, 12, g.anyRevision()),
+		MaxModRevision:    sometimes(g, 12, g.anyRevision()),
+		MinCreateRevision: sometimes(g, 12, g.anyRevision()),
+		MaxCreateRevision: sometimes(g, 12, g.anyRevision()),
+	}
+	r.Key, r.RangeEnd = g.span()
+	if r.SortTarget != pb.RangeRequest_KEY && r.SortOrder == pb.RangeRequest_NONE {
+		r.Limit = 0 // With a limit, etcd sorts only the first keys, contrary to its documentation.
+	}
+	return r
+}
+
+func (g *generator) put() *pb.PutRequest {
+	r := &pb.PutRequest{Key: g.keyToPut(), PrevKv: g.oneIn(2), IgnoreValue: g.oneIn(12), IgnoreLease: g.oneIn(12)}
+	r.Lease = sometimes(g, 4, g.lease())
+	if !r.IgnoreValue || g.oneIn(8) {
+		r.Value = g.value()
+	}
+	return r
+}
+
+func (g *generator) delete() *pb.DeleteRangeRequest {
+	r := &pb.DeleteRangeRequest{Key: g.key(), PrevKv: g.oneIn(2)}
+	if g.oneIn(3) {
+		r.Key, r.RangeEnd = g.span()
+	}
+	return r
+}
+
+func (g *generator) comparison() *pb.Compare {
+	c := &pb.Compare{Key: g.key(), Result: pb.Compare_CompareResult(g.IntN(4)), Target: pb.Compare_CompareTarget(g.IntN(5))}
+	revision := pick(g, 0, -1, g.anyRevision(), g.anyRevision())
+	switch c.Target {
+	case pb.Compare_VERSION:
+		c.TargetUnion = &pb.Compare_Version{Version: g.Int64N(5) - 1}
+	case pb.Compare_CREATE:
+		c.TargetUnion = &pb.Compare_CreateRevision{CreateRevision: revision}
+	case pb.Compare_MOD:
+		c.TargetUnion = &pb.Compare_ModRevision{ModRevision: revision}
+	case pb.Compare_VALUE:
+		c.TargetUnion = &pb.Compare_Value{Value: g.value()}
+	case pb.Compare_LEASE:
+		// Generated ids have no order that both servers share, so only 0 is compared by order.
+		if c.Result == pb.Compare_EQUAL || c.Result == pb.Compare_NOT_EQUAL {
+			c.TargetUnion = &pb.Compare_Lease{Lease: pick(g, 0, g.lease())}
+		}
+	}
+	if g.oneIn(30) {
+		c.Target = pb.Compare_VERSION // An operand of another target counts as 0.
+	}
+	return c
+}
+
+func operation(request proto.Message) *pb.RequestOp {
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
+	case *pb.PutRequest:
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: r}}
+	case *pb.DeleteRangeRequest:
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}}
+	case *pb.TxnRequest:
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: r}}
+	}
+	return &pb.RequestOp{}
+}
+
+func (g *generator) branch(depth int) (operations []*pb.RequestOp) {
+	deletes := false
+	for range g.IntN(5 - depth) {
+		var request proto.Message
+		switch n := g.IntN(100); {
+		case n < 35:
+			request = g.rangeRequest()
+		case n < 70:
+			request = g.put()
+		case n < 88:
+			request = g.delete()
+		case n < 99:
+			request = g.txn(depth + 1)
+		}
+		// etcd crashes if a put keeps the value or the lease of a key that its transaction has deleted.
+		walk(request, func(m proto.Message) {
+			switch r := m.(type) {
+			case *pb.DeleteRangeRequest:
+				deletes = true
+			case *pb.PutRequest:
+				r.IgnoreValue, r.IgnoreLease = r.IgnoreValue && !deletes, r.IgnoreLease && !deletes
+			}
+		})
+		operations = append(operations, operation(request))
+	}
+	return operations
+}
+
+func (g *generator) txn(depth int) *pb.TxnRequest {
+	r := &pb.TxnRequest{Success: g.branch(depth), Failure: g.branch(depth)}
+	for range pick(g, 0, 1, 1, 1, 2, 3) {
+		r.Compare = append(r.Compare, g.comparison())
+	}
+	return r
+}
+
+func (g *generator) request() proto.Message {
+	switch n := g.IntN(100); {
+	case n < 25:
+		r := g.rangeRequest()
+		r.Revision = pick(g, r.Revision, r.Revision, r.Revision, -1)
+		return r
+	case n < 52:
+		return g.put()
+	case n < 57:
+		return g.delete()
+	case n < 85:
+		return g.txn(0)
+	case n < 91:
+		return &pb.LeaseGrantRequest{ID: pick(g, 0, g.lease(), g.lease()), TTL: pick[int64](g, 3600, 7201, daySeconds, 1e10)}
+	case n < 93:
+		return &pb.LeaseRevokeRequest{ID: g.lease()}
+	case n < 97:
+		return &pb.LeaseTimeToLiveRequest{ID: pick(g, 0, g.lease(), g.lease(), g.lease()), Keys: !g.oneIn(4)}
+	case n < 99:
+		return &pb.LeaseKeepAliveRequest{ID: g.lease()}
+	}
+	return &pb.LeaseLeasesRequest{}
+}
+
+func (g *generator) watch() *pb.WatchCreateRequest {
+	r := &pb.WatchCreateRequest{
+		StartRevision: sometimes(g, 2, g.anyRevision()),
+		PrevKv:        g.oneIn(2),
+		WatchId:       sometimes(g, 3, g.Int64N(4)),
+		Fragment:      g.oneIn(4),
+	}
+	r.Key, r.RangeEnd = g.span()
+	for range pick(g, 0, 0, 0, 1, 1, 2) {
+		r.Filters = append(r.Filters, pb.WatchCreateRequest_FilterType(g.IntN(2)))
+	}
+	return r
+}
