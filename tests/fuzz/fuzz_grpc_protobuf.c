@@ -26,6 +26,7 @@ static void check_round_trip(const ProtobufCMessage *message) {
     CHECK(grpc_read_protobuf(&reader, &again) && reader.size == 0);
     struct buf second = encode(again.body);
     CHECK(first.size == second.size && memcmp(first.bytes, second.bytes, first.size) == 0);
+    grpc_write_json(message, &first); /* It follows every pointer that an application would. */
     buf_release(&first);
     buf_release(&second);
     http_arena_release(&again.arena);

@@ -31,10 +31,10 @@ static bool read_varint(const uint8_t **at, const uint8_t *end, uint64_t *out) {
     return false;
 }
 
-/* Reads a field up to its content, which is empty for a varint. */
+/* Reads a field up to its content, which is empty for a varint. No field has the number 0. */
 static bool read_field_head(const uint8_t **at, const uint8_t *end, uint64_t *ret_tag, uint64_t *ret_size) {
     uint64_t value;
-    if (!read_varint(at, end, ret_tag) || *ret_tag > UINT32_MAX) {
+    if (!read_varint(at, end, ret_tag) || *ret_tag >> 3 == 0 || *ret_tag > UINT32_MAX) {
         return false;
     }
     switch (*ret_tag & 7) {
