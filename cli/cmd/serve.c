@@ -1,4 +1,4 @@
-/* shoal serve: a node, the S3 gateway and the dashboard under one supervisor. */
+/* shoal serve: a node, its gateways and the dashboard under one supervisor. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -42,8 +42,17 @@ static bool is_on(const char *address) {
     return strcmp(address, "off") != 0;
 }
 
-/* The dashboard also helps while there is no quorum, so it does not wait for the declared key. The S3 gateway does, so
- * that a client can use the key as soon as the port is open. */
+/* For a gateway that is off by default, because it does not authenticate its clients. */
+static bool is_requested(const char *address, const struct serve_command_line *line) {
+    const char *name = line->command->name;
+    if (!is_on(address) && serve_has_options(line)) {
+        cli_error("serve: warning: ignoring the options of 'shoal %s', which is off; set --%s-listen", name, name);
+    }
+    return is_on(address);
+}
+
+/* The dashboard and DNS also help while there is no quorum, so they do not wait for the declared key. The S3 gateway
+ * does, so that a client can use the key as soon as the port is open. */
 static int supervise(const struct cli_args *args, struct serve_settings *s, struct serve_declared *declared) {
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
@@ -51,6 +60,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
     const bool declares = s->access_key || s->keys || s->buckets;
     const bool web = is_on(s->web_listen);
     const bool s3 = is_on(s->s3_listen);
+    const bool dns = is_requested(s->dns_listen, &s->dns);
     const bool probed = is_on(s->probe_listen);
     const struct serve_child children[] = {
         {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes},
@@ -59,6 +69,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
         {"shoal-declare", "the creation of the keys and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
          declared},
         {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
+        {"shoal-dns", "the DNS gateway", "dns", SERVE_HELPER, 3, dns ? run_command : NULL, &s->dns},
         {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s},
     };
     return serve_children_run(children, sizeof(children) / sizeof(children[0]), status);
@@ -89,7 +100,8 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
 }
 
 static int serve_run(struct cli_args *args) {
-    struct serve_settings s = {.s3_listen = S3_ADDRESS, .web_listen = WEB_ADDRESS, .probe_listen = PROBE_ADDRESS};
+    struct serve_settings s = {
+        .s3_listen = S3_ADDRESS, .web_listen = WEB_ADDRESS, .dns_listen = "off", .probe_listen = PROBE_ADDRESS};
     const int result = serve(args, &s);
     args->command = &command_serve;
     http_arena_release(&s.arena);
@@ -111,6 +123,8 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct serve_settings, s3_listen)},
     {"web-listen", 0, "HOST:PORT", "Serve the dashboard here (default " WEB_ADDRESS ").",
      CLI_TEXT(struct serve_settings, web_listen)},
+    {"dns-listen", 0, "HOST:PORT", "Serve DNS for services here (default off).",
+     CLI_TEXT(struct serve_settings, dns_listen)},
     {"probe-listen", 0, "HOST:PORT", "Serve GET /healthz and GET /readyz here (default " PROBE_ADDRESS ").",
      CLI_TEXT(struct serve_settings, probe_listen)},
     {0}};
@@ -123,9 +137,10 @@ const struct cli_command command_serve = {
     .options = options,
     .location_help = "Run the node in DIR, which may be empty or missing.",
     .description =
-        "It also takes the options of 'shoal node', such as --join and --zone, and those of 'shoal s3' and\n"
-        "'shoal web' with a prefix, such as --s3-cert and --web-host. The address 'off' leaves out a\n"
-        "gateway or the probes. Each option can be a variable instead: --s3-listen is SHOAL_S3_LISTEN.\n\n"
+        "It also takes the options of 'shoal node', such as --join and --zone, and those of 'shoal s3',\n"
+        "'shoal web' and 'shoal dns' with a prefix, such as --s3-cert and --web-host. The\n"
+        "address 'off' leaves out a gateway or the probes. Each option can be a variable instead:\n"
+        "--s3-listen is SHOAL_S3_LISTEN.\n\n"
         "An empty DIR becomes a new swarm with one replica, unless an option names a swarm to join. The\n"
         "command prints a line that starts with 'serving:' when all processes are ready. 'check' exits with\n"
         "status 0 if /readyz succeeds, and with 1 otherwise.\n\n"

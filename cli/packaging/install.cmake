@@ -11,9 +11,18 @@ function(shoal_unit name unit_description unit_suffix)
 endfunction()
 shoal_unit(shoal.service "Shoal storage node" "")
 shoal_unit(shoal@.service "Shoal storage node %i" "-%i")
-set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service
-    ${packaging}/shoal-s3.service ${packaging}/shoal-web.service)
-set(configurations ${packaging}/node.conf ${packaging}/agent.conf ${packaging}/s3.conf ${packaging}/web.conf)
+set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service)
+set(configurations ${packaging}/node.conf ${packaging}/agent.conf)
+
+function(shoal_gateway_unit command title)
+  string(TOUPPER ${command}_OPTIONS variable)
+  configure_file(${packaging}/gateway.service.in ${packaging_out}/shoal-${command}.service @ONLY)
+  set(units ${units} ${packaging_out}/shoal-${command}.service PARENT_SCOPE)
+  set(configurations ${configurations} ${packaging}/${command}.conf PARENT_SCOPE)
+endfunction()
+shoal_gateway_unit(s3 "S3 gateway")
+shoal_gateway_unit(web "dashboard")
+shoal_gateway_unit(dns "DNS gateway")
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
 install(FILES ${units} ${configurations} DESTINATION share/shoal)

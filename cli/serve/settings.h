@@ -16,8 +16,8 @@ struct serve_command_line {
 struct serve_settings {
     struct http_arena arena; /* holds all texts; release it after a failure too */
     const char *access_key, *access_key_file, *secret_key, *secret_key_file, *keys, *keys_file, *sse_keys, *buckets;
-    const char *s3_listen, *web_listen, *probe_listen; /* never NULL */
-    struct serve_command_line init, node, s3, web;
+    const char *s3_listen, *web_listen, *dns_listen, *probe_listen; /* never NULL */
+    struct serve_command_line init, node, s3, web, dns;
     bool joins; /* an option names other nodes, so an empty directory must not found a swarm of its own (I11) */
 
     struct cli_command command; /* with the complete table */
@@ -27,6 +27,8 @@ struct serve_settings {
 /* Reads the command line and then the environment. The command's own table describes `out`, which is zero
  * except for their defaults. Returns CLI_END, or prints an error and returns CLI_STOP. */
 int serve_settings_read(struct cli_args *args, struct serve_settings *out);
+/* Whether an option with the prefix of this gateway was given, other than its address. */
+bool serve_has_options(const struct serve_command_line *line);
 /* Replaces access_key, secret_key and keys with the content of their files. Results are the same. */
 int serve_settings_load_key(struct cli_args *args, struct serve_settings *s);
 /* Returns the next item of a list that is separated by commas or blanks, and advances `list`; NULL at the end. */

@@ -7,7 +7,7 @@
 top=$(cd "$e2e/../.." && pwd)
 [ -z "${SANITIZE:-}" ] || skip "it builds and tests a release program of its own, which has no sanitizer"
 [ "$(id -u)" -eq 0 ] || skip "debootstrap and containers need root"
-for tool in debootstrap systemd-nspawn nsenter pgrep ip git; do
+for tool in debootstrap systemd-nspawn nsenter pgrep ip git dig curl; do
     command -v "$tool" >/dev/null || skip "$tool is not installed"
 done
 git -C "$top" rev-parse HEAD >/dev/null 2>&1 || skip "the sources are not a git repository"
@@ -162,6 +162,12 @@ wait_for 20 "the sandboxed gateway reaches the node" as_root "bash -c 'exec 3<>/
     printf \"GET /_shoal/health HTTP/1.0\\r\\n\\r\\n\" >&3; grep -qx ok <&3'"
 expect 0 "the S3 gateway stops" as_root 'systemctl stop shoal-s3'
 unit_has shoal-s3 Result success || fail "the S3 gateway does not stop cleanly"
+expect 0 "the DNS gateway starts" as_root "echo 'DNS_OPTIONS=--listen 127.0.0.1:53' >>/etc/shoal/dns.conf
+    shoal kv put service/web 10.0.0.1:80 '{\"state\":\"passing\"}'; systemctl start shoal-dns"
+wait_for 20 "the sandboxed DNS gateway has the list" \
+    nsenter -t "$init" -n sh -c 'dig -r @127.0.0.1 +short web.service.shoal | grep -qx 10.0.0.1'
+expect 0 "the DNS gateway stops" as_root 'systemctl stop shoal-dns'
+unit_has shoal-dns Result success || fail "the DNS gateway does not stop cleanly"
 as_user alice 'shoal job key >trusted-keys' 2>/dev/null || fail "job key"
 expect 0 "the agent starts" as_root 'install -m 644 ~alice/trusted-keys /etc/shoal; systemctl start shoal-agent'
 expect 0 "a job runs as the package's user" as_user alice 'shoal run -- id -un </dev/null | grep -x shoal-jobs'

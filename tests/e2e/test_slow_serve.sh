@@ -3,6 +3,7 @@
 # shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015 # fail exits
 . "$(dirname "$0")/lib.sh"
 command -v curl >/dev/null || skip "curl is not installed"
+command -v dig >/dev/null || skip "dig is not installed"
 cd "$work" || exit 1
 
 export SHOAL_LISTEN=127.0.0.1:0 SHOAL_S3_LISTEN=127.0.0.1:0 SHOAL_WEB_LISTEN=127.0.0.1:0 SHOAL_PROBE_LISTEN=127.0.0.1:0
@@ -159,6 +160,33 @@ wait_for 30 "the waiting gateway serves" printed s3 '^ready:'
 stop_node s3
 [ "$(shoal 1 kv ls s3-system/config --json)" = "$revision" ] || fail "a second start has changed the key"
 ok "a stop in order, gateways that wait, and a second start"
+
+# --- gateways that are off by default ---
+
+resolves() { # N
+    local port
+    port=$(sed -n 's/^ready: DNS at .*://p' "$1.out" | tail -n 1)
+    [ "$(dig -r @127.0.0.1 -p "$port" +short web.service.corp)" = 10.0.0.1 ]
+}
+
+[ -z "$(child 1 dns)" ] || fail "a gateway runs without an address"
+serve 4 SHOAL_DNS_TTL=5s
+grep -q "options of 'shoal dns', which is off" 4.log || fail "the options of a gateway that is off cause no warning"
+stop_node 4
+serve 4 SHOAL_DNS_LISTEN=127.0.0.1:0 SHOAL_DNS_DOMAIN=corp
+shoal 4 kv put service/web 10.0.0.1:80 '{"state":"passing"}' >/dev/null
+wait_for 30 "the DNS gateway serves" resolves 4
+kill -KILL "$(child 4 dns)"
+wait_for 30 "the DNS gateway is restarted" resolves 4
+signal HUP "$(pid_of 4)"
+kill -STOP "$(child 4 dns)"
+wait_for 60 "a hung DNS gateway" probe 4 /healthz 503 'DNS gateway does not respond'
+kill -CONT "$(child 4 dns)"
+wait_for 60 "all processes report that they run" probe 4 /healthz 200
+[ "$(grep -c 'has exited' 4.log)" -eq 1 ] || fail "SIGHUP has ended a process"
+signal TERM "$(pid_of 4)"
+exits_with 4 0
+ok "gateways that are off by default"
 
 # --- three nodes ---
 

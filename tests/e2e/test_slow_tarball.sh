@@ -97,6 +97,19 @@ check_system_libraries() {
     ! grep -E '/lib/shoal/(glibc|fallback)/' "/proc/$gateway/maps" || fail "the system's libraries are not preferred"
 }
 
+has_dns_record() {
+    dig -r @127.0.0.1 -p 8600 +short 7f000001.addr.shoal | grep -qx 127.0.0.1
+}
+
+check_dns() {
+    "$SHOAL" dns >"$title-dns.log" 2>&1 &
+    pids="$pids $!"
+    wait_for 120 "the DNS gateway" has_dns_record
+    signal TERM $!
+    wait $! || fail "the DNS gateway has failed"
+    ok "$title: the DNS gateway"
+}
+
 is_passing() {
     "$native" service resolve "$title" >/dev/null 2>&1
 }
@@ -134,6 +147,7 @@ check_system() { # NAME TITLE
     export SHOAL_DATA="$work/$title-node"
     start "$title-node" --join "$("$native" invite -d 1)" --capacity 1GB # an emulator maps a whole disk slowly
     check_files
+    check_dns
     check_s3
     case $1 in
     host) check_system_libraries ;;

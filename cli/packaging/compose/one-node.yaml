@@ -11,6 +11,7 @@ services:
       SHOAL_BUCKETS: ${SHOAL_BUCKETS:-}
       SHOAL_KEYS: ${SHOAL_KEYS:-}
       SHOAL_S3_SSE_KEYS: ${SHOAL_S3_SSE_KEYS:-}
+      SHOAL_DNS_LISTEN: ${SHOAL_DNS_LISTEN:-}
     ports:
       - 127.0.0.1:3900:3900 # S3
       - 127.0.0.1:3901:3901 # dashboard

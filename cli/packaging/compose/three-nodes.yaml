@@ -12,6 +12,7 @@ x-node: &node
     SHOAL_BUCKETS: ${SHOAL_BUCKETS:-}
     SHOAL_KEYS: ${SHOAL_KEYS:-}
     SHOAL_S3_SSE_KEYS: ${SHOAL_S3_SSE_KEYS:-}
+    SHOAL_DNS_LISTEN: ${SHOAL_DNS_LISTEN:-}
   networks:
     default:
       aliases: [shoal] # other services reach any of the gateways as http://shoal:3900

@@ -28,6 +28,10 @@ s3:
   # create it, because 'helm uninstall' would delete the keys and keep the volumes.
   sseKeysSecret: ""
 
+dns:
+  # Serves the registered services through the Service RELEASE-dns, to every pod. env.SHOAL_DNS_DOMAIN sets the domain.
+  enabled: false
+
 # A Secret of your own with the keys access-key, secret-key and swarm-secret ('openssl rand -hex 32'). Use it with Argo CD
 # and other tools that run 'helm template', because they would get new random secrets each time.
 # Its optional key 'keys' has the lines of SHOAL_KEYS, in place of s3.keys.

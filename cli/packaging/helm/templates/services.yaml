@@ -35,3 +35,16 @@ spec:
   ports:
     - {name: dashboard, port: 3901, targetPort: dashboard}
 {{- end }}
+{{- if (.Values.dns).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-dns
+  labels: {{- include "shoal.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "shoal.labels" . | nindent 4 }}
+  ports:
+    - {name: dns, port: 53, targetPort: dns, protocol: UDP}
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
+{{- end }}

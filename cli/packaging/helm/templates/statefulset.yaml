@@ -12,6 +12,9 @@
 {{- with (.Values.ingress).dashboardHost }}
 {{- $_ := set $env "SHOAL_WEB_HOST" . }}
 {{- end }}
+{{- if (.Values.dns).enabled }}
+{{- $_ := set $env "SHOAL_DNS_LISTEN" "[::]:8600" }}
+{{- end }}
 {{- range $name, $value := .Values.env }}
 {{- $_ := set $env $name (include "shoal.list" (list (print "env." $name) $value)) }}
 {{- end }}
@@ -73,6 +76,10 @@ spec:
             - {name: dashboard, containerPort: 3901}
             - {name: probes, containerPort: 3903}
             - {name: node, containerPort: 7440}
+            {{- if (.Values.dns).enabled }}
+            - {name: dns, containerPort: 8600, protocol: UDP}
+            - {name: dns-tcp, containerPort: 8600, protocol: TCP}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: probes}
             timeoutSeconds: 5
