@@ -13,10 +13,11 @@ struct space_keys lib_selection(const char *key, bool prefix, const char *end) {
     return keys;
 }
 
-int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out) {
-    if (lib_scratch_reset(op, row->key.size + row->value.size + 2) != 0) {
-        return ERR_NOMEM;
-    }
+static size_t scratch_size(const struct space_row *row) {
+    return row->key.size + row->value.size + 2;
+}
+
+static void copy_row(struct shoal_op *op, const struct space_row *row, struct shoal_key *out) {
     *out = (struct shoal_key){.key_size = row->key.size,
                               .value_size = row->value.size,
                               .revision = row->changed,
@@ -26,5 +27,20 @@ int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_ke
                               .step = row->step};
     out->key = lib_scratch_text(op, row->key.bytes, row->key.size);
     out->value = lib_scratch_text(op, row->value.bytes, row->value.size);
+}
+
+int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out) {
+    TRY(lib_scratch_reset(op, scratch_size(row)));
+    copy_row(op, row, out);
+    return 0;
+}
+
+int lib_change_of(struct shoal_op *op, const struct space_row *row, const struct space_row *previous,
+                  struct shoal_key *out, struct shoal_key *ret_previous) {
+    TRY(lib_scratch_reset(op, scratch_size(row) + scratch_size(previous)));
+    copy_row(op, row, out);
+    copy_row(op, previous, ret_previous);
+    ret_previous->step = 0;
+    out->previous = ret_previous;
     return 0;
 }

@@ -3,19 +3,21 @@
 
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "cli/lib/core/watch.h"
 
 _Static_assert(SHOAL_SPACE_NAME_MAX == SPACE_NAME_MAX && SHOAL_KEY_MAX == SPACE_KEY_MAX &&
                    SHOAL_VALUE_MAX == SPACE_VALUE_MAX && SHOAL_TXN_READ_MAX == SPACE_READ_BYTES_MAX &&
                    SHOAL_LEASES_MAX == SPACE_LEASES_MAX && SHOAL_TTL_MIN_MS == LEASE_LEAST_MS &&
-                   SHOAL_TTL_MAX_MS == LEASE_MOST_MS,
+                   SHOAL_TTL_MAX_MS == LEASE_MOST_MS && SHOAL_WAIT_MAX_MS == SPACE_WAIT_MS_MAX,
                "the public limits are those of the protocol");
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
 struct lib_keys {
     struct shoal_op op;
-    struct shoal_key key;
+    struct shoal_key key, previous;
+    struct shoal_kv_summary summary;
 };
 const struct lib_family lib_keys_family = {.size = sizeof(struct lib_keys)};
 
@@ -30,11 +32,15 @@ static struct shoal_op *read_keys(struct shoal *s, const char *space, const char
         return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
     }
 
-    const struct client_keys_params params = {.space = space,
-                                              .keys = lib_selection(key, lists, lists ? given.end : NULL),
-                                              .revision = given.revision,
-                                              .stale = given.stale,
-                                              .missing = lists ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_KEY};
+    const bool counts = lists && given.count;
+    const struct client_keys_params params = {
+        .space = space,
+        .limit = lists && !counts ? given.limit : 0,
+        .options = {.value_size_max = (uint32_t)MIN(given.value_size_max, SPACE_VALUE_MAX), .counts = counts},
+        .keys = lib_selection(key, lists, lists ? given.end : NULL),
+        .revision = given.revision,
+        .stale = given.stale,
+        .missing = lists ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_KEY};
     return lib_started(op, client_keys(s->core, NULL, &params));
 }
 
@@ -47,11 +53,52 @@ struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *k
     return read_keys(s, space, key, o, true);
 }
 
+/* An empty key selects all keys. */
+static struct space_keys changed_keys(const char *key, const struct shoal_read_options *given) {
+    return lib_selection(key, given->prefix || !key || key[0] == '\0', given->end);
+}
+
+struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
+                                  const struct shoal_read_options *options) {
+    struct shoal_read_options given;
+    struct shoal_op *op = lib_begin(s, &lib_keys_family);
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &given, sizeof(given))) {
+        return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
+    }
+    if (given.wait_ms > SHOAL_WAIT_MAX_MS) {
+        return lib_refuse(op, ERR_INVALID, "kv: a wait for changes lasts at most %d ms", SHOAL_WAIT_MAX_MS);
+    }
+
+    const struct client_keys_params params = {
+        .space = space,
+        .keys = changed_keys(key, &given),
+        .revision = given.revision,
+        .options = {.previous = given.previous, .wait_ms = (uint32_t)given.wait_ms}};
+    return lib_started(op, client_changes(s->core, NULL, &params));
+}
+
+struct shoal_op *shoal_lease_inspect(struct shoal *s, const char *space, uint64_t lease, bool keys) {
+    struct shoal_op *op = lib_begin(s, &lib_keys_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_lease_inspect(s->core, NULL, space, lease, keys));
+}
+
+/* A previous state and its change are in the same page. */
 static int take_key(struct shoal_op *op, void *ret_key) {
     struct lib_keys *k = (struct lib_keys *)op;
-    struct space_row row;
+    struct space_row row, change;
     TRY(client_keys_next(op->core, &row));
-    TRY(lib_key_of(op, &row, &k->key));
+    if (row.step == SPACE_ROW_PREVIOUS) {
+        TRY(client_keys_next(op->core, &change));
+        TRY(lib_change_of(op, &change, &row, &k->key, &k->previous));
+    } else {
+        TRY(lib_key_of(op, &row, &k->key));
+    }
     *(const struct shoal_key **)ret_key = &k->key;
     return 0;
 }
@@ -76,6 +123,49 @@ int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret
     if (ret_age_ms) {
         *ret_age_ms = page.age_ms;
     }
+    return 0;
+}
+
+static int take_summary(struct shoal_op *op, void *out) {
+    const struct space_response *page = client_keys_summary(op->core);
+    const bool has_page = client_keys_response(op->core)->revision != 0;
+    const int status = op->core->status;
+    if (page && (status >= 0 || status == page->status || (status == ERR_NOT_FOUND && has_page))) {
+        *(struct space_response *)out = *page;
+        return 0;
+    }
+    if (status < 0 || (status == CLIENT_PENDING && !has_page)) {
+        return status;
+    }
+    return lib_fail(op, ERR_VERSION, "kv: the summary of a read needs protocol 11; see 'shoal upgrade'");
+}
+
+int shoal_kv_summary(struct shoal_op *op, const struct shoal_kv_summary **ret_summary) {
+    struct space_response page;
+    TRY(lib_wait(op, &lib_keys_family, take_summary, &page));
+    struct lib_keys *k = (struct lib_keys *)op;
+    k->summary = (struct shoal_kv_summary){.revision = page.revision,
+                                           .latest_revision = page.summary.latest,
+                                           .oldest_revision = page.summary.trimmed,
+                                           .incarnation = page.incarnation,
+                                           .count = page.summary.count,
+                                           .more = page.more};
+    *ret_summary = &k->summary;
+    return 0;
+}
+
+static int take_time_left(struct shoal_op *op, void *out) {
+    if (op->core->status < 0) {
+        return op->core->status;
+    }
+    return take_summary(op, out);
+}
+
+int shoal_lease_time_left(struct shoal_op *op, uint64_t *ret_ttl_ms, uint64_t *ret_left_ms) {
+    struct space_response page;
+    TRY(lib_wait(op, &lib_keys_family, take_time_left, &page));
+    *ret_ttl_ms = page.summary.lasts_ms;
+    *ret_left_ms = page.summary.left_ms;
     return 0;
 }
 
@@ -154,11 +244,10 @@ struct shoal_op *shoal_watch(struct shoal *s, const char *space, const char *key
         return lib_refuse(op, ERR_INVALID, "watch: " LIB_BAD_OPTIONS);
     }
 
-    const struct client_watch_params params = {
-        .space = space,
-        .keys = lib_selection(key, given.prefix || !key || key[0] == '\0', given.end),
-        .revision = given.revision,
-        .incarnation = given.incarnation};
+    const struct client_watch_params params = {.space = space,
+                                               .keys = changed_keys(key, &given),
+                                               .revision = given.revision,
+                                               .incarnation = given.incarnation};
     return lib_started(op, client_watch(s->core, NULL, &params));
 }
 

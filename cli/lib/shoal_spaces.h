@@ -20,6 +20,7 @@ extern "C" {
 #define SHOAL_LEASES_MAX 10000   /* in one space */
 #define SHOAL_TTL_MIN_MS 2000
 #define SHOAL_TTL_MAX_MS 86400000
+#define SHOAL_WAIT_MAX_MS 5000
 #define SHOAL_AGE_UNKNOWN UINT64_MAX
 
 struct shoal_key {
@@ -29,15 +30,25 @@ struct shoal_key {
     uint64_t version;           /* counts its changes, from 1; 0: this change has deleted it */
     uint64_t lease;             /* 0: none */
     uint32_t step;              /* in a transaction: the index of its step among those of its space */
+    /* shoal_kv_changes with `previous`: the key before this change. NULL if it was absent, or did not fit in the page.
+     */
+    const struct shoal_key *previous;
 };
 struct shoal_read_options {
     size_t size;
-    bool prefix;          /* watch: all keys that start with `key` */
-    const char *end;      /* list, watch: the keys from `key` up to, but not including, this one */
-    uint64_t revision;    /* read as of this revision, or watch the changes after it; the last 10 minutes are kept */
+    bool prefix;          /* watch, changes: all keys that start with `key` */
+    const char *end;      /* list, watch, changes: the keys from `key` up to, but not including, this one */
+    uint64_t revision;    /* read as of this revision, or get the changes after it; it must be in the history */
     uint64_t incarnation; /* watch: that of the space at `revision`, if known */
     bool stale;           /* get, list: read the node's own replica, without a quorum */
     uint8_t padding[7];
+    /* The remaining members need protocol 11; the error is SHOAL_ERR_VERSION otherwise. */
+    uint64_t limit;          /* list: return at most this many keys; 0: all */
+    uint64_t value_size_max; /* get, list: return only the first bytes of each value; 0: all */
+    uint64_t wait_ms;        /* changes: wait this long for a revision above `revision`; at most SHOAL_WAIT_MAX_MS */
+    bool count;              /* list: count all keys, regardless of `limit`, and return none */
+    bool previous;           /* changes: also return each key's state before the change */
+    uint8_t padding_2[6];
 };
 /* shoal_key_next returns the key, or the keys that start with `key`, in order and as of one revision. The error is
  * SHOAL_ERR_NOT_FOUND if the space does not exist, or if shoal_kv_get finds no key. */
@@ -46,6 +57,26 @@ struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *k
 int shoal_key_next(struct shoal_op *op, const struct shoal_key **ret_key);
 /* The revision of such a read and, if it is stale, the time since the node's last contact with the leader. */
 int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret_age_ms);
+
+/* shoal_key_next returns one page of the changes after `revision`, in order and in whole revisions. That revision may
+ * be 0, or above the space's; below `oldest_revision`, the error is SHOAL_ERR_STALE. The keys are selected as for
+ * shoal_watch, and the read is linearizable. Any new revision of the space ends a wait, also one without a matching
+ * change. A missing space is SHOAL_ERR_NOT_FOUND, but a wait from revision 0 first waits for its creation. */
+struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
+                                  const struct shoal_read_options *o);
+
+struct shoal_kv_summary {
+    uint64_t revision;        /* that the keys show; a page of changes is complete up to this one */
+    uint64_t latest_revision; /* of the space, when the node read the first page; 0 if the space does not exist */
+    uint64_t oldest_revision; /* as in struct shoal_space: changes up to this one have left the history */
+    uint64_t incarnation;
+    uint64_t count; /* with the option `count` */
+    bool more; /* `limit` has left keys out; or a page of changes, even an empty one, ends before the latest revision */
+};
+/* Describes a get, a list or changes, after shoal_key_next has returned SHOAL_DONE or an error, or the key of a get. It
+ * sends no request. It succeeds whenever the space was read, so also after SHOAL_ERR_NOT_FOUND, SHOAL_ERR_STALE, and
+ * SHOAL_ERR_INVALID for a future revision. Before protocol 11, it fails with SHOAL_ERR_VERSION or the read's error. */
+int shoal_kv_summary(struct shoal_op *op, const struct shoal_kv_summary **ret_summary);
 
 struct shoal_write_options {
     size_t size;
@@ -147,6 +178,10 @@ struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint
 /* The current state of a keep-alive, a lock or a job. It waits until a lock or a job has been acquired, and returns
  * SHOAL_ERR_EXPIRED after its loss and SHOAL_DONE after its release. Each change also runs the operation's callback. */
 int shoal_lease_state(struct shoal_op *op, const struct shoal_lease **ret_lease);
+/* Reads a lease from the leader, without renewing it, or fails with SHOAL_ERR_EXPIRED. With `keys`, shoal_key_next
+ * returns its attached keys, of which only `key` and `key_size` are set. It needs protocol 11. */
+struct shoal_op *shoal_lease_inspect(struct shoal *s, const char *space, uint64_t lease, bool keys);
+int shoal_lease_time_left(struct shoal_op *op, uint64_t *ret_ttl_ms, uint64_t *ret_left_ms);
 
 struct shoal_counter_options {
     size_t size;
@@ -167,12 +202,31 @@ struct shoal_space {
     uint64_t oldest_revision, history_changes, history_bytes;
     uint64_t leases, late_expiries; /* the latter counts leases that expired over a second late */
     uint32_t watchers;              /* on the responding node */
+    uint64_t history_ms_max, history_changes_max, history_bytes_max; /* the limits in effect, or SHOAL_FOREVER */
+    bool has_history_settings;                                       /* they are not the defaults of a new space */
 };
 struct shoal_op *shoal_space_list(struct shoal *s);
 int shoal_space_next(struct shoal_op *op, const struct shoal_space **ret_space);
+/* Sets the quota, and keeps the other settings. It creates the space if necessary. */
 struct shoal_op *shoal_space_set_quota(struct shoal *s, const char *space, uint64_t bytes);
 /* SHOAL_ERR_PRECONDITION if the space has leases, or has keys and `with_keys` is false. */
 struct shoal_op *shoal_space_remove(struct shoal *s, const char *space, bool with_keys);
+
+/* The remaining functions need protocol 11. */
+
+/* shoal_space_next returns one space, which is read linearizably. SHOAL_ERR_NOT_FOUND if it does not exist. */
+struct shoal_op *shoal_space_stat(struct shoal *s, const char *space);
+struct shoal_space_options { /* 0 leaves a setting as it is */
+    size_t size;
+    uint64_t quota_bytes;
+    uint64_t history_ms, history_changes, history_bytes; /* or SHOAL_FOREVER */
+};
+/* Creates the space if necessary, and trims its history to the new limits. */
+struct shoal_op *shoal_space_set(struct shoal *s, const char *space, const struct shoal_space_options *o);
+/* Drops the changes up to and including `revision`, which becomes `oldest_revision` atomically, and frees their space.
+ * It needs the right to write the space, works on a full disk, and makes no new revision. SHOAL_ERR_STALE unless
+ * `revision` is above `oldest_revision`, and SHOAL_ERR_INVALID if it is above the space's revision. */
+struct shoal_op *shoal_space_compact(struct shoal *s, const char *space, uint64_t revision);
 
 #ifdef __cplusplus
 }

@@ -87,6 +87,14 @@ struct shoal_op *shoal_space_list_current(struct shoal *s) {
     return lib_started(op, client_spaces_current(s->core, NULL));
 }
 
+struct shoal_op *shoal_space_stat(struct shoal *s, const char *space) {
+    struct shoal_op *op = lib_begin(s, &spaces_list_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_space_stat(s->core, NULL, space));
+}
+
 static int take_space(struct shoal_op *op, void *ret_space) {
     struct lib_spaces *l = (struct lib_spaces *)op;
     struct client_space row;
@@ -94,18 +102,24 @@ static int take_space(struct shoal_op *op, void *ret_space) {
     TRY(client_spaces_next(op->core, &row));
     TRY(lib_scratch_reset(op, row.name.size + 1));
     const char *name = lib_scratch_text(op, row.name.bytes, row.name.size);
-    l->space = (struct shoal_space){.name = name,
-                                    .keys = row.state.keys,
-                                    .bytes = row.state.bytes,
-                                    .quota_bytes = row.state.bytes_max,
-                                    .revision = row.state.revision,
-                                    .incarnation = row.state.incarnation,
-                                    .oldest_revision = row.state.trimmed,
-                                    .history_changes = row.state.changes,
-                                    .history_bytes = row.state.past_bytes,
-                                    .leases = row.state.leases,
-                                    .late_expiries = row.state.late_ends,
-                                    .watchers = row.watchers};
+    const struct space_history most = space_history_in_effect(&row.state.history);
+    l->space =
+        (struct shoal_space){.name = name,
+                             .keys = row.state.keys,
+                             .bytes = row.state.bytes,
+                             .quota_bytes = row.state.bytes_max,
+                             .revision = row.state.revision,
+                             .incarnation = row.state.incarnation,
+                             .oldest_revision = row.state.trimmed,
+                             .history_changes = row.state.changes,
+                             .history_bytes = row.state.past_bytes,
+                             .leases = row.state.leases,
+                             .late_expiries = row.state.late_ends,
+                             .watchers = row.watchers,
+                             .history_ms_max = most.ms,
+                             .history_changes_max = most.changes,
+                             .history_bytes_max = most.bytes,
+                             .has_history_settings = !schema_is_blank(&space_history_schema, &row.state.history)};
     *(const struct shoal_space **)ret_space = &l->space;
     return 0;
 }
@@ -123,6 +137,27 @@ struct shoal_op *shoal_space_set_quota(struct shoal *s, const char *space, uint6
         return lib_refuse(op, ERR_INVALID, "space set: the quota must be above 0");
     }
     return lib_started(op, client_space_set_quota(s->core, NULL, space, bytes));
+}
+
+struct shoal_op *shoal_space_set(struct shoal *s, const char *space, const struct shoal_space_options *options) {
+    struct shoal_space_options given;
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &given, sizeof(given))) {
+        return lib_refuse(op, ERR_INVALID, "space set: " LIB_BAD_OPTIONS);
+    }
+    const struct space_history history = {given.history_ms, given.history_changes, given.history_bytes};
+    return lib_started(op, client_space_set(s->core, NULL, space, given.quota_bytes, &history));
+}
+
+struct shoal_op *shoal_space_compact(struct shoal *s, const char *space, uint64_t revision) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_space_compact(s->core, NULL, space, revision));
 }
 
 struct shoal_op *shoal_space_remove(struct shoal *s, const char *space, bool with_keys) {

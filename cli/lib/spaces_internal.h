@@ -11,6 +11,9 @@
 struct space_keys lib_selection(const char *key, bool prefix, const char *end);
 /* Copies the row into the operation's scratch space. ERR_NOMEM. */
 int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out);
+/* The same for a change, with the state that it replaces. */
+int lib_change_of(struct shoal_op *op, const struct space_row *row, const struct space_row *previous,
+                  struct shoal_key *out, struct shoal_key *ret_previous);
 
 /* ---- keys.c ---- */
 

@@ -9,6 +9,7 @@ HERE = Path(__file__).resolve().parent
 SCALARS = {"bool", "char", "int", "size_t", "int32_t", "int64_t", "uint8_t", "uint16_t", "uint32_t", "uint64_t"}
 # These hold arbitrary bytes. ctypes stops reading a c_char_p at a zero byte, and assigns bytes to no other pointer.
 OVERRIDES = {("Key", "value"): "c_void_p", ("QueueJob", "value"): "c_void_p", ("Step", "value"): "c_char_p"}
+OVERRIDES["Key", "previous"] = "c_void_p"  # a class cannot name itself in its own fields
 
 
 class Declaration(NamedTuple):

@@ -33,11 +33,11 @@ struct groups_tuning {
     uint64_t compare_ms;    /* Period in which a leader compares the replicas of all its groups; 0 disables this. */
 };
 
-/* A leader's response about the tree of a file system. The leader has applied all entries of earlier terms. */
+/* A leader's response about a file system or a space. The leader has applied all entries of earlier terms. */
 struct groups_response {
     struct peers_call *call;
     uint32_t group;
-    uint64_t tree; /* Its position; 0 if that is unknown. */
+    uint64_t tree; /* The position of the file system; 0 if that is unknown. */
     int status;    /* 0; for a query, also ERR_NO_BUCKET or ERR_BUSY. */
     struct space_bytes body;
     uint64_t first_index, last_index; /* It shows the state after an entry in this range. */
@@ -68,6 +68,8 @@ struct groups_hooks {
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
     /* Takes over the call, because read leases may delay its response (node/fs/LEASES.md). */
     void (*respond)(void *ctx, const struct groups_response *response);
+    /* Takes over the call of a query that query_of_spaces selects, and that has succeeded. */
+    void (*respond_for_space)(void *ctx, const struct groups_response *response);
     /* Returns false if too many such responses wait, so that a change of this tree must not be proposed now. */
     bool (*admits)(void *ctx, uint32_t group, uint64_t tree);
     /* The local root state changed; read it with groups_query_local(QUERY_ROOT). */
@@ -178,7 +180,8 @@ void groups_command(struct groups *g, uint32_t group, const struct command *comm
 /* Like groups_command, but takes an encoded command and returns the encoded result. */
 void groups_propose(struct groups *g, uint32_t group, const struct buf *command, uint64_t timeout_ms, groups_cb *cb,
                     void *ctx);
-/* Runs a linearizable query on the group's leader, which first obtains a read index. */
+/* Runs a linearizable query on the group's leader, which first obtains a read index. The timeout counts from the end of
+ * the query's `options.wait_ms`. */
 void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
                   void *ctx);
 /* A client's permission to read without a quorum, and the greatest age of the states that it has read so. */

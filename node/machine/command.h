@@ -99,7 +99,7 @@ enum name_removal {
     X(SPACE_TXN, space_txn)                     /* compares, reads and changes keys of a space */                      \
     X(LEASES, leases)                           /* records the leader's verdict on leases */                           \
     X(NAME_FENCE, name_fence)                   /* records a fencing token for a name */                               \
-    X(SPACE_SET, space_set)                     /* sets a space's size limit, or removes the space */                  \
+    X(SPACE_SET, space_set)                     /* changes a space's settings, or removes the space */                 \
     X(NAME_CHECK, name_check)                   /* tests a name's version, for a cross-group transaction */            \
     X(TXN_PREPARE, txn_prepare)                 /* validates an embedded command, and stores it as an intent */        \
     X(TXN_DECIDE, txn_decide)                   /* applies the deciding command, which commits the transaction */      \
@@ -124,7 +124,8 @@ enum name_removal {
     X(FS, fs)                         /* changes the tree of a bucket with the layout fs */                            \
     X(CLIENT_SET, client_set)         /* replaces the rights of a remote client */                                     \
     X(CLIENT_SEEN, client_seen)       /* notes that a remote client is connected; idempotent */                        \
-    X(WITHDRAW, withdraw)             /* refuses the command with the same client and seq, unless it was applied */
+    X(WITHDRAW, withdraw)             /* refuses the command with the same client and seq, unless it was applied */    \
+    X(SPACE_COMPACT, space_compact)   /* drops the history of a space up to a revision */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -259,11 +260,11 @@ struct command {
             struct space_text name;
             struct space_bytes steps; /* Encoded. */
         } space;
+        struct space_set space_set;
         struct {
             struct space_text name;
-            uint64_t bytes_max;
-            bool removes; /* Remove the space, which must be empty. */
-        } space_set;
+            uint64_t revision; /* 0 only deletes more of the rows that are already trimmed. */
+        } compact;
         uint32_t withdrawn;        /* WITHDRAW: the kind of the other command, for readers of the log. */
         uint32_t era;              /* SPACE_ERA and ERA_RAISE. For SPACE_ERA it must exceed all earlier eras. */
         struct fence_entry loaded; /* FENCE_LOAD */
@@ -382,7 +383,8 @@ struct command_result {
     uint64_t epoch; /* Root commands: the epoch afterwards. Coded REF_ADD: the `coded_index` of its last reference. */
     /* The meaning depends on the command:
      *   VERSION_SETTLE  the version is stored
-     *   SPACE_SET       the removal is incomplete, and must be repeated
+     *   SPACE_SET       the removal is incomplete, and must be repeated; without one, as for SPACE_COMPACT
+     *   SPACE_COMPACT   rows of the history remain to be deleted
      *   TXN_PUSH        the transaction committed
      *   TXN_DECIDE      with ERR_ABORTED: a waiting party aborted the transaction
      *   TXN_RESOLVE     the intent still existed, and was applied
@@ -445,6 +447,11 @@ enum query_kind {
     QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES) or a scope. */
     QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL (FEATURE_FS_LEASES). */
     QUERY_CHANGED, /* Like QUERY_ERA; node/groups turns the response into a changed_page (FEATURE_CHANGED_NAMES). */
+    /* These four need FEATURE_SPACE_PAGES. The first three have the response of QUERY_SPACE, with a summary. */
+    QUERY_SPACE_PAGE,   /* Like QUERY_SPACE, with `options`. */
+    QUERY_CHANGES_PAGE, /* Like QUERY_CHANGES, with `options`; node/spaces holds the response for their `wait_ms`. */
+    QUERY_LEASE,        /* One lease and, unless `options.counts`, its keys; node/spaces adds the remaining time. */
+    QUERY_SPACE_STATE,  /* -> page_space_next: one space, or none */
     QUERY_KINDS
 };
 
@@ -471,6 +478,9 @@ struct query {
     struct space_keys keys;      /* The keys to read. */
     struct space_text after_key; /* SPACE: start after this key. */
     uint64_t revision;           /* SPACE: read as of this revision; 0 means now. CHANGES: start after it. */
+    struct space_options options;
+    uint64_t lease;                 /* LEASE, with `space` */
+    bool ignores_intents;           /* CHANGES_PAGE: it does not wait for prepared cross-group transactions. */
     struct lease_name after_lease;  /* LEASES: start after it. */
     struct space_bytes leases;      /* RENEW: encoded */
     struct space_bytes after_fence; /* FENCES: start after this id; empty for the first page. */
@@ -490,6 +500,8 @@ bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_lea
 /* Returns whether the query concerns the tree of a file system, and decodes it if so. */
 bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out);
 bool query_of_changed(const uint8_t *bytes, size_t size, struct query *out); /* The same for QUERY_CHANGED. */
+/* The same for a query whose response node/spaces must hold or complete. */
+bool query_of_spaces(const uint8_t *bytes, size_t size, struct query *out);
 /* Returns whether a lock or a deletion may depend on the result. The leader's read lease, which trusts clocks, must not
  * serve such a query. */
 bool query_needs_quorum(const uint8_t *bytes, size_t size);

@@ -464,20 +464,10 @@ int page_bucket_next(struct page_reader *page, struct bucket_row *out) {
 }
 
 int page_space_next(struct page_reader *page, struct space_entry *out) {
-    struct cbor_reader reader;
-    struct space_entry entry = {0};
-    TRY(row_begin(page, &reader));
-    uint64_t least = 1 + schema_items(&space_state_schema);
-    uint64_t items = cbor_get_array(&reader, least + 1);
-    cbor_require(&reader, items >= least);
-    const char *name = cbor_get_text(&reader, SPACE_NAME_MAX, &entry.name_size);
-    schema_get(&space_state_schema, &reader, &entry.state);
-    if (items > least) {
-        entry.state.late_ends = cbor_get_uint(&reader, UINT64_MAX);
-    }
-    TRY(row_end(page, &reader));
-    memcpy(entry.name, name, entry.name_size);
-    *out = entry;
+    struct space_head head;
+    TRY(row_next(page, &space_head_schema, &head));
+    *out = (struct space_entry){.name_size = head.name.size, .state = head.state};
+    memcpy(out->name, head.name.bytes, head.name.size);
     return 0;
 }
 

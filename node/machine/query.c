@@ -373,6 +373,14 @@ static int response_of_space(const struct query_context *context) {
     return machine_space_read(context->txn, context->query, context->out);
 }
 
+static int fill_space(const struct query_context *context, struct page *page) {
+    return machine_space_state(context->txn, context->query, page);
+}
+
+static int page_of_space(const struct query_context *context) {
+    return response_page(context, fill_space, 1, PAGE_BYTES_MAX);
+}
+
 static bool name_belongs(const struct machine_arc *arc, const struct query *query) {
     return machine_arc_holds(arc, name_position(&query->name));
 }
@@ -626,6 +634,16 @@ static const struct field client_fields[] = {F_BOOL(struct query, from_start), F
 static const struct field space_fields[] = {
     F_TEXT(struct query, space, SPACE_NAME_MAX), F_PART(struct query, keys, space_keys_schema),
     F_TEXT(struct query, after_key, SPACE_KEY_MAX), F_UINT(struct query, revision), F_UINT(struct query, limit)};
+static const struct field space_page_fields[] = {F_TEXT(struct query, space, SPACE_NAME_MAX),
+                                                 F_PART(struct query, keys, space_keys_schema),
+                                                 F_TEXT(struct query, after_key, SPACE_KEY_MAX),
+                                                 F_UINT(struct query, revision),
+                                                 F_UINT(struct query, limit),
+                                                 F_PART(struct query, options, space_options_schema),
+                                                 F_BOOL(struct query, ignores_intents)};
+static const struct field lease_fields[] = {F_TEXT(struct query, space, SPACE_NAME_MAX), F_UINT(struct query, lease),
+                                            F_BOOL(struct query, options.counts)};
+static const struct field space_state_fields[] = {F_TEXT(struct query, space, SPACE_NAME_MAX)};
 static const struct field spaces_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
                                              F_FIXED(struct query, after_digest)};
 static const struct field leases_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
@@ -716,6 +734,10 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, .response = page_of_buckets},
     [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, .response = response_of_space},
     [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, .response = response_of_space},
+    [QUERY_SPACE_PAGE] = {FIELDS(space_page_fields), space_valid, space_belongs, .response = response_of_space},
+    [QUERY_CHANGES_PAGE] = {FIELDS(space_page_fields), space_valid, space_belongs, .response = response_of_space},
+    [QUERY_LEASE] = {FIELDS(lease_fields), NULL, space_belongs, .response = response_of_space},
+    [QUERY_SPACE_STATE] = {FIELDS(space_state_fields), NULL, space_belongs, .response = page_of_space},
     [QUERY_SPACES] = {FIELDS(spaces_fields), NULL, spaces_belong, .response = page_of_spaces},
     [QUERY_LEASES] = {FIELDS(leases_fields), NULL, leases_belong, .response = page_of_leases},
     [QUERY_RENEW] = {FIELDS(renew_fields), renew_valid, renew_belongs, .response = leases_left},
@@ -784,7 +806,8 @@ static uint64_t kind_of(const uint8_t *bytes, size_t size) {
 bool query_needs_quorum(const uint8_t *bytes, size_t size) {
     uint64_t kind = kind_of(bytes, size);
     return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW ||
-           kind == QUERY_CLIENT || kind == QUERY_MARK || kind == QUERY_FS_POLL;
+           kind == QUERY_CLIENT || kind == QUERY_MARK || kind == QUERY_FS_POLL || kind == QUERY_SPACE_PAGE ||
+           kind == QUERY_CHANGES_PAGE || kind == QUERY_LEASE || kind == QUERY_SPACE_STATE;
 }
 
 bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out) {
@@ -797,6 +820,14 @@ bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out) {
 
 bool query_of_changed(const uint8_t *bytes, size_t size, struct query *out) {
     return kind_of(bytes, size) == QUERY_CHANGED && query_decode(bytes, size, out) == 0;
+}
+
+bool query_of_spaces(const uint8_t *bytes, size_t size, struct query *out) {
+    const uint64_t kind = kind_of(bytes, size);
+    if (kind != QUERY_CHANGES_PAGE && kind != QUERY_LEASE) {
+        return false;
+    }
+    return query_decode(bytes, size, out) == 0;
 }
 
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {
@@ -868,7 +899,9 @@ static bool claims_of_query(const struct query *query, struct claims *out) {
         claims_bucket(&bucket, query->feed.partition, false, out);
         return true;
     }
-    if (query->kind != QUERY_SPACE || query->revision != 0) {
+    const bool reads_keys = query->kind == QUERY_SPACE || query->kind == QUERY_SPACE_PAGE;
+    const bool reads_changes = query->kind == QUERY_CHANGES_PAGE && !query->ignores_intents;
+    if (!reads_changes && (!reads_keys || query->revision != 0)) {
         return false; /* Other queries, and reads of an old revision, never wait. */
     }
     space_id_of(query->space, &id);

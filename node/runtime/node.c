@@ -286,6 +286,11 @@ static void on_respond(void *ctx, const struct groups_response *response) {
     fs_respond(n->fs, response);
 }
 
+static void on_respond_for_space(void *ctx, const struct groups_response *response) {
+    struct node *n = ctx;
+    spaces_respond(n->spaces, response);
+}
+
 static int on_renewed(void *ctx, uint32_t group, struct space_bytes leases) {
     struct node *n = ctx;
     return spaces_renewed(n->spaces, group, leases);
@@ -300,6 +305,7 @@ static void on_installed(void *ctx, uint32_t group, uint64_t index) {
 static void on_removed(void *ctx, uint32_t group) {
     struct node *n = ctx;
     chunks_removed(n->chunks, group);
+    spaces_removed(n->spaces, group);
     fs_leader(n->fs, group, false);
 }
 
@@ -516,6 +522,7 @@ static int make_parts(struct node *n) {
                                              .has_lost = on_has_lost,
                                              .renewed = on_renewed,
                                              .respond = on_respond,
+                                             .respond_for_space = on_respond_for_space,
                                              .admits = on_admits,
                                              .root_changed = on_root_changed,
                                              .failed = on_failed,

@@ -1,6 +1,4 @@
 /* Operations on spaces: transactions, reads, watches and leases. */
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,23 +11,13 @@ _Static_assert(CLIENT_LIST_MAX <= SPACES_PAGE_MAX, "a page of spaces is one of t
 
 /* ---- errors ------------------------------------------------------------------------------------------------------ */
 
-static const char *reason_of(int status) {
-    switch (status) {
-    case ERR_PRECONDITION:
-        return "the value is not a number, or the result would be out of bounds; nothing was changed";
-    case ERR_EXPIRED:
-        return "the lease has expired, and its keys were deleted";
-    case ERR_STALE:
-        return "that revision is no longer kept; read the current revision instead";
-    case ERR_NOT_FOUND:
-        return "no such space";
-    default:
-        return err_text(status);
-    }
-}
-
 static void refuse(struct service_request *r, int status) {
-    request_refuse(r, status, reason_of(status));
+    char reason[SPACE_REASON_SIZE];
+    if (status == ERR_INVALID) { /* without a response, it is not about a revision */
+        request_refuse(r, status, err_text(status));
+    } else {
+        request_refuse(r, status, space_response_reason(&(const struct space_response){.status = status}, reason));
+    }
 }
 
 /*
@@ -40,7 +28,8 @@ static bool validate_request(struct service_request *r, const struct client_mess
     struct name name;
     bool valid =
         name_parse(message->u.space.name.bytes, message->u.space.name.size, &name) == 0 && !name_has_controls(&name);
-    bool is_query = message->kind == CLIENT_KEYS || message->kind == CLIENT_WATCH;
+    bool is_query =
+        message->kind == CLIENT_KEYS || message->kind == CLIENT_WATCH || message->kind == CLIENT_SPACE_CHANGES;
     if (!valid) {
         request_refuse(r, ERR_INVALID,
                        "invalid space name: it must be a file name of at most 96 bytes, without control characters");
@@ -74,12 +63,10 @@ static void send_rows(struct service_request *r, enum client_kind kind, const st
 
 static void space_responded(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     char reason[SPACE_REASON_SIZE];
-    if (response && status == ERR_INVALID) {
-        (void)snprintf(reason, sizeof(reason), "that revision does not exist yet: the space is at revision %" PRIu64,
-                       response->revision);
+    if (response && status && space_excess_reason(*rows, reason)) {
         request_refuse(ctx, status, reason);
-    } else if (response && status && space_excess_reason(*rows, reason)) {
-        request_refuse(ctx, status, reason);
+    } else if (response && status) {
+        request_refuse(ctx, status, space_response_reason(response, reason));
     } else if (status) {
         refuse(ctx, status);
     } else {
@@ -87,15 +74,55 @@ static void space_responded(void *ctx, int status, const struct space_response *
     }
 }
 
-static void keys_begin(struct service_request *r, const struct client_message *message) {
-    const struct query q = {.space = message->u.space.name,
+/* A page carries its own status, so that the client gets the summary of a failed read too. */
+static void page_read(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
+    struct service_request *r = ctx;
+    if (!response) {
+        refuse(r, status);
+        return;
+    }
+    r->status = status;
+    send_rows(r, CLIENT_SPACE_PAGE, response, rows, true);
+}
+
+static void read_space(struct service_request *r, const struct client_message *message, enum query_kind kind) {
+    const struct query q = {.kind = kind,
+                            .space = message->u.space.name,
                             .keys = message->u.space.keys,
                             .after_key = message->u.space.after,
                             .revision = message->u.space.revision,
-                            .limit = message->u.space.limit};
+                            .limit = message->u.space.limit,
+                            .options = message->u.space.options,
+                            .lease = message->u.space.lease};
     if (validate_request(r, message)) {
-        spaces_read(r->node->spaces, &q, message->u.space.stale ? SPACES_STALE : SPACES_NOW, space_responded, r);
+        spaces_read(r->node->spaces, &q, message->u.space.stale ? SPACES_STALE : SPACES_NOW,
+                    kind == QUERY_SPACE ? space_responded : page_read, r);
     }
+}
+
+static bool knows_pages(const struct service_request *r) {
+    return r->channel && r->channel->client.protocol >= SOCKET_PROTOCOL_KINDS;
+}
+
+static void keys_begin(struct service_request *r, const struct client_message *message) {
+    if (message->u.space.options.wait_ms > 0) {
+        refuse(r, ERR_INVALID);
+        return;
+    }
+    const bool has_options = !schema_is_blank(&space_options_schema, &message->u.space.options);
+    const bool may_page = knows_pages(r) && groups_has_feature(r->node->groups, FEATURE_SPACE_PAGES);
+    if (has_options && !request_needs(r, FEATURE_SPACE_PAGES)) {
+        return;
+    }
+    read_space(r, message, has_options || may_page ? QUERY_SPACE_PAGE : QUERY_SPACE);
+}
+
+static void changes_begin(struct service_request *r, const struct client_message *message) {
+    read_space(r, message, QUERY_CHANGES_PAGE);
+}
+
+static void lease_begin(struct service_request *r, const struct client_message *message) {
+    read_space(r, message, QUERY_LEASE);
 }
 
 static void reply_status(void *ctx, int status) {
@@ -123,9 +150,43 @@ static void settings_applied(void *ctx, int status) {
 }
 
 static void set_begin(struct service_request *r, const struct client_message *message) {
+    const struct space_set set = {.name = message->u.space.name,
+                                  .bytes_max = message->u.space.bytes_max,
+                                  .removes = message->u.space.removes,
+                                  .trims = message->u.space.trims,
+                                  .history = message->u.space.history};
+    const bool has_history = !schema_is_blank(&space_history_schema, &set.history);
+    if (has_history && !set.trims) {
+        refuse(r, ERR_INVALID);
+        return;
+    }
+    if (set.trims && !request_needs(r, FEATURE_SPACE_PAGES)) {
+        return;
+    }
     if (validate_request(r, message)) {
-        spaces_set(r->node->spaces, message->u.space.name, message->u.space.bytes_max, message->u.space.removes,
-                   settings_applied, r);
+        spaces_set(r->node->spaces, &set, settings_applied, r);
+    }
+}
+
+static void space_compacted(void *ctx, int status) {
+    if (status == ERR_STALE) {
+        request_refuse(ctx, status, "the history already begins at or after that revision; see 'shoal space stat'");
+    } else if (status == ERR_INVALID) {
+        request_refuse(ctx, status, "that revision does not exist yet; see 'shoal space stat'");
+    } else {
+        reply_status(ctx, status);
+    }
+}
+
+static void compact_begin(struct service_request *r, const struct client_message *message) {
+    if (!validate_request(r, message)) {
+        return;
+    }
+    if (message->u.space.revision == 0) {
+        space_compacted(r, ERR_STALE);
+    } else {
+        spaces_compact(r->node->spaces, message->u.space.name, message->u.space.revision, &r->channel->key,
+                       space_compacted, r);
     }
 }
 
@@ -235,6 +296,9 @@ static void spaces_listed(void *ctx, int status, const struct space_entry *entri
         struct client_space *row = &rows[visible];
         row->name = (struct space_text){entries[i].name, entries[i].name_size};
         row->state = entries[i].state;
+        if (!knows_pages(r)) {
+            row->state.history = (struct space_history){0};
+        }
         space_id_of(row->name, &row->id);
         row->watchers = spaces_watchers(r->node->spaces, &row->id);
         if (rights_cover_space(&r->channel->principal->rights, row->name)) {
@@ -259,7 +323,13 @@ static void spaces_begin(struct service_request *r, const struct client_message 
                 lists_current(r), spaces_listed, r);
 }
 
-/* Only an admin sets a quota, but the last holder of a lock removes its empty space. */
+static void stat_begin(struct service_request *r, const struct client_message *message) {
+    if (validate_request(r, message)) {
+        spaces_stat(r->node->spaces, message->u.space.name, spaces_listed, r);
+    }
+}
+
+/* Only an admin changes the settings, but the last holder of a lock removes its empty space. */
 static bool sets_quota(const struct client_message *message) {
     return !message->u.space.removes;
 }
@@ -273,6 +343,11 @@ static const struct operation operations[] = {
     {OPERATION(CLIENT_RENEW, "renew", renew_begin, ACCESS_WRITE, NAMES_SPACE)},
     {OPERATION(CLIENT_SPACE_SET, "space set", set_begin, ACCESS_WRITE, NAMES_SPACE), .rule.needs_admin = sets_quota,
      AUDIT("change the size limit of space", u.space.name)},
+    {OPERATION(CLIENT_SPACE_CHANGES, "kv", changes_begin, ACCESS_READ, NAMES_SPACE), GATE(FEATURE_SPACE_PAGES)},
+    {OPERATION(CLIENT_LEASE, "lease", lease_begin, ACCESS_READ, NAMES_SPACE), GATE(FEATURE_SPACE_PAGES)},
+    {OPERATION(CLIENT_SPACE_STAT, "space stat", stat_begin, ACCESS_READ, NAMES_SPACE), GATE(FEATURE_SPACE_PAGES)},
+    {OPERATION(CLIENT_SPACE_COMPACT, "space compact", compact_begin, ACCESS_WRITE, NAMES_SPACE),
+     GATE(FEATURE_SPACE_PAGES)},
     {OPERATION(CLIENT_SPACES, "space ls", spaces_begin, ACCESS_READ, NAMES_NONE)},
     {OPERATION(CLIENT_SPACES_CURRENT, "space ls", spaces_begin, ACCESS_READ, NAMES_NONE)},
 };

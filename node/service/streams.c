@@ -13,9 +13,10 @@
 #include "node/base/container.h"
 #include "node/service/streams_internal.h"
 
-#define READS_MAX 256   /* the total weight of the reads that run on one connection */
-#define PAGE_WEIGHT 8   /* of a page of rows, against one value or one small file */
-#define RESUME_BATCH 64 /* streams that resume in one turn of the loop */
+#define READS_MAX 256       /* the total weight of the reads that run on one connection */
+#define PAGE_WEIGHT 8       /* of a page of rows, against one value or one small file */
+#define WIDE_PAGE_WEIGHT 16 /* of a page of keys that may fill a message */
+#define RESUME_BATCH 64     /* streams that resume in one turn of the loop */
 #define PONG_EVERY_MS 1000
 
 static struct request_stream *stream_of(struct channel *channel) {
@@ -249,6 +250,12 @@ static uint32_t read_weight(const struct operation *op, const struct client_mess
     }
     if (message->kind == CLIENT_GET || (message->kind == CLIENT_KEYS && message->u.space.keys.span == SPACE_ONE)) {
         return 1;
+    }
+    if (message->kind == CLIENT_KEYS && message->u.space.options.wide) {
+        return WIDE_PAGE_WEIGHT;
+    }
+    if (message->kind == CLIENT_SPACE_CHANGES && message->u.space.options.wait_ms > 0) {
+        return 1; /* Its page is small unless the client lags, and the other reads must not wait for it. */
     }
     if (message->kind == CLIENT_FS_QUERY) {
         const uint8_t fs_op = message->u.fs.request.op;

@@ -22,6 +22,8 @@ struct spaces {
     uint32_t watch_count;
     TAILQ_HEAD(, renewal_round) rounds; /* Rounds that still collect renewals come first. */
     struct leases *leases;
+    struct held_space *held; /* Hashed by the space's digest. */
+    uint32_t held_count;     /* Queries in all of them. */
 };
 
 uint32_t spaces_group(const struct spaces *s, struct space_text space, struct digest *ret_id);
@@ -37,10 +39,17 @@ void space_renewals_release(struct spaces *s);
 void space_changed(struct spaces *s, const struct digest *space);
 void space_watches_release(struct spaces *s);
 
+/* held.c */
+void space_hold_or_reply(struct spaces *s, const struct groups_response *response);
+void space_held_changed(struct spaces *s, const struct digest *space);
+void space_held_redirect(struct spaces *s, uint32_t group); /* This node no longer leads the group. */
+void space_held_release(struct spaces *s);
+
 /* leases.c */
 int leases_new(struct spaces *s); /* ERR_NOMEM */
 void leases_free(struct spaces *s);
 void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *effect);
+void leases_reply_time_left(struct spaces *s, const struct groups_response *response);
 void leases_leader(struct spaces *s, uint32_t group, bool leading);
 
 #endif

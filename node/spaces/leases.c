@@ -465,6 +465,43 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
     return rc;
 }
 
+/* Returns ERR_BUSY if the leases are being loaded, or the lease was granted or has ended since the query ran. */
+static int time_left(const struct spaces *s, const struct groups_response *response, uint64_t *ret_left_ms) {
+    const struct lease_group *g = group_find(s->leases, response->group);
+    struct lease_name name = {.lease = response->query->lease};
+    space_id_of(response->query->space, &name.space);
+    const struct lease *l = g ? lease_find(g, &name) : NULL;
+    if (!l) {
+        return ERR_BUSY;
+    }
+    const uint64_t deadline_ms = l->until_ms - l->lasts_ms / LEASES_DRIFT;
+    *ret_left_ms = 0;
+    if (l->grace_periods == 0 && deadline_ms > now_of(g)) {
+        *ret_left_ms = deadline_ms - now_of(g);
+    }
+    return 0;
+}
+
+void leases_reply_time_left(struct spaces *s, const struct groups_response *response) {
+    struct space_response page;
+    struct rows_reader rows;
+    struct buf body;
+    int rc = space_response_decode(response->body, &page, &rows);
+    CHECK(rc == 0);
+    if (page.status == 0) {
+        rc = time_left(s, response, &page.summary.left_ms);
+    }
+    if (rc != 0) {
+        peers_reply(response->call, rc, NULL, 0);
+        return;
+    }
+    buf_init(&body, PEER_BODY_MAX);
+    space_response_encode(&page, (struct space_bytes){rows.bytes + rows.offset, rows.size - rows.offset},
+                          (uint32_t)rows.left, &body);
+    peers_reply(response->call, body.error, body.bytes, body.error ? 0 : body.size);
+    buf_release(&body);
+}
+
 /* ---- creation and destruction ------------------------------------------------------------------------------------ */
 
 int leases_new(struct spaces *s) {

@@ -30,6 +30,7 @@ int spaces_new(const struct spaces_params *params, struct spaces **ret_spaces) {
 void spaces_free(struct spaces *s) {
     if (s) {
         space_watches_release(s);
+        space_held_release(s);
         leases_free(s);
         space_calls_release(s);
         space_lists_release(s);
@@ -46,6 +47,7 @@ void spaces_applied(struct spaces *s, uint32_t group, const struct machine_effec
     for (size_t i = 0; i < count; i++) {
         if (effects[i].kind == EFFECT_SPACE) {
             space_changed(s, &effects[i].digest);
+            space_held_changed(s, &effects[i].digest);
         } else if (effects[i].kind == EFFECT_LEASE) {
             leases_applied(s, group, &effects[i]);
         }
@@ -56,6 +58,21 @@ void spaces_leader(struct spaces *s, uint32_t group, bool leading) {
     if (group != GROUPS_ROOT) {
         leases_leader(s, group, leading);
     }
+    if (!leading) {
+        space_held_redirect(s, group);
+    }
+}
+
+void spaces_removed(struct spaces *s, uint32_t group) {
+    space_held_redirect(s, group);
+}
+
+void spaces_respond(struct spaces *s, const struct groups_response *response) {
+    if (response->query->kind == QUERY_LEASE) {
+        leases_reply_time_left(s, response);
+    } else {
+        space_hold_or_reply(s, response);
+    }
 }
 
 /* ---- transactions, reads and settings ---------------------------------------------------------------------------- */
@@ -63,7 +80,7 @@ void spaces_leader(struct spaces *s, uint32_t group, bool leading) {
 struct space_call {
     struct spaces *spaces;
     TAILQ_ENTRY(space_call) link;
-    char name[SPACE_NAME_MAX]; /* The space, for a transaction or spaces_set. */
+    char name[SPACE_NAME_MAX]; /* The space, for a command. */
     size_t name_size;
     struct buf steps; /* Collects the steps until they are proposed. */
     uint64_t once;
@@ -71,9 +88,9 @@ struct space_call {
     bool proposed;
     spaces_cb *cb;
     uint64_t age_ms; /* For a stale read. */
+    spaces_list_cb *listed;
     spaces_set_cb *set;
-    uint64_t bytes_max;
-    bool removes;
+    struct space_set settings;
     void *ctx;
 };
 
@@ -200,49 +217,105 @@ static void read_responded(void *ctx, int status, const struct raft_config *conf
 
 void spaces_read(struct spaces *s, const struct query *query, enum spaces_age age, spaces_cb *cb, void *ctx) {
     struct space_call *call = call_new(s, ctx);
-    struct query copy = *query;
     struct digest id;
     uint32_t group = spaces_group(s, query->space, &id);
-    copy.kind = QUERY_SPACE;
     call->cb = cb;
     if (age == SPACES_STALE && spaces_here(s, group)) {
         call->age_ms = groups_contact_age_ms(s->params.groups, group);
-        groups_query_local(s->params.groups, group, &copy, read_responded, call);
+        groups_query_local(s->params.groups, group, query, read_responded, call);
     } else {
-        groups_query(s->params.groups, group, &copy, SPACES_TIMEOUT_MS, read_responded, call);
+        groups_query(s->params.groups, group, query, SPACES_TIMEOUT_MS, read_responded, call);
     }
+}
+
+static void state_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct space_call *c = ctx;
+    struct page_reader page = {0};
+    struct space_entry entry;
+    (void)config;
+    int rc = status;
+    if (rc == 0) {
+        rc = page_open(result, size, &page);
+    }
+    if (rc == 0) {
+        rc = page_space_next(&page, &entry);
+    }
+    c->listed(c->ctx, rc, &entry, rc == 0 ? 1 : 0, false);
+    call_free(c);
+}
+
+void spaces_stat(struct spaces *s, struct space_text space, spaces_list_cb *done, void *ctx) {
+    struct space_call *c = call_new(s, ctx);
+    const struct query query = {.kind = QUERY_SPACE_STATE, .space = space};
+    struct digest id;
+    c->listed = done;
+    groups_query(s->params.groups, spaces_group(s, space, &id), &query, SPACES_TIMEOUT_MS, state_read, c);
+}
+
+static struct space_call *set_call_new(struct spaces *s, const struct space_set *set, spaces_set_cb *cb, void *ctx) {
+    struct space_call *c = call_new(s, ctx);
+    memcpy(c->name, set->name.bytes, set->name.size);
+    c->set = cb;
+    c->settings = *set;
+    c->settings.name.bytes = c->name;
+    return c;
+}
+
+static void set_ended(struct space_call *c, int status) {
+    c->set(c->ctx, status);
+    call_free(c);
+}
+
+static uint32_t group_of_set(const struct space_call *c) {
+    struct digest id;
+    return spaces_group(c->spaces, c->settings.name, &id);
+}
+
+/* The request has succeeded, and only rows remain to be deleted. If that fails, later writes delete them. */
+static void batch_trimmed(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
+    struct space_call *c = ctx;
+    (void)config;
+    if (status != 0 || !result->live) {
+        set_ended(c, 0);
+        return;
+    }
+    const struct command next = {.kind = COMMAND_SPACE_COMPACT, .u.compact.name = c->settings.name};
+    groups_command(c->spaces->params.groups, group_of_set(c), &next, SPACES_TIMEOUT_MS, batch_trimmed, c);
 }
 
 static void send_set(struct space_call *c);
 
 static void set_applied(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct space_call *c = ctx;
-    (void)config;
-    if (status == 0 && result->live) {
+    if (status != 0) {
+        set_ended(c, status);
+    } else if (c->settings.removes && result->live) {
         send_set(c);
-        return;
+    } else {
+        batch_trimmed(c, 0, config, result);
     }
-    c->set(c->ctx, status);
-    call_free(c);
 }
 
 /* Needs no sequence number, because a repeat is harmless. A repeated removal may return ERR_NOT_FOUND, however. */
 static void send_set(struct space_call *c) {
-    const struct command set = {
-        .kind = COMMAND_SPACE_SET,
-        .u.space_set = {.name = {c->name, c->name_size}, .bytes_max = c->bytes_max, .removes = c->removes}};
-    struct digest id;
-    const uint32_t group = spaces_group(c->spaces, set.u.space_set.name, &id);
-    groups_command(c->spaces->params.groups, group, &set, SPACES_TIMEOUT_MS, set_applied, c);
+    const struct command set = {.kind = COMMAND_SPACE_SET, .u.space_set = c->settings};
+    groups_command(c->spaces->params.groups, group_of_set(c), &set, SPACES_TIMEOUT_MS, set_applied, c);
 }
 
-void spaces_set(struct spaces *s, struct space_text space, uint64_t bytes_max, bool removes, spaces_set_cb *cb,
-                void *ctx) {
-    struct space_call *c = call_new(s, ctx);
-    c->set = cb;
-    c->bytes_max = bytes_max;
-    c->removes = removes;
-    c->name_size = space.size;
-    memcpy(c->name, space.bytes, space.size);
+void spaces_set(struct spaces *s, const struct space_set *set, spaces_set_cb *cb, void *ctx) {
+    struct space_call *c = set_call_new(s, set, cb, ctx);
+    if (set->removes) {
+        c->settings.trims = groups_has_feature(s->params.groups, FEATURE_SPACE_PAGES);
+    }
     send_set(c);
+}
+
+/* It is applied exactly once, because a repeat would be refused. */
+void spaces_compact(struct spaces *s, struct space_text space, uint64_t revision, const struct idempotency_key *key,
+                    spaces_set_cb *cb, void *ctx) {
+    struct space_call *c = set_call_new(s, &(const struct space_set){.name = space}, cb, ctx);
+    struct command command = {.kind = COMMAND_SPACE_COMPACT, .u.compact = {space, revision}};
+    CHECK(revision > 0);
+    groups_command_once(s->params.groups, group_of_set(c), &command, key, SPACES_TIMEOUT_MS, set_applied, c);
 }

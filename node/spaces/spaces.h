@@ -29,6 +29,8 @@ void spaces_stop(struct spaces *s);
 /* Handlers for the groups' hooks. */
 void spaces_applied(struct spaces *s, uint32_t group, const struct machine_effect *effects, size_t count);
 void spaces_leader(struct spaces *s, uint32_t group, bool leading);
+void spaces_removed(struct spaces *s, uint32_t group);
+void spaces_respond(struct spaces *s, const struct groups_response *response);
 /* Handles a QUERY_RENEW on the leader. ERR_BUSY means that the sender must retry, because the leases are still being
  * loaded or a command must commit first. */
 int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases);
@@ -56,7 +58,7 @@ enum spaces_age {
     SPACES_NOW,  /* Linearizable. */
     SPACES_STALE /* From the local replica. Without one, the read is linearizable. */
 };
-/* Runs `query` as a QUERY_SPACE; its kind is ignored. */
+/* Runs a query whose response is a struct space_response. */
 void spaces_read(struct spaces *s, const struct query *query, enum spaces_age age, spaces_cb *cb, void *ctx);
 
 /* Lists the spaces after `after`, or from the first if that is NULL, in the order of their digests. `more` means that
@@ -65,10 +67,16 @@ typedef void spaces_list_cb(void *ctx, int status, const struct space_entry *ent
 void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, spaces_list_cb *done,
                  void *ctx);
 
-/* Sets a space's size limit, or removes the space. A removal fails with ERR_PRECONDITION if keys or leases remain. */
+/* Reads one space linearizably. The status is ERR_NOT_FOUND if it does not exist. */
+void spaces_stat(struct spaces *s, struct space_text space, spaces_list_cb *done, void *ctx);
+
+/* Changes a space's settings, or removes the space. A removal fails with ERR_PRECONDITION if keys or leases remain. */
 typedef void spaces_set_cb(void *ctx, int status);
-void spaces_set(struct spaces *s, struct space_text space, uint64_t bytes_max, bool removes, spaces_set_cb *cb,
-                void *ctx);
+void spaces_set(struct spaces *s, const struct space_set *set, spaces_set_cb *cb, void *ctx);
+/* Drops the changes up to a revision above 0. It fails with ERR_STALE if they have been dropped, ERR_INVALID if the
+ * space has not reached the revision, or ERR_NOT_FOUND. */
+void spaces_compact(struct spaces *s, struct space_text space, uint64_t revision, const struct idempotency_key *key,
+                    spaces_set_cb *cb, void *ctx);
 
 /* Renews a lease. `status` is 0, ERR_EXPIRED if the lease no longer exists, or the query's error. */
 typedef void spaces_renew_cb(void *ctx, int status);

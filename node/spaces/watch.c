@@ -1,5 +1,5 @@
 /* Watches. A watch that is up to date waits for its space to change. A local replica reports changes and supplies them;
- * without one, the leader is polled.
+ * without one, the leader holds a query until there is a change (held.c). Before FEATURE_SPACE_PAGES, it is polled.
  *
  *   LISTING ──all keys sent──▶ FOLLOWING ──history trimmed, or new incarnation──▶ LISTING
  *
@@ -13,8 +13,9 @@
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
 
-#define WATCH_FRESH_MS 5000    /* Interval between checks with the leader. */
-#define WATCH_ELSEWHERE_MS 250 /* The same interval without a local replica. */
+#define WATCH_FRESH_MS 5000 /* Interval between checks with the leader. */
+#define WATCH_POLL_MS 250   /* The same interval without a local replica, if the leader cannot hold a query. */
+#define WATCH_FIRST_MS 250  /* Time until the first progress report. */
 #define WATCH_RETRY_MS 1000
 #define WATCH_RESPONSE_MS 3000 /* Timeout after which a watch reports the leader as unreachable. */
 #define WATCH_ORIGIN 1         /* A revision older than any space. */
@@ -33,6 +34,8 @@ struct watched {
     uint32_t count;        /* Number of watches. */
     uint64_t requested_ms; /* Time of the last shared query to the leader. */
     bool querying;         /* That query is outstanding. */
+    bool waiting;          /* The leader may hold it. */
+    bool is_missing;       /* The leader last responded that the space does not exist. */
     bool feeding;          /* A shared local read of the changes is outstanding. */
     bool has_more_changes; /* More changes were applied since that read began. */
     uint64_t revision;     /* The revision that the shared reads have reached; 0 if unknown. */
@@ -56,6 +59,7 @@ struct space_watch {
     bool needs_query, held, ended;
     bool owes_report;  /* It was held at the time of a progress report. */
     bool needs_leader; /* Its next query must go to the leader. */
+    bool has_failed;   /* Its last query failed. */
     bool by_leader;    /* Its last query went to the leader. */
 };
 
@@ -209,6 +213,7 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
         w->needs_query = true;
     } else if (rc != 0) {
         send_response(w, (struct space_response){.status = ERR_UNAVAILABLE}, NULL);
+        w->has_failed = true;
         schedule_check(w->watched, WATCH_RETRY_MS); /* That check finds that the watch is behind, and resumes it. */
     } else if (w->state == WATCH_LISTING) {
         keys_received(w, &response, &rows);
@@ -235,7 +240,7 @@ static void send_request(struct space_watch *w) {
                                 .after_key = {w->after, w->after_size},
                                 .revision = w->revision,
                                 .limit = s->params.tuning.page_rows};
-    w->needs_query = false;
+    w->needs_query = w->has_failed = false;
     w->busy++;
     w->requested_ms = now_of(w->watched);
 
@@ -380,6 +385,11 @@ static void offer_leader_page(struct space_watch *w, const struct space_response
     }
 }
 
+static bool is_pushed(const struct watched *watched) {
+    const struct spaces *s = watched->spaces;
+    return !spaces_here(s, watched->group) && groups_has_feature(s->params.groups, FEATURE_SPACE_PAGES);
+}
+
 static void leader_page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                              size_t size) {
     struct watched *watched = ctx;
@@ -392,7 +402,8 @@ static void leader_page_read(void *ctx, int status, const struct raft_config *co
     if (rc == 0) {
         rc = space_response_decode((struct space_bytes){result, size}, &response, &rows);
     }
-    bool reports = rc != 0 || now_of(watched) >= watched->report_ms;
+    /* The leader has confirmed a held query only at its start, so a report waits for the next query. */
+    const bool reports = rc != 0 || (!watched->waiting && now_of(watched) >= watched->report_ms);
     if (rc) {
         watched->report_ms = 0;
     } else if (reports) {
@@ -414,29 +425,60 @@ static void leader_page_read(void *ctx, int status, const struct raft_config *co
         end_busy(w);
     }
 
-    watched->querying = false;
+    watched->querying = watched->waiting = false;
+    watched->is_missing = response.status == ERR_NOT_FOUND;
     watched->revision = MAX(response.revision, watched->revision);
     if (TAILQ_EMPTY(&watched->watches)) {
         watched_free_if_idle(watched);
     } else if (rc) {
         schedule_check(watched, WATCH_RETRY_MS);
-    } else if (response.more) {
+    } else if (response.more || is_pushed(watched) || now_of(watched) >= watched->report_ms) {
         schedule_check(watched, 0);
     } else if (spaces_here(watched->spaces, watched->group)) {
-        schedule_check(watched, WATCH_FRESH_MS);
+        schedule_check(watched, watched->report_ms - now_of(watched));
     } else {
-        schedule_check(watched, WATCH_ELSEWHERE_MS);
+        schedule_check(watched, WATCH_POLL_MS);
+    }
+}
+
+/* Lets the leader hold the query until the next report is due. That needs a known state of the space to wait from. */
+static void wait_for_changes(struct watched *watched, struct query *query) {
+    const bool is_known = watched->revision > 0 || watched->is_missing;
+    if (!is_known || !is_pushed(watched) || watched->requested_ms >= watched->report_ms) {
+        return;
+    }
+    query->kind = QUERY_CHANGES_PAGE;
+    query->revision = watched->is_missing ? 0 : watched->revision;
+    query->options.wait_ms = (uint32_t)MIN(watched->report_ms - watched->requested_ms, SPACE_WAIT_MS_MAX);
+    query->ignores_intents = true;
+    watched->waiting = true;
+}
+
+/* A watch whose query has failed must not wait for the end of a held one. */
+static void resume_failed_watches(struct watched *watched) {
+    struct space_watch *w;
+    TAILQ_FOREACH(w, &watched->watches, link) {
+        if (w->has_failed) {
+            send_request(w);
+        }
     }
 }
 
 static void watched_fire(struct timer *t) {
     struct watched *watched = CONTAINER(t, struct watched, timer);
-    if (TAILQ_EMPTY(&watched->watches) || watched->querying || watched->spaces->stopped) {
+    if (TAILQ_EMPTY(&watched->watches) || watched->spaces->stopped) {
         return;
     }
-    const struct query query = next_page(watched);
+    if (is_pushed(watched)) {
+        resume_failed_watches(watched);
+    }
+    if (watched->querying) {
+        return;
+    }
+    struct query query = next_page(watched);
     watched->querying = true;
     watched->requested_ms = now_of(watched);
+    wait_for_changes(watched, &query);
     groups_query(watched->spaces->params.groups, watched->group, &query, WATCH_RESPONSE_MS, leader_page_read, watched);
 }
 
@@ -451,11 +493,12 @@ static struct watched *watched_of(struct spaces *s, struct space_text space) {
         watched = calloc(1, sizeof(*watched));
         CHECK(watched);
         *watched = (struct watched){.id = id, .spaces = s, .group = group, .timer.fire = watched_fire};
+        watched->report_ms = now_of(watched) + WATCH_FIRST_MS;
         TAILQ_INIT(&watched->watches);
         HASH_ADD(hh, s->watched, id, sizeof(watched->id), watched);
     }
     if (watched->count == 0) { /* Restart the timer, which may have stopped while the space had no watches. */
-        schedule_check(watched, WATCH_ELSEWHERE_MS);
+        schedule_check(watched, is_pushed(watched) ? 0 : WATCH_FIRST_MS);
     }
     return watched;
 }

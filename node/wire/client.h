@@ -83,7 +83,8 @@
       .later = 2)                                                                                                      \
     X(TRANSACT, SPACE_REPLY, "followed by DATA with the steps (space_steps_encode), and END", FIELDS(transact))        \
     X(SPACE_REPLY, NOTHING, "", FIELDS(answer), ROWS(space_row, SPACE_ROWS_MAX))                                       \
-    X(KEYS, SPACE_REPLY, "one page; continue with its last key as `after`, and its revision", FIELDS(keys))            \
+    X(KEYS, SPACE_REPLY, "one page; continue with its last key as `after`, and its revision", FIELDS(keys),            \
+      .later = 1)                                                                                                      \
     X(WATCH, CHANGES, "a stream until the client disconnects: held responses list the keys, the others list changes",  \
       FIELDS(watch))                                                                                                   \
     X(CHANGES, NOTHING, "without rows: no change up to this revision. UNAVAILABLE: the leader is unreachable",         \
@@ -92,7 +93,7 @@
     X(SPACES, SPACES_REPLY, "one page; continue with its last id", FIELDS(spaces))                                     \
     X(SPACES_REPLY, NOTHING, "", FIELDS(list), ROWS(space, CLIENT_LIST_MAX))                                           \
     X(GUARD, RESULT, "refuses later writes to this name that have a lower token", FIELDS(guard))                       \
-    X(SPACE_SET, RESULT, "removes: deletes the space if it is empty", FIELDS(space_set))                               \
+    X(SPACE_SET, RESULT, "removes: deletes the space if it is empty", FIELDS(space_set), .later = 2)                   \
     X(COMMIT, SPACE_REPLY,                                                                                             \
       "followed by DATA with the parts (client_parts_encode), and END; one response per space, then a RESULT",         \
       NO_FIELDS)                                                                                                       \
@@ -193,7 +194,13 @@
     X(FREE_SLOTS, NOTHING, "the node may write to the slots in this mask", FIELDS(free_slots))                         \
     X(STALE_AGE, NOTHING, "the next response is from a state of at most this age; 2^64-1: unknown", FIELDS(stale_age)) \
     X(CHANGED, CHANGED_REPLY, "the names that have changed since a cursor (changed.h)", FIELDS(changed))               \
-    X(CHANGED_REPLY, NOTHING, "lost: list everything again", FIELDS(changed_reply))
+    X(CHANGED_REPLY, NOTHING, "lost: list everything again", FIELDS(changed_reply))                                    \
+    X(SPACE_PAGE, NOTHING, "also answers KEYS, from socket protocol 6 and protocol 11 on; continue after its cursor",  \
+      FIELDS(space_page), ROWS(space_row, SPACE_ROWS_MAX))                                                             \
+    X(SPACE_CHANGES, SPACE_PAGE, "one page of the changes after a revision", FIELDS(space_changes))                    \
+    X(LEASE, SPACE_PAGE, "the time that a lease has left; counts: without its keys", FIELDS(lease))                    \
+    X(SPACE_STAT, SPACES_REPLY, "one space, read from the leader", FIELDS(space_stat))                                 \
+    X(SPACE_COMPACT, RESULT, "drops the changes up to a revision", FIELDS(space_compact))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -441,18 +448,20 @@ struct client_message {
         } bandwidth;
         struct {
             struct space_text name;
-            struct space_keys keys;  /* KEYS, WATCH */
+            struct space_keys keys;  /* KEYS, WATCH, SPACE_CHANGES */
             struct space_text after; /* KEYS: strictly after this one */
             uint64_t revision;       /* KEYS: read at this revision, 0: now; WATCH: start after it, 0: list first */
             uint64_t incarnation;    /* WATCH: the space incarnation of `revision`; 0: any */
             uint32_t limit;          /* KEYS */
             bool stale;              /* KEYS: read the node's local state, which may be stale */
-            uint64_t lease;          /* RENEW */
-            uint64_t bytes_max;      /* SPACE_SET */
-            bool removes;            /* SPACE_SET */
+            struct space_options options; /* KEYS, SPACE_CHANGES, LEASE */
+            uint64_t lease;               /* RENEW, LEASE */
+            uint64_t bytes_max;           /* SPACE_SET, as are the next three; see struct space_set */
+            bool removes, trims;
+            struct space_history history;
             uint64_t once; /* TRANSACT: idempotency key; a retry within a day returns the first result; 0: none */
         } space;
-        struct space_response answer; /* SPACE_REPLY, CHANGES */
+        struct space_response answer; /* SPACE_REPLY, CHANGES, SPACE_PAGE */
         struct client_after {
             bool from_start;
             struct digest id; /* strictly after it */
@@ -578,8 +587,8 @@ struct client_bucket {
 struct client_space {
     struct digest id;
     struct space_text name;
-    struct space_state state;
-    uint32_t watchers; /* on the responding node */
+    struct space_state state; /* without `compacted`; `history` is for clients of SOCKET_PROTOCOL_KINDS on */
+    uint32_t watchers;        /* on the responding node */
 };
 
 /* One part of a COMMIT: an action on one space or one file. All parts are applied atomically. */

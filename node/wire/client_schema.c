@@ -241,22 +241,36 @@ static const struct field keys_fields[] = {F_TEXT(message, u.space.name, SPACE_N
                                            F_TEXT(message, u.space.after, SPACE_KEY_MAX),
                                            F_UINT(message, u.space.revision),
                                            F_UINT(message, u.space.limit),
-                                           F_BOOL(message, u.space.stale)};
+                                           F_BOOL(message, u.space.stale),
+                                           F_STRUCT(message, u.space.options, space_options_schema)};
+static const struct field space_changes_fields[] = {
+    F_TEXT(message, u.space.name, SPACE_NAME_MAX), F_PART(message, u.space.keys, space_keys_schema),
+    F_UINT(message, u.space.revision), F_STRUCT(message, u.space.options, space_options_schema)};
+static const struct field lease_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
+                                            F_UINT(message, u.space.lease), F_BOOL(message, u.space.options.counts)};
+static const struct field space_stat_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX)};
+static const struct field space_compact_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
+                                                    F_UINT(message, u.space.revision)};
 static const struct field watch_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                             F_PART(message, u.space.keys, space_keys_schema),
                                             F_UINT(message, u.space.revision), F_UINT(message, u.space.incarnation)};
 static const struct field renew_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                             F_NONZERO(message, u.space.lease)};
-static const struct field space_set_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
-                                                F_UINT(message, u.space.bytes_max), F_BOOL(message, u.space.removes)};
+static const struct field space_set_fields[] = {
+    F_TEXT(message, u.space.name, SPACE_NAME_MAX), F_UINT(message, u.space.bytes_max), F_BOOL(message, u.space.removes),
+    F_BOOL(message, u.space.trims), F_STRUCT(message, u.space.history, space_history_schema)};
 static const struct field answer_fields[] = {F_PART(message, u.answer, space_response_schema),
                                              F_UINT(message, u.answer.age_ms)};
+static const struct field space_page_fields[] = {F_PART(message, u.answer, space_page_schema),
+                                                 F_UINT(message, u.answer.age_ms)};
 static const struct field spaces_fields[] = {F_BOOL(message, u.spaces.from_start), F_FIXED(message, u.spaces.id)};
-static const struct field space_fields[] = {
-    F_FIXED(struct client_space, id), F_TEXT(struct client_space, name, SPACE_NAME_MAX),
-    F_PART(struct client_space, state, space_state_schema), F_UINT(struct client_space, state.late_ends),
-    F_UINT(struct client_space, watchers)};
-static const struct schema space_schema = {SCHEMA(struct client_space, space_fields)};
+static const struct field space_fields[] = {F_FIXED(struct client_space, id),
+                                            F_TEXT(struct client_space, name, SPACE_NAME_MAX),
+                                            F_PART(struct client_space, state, space_state_schema),
+                                            F_UINT(struct client_space, state.late_ends),
+                                            F_UINT(struct client_space, watchers),
+                                            F_STRUCT(struct client_space, state.history, space_history_schema)};
+static const struct schema space_schema = {SCHEMA(struct client_space, space_fields), .later = 1};
 
 static const struct field part_fields[] = {
     F_RANGE(struct client_part, kind, 0, CLIENT_PART_KINDS - 1), F_TEXT(struct client_part, name, CLIENT_NAME_MAX),
@@ -497,7 +511,8 @@ enum client_kind client_response_kind(enum client_kind request) {
 bool client_kind_is_keyed(enum client_kind kind) {
     return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT ||
            kind == CLIENT_COMPOSE || kind == CLIENT_UPDATE || kind == CLIENT_COMPOSE_PIECES ||
-           kind == CLIENT_UPLOAD_BEGIN || kind == CLIENT_UPLOAD_ABORT || kind == CLIENT_FS_CHANGE;
+           kind == CLIENT_UPLOAD_BEGIN || kind == CLIENT_UPLOAD_ABORT || kind == CLIENT_FS_CHANGE ||
+           kind == CLIENT_SPACE_COMPACT;
 }
 
 bool client_request_is_keyed(const struct client_message *m) {

@@ -65,6 +65,7 @@
     X(FS_ROLLBACK, 11, "rolling back to a snapshot")                       \
     X(FS_HISTORY, 11, "the history of a file system")                      \
     X(CHANGED_NAMES, 11, "watching a folder")                              \
+    X(SPACE_PAGES, 11, "history settings and extended reads of spaces")    \
     X(ROLES, 11, "giving a node a role")
 
 enum feature {

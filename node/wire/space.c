@@ -260,6 +260,14 @@ int space_steps_decode(struct space_bytes encoded, struct space_step out[SPACE_S
     return 0;
 }
 
+/* ---- reads ---- */
+
+static const struct field options_fields[] = {F_UINT(struct space_options, value_size_max),
+                                              F_BOOL(struct space_options, wide), F_BOOL(struct space_options, counts),
+                                              F_BOOL(struct space_options, previous),
+                                              F_RANGE(struct space_options, wait_ms, 0, SPACE_WAIT_MS_MAX)};
+const struct schema space_options_schema = {SCHEMA(struct space_options, options_fields)};
+
 /* ---- responses ---- */
 
 static const struct field row_fields[] = {F_RANGE(struct space_row, step, 0, SPACE_STEPS_MAX - 1),
@@ -279,10 +287,20 @@ static const struct field response_fields[] = {F_OWN(struct space_response, stat
                                                F_UINT(struct space_response, changes),
                                                F_BOOL(struct space_response, more)};
 const struct schema space_response_schema = {SCHEMA(struct space_response, response_fields)};
-/* The response followed by its rows. */
-static const struct field encoded_fields[] = {F_PART(struct space_response, status, space_response_schema)};
-static const struct schema encoded_schema = {SCHEMA(struct space_response, encoded_fields), .rows = &space_row_schema,
+static const struct field page_fields[] = {F_PART(struct space_response, status, space_response_schema),
+                                           F_UINT(struct space_response, summary.latest),
+                                           F_UINT(struct space_response, summary.trimmed),
+                                           F_UINT(struct space_response, summary.count),
+                                           F_TEXT(struct space_response, summary.cursor, SPACE_KEY_MAX),
+                                           F_UINT(struct space_response, summary.lasts_ms),
+                                           F_UINT(struct space_response, summary.left_ms)};
+const struct schema space_page_schema = {SCHEMA(struct space_response, page_fields)};
+
+/* A response followed by its rows. The length of the array shows whether it has a summary. */
+static const struct schema encoded_schema = {SCHEMA(struct space_response, response_fields), .rows = &space_row_schema,
                                              .rows_max = SPACE_ROWS_MAX};
+static const struct schema encoded_page_schema = {SCHEMA(struct space_response, page_fields), .rows = &space_row_schema,
+                                                  .rows_max = SPACE_ROWS_MAX};
 
 void space_row_encode(const struct space_row *row, struct buf *out) {
     schema_encode(&space_row_schema, row, out);
@@ -290,8 +308,9 @@ void space_row_encode(const struct space_row *row, struct buf *out) {
 
 void space_response_encode(const struct space_response *a, struct space_bytes rows, uint32_t count, struct buf *out) {
     CHECK(count <= SPACE_ROWS_MAX);
-    cbor_put_array(out, schema_items(&encoded_schema));
-    schema_put(&encoded_schema, a, out);
+    const struct schema *schema = a->has_summary ? &encoded_page_schema : &encoded_schema;
+    cbor_put_array(out, schema_items(schema));
+    schema_put(schema, a, out);
     cbor_put_array(out, count);
     buf_append(out, rows.bytes, rows.size);
 }
@@ -300,16 +319,48 @@ int space_response_decode(struct space_bytes response, struct space_response *ou
     struct cbor_reader r;
     struct space_response decoded = {0};
     cbor_reader_init(&r, response.bytes, response.size);
-    cbor_expect_array(&r, schema_items(&encoded_schema));
-    schema_get(&encoded_schema, &r, &decoded);
-    schema_get_rows(&encoded_schema, &r, ret_rows);
+    const uint64_t items = cbor_get_array(&r, UINT8_MAX);
+    decoded.has_summary = items != schema_items(&encoded_schema);
+    const struct schema *schema = decoded.has_summary ? &encoded_page_schema : &encoded_schema;
+    cbor_require(&r, items == schema_items(schema));
+    schema_get(schema, &r, &decoded);
+    schema_get_rows(schema, &r, ret_rows);
     if (r.error == 0) {
         *out = decoded;
     }
     return r.error;
 }
 
+const char *space_response_reason(const struct space_response *a, char out[SPACE_REASON_SIZE]) {
+    switch (a->status) {
+    case ERR_PRECONDITION:
+        return "the value is not a number, or the result would be out of bounds; nothing was changed";
+    case ERR_EXPIRED:
+        return "the lease has expired, and its keys were deleted";
+    case ERR_STALE:
+        return "that revision is no longer kept; read the current revision instead";
+    case ERR_NOT_FOUND:
+        return "no such space";
+    case ERR_INVALID:
+        (void)snprintf(out, SPACE_REASON_SIZE, "that revision does not exist yet: the space is at revision %" PRIu64,
+                       a->revision);
+        return out;
+    default:
+        return err_text(a->status);
+    }
+}
+
 /* ---- the state of a space ---- */
+
+static const struct field history_fields[] = {F_UINT(struct space_history, ms), F_UINT(struct space_history, changes),
+                                              F_UINT(struct space_history, bytes)};
+const struct schema space_history_schema = {SCHEMA(struct space_history, history_fields)};
+
+struct space_history space_history_in_effect(const struct space_history *settings) {
+    return (struct space_history){.ms = settings->ms ? settings->ms : (uint64_t)SPACE_HISTORY_MS,
+                                  .changes = settings->changes ? settings->changes : SPACE_HISTORY_CHANGES,
+                                  .bytes = settings->bytes ? settings->bytes : (uint64_t)SPACE_HISTORY_BYTES};
+}
 
 static const struct field state_fields[] = {
     F_UINT(struct space_state, incarnation), F_UINT(struct space_state, revision),  F_UINT(struct space_state, trimmed),

@@ -17,9 +17,10 @@
 #define SPACE_REMOVE_BYTES (512 * 1024)        /* bytes of those keys, and of the keys of one lease */
 #define SPACE_ROWS_MAX 8192                    /* rows in a response; more than one revision can change */
 #define SPACE_READ_BYTES_MAX (64 * 1024)       /* bytes that a transaction may read; they are stored for retries */
-#define SPACE_HISTORY_CHANGES 10000            /* changes kept in the history */
-#define SPACE_HISTORY_MS (10 * 60 * 1000)      /* maximum age of a change in the history */
-#define SPACE_HISTORY_BYTES (16 * 1024 * 1024) /* maximum size of the history */
+#define SPACE_HISTORY_CHANGES 10000            /* default limit on the changes in the history */
+#define SPACE_HISTORY_MS (10 * 60 * 1000)      /* default limit on their age */
+#define SPACE_HISTORY_BYTES (16 * 1024 * 1024) /* default limit on their size */
+#define SPACE_WAIT_MS_MAX 5000                 /* that a read of changes waits for a new revision */
 #define SPACE_BYTES_MAX (64 * 1024 * 1024)     /* default size limit of a space */
 #define SPACE_ENTRY_BYTES 64                   /* overhead charged per key, beyond its key and value bytes */
 #define LEASE_LEAST_MS 2000
@@ -127,10 +128,23 @@ void space_steps_encode(const struct space_step *steps, uint32_t count, struct b
 /* The steps point into the input. Returns ERR_PROTOCOL if they are malformed or not a valid transaction. */
 int space_steps_decode(struct space_bytes encoded, struct space_step out[SPACE_STEPS_MAX], uint32_t *ret_count);
 
+/* ---- reads ---- */
+
+/* The options of a read that need FEATURE_SPACE_PAGES. */
+struct space_options {
+    uint32_t value_size_max; /* values are cut to this size; 0: they are whole */
+    bool wide;               /* keys: the page may fill a message */
+    bool counts;             /* keys: they are counted, and not returned */
+    bool previous;           /* changes: a row with SPACE_ROW_PREVIOUS precedes a change, if it fits */
+    uint32_t wait_ms;        /* changes: the leader holds the response until there is a later revision */
+};
+extern const struct schema space_options_schema;
+
 /* ---- responses ---- */
 
+#define SPACE_ROW_PREVIOUS 1 /* as the `step` of a row in a page: it has the state that the next row replaces */
 struct space_row {
-    uint32_t step; /* index of the step that produced it; 0 in a page */
+    uint32_t step; /* index of the step that produced it; in a page, 0 or SPACE_ROW_PREVIOUS */
     struct space_text key;
     struct space_bytes value;
     uint64_t created, changed;
@@ -156,15 +170,43 @@ struct space_response {
      * changes. For a stale read: the time since the node's last contact with the leader.
      */
     uint64_t age_ms;
+    bool has_summary; /* selects space_page_schema, which needs FEATURE_SPACE_PAGES */
+    struct space_summary {
+        uint64_t latest, trimmed;   /* `revision` and `trimmed` of the space's state */
+        uint64_t count;             /* the keys that this page has counted */
+        struct space_text cursor;   /* keys, with `more`: the next page begins after it; this one may have no rows */
+        uint64_t lasts_ms, left_ms; /* of a lease */
+    } summary;
 };
 #define SPACE_AGE_UNKNOWN UINT64_MAX
 /* space_response_encode() takes `count` rows as the concatenated output of space_row_encode(). */
 void space_row_encode(const struct space_row *row, struct buf *out);
 void space_response_encode(const struct space_response *a, struct space_bytes rows, uint32_t count, struct buf *out);
 int space_response_decode(struct space_bytes response, struct space_response *out, struct rows_reader *ret_rows);
-extern const struct schema space_response_schema, space_step_schema, space_row_schema, space_keys_schema;
+/* Describes the status of a failed response for a user. The result may point into `out`. */
+const char *space_response_reason(const struct space_response *a, char out[SPACE_REASON_SIZE]);
+extern const struct schema space_response_schema, space_page_schema, space_step_schema, space_row_schema,
+    space_keys_schema;
 
 /* ---- the state of a space ---- */
+
+/* The limits of a history. 0 selects the default, and UINT64_MAX is no limit. */
+struct space_history {
+    uint64_t ms, changes, bytes;
+};
+extern const struct schema space_history_schema;
+struct space_history space_history_in_effect(const struct space_history *settings);
+
+/* A change of a space's settings, or its removal. */
+struct space_set {
+    struct space_text name;
+    uint64_t bytes_max;
+    bool removes; /* the space must be empty */
+    /* With FEATURE_SPACE_PAGES: a setting of 0 stays as it is, and the history is trimmed to the new limits. A removal
+     * trims the history in order, so the space is consistent if a write interrupts it. */
+    bool trims;
+    struct space_history history; /* only with `trims` */
+};
 
 struct space_state {
     uint64_t incarnation;         /* the revision that created it */
@@ -174,7 +216,10 @@ struct space_state {
     uint64_t changes, past_bytes; /* number and size of the changes in the history */
     uint64_t bytes_max;
     uint64_t leases;
-    uint64_t late_ends; /* leases that ended over LEASE_LATE_MS late; not in space_state_schema */
+    /* The remaining members are not in space_state_schema. */
+    uint64_t late_ends;           /* leases that ended over LEASE_LATE_MS late */
+    struct space_history history; /* a default is stored as 0 */
+    uint64_t compacted;           /* `trimmed` was raised to this revision; rows up to it may remain to be deleted */
 };
 extern const struct schema space_state_schema;
 

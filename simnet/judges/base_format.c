@@ -13,6 +13,7 @@
 #define VERSION_10_PUT_ITEMS 19
 #define FS 46
 #define VERSION_10_FS_ITEMS 21
+#define SPACE_SET 24
 #define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
 
 /* The maximum array length of each command kind. */
@@ -57,7 +58,7 @@ bool version_10_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) ||
            (kind < VERSION_10_KINDS && (kind != NAME_PUT || items <= VERSION_10_PUT_ITEMS) &&
-            (kind != FS || items <= VERSION_10_FS_ITEMS));
+            (kind != FS || items <= VERSION_10_FS_ITEMS) && (kind != SPACE_SET || items <= items_max[kind]));
 }
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {

@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 
 struct judging {
-    const struct space_history *s;
+    const struct judged_space *s;
     struct judged_item now[JUDGED_KEYS];
     bool *used; /* Per operation: it has been matched to a revision. */
     char *message;
@@ -28,18 +28,18 @@ static void *grown(void *list, size_t count, size_t *capacity, size_t size) {
     return list;
 }
 
-void judged_release(struct space_history *s) {
+void judged_release(struct judged_space *s) {
     free(s->history);
     free(s->ops);
-    *s = (struct space_history){0};
+    *s = (struct judged_space){0};
 }
 
-void judged_add_change(struct space_history *s, const struct judged_change *c) {
+void judged_add_change(struct judged_space *s, const struct judged_change *c) {
     s->history = grown(s->history, s->change_count, &s->change_capacity, sizeof(*c));
     s->history[s->change_count++] = *c;
 }
 
-size_t judged_add_op(struct space_history *s, const struct judged_op *op) {
+size_t judged_add_op(struct judged_space *s, const struct judged_op *op) {
     s->ops = grown(s->ops, s->op_count, &s->op_capacity, sizeof(*op));
     s->ops[s->op_count] = *op;
     return s->op_count++;
@@ -175,7 +175,7 @@ static bool check_op(struct judging *j, const struct judged_op *op) {
  * or else an unused operation of unknown outcome that has the same effect.
  */
 static bool explain(struct judging *j, uint64_t revision, const struct judged_item *after) {
-    const struct space_history *s = j->s;
+    const struct judged_space *s = j->s;
     struct judged_item played[JUDGED_KEYS];
     size_t found = s->op_count;
     for (size_t i = 0; i < s->op_count && found == s->op_count; i++) {
@@ -254,7 +254,7 @@ static bool check_time(struct judging *j) {
 }
 
 static bool check_history(struct judging *j) {
-    const struct space_history *s = j->s;
+    const struct judged_space *s = j->s;
     uint64_t revision = 0;
     if (!check_readers(j, 0)) {
         return false;
@@ -286,7 +286,7 @@ static bool check_history(struct judging *j) {
     return true;
 }
 
-bool space_history_check(const struct space_history *s, char *message, size_t message_size) {
+bool space_history_check(const struct judged_space *s, char *message, size_t message_size) {
     struct judging j = {
         .s = s, .used = calloc(s->op_count + 1, sizeof(bool)), .message = message, .message_size = message_size};
     CHECK(j.used && message_size > 0);

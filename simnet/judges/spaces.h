@@ -50,18 +50,18 @@ struct judged_op {
     } rows[JUDGED_KEYS * JUDGED_STEPS];
 };
 
-struct space_history {
+struct judged_space {
     struct judged_change *history;
     size_t change_count, change_capacity;
     struct judged_op *ops;
     size_t op_count, op_capacity;
 };
 
-void judged_release(struct space_history *s);
-void judged_add_change(struct space_history *s, const struct judged_change *c);
+void judged_release(struct judged_space *s);
+void judged_add_change(struct judged_space *s, const struct judged_change *c);
 bool judged_same_change(const struct judged_change *a, const struct judged_change *b);
-size_t judged_add_op(struct space_history *s, const struct judged_op *op);
+size_t judged_add_op(struct judged_space *s, const struct judged_op *op);
 /* On failure, returns false and describes the first violation in one line. */
-bool space_history_check(const struct space_history *s, char *message, size_t message_size);
+bool space_history_check(const struct judged_space *s, char *message, size_t message_size);
 
 #endif

@@ -49,7 +49,7 @@ static void write_op(const struct judged_op *op, FILE *out) {
     fputs("]}\n", out);
 }
 
-void history_json_space(const struct space_history *s, FILE *out) {
+void history_json_space(const struct judged_space *s, FILE *out) {
     for (size_t i = 0; i < s->op_count; i++) {
         write_op(&s->ops[i], out);
     }

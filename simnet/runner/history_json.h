@@ -10,7 +10,7 @@
 #include "simnet/judges/serial.h"
 #include "simnet/judges/spaces.h"
 
-void history_json_space(const struct space_history *s, FILE *out);
+void history_json_space(const struct judged_space *s, FILE *out);
 void history_json_trades(const struct serial_op *ops, size_t count, FILE *out);
 
 #endif

@@ -100,6 +100,10 @@ void scenario_client_txns(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_KV_WORKLOAD | 1u << SPACE_LOAD_TXN_WORKLOAD);
 }
 
+void scenario_client_history(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_HISTORY_WORKLOAD);
+}
+
 void scenario_client_retries(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_RETRIERS);
 }

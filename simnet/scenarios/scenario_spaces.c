@@ -1,4 +1,5 @@
 /* Scenarios about one space: its revisions, its limits, and the locks and fencing tokens built on it. */
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -58,6 +59,54 @@ void scenario_space_trimmed(struct script *s) {
     space_exchange_expect_text(space_send_keys(d, 1, SPACE, removed), "");
     script_expect(s, space_exchange_status(space_send_keys(d, 1, SPACE, removed - 1)) == ERR_STALE,
                   "a trimmed revision can be read");
+    fixture_end(d);
+}
+
+static struct space_exchange *send_compaction(struct sim_fixture *d, uint32_t node, uint64_t revision) {
+    return space_send_message(
+        d, node,
+        &(const struct client_message){.kind = CLIENT_SPACE_COMPACT,
+                                       .u.space = {.name = space_test_text(SPACE), .revision = revision}});
+}
+
+static struct space_state state_of(struct sim_fixture *d, uint32_t node) {
+    const struct space_exchange *q = space_send_message(
+        d, node, &(const struct client_message){.kind = CLIENT_SPACE_STAT, .u.space.name = space_test_text(SPACE)});
+    (void)space_exchange_revision(q);
+    return q->state;
+}
+
+/* The leader's responses to the compacting node are lost, so that node repeats a compaction that has been applied. */
+void scenario_space_compacted(struct script *s) {
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    const uint32_t leader = fixture_leader(d, space_test_group(d, SPACE)), other = fixture_other(d, leader, 0);
+    const struct client_message set = {
+        .kind = CLIENT_SPACE_SET, .u.space = {.name = space_test_text(SPACE), .trims = true, .history.ms = UINT64_MAX}};
+    char keys[SPACE_STEPS_MAX][8];
+    struct space_step steps[SPACE_STEPS_MAX];
+    uint64_t revision = 0;
+    for (int i = 0; i < SPACE_STEPS_MAX; i++) {
+        (void)snprintf(keys[i], sizeof(keys[i]), "%d", i);
+        steps[i] = step_put(keys[i], "1", 0);
+    }
+    (void)space_exchange_revision(space_send_message(d, leader, &set));
+    for (int i = 0; i < 20; i++) {
+        revision = space_exchange_revision(space_send_steps(d, leader, SPACE, 0, steps, SPACE_STEPS_MAX));
+    }
+    (void)space_put_wait(d, leader, SPACE, "a", "1");
+
+    fixture_block(d, leader, other, true);
+    const struct space_exchange *q = send_compaction(d, other, revision);
+    fixture_run_for(d, 500);
+    const struct space_state first = state_of(d, leader);
+    script_require(s, first.changes > 1 && first.changes < 20 * SPACE_STEPS_MAX, "one batch is deleted");
+    script_expect(s, first.trimmed == revision, "a compaction takes effect in steps");
+    fixture_block(d, leader, other, false);
+    script_expect(s, space_exchange_status(q) == 0, "a repeated compaction returns: %s", q->text);
+    const struct space_state last = state_of(d, leader);
+    script_expect(s, last.changes == 1 && last.trimmed == revision, "a compaction leaves the wrong changes");
+    script_expect(s, space_exchange_status(send_compaction(d, other, revision)) == ERR_STALE,
+                  "a second compaction succeeds");
     fixture_end(d);
 }
 

@@ -1,4 +1,5 @@
 /* Scenarios about watches. space_exchange.c checks that there is no gap between a watch's responses. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +12,10 @@
 #define PROGRESS_MS 6000 /* An idle watch reports its revision within this time. */
 #define CUT_OFF_MS 10000 /* An isolated node's watch reports that within this time. */
 #define FILLS 20         /* Transactions of SPACE_STEPS_MAX keys each, for several pages. */
+#define PUSH_MS 60       /* On a LAN, a change reaches a waiting client this soon after its writer. */
+#define FAILOVER_MS 800  /* The same, counted from the death of the leader. */
+#define IDLE_MS 30000
+#define IDLE_MESSAGES 100 /* Of the leader in that time. Polling needs 240. */
 
 /* Four nodes, so that one of them has no replica. */
 struct watching {
@@ -18,8 +23,8 @@ struct watching {
     uint32_t leader, follower, outsider;
 };
 
-static struct watching begin(struct script *s) {
-    struct watching w = {.d = space_fixture_new(s, 4)};
+static struct watching begin_with(struct script *s, struct sim_fixture *d) {
+    struct watching w = {.d = d};
     uint32_t group = space_test_group(w.d, SPACE);
     w.leader = fixture_leader(w.d, group);
     for (uint32_t node = 1; node <= 4; node++) {
@@ -28,6 +33,10 @@ static struct watching begin(struct script *s) {
     w.follower = fixture_other(w.d, w.leader, w.outsider);
     script_require(s, w.outsider != 0, "a node has no replica");
     return w;
+}
+
+static struct watching begin(struct script *s) {
+    return begin_with(s, space_fixture_new(s, 4));
 }
 
 static uint64_t put(const struct watching *w, const char *key, const char *value) {
@@ -163,6 +172,89 @@ void scenario_watch_pages(struct script *s) {
     (void)put(&w, "b", "1");
     space_exchange_expect_text(q, "reset b=1 ");
     script_expect(s, q->resets == 2, "a later page of a listing looks like the first");
+    fixture_end(w.d);
+}
+
+static struct watching begin_on_lan(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = SPACE_TEST_BITS, .near = true});
+    fixture_run_for(d, IDLE_MS);
+    return begin_with(s, d);
+}
+
+static const struct space_exchange *send_wait(const struct watching *w, uint64_t revision) {
+    const struct client_message m = {.kind = CLIENT_SPACE_CHANGES,
+                                     .u.space = {.name = space_test_text(SPACE),
+                                                 .keys.span = SPACE_PREFIX,
+                                                 .revision = revision,
+                                                 .options.wait_ms = SPACE_WAIT_MS_MAX}};
+    return space_send_message(w->d, w->outsider, &m);
+}
+
+static void expect_pushed(const struct watching *w, const struct space_exchange *q, uint64_t revision,
+                          const char *who) {
+    script_expect(w->d->script, q->status == 0 && q->response.revision == revision, "%s gets a change too late", who);
+}
+
+static uint64_t leader_messages(const struct watching *w) {
+    const struct node *node = w->d->script->failed ? NULL : swarm_node(&w->d->stage.swarm, w->leader)->node;
+    return node ? groups_messages(node_groups(node)) : 0;
+}
+
+/* The first change creates the space. The pauses spread the others over the period of the progress reports. */
+void scenario_watch_pushed(struct script *s) {
+    const struct watching w = begin_on_lan(s);
+    const struct space_exchange *watch = space_send_watch(w.d, w.outsider, SPACE, "", 0);
+    uint64_t revision = 0;
+    for (uint64_t round = 0; round < 12; round++) {
+        const struct space_exchange *wait = send_wait(&w, revision);
+        fixture_run_for(w.d, 100 + 330 * round);
+        script_expect(s, wait->responses == 0, "a wait ends without a change");
+        revision = put(&w, "a", "1");
+        fixture_run_for(w.d, PUSH_MS);
+        expect_pushed(&w, watch, revision, "a watch");
+        expect_pushed(&w, wait, revision, "a wait");
+    }
+
+    const uint64_t before = leader_messages(&w);
+    const struct space_exchange *idle = send_wait(&w, revision);
+    fixture_run_for(w.d, IDLE_MS);
+    const uint64_t messages = leader_messages(&w) - before;
+    script_expect(s, messages < IDLE_MESSAGES, "the leader sends %" PRIu64 " messages for an idle watch", messages);
+    script_expect(s, idle->status == 0 && idle->rows == 0, "a wait does not end by itself");
+
+    space_remove_wait(w.d, w.leader, SPACE);
+    fixture_run_for(w.d, 2 * PUSH_MS);
+    script_expect(s, strcmp(watch->text, "reset ") == 0, "a watch misses the removal of its space");
+    fixture_end(w.d);
+}
+
+/* The deposed leader still reaches the outsider, so only its own response can end the queries that it holds. */
+void scenario_watch_failover(struct script *s) {
+    struct watching w = begin_on_lan(s);
+    const uint32_t group = space_test_group(w.d, SPACE), third = 10 - w.leader - w.follower - w.outsider;
+    uint64_t revision = put(&w, "a", "1");
+    const struct space_exchange *watch = space_send_watch(w.d, w.outsider, SPACE, "", revision);
+    const struct space_exchange *wait = send_wait(&w, revision);
+    fixture_run_for(w.d, 500);
+    fixture_cut(w.d, w.leader, w.follower, true);
+    fixture_cut(w.d, w.leader, third, true);
+    revision = space_put_wait(w.d, w.follower, SPACE, "a", "2");
+    fixture_run_for(w.d, FAILOVER_MS);
+    expect_pushed(&w, watch, revision, "a watch of a deposed leader");
+    expect_pushed(&w, wait, revision, "a wait at a deposed leader");
+    fixture_isolate(w.d, w.leader, false);
+    fixture_run_for(w.d, IDLE_MS);
+
+    w.leader = fixture_leader(w.d, group);
+    wait = send_wait(&w, revision);
+    fixture_run_for(w.d, 500);
+    fixture_crash(w.d, w.leader, SIM_CRASH_PROCESS);
+    const struct space_exchange *write =
+        space_send_step(w.d, fixture_other(w.d, w.leader, w.outsider), SPACE, step_put("a", "3", 0));
+    fixture_run_for(w.d, FAILOVER_MS);
+    expect_pushed(&w, watch, write->response.revision, "a watch of a killed leader");
+    expect_pushed(&w, wait, write->response.revision, "a wait at a killed leader");
     fixture_end(w.d);
 }
 

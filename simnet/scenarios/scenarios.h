@@ -197,6 +197,7 @@
     X(space_rescued, "space-rescued", "I15, a space is rescued from a node that has missed changes")                   \
     X(space_full, "space-full", "a space exceeds its lowered size limit")                                              \
     X(space_trimmed, "space-trimmed", "reads and watches at the edge of the history")                                  \
+    X(space_compacted, "space-compacted", "a long history is compacted in batches, and only once")                     \
     X(space_once, "space-once", "a transaction is retried with its id through another node")                           \
     X(space_compared, "space-compared", "a transaction that compares two absent keys")                                 \
     X(space_pages, "space-pages", "keys change between two pages, and a future revision is refused")                   \
@@ -217,6 +218,8 @@
     X(watch_reset_cut, "watch-reset-cut", "a node is isolated while it resets a watch")                                \
     X(watch_late_replica, "watch-late-replica", "a watch resumes at a replica that is behind it")                      \
     X(watch_pages, "watch-pages", "changes of several pages, and a listing that must restart")                         \
+    X(watch_pushed, "watch-pushed", "a node without a replica gets each change at once, and is quiet otherwise")       \
+    X(watch_failover, "watch-failover", "watches and waits follow a leader that is killed or deposed")                 \
     X(watch_crowd, "watch-crowd", "a renewal while watches take all the request slots that they may")                  \
     X(intent_locks, "intent-locks", "plain operations wait for a transaction's locks on absent keys and ranges")       \
     X(intent_wound_wait, "intent-wound-wait", "a transaction conflicts with an older one, and with a younger one")     \
@@ -432,6 +435,7 @@
     X(client_queue, "client-queue", "a queue whose producers and workers crash and fail over")                         \
     X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                  \
     X(client_late_update, "client-late-update", "an instance's old description arrives after its new one")             \
+    X(client_history, "client-history", "reads with all options, while a history is limited and compacted")            \
     X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                     \
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \

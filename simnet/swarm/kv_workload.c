@@ -33,14 +33,14 @@ struct kv_client {
 struct kv_client_watch {
     struct task task;
     uint64_t since, revision, incarnation;
-    struct space_history received; /* Only the changes after `since`. Unused by the first watch. */
+    struct judged_space received; /* Only the changes after `since`. Unused by the first watch. */
 };
 
 struct kv_workload {
     struct task_group group;
     struct kv_client all[KV_CLIENTS_MAX];
     struct kv_client_watch watches[WATCHES];
-    struct space_history space;
+    struct judged_space space;
     uint64_t revision; /* The highest of any response. */
 };
 
@@ -71,7 +71,7 @@ static uint32_t key_of(struct task *t, struct space_text key) {
 /* ---- transactions ------------------------------------------------------------------------------------------------ */
 
 static void draw_if(struct kv_client *x, struct judged_step *s) {
-    const struct space_history *seen = &kv_workload_of(&x->task)->space;
+    const struct judged_space *seen = &kv_workload_of(&x->task)->space;
     *s = (struct judged_step){.when = SPACE_IF, .key = (uint32_t)prng_below(&x->task.prng, JUDGED_KEYS)};
     s->kind = (uint8_t)prng_range(&x->task.prng, SPACE_IF_CREATED, SPACE_IF_VERSION);
     s->relation =
@@ -263,7 +263,7 @@ static void watch_progress(struct task *t) {
 
 /* The first watch must have reached this one's revision. */
 static void compare_with_history(const struct kv_client_watch *w) {
-    const struct space_history *s = &kv_workload_of(&w->task)->space;
+    const struct judged_space *s = &kv_workload_of(&w->task)->space;
     size_t count = 0;
     bool same = true;
     for (size_t i = 0; i < s->change_count && same; i++) {
@@ -280,7 +280,7 @@ static void compare_with_history(const struct kv_client_watch *w) {
 static struct client_op *watch_start(struct task *t, struct client *c) {
     struct kv_client_watch *w = (struct kv_client_watch *)t;
     const struct kv_workload *all = kv_workload_of(t);
-    const struct space_history *s = &all->space;
+    const struct judged_space *s = &all->space;
     if (w != all->watches && w->revision <= all->watches->revision && prng_chance(&t->prng, PRNG_MILLION / 2)) {
         compare_with_history(w);
         w->received.change_count = 0;
@@ -347,7 +347,7 @@ static void kv_workload_release(struct task_group *g) {
     }
 }
 
-const struct space_history *kv_workload_history(const struct task_group *kv_workload) {
+const struct judged_space *kv_workload_history(const struct task_group *kv_workload) {
     return &((const struct kv_workload *)kv_workload)->space;
 }
 

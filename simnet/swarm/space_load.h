@@ -24,7 +24,8 @@
     X(MOUNTS, mounts)                           \
     X(KINDS_WORKLOAD, kinds_workload)           \
     X(FOLLOWERS, followers)                     \
-    X(ROLLBACKS, rollbacks)
+    X(ROLLBACKS, rollbacks)                     \
+    X(HISTORY_WORKLOAD, history_workload)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,
@@ -56,7 +57,7 @@ void space_load_check(struct space_load *l);
 uint64_t space_load_completed(const struct space_load *l, enum space_load_kind kind);
 
 /* The histories, for external checkers. */
-const struct space_history *kv_workload_history(const struct task_group *kv_workload);
+const struct judged_space *kv_workload_history(const struct task_group *kv_workload);
 const struct serial_op *txn_workload_history(const struct task_group *txn_workload, size_t *ret_count);
 
 #endif

@@ -30,6 +30,9 @@ static void check_invalid_arguments(struct shoal *s) {
         shoal_kv_put(s, "a", "k", "", 0, SHOAL_OPTIONS(shoal_write_options, .ttl_ms = 1)),
         shoal_kv_get(s, "a", long_text, NULL),
         shoal_kv_list(s, long_text, "", NULL),
+        shoal_kv_changes(s, "a", "", SHOAL_OPTIONS(shoal_read_options, .wait_ms = SHOAL_WAIT_MAX_MS + 1)),
+        shoal_space_stat(s, NULL),
+        shoal_space_compact(s, long_text, 1),
         shoal_watch(s, "a", "b", SHOAL_OPTIONS(shoal_read_options, .end = "a")),
         shoal_txn(s, "a", &(struct shoal_step){.kind = 99}, 1, NULL),
         shoal_txn(s, "a", NULL, 0, NULL),
@@ -69,6 +72,110 @@ static void check_paging_at_one_revision(struct shoal *s) {
     }
     EXPECT(shoal_key_next(list, &key) == SHOAL_DONE && shoal_finish(list) == 0);
     EXPECT(shoal_finish(shoal_kv_get(s, "paged", "1000", NULL)) == SHOAL_ERR_NOT_FOUND);
+}
+
+/* Frees the read, which must return that many keys and then that status. */
+static struct shoal_kv_summary summary_of(struct shoal_op *op, int keys, int status) {
+    const struct shoal_kv_summary *summary;
+    const struct shoal_key *key;
+    for (int i = 0; i < keys; i++) {
+        EXPECT(shoal_key_next(op, &key) == 0);
+    }
+    EXPECT(shoal_key_next(op, &key) == status && shoal_kv_summary(op, &summary) == 0);
+    const struct shoal_kv_summary copy = *summary;
+    shoal_op_free(op);
+    return copy;
+}
+
+#define READ(...) SHOAL_OPTIONS(shoal_read_options, __VA_ARGS__)
+
+static void check_limits_and_counts(struct shoal *s) {
+    const int keys = PAGED_KEYS - 1;
+    const struct shoal_kv_summary all =
+        summary_of(shoal_kv_list(s, "paged", "", READ(.limit = keys)), keys, SHOAL_DONE);
+    EXPECT(!all.more && all.revision == all.latest_revision && all.incarnation < all.revision);
+    EXPECT(summary_of(shoal_kv_list(s, "paged", "", READ(.limit = keys - 1)), keys - 1, SHOAL_DONE).more);
+    EXPECT(!summary_of(shoal_kv_list(s, "paged", "", READ(.limit = UINT64_MAX)), keys, SHOAL_DONE).more);
+    EXPECT(summary_of(shoal_kv_list(s, "paged", "1", READ(.count = true)), 0, SHOAL_DONE).count == 99);
+    EXPECT(summary_of(shoal_kv_list(s, "paged", "1", READ(.count = true, .revision = all.revision - 1)), 0, SHOAL_DONE)
+               .count == 100);
+
+    EXPECT(summary_of(shoal_kv_get(s, "paged", "0001", NULL), 1, SHOAL_DONE).revision == all.revision);
+    EXPECT(summary_of(shoal_kv_get(s, "paged", "1000", NULL), 0, SHOAL_ERR_NOT_FOUND).revision == all.revision);
+    EXPECT(summary_of(shoal_kv_get(s, "absent", "k", NULL), 0, SHOAL_ERR_NOT_FOUND).latest_revision == 0);
+    EXPECT(summary_of(shoal_kv_get(s, "paged", "k", READ(.revision = all.revision + 1)), 0, SHOAL_ERR_INVALID)
+               .latest_revision == all.revision);
+}
+
+static uint64_t put_text(struct shoal *s, const char *space, const char *key, const char *value) {
+    const struct shoal_txn_result *result;
+    struct shoal_op *op = shoal_kv_put(s, space, key, value, strlen(value), NULL);
+    EXPECT(shoal_txn_result(op, &result) == 0);
+    const uint64_t revision = result->revision;
+    shoal_op_free(op);
+    return revision;
+}
+
+static void check_changes(struct shoal *s) {
+    const struct shoal_key *key;
+    const uint64_t first = put_text(s, "log", "k", "one"), second = put_text(s, "log", "k", "two");
+    struct shoal_op *op = shoal_kv_get(s, "log", "k", READ(.value_size_max = 2));
+    EXPECT(shoal_key_next(op, &key) == 0 && strcmp(key->value, "tw") == 0);
+    shoal_op_free(op);
+    op = shoal_kv_changes(s, "log", "", READ(.previous = true));
+    EXPECT(shoal_key_next(op, &key) == 0 && key->revision == first && !key->previous);
+    EXPECT(shoal_key_next(op, &key) == 0 && strcmp(key->value, "two") == 0 && strcmp(key->previous->value, "one") == 0);
+    EXPECT(summary_of(op, 0, SHOAL_DONE).revision == second);
+
+    op = shoal_kv_changes(s, "log", "", READ(.revision = second, .wait_ms = 20));
+    EXPECT(summary_of(op, 0, SHOAL_DONE).revision == second);
+    op = shoal_kv_changes(s, "log", "k", READ(.revision = second, .wait_ms = SHOAL_WAIT_MAX_MS));
+    (void)put_text(s, "log", "other", "");
+    EXPECT(!summary_of(op, 0, SHOAL_DONE).more);
+
+    EXPECT(shoal_finish(shoal_space_compact(s, "log", second)) == 0);
+    EXPECT(shoal_finish(shoal_space_compact(s, "log", second)) == SHOAL_ERR_STALE);
+    EXPECT(shoal_finish(shoal_space_compact(s, "log", UINT64_MAX)) == SHOAL_ERR_INVALID);
+    EXPECT(summary_of(shoal_kv_changes(s, "log", "", READ(.revision = first)), 0, SHOAL_ERR_STALE).oldest_revision ==
+           second);
+    EXPECT(!summary_of(shoal_kv_changes(s, "log", "", READ(.revision = second)), 1, SHOAL_DONE).more);
+}
+
+static void check_settings(struct shoal *s) {
+    const struct shoal_space *space;
+    EXPECT(shoal_finish(shoal_space_stat(s, "set")) == SHOAL_ERR_NOT_FOUND);
+    EXPECT(shoal_finish(shoal_space_set(s, "set", NULL)) == 0);
+    struct shoal_op *op = shoal_space_stat(s, "set");
+    EXPECT(shoal_space_next(op, &space) == 0 && !space->has_history_settings && space->history_changes_max == 10000);
+    EXPECT(space->quota_bytes == 64 << 20 && shoal_space_next(op, &space) == SHOAL_DONE && shoal_finish(op) == 0);
+
+    EXPECT(shoal_finish(shoal_space_set(s, "set", SHOAL_OPTIONS(shoal_space_options, .history_ms = SHOAL_FOREVER))) ==
+           0);
+    EXPECT(shoal_finish(shoal_space_set_quota(s, "set", 1000)) == 0);
+    op = shoal_space_stat(s, "set");
+    EXPECT(shoal_space_next(op, &space) == 0 && space->has_history_settings && space->quota_bytes == 1000);
+    EXPECT(space->history_ms_max == SHOAL_FOREVER && space->history_changes_max == 10000);
+    shoal_op_free(op);
+}
+
+static void check_lease_inspection(struct shoal *s) {
+    const struct shoal_txn_result *result;
+    const struct shoal_key *key;
+    uint64_t ttl_ms = 0, left_ms = 0;
+    struct shoal_op *put =
+        shoal_kv_put(s, "leased", "k", "", 0, SHOAL_OPTIONS(shoal_write_options, .ttl_ms = SHOAL_TTL_MAX_MS));
+    EXPECT(shoal_txn_result(put, &result) == 0);
+    for (int keys = 0; keys < 2; keys++) {
+        struct shoal_op *op = shoal_lease_inspect(s, "leased", result->revision, keys);
+        EXPECT(shoal_lease_time_left(op, &ttl_ms, &left_ms) == 0);
+        EXPECT(ttl_ms == SHOAL_TTL_MAX_MS && left_ms <= ttl_ms && left_ms > ttl_ms / 2);
+        EXPECT(!keys || (shoal_key_next(op, &key) == 0 && strcmp(key->key, "k") == 0));
+        EXPECT(shoal_key_next(op, &key) == SHOAL_DONE && shoal_finish(op) == 0);
+    }
+    struct shoal_op *op = shoal_lease_inspect(s, "leased", result->revision + 1, true);
+    EXPECT(shoal_lease_time_left(op, &ttl_ms, &left_ms) == SHOAL_ERR_EXPIRED);
+    shoal_op_free(op);
+    shoal_op_free(put);
 }
 
 static void check_keep_alive(struct shoal *s) {
@@ -168,6 +275,10 @@ int main(int argc, char **argv) {
     } else {
         check_invalid_arguments(s);
         check_paging_at_one_revision(s);
+        check_limits_and_counts(s);
+        check_changes(s);
+        check_settings(s);
+        check_lease_inspection(s);
         check_keep_alive(s);
         check_lock(s);
         check_queue(s);

@@ -7,7 +7,7 @@ swarm 3 --arcs 8
 cd "$work" || exit 1
 
 expect 0 "the calls of the library" "$TOOLS/library_spaces" calls "$work/2"
-ok "invalid arguments, paging, keep-alive, locks and queues"
+ok "invalid arguments, paging, limits, counts, changes, settings, keep-alive, locks and queues"
 
 "$TOOLS/library_spaces" follow "$work/1" "$work/2" "$work/3" >followed 2>said &
 follower=$!

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 17)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 19)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -186,6 +186,8 @@ static struct command client_sample(unsigned i) {
          .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
         {.kind = COMMAND_ERA_RAISE, .u.era = 3},
         {.kind = COMMAND_WITHDRAW, .u.withdrawn = COMMAND_FS},
+        {.kind = COMMAND_SPACE_COMPACT, .u.compact = {{"x/y", 3}, 70000}},
+        {.kind = COMMAND_SPACE_SET, .u.space_set = {.name = {"x/y", 3}, .trims = true, .history = {UINT64_MAX, 0, 9}}},
         {.kind = COMMAND_NAME_UPDATE,
          .u.update = {named("b/k"), versioned(1), true, {.parts = UPDATE_LEGAL_HOLD, .to.system.revision = 4}}},
         {.kind = COMMAND_BUCKET_CHANGE,
@@ -404,6 +406,8 @@ static void check_space_or_upgrade(const struct command *a, const struct command
         assert_int_equal(a->u.space_set.name.size, b->u.space_set.name.size);
         assert_true(a->u.space_set.bytes_max == b->u.space_set.bytes_max);
         assert_int_equal(a->u.space_set.removes, b->u.space_set.removes);
+        assert_int_equal(a->u.space_set.trims, b->u.space_set.trims);
+        assert_memory_equal(&a->u.space_set.history, &b->u.space_set.history, sizeof(a->u.space_set.history));
         return;
     }
     assert_int_equal(a->u.space.name.size, b->u.space.name.size);
@@ -438,6 +442,8 @@ static void check_late_kind(const struct command *a, const struct command *b) {
     } else if (a->kind == COMMAND_FS) {
         check_name(&a->u.fs.name, &b->u.fs.name);
         assert_true(a->u.fs.request.op == b->u.fs.request.op && a->u.fs.request.data.size == b->u.fs.request.data.size);
+    } else if (a->kind == COMMAND_SPACE_COMPACT) {
+        assert_true(a->u.compact.name.size == b->u.compact.name.size && a->u.compact.revision == b->u.compact.revision);
     } else if (a->kind == COMMAND_WITHDRAW) {
         assert_int_equal(a->u.withdrawn, b->u.withdrawn);
     } else if (a->kind == COMMAND_ERA_RAISE) {
@@ -741,6 +747,15 @@ static struct query late_query_sample(enum query_kind kind) {
         return (struct query){
             .kind = kind, .name = {.bucket = "photos", .bucket_size = 6}, .partition = 3, .changed_after = {1, 9}};
     }
+    if (kind == QUERY_SPACE_PAGE || kind == QUERY_CHANGES_PAGE) {
+        struct query q = query_sample(QUERY_SPACE);
+        q.kind = kind;
+        q.options = (struct space_options){.value_size_max = 9, .previous = true, .wait_ms = SPACE_WAIT_MS_MAX};
+        return q;
+    }
+    if (kind == QUERY_LEASE || kind == QUERY_SPACE_STATE) {
+        return (struct query){.kind = kind, .space = {"x/y", 3}, .lease = kind == QUERY_LEASE ? 9 : 0};
+    }
     if (kind == QUERY_FEED) {
         return (struct query){.kind = kind, .feed = {FEED_READ, "photos", 5, 6, 3, 7}};
     }
@@ -853,6 +868,8 @@ static void check_query(const struct query *a, const struct query *b) {
     assert_int_equal(a->keys.last.size, b->keys.last.size);
     assert_int_equal(a->after_key.size, b->after_key.size);
     assert_true(a->revision == b->revision);
+    assert_true(a->lease == b->lease && a->options.wait_ms == b->options.wait_ms);
+    assert_true(a->options.value_size_max == b->options.value_size_max && a->options.previous == b->options.previous);
     assert_int_equal(a->leases.size, b->leases.size);
     assert_int_equal(a->after_fence.size, b->after_fence.size);
     assert_true(a->fs.op == b->fs.op && a->fs.inode == b->fs.inode);

@@ -150,6 +150,10 @@ static void golden_space_commands(struct golden *g) {
     c = (struct command){.kind = COMMAND_SPACE_SET,
                          .u.space_set = {.name = {"locks/a", 7}, .bytes_max = 1 << 20, .removes = true}};
     golden_command(g, "space-set", &c);
+    c.u.space_set = (struct space_set){.name = {"locks/a", 7}, .trims = true, .history = {UINT64_MAX, 0, 1 << 28}};
+    golden_command(g, "space-set-history", &c);
+    golden_command(g, "space-compact",
+                   &(const struct command){.kind = COMMAND_SPACE_COMPACT, .u.compact = {{"locks/a", 7}, 70000}});
     golden_command(g, "space-era", &(const struct command){.kind = COMMAND_SPACE_ERA, .u.era = 300});
     golden_command(
         g, "withdraw",
@@ -394,6 +398,17 @@ static void golden_queries(struct golden *g) {
         query_encode(&q, &g->buf);
         golden_done(g, "query", names[kind]);
     }
+    static const char *const of_spaces[] = {"space-page", "changes-page", "lease", "space-state"};
+    for (int i = 0; i < 4; i++) {
+        const struct query q = {.kind = (enum query_kind)(QUERY_SPACE_PAGE + i),
+                                .space = {"locks/a", 7},
+                                .keys.span = SPACE_PREFIX,
+                                .revision = 70000,
+                                .lease = 300,
+                                .options = {.value_size_max = 9, .wide = true, .previous = true, .wait_ms = 5000}};
+        query_encode(&q, &g->buf);
+        golden_done(g, "query", of_spaces[i]);
+    }
     buf_release(&leases);
 }
 
@@ -557,6 +572,23 @@ static void golden_space_rows(struct golden *g) {
     space_response_encode(&(const struct space_response){.revision = 70000, .held = true},
                           (struct space_bytes){b.bytes, b.size}, 1, &g->buf);
     golden_done(g, "space-answer", "one");
+    const struct space_response summarized = {
+        .revision = 70000,
+        .more = true,
+        .has_summary = true,
+        .summary = {.latest = 70001, .trimmed = 300, .count = 7, .cursor = {"b", 1}, .lasts_ms = 15000, .left_ms = 9}};
+    space_response_encode(&summarized, (struct space_bytes){b.bytes, b.size}, 1, &g->buf);
+    golden_done(g, "space-answer", "summary");
+    buf_clear(&b);
+    const struct space_head compacted = {
+        .name = {"k8s", 3},
+        .state = {.revision = 70000, .trimmed = 300, .compacted = 300, .history = {UINT64_MAX, 0, 1 << 28}}};
+    schema_encode(&space_head_schema, &compacted, &b);
+    page_init(&page, 1, PAGE_BYTES_MAX);
+    page_put_space(&page, (struct slice){b.bytes, b.size});
+    assert_int_equal(page_finish(&page, 0, &g->buf), 0);
+    page_release(&page);
+    golden_done(g, "spaces-page", "history");
     buf_clear(&b);
     schema_encode(&space_head_schema, &head, &b);
     page_init(&page, 2, PAGE_BYTES_MAX);
@@ -630,7 +662,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 115);
+    assert_int_equal(g.count, 123);
     assert_int_equal(g.faults, 0);
 }
 
@@ -638,7 +670,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 115);
+    assert_int_equal(g.count, 123);
 }
 
 int main(void) {

@@ -553,13 +553,42 @@ static void check_changes(struct world *w, const struct model *m, uint64_t since
     assert_int_equal(q.revision, last);
 }
 
-static uint64_t trimmed(struct world *w) {
-    const struct query q = {.kind = QUERY_SPACES, .from_start = true};
+/* Checks the count, and the previous states of one page of changes. */
+static void check_options(struct world *w, const struct model *m, uint64_t revision) {
+    struct query q = {.kind = QUERY_SPACE_PAGE,
+                      .space = text_of("things"),
+                      .keys = {.span = SPACE_PREFIX, .key = text_of("a")},
+                      .revision = revision,
+                      .options = {.counts = true, .previous = true}};
+    const uint64_t *at = m->at[revision];
+    struct rows_reader rows;
+    struct space_row row;
+    assert_int_equal(send_request(w, &q, &rows).summary.count, (at[0] != 0) + (at[1] != 0) + (at[2] != 0));
+    assert_int_equal(rows.left, 0);
+
+    q.kind = QUERY_CHANGES_PAGE;
+    assert_int_equal(send_request(w, &q, &rows).status, 0);
+    while (rows_next(&rows, &row) == 0) {
+        uint64_t previous = 0;
+        if (row.step == SPACE_ROW_PREVIOUS) {
+            previous = row.changed;
+            assert_int_equal(rows_next(&rows, &row), 0);
+        }
+        assert_int_equal(previous, m->at[row.changed - 1][index_of(row.key)]);
+    }
+}
+
+static struct space_state state_of(struct world *w) {
+    const struct query q = {.kind = QUERY_SPACE_STATE, .space = text_of("things")};
     struct page_reader page = world_page(w, &q);
     struct space_entry e;
     assert_int_equal(page_space_next(&page, &e), 0);
     assert_string_equal(e.name, "things");
-    return e.state.trimmed;
+    return e.state;
+}
+
+static uint64_t trimmed(struct world *w) {
+    return state_of(w).trimmed;
 }
 
 static void old_revisions_are_unchanged(void **state) {
@@ -576,6 +605,7 @@ static void old_revisions_are_unchanged(void **state) {
             for (uint64_t at = first > 0 ? first : 1; at <= last; at++) {
                 check_as_of(w, m, at, 1 + (uint32_t)(at % KEYS));
                 check_changes(w, m, at, last, 1 + (uint32_t)(at % 9));
+                check_options(w, m, at);
             }
         }
     }
@@ -587,6 +617,223 @@ static void old_revisions_are_unchanged(void **state) {
     q.kind = QUERY_SPACE;
     assert_int_equal(send_request(w, &q, &rows).status, ERR_STALE);
     free(m);
+}
+
+/* ---- long histories ---------------------------------------------------------------------------------------------- */
+
+#define MANY 40000 /* Keys or changes, for more work than one page may take. */
+
+static const struct space_history unlimited = {UINT64_MAX, UINT64_MAX, UINT64_MAX};
+
+static struct command_result set_history(struct world *w, struct space_history history) {
+    const struct command c = {.kind = COMMAND_SPACE_SET,
+                              .u.space_set = {.name = text_of("things"), .trims = true, .history = history}};
+    return world_apply(w, &c);
+}
+
+static struct command_result compact(struct world *w, uint64_t revision) {
+    return world_apply(
+        w, &(const struct command){.kind = COMMAND_SPACE_COMPACT, .u.compact = {text_of("things"), revision}});
+}
+
+static struct query page_query(enum query_kind kind, const char *prefix, uint64_t revision) {
+    return (struct query){.kind = kind,
+                          .space = text_of("things"),
+                          .keys = {.span = SPACE_PREFIX, .key = text_of(prefix)},
+                          .revision = revision};
+}
+
+/* Follows the cursor to the end. Returns the keys that were returned or counted. */
+static uint64_t read_all(struct world *w, struct query q, uint32_t *ret_pages) {
+    char after[SPACE_KEY_MAX];
+    uint64_t keys = 0;
+    struct space_response a = {.more = true};
+    for (*ret_pages = 0; a.more; ++*ret_pages) {
+        struct rows_reader rows;
+        a = send_request(w, &q, &rows);
+        assert_int_equal(a.status, 0);
+        assert_int_equal(a.more, a.summary.cursor.size > 0);
+        keys += rows.left + a.summary.count;
+        memcpy(after, a.summary.cursor.bytes, a.summary.cursor.size);
+        q.after_key = (struct space_text){after, a.summary.cursor.size};
+    }
+    return keys;
+}
+
+static void settings_are_merged_and_enforced(void **state) {
+    struct world *w = *state;
+    const struct command quota = {.kind = COMMAND_SPACE_SET,
+                                  .u.space_set = {.name = text_of("things"), .bytes_max = 1 << 20}};
+    assert_int_equal(set_history(w, (struct space_history){.ms = UINT64_MAX}).status, 0);
+    assert_int_equal(state_of(w).bytes_max, SPACE_BYTES_MAX);
+    assert_int_equal(world_apply(w, &quota).status, 0);
+    fill(w, 100);
+    w->stamp_ms += 100 * SPACE_HISTORY_MS;
+    (void)do_one(w, put("a", "1"));
+    assert_int_equal(state_of(w).changes, 101);
+
+    assert_false(set_history(w, (struct space_history){.changes = 1}).live);
+    assert_int_equal(state_of(w).changes, 1);
+    assert_int_equal(state_of(w).bytes_max, 1 << 20);
+    assert_true(state_of(w).history.ms == UINT64_MAX);
+    (void)set_history(w, (struct space_history){.ms = SPACE_HISTORY_MS, .changes = SPACE_HISTORY_CHANGES});
+    const struct space_state reset = state_of(w);
+    assert_true(schema_is_blank(&space_history_schema, &reset.history));
+}
+
+static void large_values_displace_small_changes(void **state) {
+    struct world *w = *state;
+    static char value[SPACE_VALUE_MAX + 1];
+    memset(value, 'v', SPACE_VALUE_MAX);
+    (void)set_history(w, (struct space_history){UINT64_MAX, UINT64_MAX, 1 << 20});
+    fill(w, 8000);
+    for (int i = 0; i < 40; i++) {
+        (void)do_one(w, put("large", value));
+        assert_true(state_of(w).past_bytes <= 1 << 20);
+    }
+}
+
+static void a_compaction_takes_effect_at_once(void **state) {
+    struct world *w = *state;
+    struct rows_reader rows;
+    assert_int_equal(compact(w, 1).status, ERR_NOT_FOUND);
+    (void)set_history(w, unlimited);
+    fill(w, 3000);
+    fill(w, 3000);
+    const uint64_t floor = do_one(w, put("a", "1")).revision;
+    const uint64_t last = do_one(w, put("a", "2")).revision;
+    assert_int_equal(compact(w, last + 1).status, ERR_INVALID);
+    assert_true(compact(w, floor).live);
+    assert_int_equal(state_of(w).revision, last);
+    assert_int_equal(compact(w, floor).status, ERR_STALE);
+    do {
+        assert_int_equal(trimmed(w), floor);
+        struct query q = page_query(QUERY_SPACE_PAGE, "a", floor - 1);
+        assert_int_equal(send_request(w, &q, &rows).status, ERR_STALE);
+        q.revision = floor;
+        assert_int_equal(send_request(w, &q, &rows).summary.trimmed, floor);
+        assert_row(&rows, 0, "a", "1", 1);
+        (void)do_one(w, put("b", "1"));
+        (void)do_one(w, of_keys(SPACE_REMOVE, SPACE_ONE, "b"));
+    } while (compact(w, 0).live);
+
+    assert_false(compact(w, state_of(w).revision).live);
+    assert_int_equal(state_of(w).changes + state_of(w).past_bytes, 0);
+    assert_int_equal(world_rows(w, TABLE_SPACES), 1 + 3001);
+}
+
+static void an_interrupted_removal_keeps_the_history_consistent(void **state) {
+    struct world *w = *state;
+    const struct command rm = {.kind = COMMAND_SPACE_SET,
+                               .u.space_set = {.name = text_of("things"), .removes = true, .trims = true}};
+    fill(w, 4000);
+    const uint64_t removed = do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, "")).revision;
+    assert_true(world_apply(w, &rm).live);
+    w->stamp_ms += 2 * SPACE_HISTORY_MS;
+    (void)do_one(w, put("again", "x"));
+    assert_int_equal(trimmed(w), removed);
+    (void)do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, ""));
+    for (uint32_t count = 1; world_apply(w, &rm).live; count++) {
+        assert_true(count < 10);
+    }
+    assert_int_equal(world_rows(w, TABLE_SPACES), 0);
+}
+
+/* A page ends after a fixed amount of work, so one page proves that the old items were not scanned. */
+static void the_old_items_of_a_hot_key_are_skipped(void **state) {
+    struct world *w = *state;
+    struct rows_reader rows;
+    char value[16];
+    (void)set_history(w, unlimited);
+    const uint64_t first = do_one(w, put("z", "last")).revision;
+    for (int i = 1; i <= MANY; i++) {
+        (void)snprintf(value, sizeof(value), "%d", i);
+        (void)do_one(w, put("hot", value));
+    }
+    for (int i = 1; i <= MANY; i += 997) {
+        const struct query q = page_query(QUERY_SPACE_PAGE, "", first + (uint64_t)i);
+        (void)snprintf(value, sizeof(value), "%d", i);
+        assert_false(send_request(w, &q, &rows).more);
+        assert_row(&rows, 0, "hot", value, (uint64_t)i);
+        assert_row(&rows, 0, "z", "last", 1);
+    }
+}
+
+static void pages_have_bounded_work(void **state) {
+    struct world *w = *state;
+    struct rows_reader rows;
+    uint32_t pages;
+    (void)set_history(w, unlimited);
+    const uint64_t before = do_one(w, put("z", "last")).revision;
+    fill(w, MANY);
+    const uint64_t filled = state_of(w).revision;
+
+    struct query q = page_query(QUERY_SPACE_PAGE, "", before);
+    assert_int_equal(read_all(w, q, &pages), 1);
+    assert_in_range(pages, 2, 4);
+    q.kind = QUERY_SPACE; /* An older client cannot continue after an empty page. */
+    assert_false(send_request(w, &q, &rows).more);
+    assert_row(&rows, 0, "z", "last", 1);
+
+    q = page_query(QUERY_CHANGES_PAGE, "nothing", before);
+    const struct space_response a = send_request(w, &q, &rows);
+    assert_true(a.more && rows.left == 0 && a.revision > before && a.revision < filled);
+
+    /* The first counts undo the later changes, and the last has too many of them. */
+    q = page_query(QUERY_SPACE_PAGE, "many/", filled);
+    q.options.counts = true;
+    const char *const removed[] = {"none",    "many/001", "many/399", "many/163",
+                                   "many/20", "many/21",  "many/22",  "many/23"};
+    for (size_t i = 0; i < sizeof(removed) / sizeof(removed[0]); i++) {
+        assert_int_equal(do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, removed[i])).status, 0);
+        (void)do_one(w, put(removed[i], "new"));
+        assert_int_equal(read_all(w, q, &pages), MANY);
+        assert_in_range(pages, 2, 6);
+    }
+
+    fill(w, MANY);
+    q.options = (struct space_options){.wide = true};
+    q.limit = 500;
+    assert_int_equal(read_all(w, q, &pages), MANY);
+    assert_int_equal(pages, MANY / 500);
+}
+
+/* The page holds the whole revision, and as many of its previous states as fit. */
+static void previous_states_yield_to_changes(void **state) {
+    struct world *w = *state;
+    static char value[SPACE_VALUE_MAX + 1];
+    char key[SPACE_KEY_MAX];
+    struct rows_reader rows;
+    struct space_row row;
+    memset(value, 'v', SPACE_VALUE_MAX);
+    (void)set_history(w, unlimited);
+    for (int i = 0; i < SPACE_REMOVE_MAX; i++) {
+        (void)snprintf(key, sizeof(key), "%0*d", SPACE_REMOVE_BYTES / SPACE_REMOVE_MAX, i);
+        (void)do_one(w, put(key, i < 100 ? value : ""));
+    }
+    struct query q = page_query(QUERY_CHANGES_PAGE, "", state_of(w).revision);
+    assert_int_equal(do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, "")).changes, SPACE_REMOVE_MAX);
+    q.options.previous = true;
+    assert_false(send_request(w, &q, &rows).more);
+    assert_in_range(rows.left, SPACE_REMOVE_MAX + 16, SPACE_REMOVE_MAX + 32);
+    assert_int_equal(rows_next(&rows, &row), 0);
+    assert_true(row.step == SPACE_ROW_PREVIOUS && row.value.size == SPACE_VALUE_MAX);
+}
+
+static void a_lease_lists_its_keys(void **state) {
+    struct world *w = *state;
+    struct rows_reader rows;
+    struct query q = {.kind = QUERY_LEASE, .space = text_of("things"), .lease = 1};
+    assert_int_equal(send_request(w, &q, &rows).status, ERR_EXPIRED);
+    q.lease = grant(w, "b");
+    (void)grant(w, "c");
+    (void)do_one(w, put_with("a", q.lease));
+    assert_int_equal(send_request(w, &q, &rows).summary.lasts_ms, 15000);
+    assert_row(&rows, 0, "a", "", 0);
+    assert_row(&rows, 0, "b", "", 0);
+    assert_int_equal(rows.left, 0);
+    (void)do_one(w, of_lease(SPACE_RELEASE, q.lease));
+    assert_int_equal(send_request(w, &q, &rows).status, ERR_EXPIRED);
 }
 
 int main(void) {
@@ -610,6 +857,14 @@ int main(void) {
         TEST(a_lease_is_filled_to_its_limit),
         TEST(the_first_doubt_counts),
         TEST(waiters_are_queued_in_arrival_order),
+        TEST(settings_are_merged_and_enforced),
+        TEST(large_values_displace_small_changes),
+        TEST(a_compaction_takes_effect_at_once),
+        TEST(an_interrupted_removal_keeps_the_history_consistent),
+        TEST(the_old_items_of_a_hot_key_are_skipped),
+        TEST(pages_have_bounded_work),
+        TEST(previous_states_yield_to_changes),
+        TEST(a_lease_lists_its_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

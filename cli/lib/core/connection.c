@@ -200,6 +200,9 @@ static bool may_follow(const struct client_channel *channel, enum client_kind ki
     if (first == CLIENT_HEAD && channel->has_response) {
         return kind == CLIENT_CHUNK || kind == CLIENT_DATA || kind == CLIENT_END || kind == CLIENT_RESULT;
     }
+    if (channel->request == CLIENT_KEYS && kind == CLIENT_SPACE_PAGE) {
+        return true;
+    }
     return kind == first || kind == CLIENT_RESULT;
 }
 

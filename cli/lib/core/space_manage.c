@@ -1,4 +1,4 @@
-/* The quota of a space, and its removal. */
+/* The settings of a space, its compaction and its removal. */
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/spaces_internal.h"
@@ -7,23 +7,41 @@
 #define BATCH_KEYS (SPACE_STEPS_MAX / STEPS_PER_KEY)
 
 static struct client_op *set_space(struct client *client, struct client_op *parent, const char *space,
-                                   uint64_t bytes_max, bool removes) {
-    const struct client_message request = {
-        .kind = CLIENT_SPACE_SET,
-        .u.space = {.name = space_text_from(space ? space : ""), .bytes_max = bytes_max, .removes = removes}};
+                                   struct space_set set) {
+    const struct client_message request = {.kind = CLIENT_SPACE_SET,
+                                           .u.space = {.name = space_text_from(space ? space : ""),
+                                                       .bytes_max = set.bytes_max,
+                                                       .removes = set.removes,
+                                                       .trims = set.trims,
+                                                       .history = set.history}};
     return client_call(client, parent,
                        &(const struct client_call_params){.request = &request,
-                                                          .verb = removes ? "space rm" : "space set",
+                                                          .verb = set.removes ? "space rm" : "space set",
                                                           .effect = CLIENT_EFFECT_IDEMPOTENT});
 }
 
 struct client_op *client_space_set_quota(struct client *client, struct client_op *parent, const char *space,
                                          uint64_t bytes_max) {
-    return set_space(client, parent, space, bytes_max, false);
+    return set_space(client, parent, space, (struct space_set){.bytes_max = bytes_max});
+}
+
+struct client_op *client_space_set(struct client *client, struct client_op *parent, const char *space,
+                                   uint64_t bytes_max, const struct space_history *history) {
+    return set_space(client, parent, space,
+                     (struct space_set){.bytes_max = bytes_max, .trims = true, .history = *history});
+}
+
+struct client_op *client_space_compact(struct client *client, struct client_op *parent, const char *space,
+                                       uint64_t revision) {
+    const struct client_message request = {
+        .kind = CLIENT_SPACE_COMPACT, .u.space = {.name = space_text_from(space ? space : ""), .revision = revision}};
+    return client_call(
+        client, parent,
+        &(const struct client_call_params){.request = &request, .verb = "space compact", .effect = CLIENT_EFFECT_ONCE});
 }
 
 struct client_op *client_space_remove(struct client *client, struct client_op *parent, const char *space) {
-    return set_space(client, parent, space, 0, true);
+    return set_space(client, parent, space, (struct space_set){.removes = true});
 }
 
 /* A key with a lease may be the slot of a lock, and without it a second holder would get in. So all keys are checked

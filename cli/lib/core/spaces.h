@@ -58,6 +58,8 @@ struct client_keys_params {
     uint32_t page_size; /* in keys; 0: the default */
     enum client_keys_missing missing;
     struct client_timeouts timeouts;
+    uint64_t limit; /* in keys; 0: all. Like `options`, it needs FEATURE_SPACE_PAGES. */
+    struct space_options options;
 };
 
 /* Reads keys in their order. All pages are of one revision. */
@@ -66,6 +68,15 @@ struct client_op *client_keys(struct client *client, struct client_op *parent, c
 int client_keys_next(struct client_op *op, struct space_row *out);
 /* The latest page's revision and age. It is zeroed before the first page. */
 const struct space_response *client_keys_response(const struct client_op *op);
+/* The latest page, even a failed one, with the first page's `latest` and the sum of all counts. `more` means that rows
+ * were left out. NULL unless a page with a summary has arrived. */
+const struct space_response *client_keys_summary(const struct client_op *op);
+
+/* These two read one page, and the three functions above apply to them. */
+struct client_op *client_changes(struct client *client, struct client_op *parent,
+                                 const struct client_keys_params *params);
+struct client_op *client_lease_inspect(struct client *client, struct client_op *parent, const char *space,
+                                       uint64_t lease, bool keys);
 
 /* ---- counters --------------------------------------------------------------------------------------------------- */
 
@@ -87,11 +98,17 @@ int64_t client_counter_value(const struct client_op *op, uint64_t *ret_revision)
 struct client_op *client_spaces(struct client *client, struct client_op *parent);
 struct client_op *client_spaces_current(struct client *client,
                                         struct client_op *parent); /* never from a stale replica */
+struct client_op *client_space_stat(struct client *client, struct client_op *parent, const char *space);
 /* As client_keys_next. */
 int client_spaces_next(struct client_op *op, struct client_space *out);
 
 struct client_op *client_space_set_quota(struct client *client, struct client_op *parent, const char *space,
                                          uint64_t bytes_max);
+/* A setting of 0 stays as it is. */
+struct client_op *client_space_set(struct client *client, struct client_op *parent, const char *space,
+                                   uint64_t bytes_max, const struct space_history *history);
+struct client_op *client_space_compact(struct client *client, struct client_op *parent, const char *space,
+                                       uint64_t revision);
 /* ERR_PRECONDITION if the space has keys or leases; the node checks that atomically. Revisions come from the group's
  * log, so they keep rising after a removal. */
 struct client_op *client_space_remove(struct client *client, struct client_op *parent, const char *space);

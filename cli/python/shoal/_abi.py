@@ -543,6 +543,7 @@ class Key(Structure):
         ("version", c_uint64),
         ("lease", c_uint64),
         ("step", c_uint32),
+        ("previous", c_void_p),
     ]
 
 
@@ -555,6 +556,12 @@ class ReadOptions(Structure):
         ("incarnation", c_uint64),
         ("stale", c_bool),
         ("padding", c_uint8 * 7),
+        ("limit", c_uint64),
+        ("value_size_max", c_uint64),
+        ("wait_ms", c_uint64),
+        ("count", c_bool),
+        ("previous", c_bool),
+        ("padding_2", c_uint8 * 6),
     ]
 
 

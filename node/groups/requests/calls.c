@@ -42,6 +42,7 @@ struct group_call {
     enum peer_op op;
     struct buf body;
     uint64_t began_ms, deadline_ms;
+    uint64_t held_until_ms;      /* The leader may hold the query until then; 0 if it must not. */
     struct staleness *staleness; /* NULL unless it is a client's read. */
     uint32_t next_holder;        /* The position in list_holders of the next stale attempt. */
     uint64_t full_until_ms;      /* A purge that full disks have refused is retried until then. */
@@ -329,6 +330,24 @@ static void mark_as_retry(struct group_call *c) {
     }
 }
 
+/* Lets the next leader hold a query only for the rest of its wait. */
+static void shorten_wait(struct group_call *c, uint64_t wait_ms) {
+    struct group_request req;
+    struct query query;
+    struct buf encoded;
+    CHECK(group_request_decode(c->body.bytes, c->body.size, &req) == 0);
+    CHECK(query_decode(req.bytes, req.size, &query) == 0);
+    query.options.wait_ms = (uint32_t)wait_ms;
+    buf_init(&encoded, PEER_BODY_MAX);
+    query_encode(&query, &encoded);
+    if (!encoded.error) {
+        buf_clear(&c->body);
+        group_request_encode(
+            &(const struct group_request){.group = c->group, .bytes = encoded.bytes, .size = encoded.size}, &c->body);
+    }
+    buf_release(&encoded);
+}
+
 /* ---- without a quorum -------------------------------------------------------------------------------------------- */
 
 /* Only a failure takes a quorum away, so an outage began no later than the last one. */
@@ -439,6 +458,10 @@ static void call_fire(struct timer *timer) {
     if (c->attempts > 0 && c->op == OP_PROPOSE) {
         mark_as_retry(c);
     }
+    const uint64_t wait_ms = c->held_until_ms - MIN(now, c->held_until_ms);
+    if (c->attempts > 0 && c->held_until_ms != 0) {
+        shorten_wait(c, wait_ms);
+    }
     c->attempts++;
     if (!node) {
         c->tried = 0;
@@ -450,8 +473,8 @@ static void call_fire(struct timer *timer) {
     c->tried = node;
     c->tried_term = route->leader == node ? route->term : 0;
     c->querying = true;
-    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body, MIN(left, GROUPS_ATTEMPT_MS),
-                               call_reply, c);
+    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body,
+                               MIN(left, wait_ms + GROUPS_ATTEMPT_MS), call_reply, c);
 }
 
 static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t group, const struct buf *bytes,
@@ -547,7 +570,10 @@ void groups_read(struct groups *g, uint32_t group, const struct query *query, st
     struct buf encoded;
     buf_init(&encoded, PEER_BODY_MAX);
     query_encode(query, &encoded);
-    struct group_call *call = call_begin(g, OP_QUERY, group, &encoded, timeout_ms, cb, ctx);
+    struct group_call *call = call_begin(g, OP_QUERY, group, &encoded, query->options.wait_ms + timeout_ms, cb, ctx);
+    if (query->options.wait_ms > 0) {
+        call->held_until_ms = call->began_ms + query->options.wait_ms;
+    }
     call->staleness = staleness;
     buf_release(&encoded);
 }

@@ -166,7 +166,8 @@ static int query_status(const struct read *read, int status) {
 }
 
 /* The query may have seen entries that the disk thread has applied, and that are not reported yet. */
-static void tree_query_respond(struct read *read, const struct query *query, int status) {
+static void respond_through(void (*hook)(void *ctx, const struct groups_response *response), struct read *read,
+                            const struct query *query, int status) {
     struct groups *g = read->groups;
     const struct replica *r = g->replicas[read->group];
     if (!replica_is_leader(r) || r->applied_term != raft_hard(r->raft).term) {
@@ -175,7 +176,7 @@ static void tree_query_respond(struct read *read, const struct query *query, int
     }
     const struct groups_response response = {.call = read->call,
                                              .group = read->group,
-                                             .tree = name_position(&query->name),
+                                             .tree = query->space.size > 0 ? 0 : name_position(&query->name),
                                              .status = status,
                                              .body = {read->response.bytes, status == 0 ? read->response.size : 0},
                                              .first_index = read->index,
@@ -183,7 +184,7 @@ static void tree_query_respond(struct read *read, const struct query *query, int
                                                  r->apply == APPLY_RUNNING ? replica_applicable_index(r) : r->applied,
                                              .query = query,
                                              .applied = r->applied};
-    g->params.hooks.respond(g->params.hooks.ctx, &response);
+    hook(g->params.hooks.ctx, &response);
 }
 
 /* The state has supplied the era. The names come from memory. */
@@ -208,7 +209,9 @@ static void query_respond(struct read *read, int status) {
     } else if (status == ERR_MOVED || status == ERR_NOT_LEADER) {
         groups_reply_route(read->groups, read->call, status, read->group);
     } else if (shows_state && !is_stale && query_of_tree(read->query.bytes, read->query.size, &query)) {
-        tree_query_respond(read, &query, status);
+        respond_through(read->groups->params.hooks.respond, read, &query, status);
+    } else if (status == 0 && !is_stale && query_of_spaces(read->query.bytes, read->query.size, &query)) {
+        respond_through(read->groups->params.hooks.respond_for_space, read, &query, status);
     } else if (status == 0 && !is_stale && query_of_changed(read->query.bytes, read->query.size, &query)) {
         changed_query_respond(read, &query);
     } else {

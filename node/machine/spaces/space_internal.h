@@ -6,7 +6,8 @@
  *   'h', revision, number   one change of that revision: the key, and the revision of the item that it replaced
  *
  * Trimming deletes a change together with the item that it replaced. The space can therefore be read as of any revision
- * from `trimmed` on: for each key, take the current or old item that was valid at that revision. */
+ * from `trimmed` on: for each key, take the current or old item that was valid at that revision. A compaction raises
+ * `trimmed` first, so rows of earlier revisions may remain for a while. */
 #ifndef SHOAL_MACHINE_SPACE_H
 #define SHOAL_MACHINE_SPACE_H
 
@@ -75,6 +76,16 @@ struct space_walk {
 /* Returns ERR_NOT_FOUND after the last key. *ret_key points into the walk. `out` may be NULL. */
 int space_walk_next(struct space_walk *walk, struct space_text *ret_key, struct space_item *out);
 
+/* Writes the head, and emits EFFECT_SPACE. The name must not point into the transaction. */
+int space_head_put(struct apply_context *context, const struct digest *id, const struct space_head *head);
+
+/* space_history.c. Trimming deletes the changes that are compacted or beyond the space's limits, oldest first. This one
+ * deletes enough of them for a write that has added `changes` and `bytes` to the history. */
+int space_trim_after_write(struct apply_context *context, const struct digest *id, struct space_state *state,
+                           uint32_t changes, uint64_t bytes);
+/* Deletes one batch. Sets *ret_more if more changes may be due. */
+int space_trim_batch(struct apply_context *context, const struct digest *id, struct space_state *state, bool *ret_more);
+
 int space_row_check(struct slice key, struct slice value);
 
 /* LEASES maps (digest of the space, lease) to this value. The rows of the lease's attached keys follow it. */
@@ -106,11 +117,31 @@ int lease_end(struct apply_context *context, const struct digest *space, uint64_
 /* space_txn.c: ends a lease, and deletes its keys. */
 int machine_lease_expire(struct apply_context *context, const struct digest *space, uint64_t lease, bool late);
 
+/* A query whose response is a struct space_response. */
+struct space_reading {
+    struct txn *txn;
+    const struct query *query;
+    struct digest id;
+    struct space_response response;
+    struct buf rows;
+    uint32_t count;
+    uint32_t work; /* One unit for each seek, and for each KiB of the values that were read. */
+    char cursor[SPACE_KEY_MAX];
+};
+#define SPACE_WORK_MAX 16384 /* A page ends after this much work. */
+
+/* space_read.c: these two add the rows of a page. */
+int space_read_keys(struct space_reading *reading);
+int space_read_changes(struct space_reading *reading);
+void space_reading_add(struct space_reading *reading, uint32_t step, struct space_text key,
+                       const struct space_item *item);
+
 /* space_query.c */
 int machine_space_read(struct txn *txn, const struct query *query, struct buf *out);
 bool machine_leases_belong(const struct machine_arc *arc, struct space_bytes leases);
 int machine_leases(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
 int machine_leases_left(struct txn *txn, const struct query *query, struct buf *out);
 int machine_spaces(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
+int machine_space_state(struct txn *txn, const struct query *query, struct page *page);
 
 #endif

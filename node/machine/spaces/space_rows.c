@@ -15,10 +15,11 @@ _Static_assert(KEY_AT + SPACE_KEY_MAX + 1 + REVISION_SIZE + 5 <= TXN_KEY_MAX,
 
 /* ---- values ---- */
 
-static const struct field head_fields[] = {F_TEXT(struct space_head, name, SPACE_NAME_MAX),
-                                           F_PART(struct space_head, state, space_state_schema),
-                                           F_UINT(struct space_head, state.late_ends)};
-const struct schema space_head_schema = {SCHEMA(struct space_head, head_fields), .later = 1};
+static const struct field head_fields[] = {
+    F_TEXT(struct space_head, name, SPACE_NAME_MAX), F_PART(struct space_head, state, space_state_schema),
+    F_UINT(struct space_head, state.late_ends), F_UINT(struct space_head, state.compacted),
+    F_STRUCT(struct space_head, state.history, space_history_schema)};
+const struct schema space_head_schema = {SCHEMA(struct space_head, head_fields), .later = 3};
 
 static const struct field item_fields[] = {F_BYTES(struct space_item, value.bytes, value.size, SPACE_VALUE_MAX),
                                            F_NONZERO(struct space_item, created),
@@ -152,6 +153,16 @@ int space_walk_next(struct space_walk *walk, struct space_text *ret_key, struct 
         return 0;
     }
     return decode(&space_item_schema, value, out);
+}
+
+/* ---- writing ---- */
+
+int space_head_put(struct apply_context *context, const struct digest *id, const struct space_head *head) {
+    struct row_key key;
+    space_key_of(id, SPACE_TAG_HEAD, &key);
+    schema_encode(&space_head_schema, head, &context->row);
+    TRY(apply_put_row(context, TABLE_SPACES, &key));
+    return apply_add_effect(context, EFFECT_SPACE, id, NULL);
 }
 
 /* ---- rows that a peer sends ---- */

@@ -11,9 +11,7 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/spaces/space_internal.h"
 
-#define NUMBER_TEXT 21    /* of an int64_t, with its sign and terminator */
-#define TRIM_MIN 8        /* Number of old changes that any writing command may trim. */
-#define TRIM_PER_CHANGE 2 /* Additional changes that it may trim for each change that it makes. */
+#define NUMBER_TEXT 21 /* of an int64_t, with its sign and terminator */
 #define ROWS_BYTES_MAX (2 * SPACE_TXN_MAX)
 
 struct transacting {
@@ -26,6 +24,7 @@ struct transacting {
     uint32_t row_count;
     uint64_t removals, removed_bytes; /* Number and total length of the keys to remove. */
     int64_t growth;                   /* Change in the space's size, in bytes. */
+    uint64_t history_bytes;           /* The size of its changes in the history. */
     uint64_t granted;                 /* The lease that it grants, or 0. */
     bool changes_leases;              /* A lease was granted or released. */
     struct space_excess excess;       /* The limit that refused it, if any. */
@@ -367,6 +366,7 @@ static int change_key(struct transacting *transaction, struct space_text key, co
     transaction->response.changes++;
     transaction->state.changes++;
     transaction->state.past_bytes += record.bytes;
+    transaction->history_bytes += record.bytes;
 
     space_key_item(transaction->id, key, &at);
     if (!next) {
@@ -470,62 +470,6 @@ static int perform(struct transacting *transaction, const struct space_step *ste
     return 0;
 }
 
-/* ---- trimming the history ---- */
-
-static bool exceeds_history(const struct transacting *transaction, const struct space_change *oldest) {
-    const struct space_state *state = &transaction->state;
-    return state->changes > SPACE_HISTORY_CHANGES || state->past_bytes > SPACE_HISTORY_BYTES ||
-           transaction->context->stamp_ms - oldest->stamp_ms > SPACE_HISTORY_MS;
-}
-
-/* Deletes the oldest change and the item that it replaced. Returns ERR_NOT_FOUND if there is none, or it is still
- * within the history's limits. */
-static int trim_one(struct transacting *transaction) {
-    struct row_key all, at, old_versions;
-    struct slice row, value;
-    struct space_change change;
-    space_key_of(transaction->id, SPACE_TAG_HISTORY, &all);
-    int rc = txn_seek(transaction->context->txn, TABLE_SPACES, row_key_slice(&all), &row, &value);
-    if (rc == 0 && !slice_starts(row, row_key_slice(&all))) {
-        return ERR_NOT_FOUND;
-    }
-    if (rc == 0 && schema_decode(&space_change_schema, value.bytes, value.size, &change) != 0) {
-        rc = ERR_CORRUPT;
-    }
-    if (apply_tolerates_corruption(transaction->context, rc) && slice_starts(row, row_key_slice(&all))) {
-        row_key_set(&at, row); /* The only copy is corrupt, so its old item cannot be found. */
-        transaction->state.trimmed = get_u64(row.bytes + all.size);
-        machine_count_subtract(&transaction->state.changes, 1);
-        return apply_del_row(transaction->context, TABLE_SPACES, &at);
-    }
-    if (rc != 0) {
-        return rc;
-    }
-    if (!exceeds_history(transaction, &change)) {
-        return ERR_NOT_FOUND;
-    }
-
-    row_key_set(&at, row);
-    space_key_old_version(transaction->id, change.key, change.before, &old_versions);
-    transaction->state.trimmed = get_u64(row.bytes + all.size);
-    machine_count_subtract(&transaction->state.changes, 1);
-    machine_count_subtract(&transaction->state.past_bytes, change.bytes);
-    if (change.before > 0) {
-        TRY(apply_del_row(transaction->context, TABLE_SPACES, &old_versions));
-    }
-    return apply_del_row(transaction->context, TABLE_SPACES, &at);
-}
-
-static int trim_history(struct transacting *transaction) {
-    for (uint32_t i = 0; i < TRIM_MIN + TRIM_PER_CHANGE * transaction->response.changes; i++) {
-        const int rc = trim_one(transaction);
-        if (rc != 0) {
-            return ignore_not_found(rc);
-        }
-    }
-    return 0;
-}
-
 /* ---- the command ---- */
 
 static int write_state(struct transacting *transaction) {
@@ -533,12 +477,10 @@ static int write_state(struct transacting *transaction) {
         return 0;
     }
     transaction->state.revision = transaction->context->revision;
-    TRY(trim_history(transaction));
+    TRY(space_trim_after_write(transaction->context, transaction->id, &transaction->state,
+                               transaction->response.changes, transaction->history_bytes));
     const struct space_head head = {.name = transaction->name, .state = transaction->state};
-    struct row_key at;
-    space_key_of(transaction->id, SPACE_TAG_HEAD, &at);
-    TRY(put_row(transaction, &space_head_schema, &head, &at));
-    return apply_add_effect(transaction->context, EFFECT_SPACE, transaction->id, NULL);
+    return space_head_put(transaction->context, transaction->id, &head);
 }
 
 static int transact(struct transacting *transaction, const struct space_step *steps, uint32_t count) {

@@ -1,0 +1,181 @@
+/* On a group's leader, holds a query for changes until its space has a later revision, or its wait ends.
+ *
+ * A query is held only after it has run linearizably. It then runs again on the local state, which is at least as new
+ * and has only committed entries, so that response is linearizable too. A node that stops leading gives all queries
+ * back. */
+#include <stdlib.h>
+
+#include "node/base/container.h"
+#include "node/spaces/internal.h"
+
+#define HELD_MAX 4096 /* Beyond this number, senders retry after a pause, and so poll. */
+
+struct held_space {
+    struct digest id;
+    UT_hash_handle hh;
+    struct spaces *spaces;
+    uint32_t group;
+    TAILQ_HEAD(, held_query) queries;
+};
+
+struct held_query {
+    struct held_space *space;
+    TAILQ_ENTRY(held_query) link;
+    struct peers_call *call; /* NULL after the response. */
+    struct timer timer;
+    struct buf query;
+    uint64_t revision;
+    bool reading;  /* A local query is outstanding. */
+    bool outdated; /* The space has changed since that query began. */
+    bool expired;
+};
+
+static void held_free(struct held_query *h) {
+    struct held_space *space = h->space;
+    struct spaces *s = space->spaces;
+    CHECK(s->held_count > 0);
+    s->held_count--;
+    timer_stop(s->params.timers, &h->timer);
+    TAILQ_REMOVE(&space->queries, h, link);
+    buf_release(&h->query);
+    free(h);
+    if (TAILQ_EMPTY(&space->queries)) {
+        HASH_DEL(s->held, space);
+        free(space);
+    }
+}
+
+/* Responds unless that has happened, and frees the query unless it is being read. */
+static void held_end(struct held_query *h, int status, struct space_bytes body) {
+    if (h->call) {
+        peers_reply(h->call, status, body.bytes, body.size);
+        h->call = NULL;
+    }
+    if (!h->reading) {
+        held_free(h);
+    }
+}
+
+/* A missing space is news to a sender that knows one of its revisions. */
+static bool has_news(struct space_bytes body, uint64_t revision) {
+    struct space_response response;
+    struct rows_reader rows;
+    CHECK(space_response_decode(body, &response, &rows) == 0);
+    if (response.status == ERR_NOT_FOUND) {
+        return revision > 0;
+    }
+    return response.summary.latest > revision;
+}
+
+static void read_again(struct held_query *h);
+
+static void state_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct held_query *h = ctx;
+    const struct space_bytes body = {result, size};
+    (void)config;
+    CHECK(h->reading);
+    h->reading = false;
+    if (status != 0 || !h->call) {
+        held_end(h, ERR_BUSY, (struct space_bytes){0});
+    } else if (h->expired || has_news(body, h->revision)) {
+        held_end(h, 0, body);
+    } else if (h->outdated) {
+        read_again(h);
+    }
+}
+
+static void read_again(struct held_query *h) {
+    const struct spaces *s = h->space->spaces;
+    struct query query;
+    h->outdated = h->reading;
+    if (h->reading || s->stopped) {
+        return;
+    }
+    CHECK(query_decode(h->query.bytes, h->query.size, &query) == 0);
+    h->reading = true;
+    groups_query_local(s->params.groups, h->space->group, &query, state_read, h);
+}
+
+static void wait_ended(struct timer *timer) {
+    struct held_query *h = CONTAINER(timer, struct held_query, timer);
+    h->expired = true;
+    read_again(h);
+}
+
+static struct held_space *held_space_of(struct spaces *s, struct space_text name) {
+    struct held_space *space;
+    struct digest id;
+    const uint32_t group = spaces_group(s, name, &id);
+    HASH_FIND(hh, s->held, &id, sizeof(id), space);
+    if (!space) {
+        space = calloc(1, sizeof(*space));
+        CHECK(space);
+        *space = (struct held_space){.id = id, .spaces = s, .group = group};
+        TAILQ_INIT(&space->queries);
+        HASH_ADD(hh, s->held, id, sizeof(space->id), space);
+    }
+    return space;
+}
+
+void space_hold_or_reply(struct spaces *s, const struct groups_response *response) {
+    const struct query *query = response->query;
+    if (query->options.wait_ms == 0 || has_news(response->body, query->revision)) {
+        peers_reply(response->call, 0, response->body.bytes, response->body.size);
+        return;
+    }
+    if (s->held_count >= HELD_MAX) {
+        peers_reply(response->call, ERR_BUSY, NULL, 0);
+        return;
+    }
+
+    struct held_query *h = calloc(1, sizeof(*h));
+    CHECK(h);
+    *h = (struct held_query){.space = held_space_of(s, query->space),
+                             .call = response->call,
+                             .timer.fire = wait_ended,
+                             .revision = query->revision};
+    TAILQ_INSERT_TAIL(&h->space->queries, h, link);
+    s->held_count++;
+    buf_init(&h->query, PEER_BODY_MAX);
+    query_encode(query, &h->query);
+    if (h->query.error) {
+        held_end(h, h->query.error, (struct space_bytes){0});
+        return;
+    }
+    timer_start(s->params.timers, &h->timer, clock_now_ms(s->params.clock) + query->options.wait_ms);
+    if (response->applied > response->first_index) { /* A change may have been reported while the query ran. */
+        read_again(h);
+    }
+}
+
+void space_held_changed(struct spaces *s, const struct digest *space) {
+    struct held_space *held;
+    struct held_query *h;
+    HASH_FIND(hh, s->held, space, sizeof(*space), held);
+    if (!held) {
+        return;
+    }
+    TAILQ_FOREACH(h, &held->queries, link) {
+        read_again(h);
+    }
+}
+
+void space_held_redirect(struct spaces *s, uint32_t group) {
+    struct held_space *space, *next_space;
+    HASH_ITER(hh, s->held, space, next_space) {
+        if (space->group != group) {
+            continue;
+        }
+        struct held_query *next;
+        for (struct held_query *h = TAILQ_FIRST(&space->queries); h; h = next) {
+            next = TAILQ_NEXT(h, link);
+            held_end(h, ERR_NOT_LEADER, (struct space_bytes){0});
+        }
+    }
+}
+
+void space_held_release(struct spaces *s) {
+    while (s->held) {
+        held_free(TAILQ_FIRST(&s->held->queries));
+    }
+}
