@@ -9,13 +9,13 @@
 #include "cli/backup/record.h"
 
 /* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. Format 3
- * adds buckets with the layout fs, and format 4 those with sse=required. Only a snapshot with such a bucket has that
- * format. */
+ * adds buckets with the layout fs, and format 4 those with sse=required and spaces with history settings. Only a
+ * snapshot that needs one of these two formats has it. */
 #define ARCHIVE_FORMAT_LOG 1
 #define ARCHIVE_FORMAT_PACKS 2
 #define ARCHIVE_FORMAT_TREES 3
-#define ARCHIVE_FORMAT_SSE 4
-#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_SSE
+#define ARCHIVE_FORMAT_SETTINGS 4
+#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_SETTINGS
 #define ARCHIVE_KEEP_DEFAULT 7
 #define ARCHIVE_KEEP_MAX 100000
 #define ARCHIVE_BLOCKS "blocks"

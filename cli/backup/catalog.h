@@ -12,7 +12,8 @@
 
 struct catalog_totals {
     uint64_t files, bytes, old_versions, old_bytes, lost_versions, buckets, trees, spaces, keys, fences;
-    uint64_t sse_buckets; /* with sse=required */
+    uint64_t sse_buckets;    /* with sse=required */
+    uint64_t history_spaces; /* with history settings */
 };
 
 struct catalog {

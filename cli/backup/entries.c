@@ -286,6 +286,17 @@ bool catalog_storage_is_default(const struct shoal_storage_policy *policy) {
     return policy->storage_class == SHOAL_CLASS_REPLICATED && policy->compression == SHOAL_COMPRESS_NONE;
 }
 
+bool catalog_get_space(const json_t *value, struct shoal_space_options *out) {
+    const json_t *history = json_object_get(value, "history");
+    *out = (struct shoal_space_options){.size = sizeof(*out)};
+    if (!record_get_number(value, "quota_bytes", &out->quota_bytes)) {
+        return false;
+    }
+    return !history || (record_get_number(history, "ms", &out->history_ms) &&
+                        record_get_number(history, "changes", &out->history_changes) &&
+                        record_get_number(history, "bytes", &out->history_bytes));
+}
+
 static bool file_is_valid(const struct catalog_item *item) {
     const json_t *versions = json_object_get(item->value, "versions");
     const json_t *removed = json_object_get(item->value, "removed");
@@ -329,7 +340,6 @@ static bool starts_with(const struct catalog_entry *entry, const char *prefix) {
 
 static bool item_is_valid(struct catalog *c, const struct catalog_entry *entry, const struct catalog_item *item) {
     uint8_t id[CATALOG_FENCE_ID_MAX];
-    uint64_t quota = 0;
     if (!item->name || !item->value) {
         return false;
     }
@@ -337,7 +347,7 @@ static bool item_is_valid(struct catalog *c, const struct catalog_entry *entry, 
         if (item->part) {
             return key_is_valid(c, item);
         }
-        return record_get_number(item->value, "quota_bytes", &quota);
+        return catalog_get_space(item->value, &(struct shoal_space_options){0});
     }
     if (starts_with(entry, CATALOG_KIND("fence"))) {
         return catalog_get_fence(item->key, item->value, id, &(struct shoal_fence){0});
@@ -389,6 +399,7 @@ static void count_item(const struct catalog_item *item, struct catalog_totals *t
             totals->keys++;
         } else {
             totals->spaces++;
+            totals->history_spaces += json_object_get(item->value, "history") != NULL;
         }
     }
 }

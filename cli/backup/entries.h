@@ -61,6 +61,8 @@ bool catalog_get_bucket(const json_t *value, struct shoal_bucket_settings *out);
 bool catalog_get_record(const json_t *value, struct shoal_bucket_options *out);
 /* A bucket with the default policy has none in the backup. */
 bool catalog_get_storage(const json_t *value, struct shoal_storage_policy *out);
+/* Without history settings, those members are 0. */
+bool catalog_get_space(const json_t *value, struct shoal_space_options *out);
 bool catalog_storage_is_default(const struct shoal_storage_policy *policy);
 
 bool catalog_is_valid(struct catalog *c);

@@ -308,33 +308,62 @@ static void batch_add(struct key_batch *batch, const struct catalog_entry *entry
     catalog_item_release(&item);
 }
 
-/* Loads the keys with the quota lifted and then sets the saved quota, which may be below the size of the space. */
-static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
-    struct key_batch *batch = malloc(sizeof(*batch));
-    char *prefix = catalog_key("space", item->name, NULL);
-    uint64_t quota = 0;
-    CHECK(batch);
-    CHECK(record_get_number(item->value, "quota_bytes", &quota));
-
+/* The catalogue sorts keys as JSON text, in which quotes and escapes disturb their order. `out` maps each key of the
+ * space, in hexadecimal, to its key in the catalogue. */
+static void sort_keys(struct catalog *catalog, const char *space, struct catalog *out) {
+    char *prefix = catalog_key("space", space, NULL);
     prefix[strlen(prefix) - 1] = ','; /* ["space",NAME] becomes the prefix of ["space",NAME,KEY] */
     struct catalog_cursor *keys = catalog_scan(catalog, prefix);
+    for (const struct catalog_entry *entry = catalog_next(keys); entry; entry = catalog_next(keys)) {
+        json_t *parts = json_loads(entry->key, 0, NULL);
+        const char *key = json_string_value(json_array_get(parts, 2));
+        char *copy = strdup(entry->key);
+        CHECK(key && copy);
+        catalog_set(out, record_text(record_pack("[o]", record_hex(key, strlen(key)))), copy);
+        json_decref(parts);
+    }
+    catalog_cursor_free(keys);
+    free(prefix);
+}
+
+/* Writes the keys in their order, so that a reader that sees one of them also sees all earlier ones. */
+static int load_keys(struct shoal *shoal, struct catalog *catalog, const char *space) {
+    struct key_batch *batch = malloc(sizeof(*batch));
+    struct catalog sorted;
+    CHECK(batch);
+    catalog_init(&sorted, catalog->files.archive);
+    sort_keys(catalog, space, &sorted);
+
+    struct catalog_cursor *keys = catalog_scan(&sorted, "");
     const struct catalog_entry *entry = catalog_next(keys);
-    int rc = cli_finish(shoal_space_set_quota(shoal, item->name, QUOTA_LIFTED));
+    int rc = CLI_DONE;
     while (rc == CLI_DONE && entry) {
         batch->count = batch->size = 0;
         for (; entry && batch->count < SHOAL_TXN_STEPS_MAX && batch->size < BATCH_BYTES; entry = catalog_next(keys)) {
-            batch_add(batch, entry);
+            char *value = catalog_get(catalog, entry->value);
+            CHECK(value);
+            batch_add(batch, &(const struct catalog_entry){.key = entry->value, .value = value});
+            free(value);
         }
-        rc = cli_finish(shoal_txn(shoal, item->name, batch->steps, batch->count, NULL));
+        rc = cli_finish(shoal_txn(shoal, space, batch->steps, batch->count, NULL));
     }
 
     catalog_cursor_free(keys);
-    free(prefix);
+    catalog_clear(&sorted);
     free(batch);
-    if (rc != CLI_DONE) {
-        return rc;
+    return rc;
+}
+
+/* Loads the keys with the quota lifted and then sets the saved quota, which may be below the size of the space. */
+static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
+    struct shoal_space_options settings;
+    CHECK(catalog_get_space(item->value, &settings));
+    TRY(cli_finish(shoal_space_set_quota(shoal, item->name, QUOTA_LIFTED)));
+    TRY(load_keys(shoal, catalog, item->name));
+    if (settings.history_ms == 0) {
+        return cli_finish(shoal_space_set_quota(shoal, item->name, settings.quota_bytes)); /* needs no protocol 11 */
     }
-    return cli_finish(shoal_space_set_quota(shoal, item->name, quota));
+    return cli_finish(shoal_space_set(shoal, item->name, &settings));
 }
 
 /* No client of the old swarm holds a lock in the new one. So the fence rises to the start of the new era, which also

@@ -5,6 +5,17 @@
 
 #define SPACE_ATTEMPTS_MAX 10
 
+static json_t *space_record(const struct shoal_space *space, uint64_t revision) {
+    json_t *history = NULL;
+    if (space->has_history_settings) {
+        history =
+            record_pack("{sososo}", "ms", record_number(space->history_ms_max), "changes",
+                        record_number(space->history_changes_max), "bytes", record_number(space->history_bytes_max));
+    }
+    return record_pack("{sososo*}", "quota_bytes", record_number(space->quota_bytes), "revision",
+                       record_number(revision), "history", history);
+}
+
 /* Returns a status of libshoal. */
 static int read_keys(struct shoal_op *op, const struct shoal_space *space, struct catalog *out, uint64_t *ret_leased) {
     const struct shoal_key *key;
@@ -24,9 +35,7 @@ static int read_keys(struct shoal_op *op, const struct shoal_space *space, struc
     }
 
     TRY(shoal_kv_revision(op, &revision, &age_ms));
-    catalog_set(out, catalog_key("space", space->name, NULL),
-                record_text(record_pack("{soso}", "quota_bytes", record_number(space->quota_bytes), "revision",
-                                        record_number(revision))));
+    catalog_set(out, catalog_key("space", space->name, NULL), record_text(space_record(space, revision)));
     return 0;
 }
 

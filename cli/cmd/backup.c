@@ -85,8 +85,8 @@ static int commit_catalog(struct backup_run *b) {
     catalog_count(&b->catalog, &b->totals);
     b->snapshot.lost_versions = b->totals.lost_versions;
     b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
-    if (b->totals.sse_buckets > 0) {
-        b->snapshot.format = ARCHIVE_FORMAT_SSE;
+    if (b->totals.sse_buckets > 0 || b->totals.history_spaces > 0) {
+        b->snapshot.format = ARCHIVE_FORMAT_SETTINGS;
     }
     TRY(catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog));
     return snapshot_commit(&b->archive, &b->snapshot);

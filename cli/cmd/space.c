@@ -1,7 +1,9 @@
-/* shoal space: lists, limits and removes spaces. */
+/* shoal space: lists, limits, compacts and removes spaces. */
 #include <inttypes.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
@@ -11,8 +13,6 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "crypto/errors.h"
-
-#define SIZE_SETTING "size="
 
 struct space_command {
     struct cli_args *args;
@@ -31,6 +31,20 @@ static void print_line(const struct shoal_space *space) {
     putchar('\n');
 }
 
+static void print_history_limits(const struct shoal_space *space) {
+    char age[FORMAT_DURATION_MAX] = "forever", changes[24] = "unlimited", size[FORMAT_SIZE_MAX] = "unlimited";
+    if (space->history_ms_max != SHOAL_FOREVER) {
+        format_duration(space->history_ms_max, age);
+    }
+    if (space->history_changes_max != SHOAL_FOREVER) {
+        (void)snprintf(changes, sizeof(changes), "%" PRIu64, space->history_changes_max);
+    }
+    if (space->history_bytes_max != SHOAL_FOREVER) {
+        format_size(space->history_bytes_max, size);
+    }
+    printf("history   age %s, changes %s, size %s\n", age, changes, size);
+}
+
 static void print_details(const struct shoal_space *space) {
     char size[FORMAT_SIZE_MAX], quota[FORMAT_SIZE_MAX], history[FORMAT_SIZE_MAX];
     format_size(space->bytes, size);
@@ -42,6 +56,7 @@ static void print_details(const struct shoal_space *space) {
            space->history_changes == 1 ? "" : "s", history, space->oldest_revision);
     printf("leases    %" PRIu64 " of %d; %" PRIu64 " ended late\nwatchers  %" PRIu32 " at this node\n", space->leases,
            SHOAL_LEASES_MAX, space->late_expiries, space->watchers);
+    print_history_limits(space);
 }
 
 static int space_ls(struct space_command *c) {
@@ -87,15 +102,82 @@ static int space_stat(struct space_command *c) {
 
 /* ---- changing ---------------------------------------------------------------------------------------------------- */
 
+static int parse_changes(const char *text, uint64_t *ret_count) {
+    return parse_count(text, 1, UINT64_MAX, ret_count);
+}
+
+static const struct space_setting {
+    const char *prefix, *expected;
+    int (*parse)(const char *text, uint64_t *out);
+    size_t at; /* in struct shoal_space_options */
+    bool may_be_unlimited;
+} settings[] = {{"size=", "a quota above 0, such as size=256MiB", parse_size,
+                 offsetof(struct shoal_space_options, quota_bytes), false},
+                {"history-age=", "a time above 0, such as history-age=1h or history-age=forever", parse_duration,
+                 offsetof(struct shoal_space_options, history_ms), true},
+                {"history-changes=", "a number above 0, such as history-changes=50000 or history-changes=unlimited",
+                 parse_changes, offsetof(struct shoal_space_options, history_changes), true},
+                {"history-size=", "a size above 0, such as history-size=256MiB", parse_size,
+                 offsetof(struct shoal_space_options, history_bytes), true}};
+#define SETTINGS (sizeof(settings) / sizeof(settings[0]))
+
+static bool is_unlimited(const char *text) {
+    return strcasecmp(text, "forever") == 0 || strcasecmp(text, "unlimited") == 0;
+}
+
+static int parse_setting(const struct space_command *c, const char *text, struct shoal_space_options *out) {
+    for (const struct space_setting *setting = settings; setting < settings + SETTINGS; setting++) {
+        if (strncmp(text, setting->prefix, strlen(setting->prefix)) != 0) {
+            continue;
+        }
+        const char *value = text + strlen(setting->prefix);
+        uint64_t *member = (uint64_t *)((char *)out + setting->at);
+        if (setting->may_be_unlimited && is_unlimited(value)) {
+            *member = SHOAL_FOREVER;
+        } else if (setting->parse(value, member) != 0 || *member == 0) {
+            cli_error("space set %s: expected %s", c->space, setting->expected);
+            return CLI_FAILED;
+        }
+        return CLI_DONE;
+    }
+    cli_error(
+        "space set %s: expected a setting such as size=256MiB, or history-age=, history-changes= or history-size=",
+        c->space);
+    return CLI_FAILED;
+}
+
 static int space_set(struct space_command *c) {
-    const char *text = c->args->operands[2];
-    uint64_t quota = 0;
-    if (strncmp(text, SIZE_SETTING, strlen(SIZE_SETTING)) != 0 ||
-        parse_size(text + strlen(SIZE_SETTING), &quota) != 0 || quota == 0) {
-        cli_error("space set %s: expected a quota above 0, such as size=256MiB", c->space);
+    struct shoal_space_options given = {.size = sizeof(given)};
+    for (int i = 2; i < c->args->operand_count; i++) {
+        TRY(parse_setting(c, c->args->operands[i], &given));
+    }
+    if (given.history_ms == 0 && given.history_changes == 0 && given.history_bytes == 0) {
+        return cli_finish(shoal_space_set_quota(c->shoal, c->space, given.quota_bytes)); /* needs no protocol 11 */
+    }
+    return cli_finish(shoal_space_set(c->shoal, c->space, &given));
+}
+
+static int compact_all(const struct space_command *c) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_space_stat(c->shoal, c->space);
+    const int rc = shoal_space_next(op, &space);
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    const int status = shoal_finish(shoal_space_compact(c->shoal, c->space, space->revision));
+    return cli_report_last(status == SHOAL_ERR_STALE ? 0 : status); /* that history is already gone */
+}
+
+static int space_compact(struct space_command *c) {
+    uint64_t revision = 0;
+    if (c->args->operand_count == 2) {
+        return compact_all(c);
+    }
+    if (parse_count(c->args->operands[2], 1, UINT64_MAX, &revision) != 0) {
+        cli_error("space compact %s: expected a revision above 0, as 'shoal space stat' shows it", c->space);
         return CLI_FAILED;
     }
-    return cli_finish(shoal_space_set_quota(c->shoal, c->space, quota));
+    return cli_finish(shoal_space_compact(c->shoal, c->space, revision));
 }
 
 static int space_rm(struct space_command *c) {
@@ -106,9 +188,13 @@ static int space_rm(struct space_command *c) {
 
 static const struct space_verb {
     const char *name;
-    int operands;                        /* with the verb */
+    int operands_min, operands_max;      /* with the verb */
     int (*run)(struct space_command *c); /* returns the exit code; shoal_close frees its operation */
-} verbs[] = {{"ls", 1, space_ls}, {"stat", 2, space_stat}, {"set", 3, space_set}, {"rm", 2, space_rm}};
+} verbs[] = {{"ls", 1, 1, space_ls},
+             {"stat", 2, 2, space_stat},
+             {"set", 3, 2 + SETTINGS, space_set},
+             {"compact", 2, 3, space_compact},
+             {"rm", 2, 2, space_rm}};
 
 static int space_run(struct cli_args *args) {
     struct space_command c = {.args = args};
@@ -122,14 +208,14 @@ static int space_run(struct cli_args *args) {
         }
     }
     if (!verb) {
-        return cli_refuse(args, "space: expected ls, stat, set or rm");
+        return cli_refuse(args, "space: expected ls, stat, set, compact or rm");
     }
 
     c.space = args->operand_count > 1 ? args->operands[1] : "x";
     if (verb->run != space_rm) {
         (void)cli_check_options(args, "without 'rm'", 0, cli_given(args, "all"));
     }
-    if (cli_expect_operands(args, verb->operands, verb->operands) == CLI_STOP) {
+    if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP) {
         return args->exit;
     }
     if (space_args_check_name(args, c.space) == CLI_STOP) {
@@ -151,24 +237,29 @@ static const struct cli_option options[] = {
      CLI_FLAG(struct space_command, all)},
     {"json", 0, NULL,
      "Print {name, keys, size, size_max, revision, incarnation, oldest, changes, changes_size, leases, late_ends, "
-     "watchers}. 'late_ends' counts leases that expired over a second late, and 'watchers' counts watches on this "
-     "node.",
+     "watchers, history_ms_max, history_changes_max, history_size_max}. 'late_ends' counts leases that expired over a "
+     "second late, and 'watchers' counts watches on this node. A limit is null if there is none.",
      CLI_FLAG(struct space_command, json)},
     {0}};
 
 const struct cli_command command_space = {
     .name = "space",
-    .summary = "list, limit and remove key-value spaces",
+    .summary = "list, limit, compact and remove key-value spaces",
     .synopsis = "  shoal space [-d DIR] [--json] ls\n"
                 "  shoal space [-d DIR] [--json] stat SPACE\n"
-                "  shoal space [-d DIR] set SPACE size=SIZE\n"
+                "  shoal space [-d DIR] set SPACE SETTING...\n"
+                "  shoal space [-d DIR] compact SPACE [REVISION]\n"
                 "  shoal space [-d DIR] rm SPACE [--all]\n",
     .options = options,
     .description =
         "A space is an ordered map of keys, created by its first write; 'shoal kv' reads and writes it.\n"
         "Locks, counters, queues and services are stored in spaces named lock/NAME, counter/NAME and so on.\n"
         "'ls' and 'stat' read this node's replicas without a quorum, and can miss the newest changes.\n\n"
-        "'set' changes the quota of a space (default 64MiB). Each key counts 64 bytes plus its own size and\n"
-        "the size of its value.\n",
+        "size=SIZE sets the quota of a space (default 64MiB). Each key counts 64 bytes plus its own size and\n"
+        "the size of its value.\n\n"
+        "The history serves watches and reads of old revisions. It keeps a change within three limits:\n"
+        "history-age=TIME (default 10min), history-changes=N (default 10000) and history-size=SIZE (default\n"
+        "16MiB). Each may be 'unlimited'. The history does not count toward the quota.\n\n"
+        "'compact' drops the history up to and including REVISION, or all of it. The keys stay.\n",
     .run = space_run,
 };

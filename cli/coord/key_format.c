@@ -26,13 +26,20 @@ void key_format_json(struct json_writer *w, const struct shoal_key *key) {
     }
 }
 
+static struct json_member json_limit(const char *key, uint64_t limit) {
+    return json_or_null(limit != SHOAL_FOREVER, json_big_uint(key, limit));
+}
+
 void space_format_json(struct json_writer *w, const struct shoal_space *space) {
     JSON_PUT_OBJECT(w, NULL, json_text("name", space->name), json_uint("keys", space->keys),
                     json_uint("size", space->bytes), json_big_uint("size_max", space->quota_bytes),
                     json_big_uint("revision", space->revision), json_big_uint("incarnation", space->incarnation),
                     json_big_uint("oldest", space->oldest_revision), json_uint("changes", space->history_changes),
                     json_uint("changes_size", space->history_bytes), json_uint("leases", space->leases),
-                    json_uint("late_ends", space->late_expiries), json_uint("watchers", space->watchers));
+                    json_uint("late_ends", space->late_expiries), json_uint("watchers", space->watchers),
+                    json_limit("history_ms_max", space->history_ms_max),
+                    json_limit("history_changes_max", space->history_changes_max),
+                    json_limit("history_size_max", space->history_bytes_max));
 }
 
 void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *entry) {

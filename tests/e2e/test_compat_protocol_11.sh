@@ -31,3 +31,30 @@ start_unpacked
 [ "$(shoal 1 cat tree/in/file)" = first ] || fail "the file that was rolled back differs"
 expect 0 "another rollback" shoal 1 snapshot rollback tree second
 [ "$(shoal 1 cat tree/in/file)" = second ] || fail "the file of the later snapshot differs"
+
+settings() { # N
+    shoal "$1" space stat --json kept | jq -c '[.size_max, .history_ms_max, .history_changes_max, .history_size_max]'
+}
+
+stop_node 1
+unpack "$compat/protocol-11/spaces.tar.xz"
+start_unpacked
+[ "$(shoal 1 kv get kept k)" = second ] || fail "the key differs"
+[ "$(shoal 1 kv get --at "$(shoal 1 space stat --json kept | jq .oldest)" kept k)" = first ] || fail "the old value differs"
+found 3 --arcs 2 --replicas 1
+expect 0 "a restore of history settings" shoal 3 restore "$work/backup-spaces"
+for node in 1 3; do
+    [ "$(settings $node)" = '[2147483648,null,null,268435456]' ] || fail "node $node has the settings $(settings $node)"
+done
+
+# As JSON text, these keys sort in another order. Two of their values fill a transaction.
+head -c 32768 /dev/zero >"$work/value"
+for key in 'a' 'a 1' 'a 2' 'a"' 'a#'; do
+    must shoal 3 kv put kept "$key" <"$work/value"
+done
+expect 0 "a backup" shoal 3 backup "$work/again"
+grep -q '"format":4' "$work/again/shoal-backup" || fail "a backup with history settings has an earlier format"
+found 4 --arcs 2 --replicas 1
+expect 0 "its restore" shoal 4 restore "$work/again"
+[ "$(settings 4)" = "$(settings 3)" ] || fail "a new backup loses the settings"
+shoal 4 kv ls --json kept | jq -e 'map(.revision) | . == sort and first < last' >/dev/null || fail "keys are restored out of order"

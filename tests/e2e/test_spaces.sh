@@ -274,6 +274,29 @@ wait_for 10 "the removal reaches node 3" sh -c '! "$0" space ls -d 3 | grep -q b
 refused 3 "no such space" "a removed space" shoal 3 space stat bank/accounts
 ok "a barrier, and a space that goes"
 
+limits() {
+    shoal 1 space stat --json kept | jq -c '[.size_max, .history_ms_max, .history_changes_max, .history_size_max, .changes]'
+}
+has_limits() {
+    [ "$(limits)" = "$1" ]
+}
+expect 0 "history settings" shoal 1 space set kept history-age=Forever history-changes=2 'history-size=1 MiB' size=1KiB
+for value in 1 2 3; do
+    expect 0 "a put" shoal 1 kv put kept k "$value"
+done
+wait_for 10 "the history is trimmed to its limits" has_limits '[1024,null,2,1048576,2]'
+shoal 1 space stat kept | grep -q '^history   age forever, changes 2, size 1' || fail "stat says: $(shoal 1 space stat kept)"
+refused 1 "a time above 0" "an age without a unit" shoal 1 space set kept history-age=5
+refused 1 "expected a setting" "an unknown setting" shoal 1 space set kept history=5
+revision=$(shoal 1 kv get --json kept k | jq .revision)
+refused 1 "does not exist yet" "a future revision" shoal 1 space compact kept $((revision + 1))
+expect 0 "a compaction" shoal 2 space compact kept
+expect 0 "a compaction without history" shoal 2 space compact kept
+wait_for 10 "the history is dropped" has_limits '[1024,null,2,1048576,0]'
+refused 1 "already begins" "a second compaction" shoal 1 space compact kept "$revision"
+[ "$(shoal 3 kv get --at "$revision" kept k)" = 3 ] || fail "the oldest revision cannot be read"
+ok "history settings and compaction"
+
 # --- fences ---------------------------------------------------------------------------------------------------------
 
 is_late() { # N COMMAND [ARGUMENT...]: with the token $old it is refused
