@@ -272,7 +272,8 @@ static void draw_read(struct task *t, struct history_read *read) {
     params->options.counts = read->kind == READ_COUNT;
     if (read->kind == READ_CHANGES) {
         params->options.previous = prng_chance(prng, PRNG_MILLION / 2);
-        params->options.wait_ms = (uint32_t)MIN(prng_exponential(prng, 1000), SPACE_WAIT_MS_MAX);
+        const uint64_t wait_ms = prng_exponential(prng, 1000);
+        params->options.wait_ms = (uint32_t)MIN(wait_ms, SPACE_WAIT_MS_MAX);
     }
 }
 
