@@ -112,6 +112,17 @@ static void only_the_second_closed_negotiation_means_an_old_node(void **state) {
     assert_int_equal(node_closes(*state), CLIENT_STAT);
 }
 
+static void a_node_that_has_multiplexed_never_seems_old_by_closing(void **state) {
+    struct fixture *f = *state;
+    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.size = SOCKET_PROTOCOL_NEWEST});
+    (void)node_closes(f);
+    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
+    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
+    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
+    assert_int_equal(f->call->status, ERR_CLOSED);
+    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
+}
+
 static void a_version_error_means_an_old_node(void **state) {
     assert_int_equal(node_refuses(*state, ERR_VERSION), CLIENT_STAT);
 }
@@ -265,6 +276,7 @@ static void unreachable_keys_stop_only_buckets_that_were_never_plain(void **stat
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_second_closed_negotiation_means_an_old_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_node_that_has_multiplexed_never_seems_old_by_closing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_version_error_means_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(an_overloaded_node_is_not_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_later_request_negotiates_again, setup, teardown),

@@ -326,12 +326,17 @@ static void reconnect(struct client_conn *conn, bool plain) {
     detach_waiting(conn, ERR_VERSION);
 }
 
-/* Release 0.1.0 closes the connection for MULTIPLEX, but so does a node of any release that stops at that moment. Only
- * the former does it twice in a row. */
+/* Release 0.1.0 closes the connection for MULTIPLEX, but so does a node of any release that stops or starts at that
+ * moment. A node counts as the former if it does so twice in a row, and has never multiplexed: no later store opens in
+ * that release. */
 static void negotiation_closed(struct client_conn *conn) {
     struct client_node *node = &conn->client->nodes[conn->node];
     bool is_second = node->closed_negotiation;
     node->closed_negotiation = !is_second;
+    if (is_second && node->has_multiplexed) {
+        client_conn_fail(conn, ERR_CLOSED, NULL);
+        return;
+    }
     reconnect(conn, is_second);
 }
 
@@ -343,6 +348,7 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
 
     conn->client->nodes[conn->node].closed_negotiation = false;
     if (response->u.result.status == 0) {
+        conn->client->nodes[conn->node].has_multiplexed = true;
         conn->protocol = response->u.result.size;
         become_ready(conn);
     } else if (response->u.result.status == ERR_VERSION && may_fall_back(conn)) {

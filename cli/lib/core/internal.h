@@ -19,6 +19,7 @@ struct client_node {
     bool has_failed;         /* so being near does not bring the client back to it */
     bool knocks_for_any;     /* another member may have its address now */
     bool closed_negotiation; /* it closed the last connection without a response to MULTIPLEX */
+    bool has_multiplexed;
 };
 
 struct client_known_bucket {
