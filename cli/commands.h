@@ -49,6 +49,7 @@
     COMMAND(dns) \
     COMMAND(txn) \
     COMMAND(space) \
+    COMMAND(etcd) \
     TOPIC("Run jobs") \
     COMMAND(run) \
     COMMAND(job) \

@@ -112,7 +112,7 @@ BEGIN {
 
     foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
-    foreign("^utf8proc\\.h$", "cli/tree")
+    foreign("^utf8proc\\.h$", "cli/tree cli/gateways/etcd")
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^zstd", "node/store cli/backup tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv cli/gateways/http cli/gateways/s3 tests/unit tests/fuzz")

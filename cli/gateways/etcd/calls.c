@@ -1,0 +1,165 @@
+/* The table of methods, and the start and end of their calls. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cli/gateways/etcd/internal.h"
+
+#define ERROR_TEXT_SIZE 1024
+#define NS_PER_US 1000
+
+uint64_t etcd_note_revision(struct etcd_gateway *gateway, uint64_t revision) {
+    revision = MAX(revision, ETCD_ORIGIN);
+    gateway->revision = MAX(gateway->revision, revision);
+    return revision;
+}
+
+/* Clients do not learn of the swarm's elections, so the term is constant. */
+Pb__Header etcd_header(const struct etcd_gateway *gateway, uint64_t revision) {
+    Pb__Header header = PB__HEADER__INIT;
+    header.cluster_id = gateway->cluster_id;
+    header.member_id = gateway->member_id;
+    header.revision = (int64_t)revision;
+    header.raft_term = 1;
+    return header;
+}
+
+Pb__Header *etcd_header_new(struct etcd_task *task, uint64_t revision) {
+    Pb__Header *header = ETCD_NEW(task, Pb__Header);
+    *header = etcd_header(task->gateway, revision);
+    return header;
+}
+
+/* Only the gateway's own errors get the cause, because clients match the whole text of etcd's. */
+static void end_call(struct grpc_call *call, enum etcd_error error, const char *cause) {
+    const struct etcd_error_info *info = etcd_error_info(error);
+    if (!cause || (error != ETCD_OVER_LIMIT && error != ETCD_INTERNAL)) {
+        grpc_end(call, info->code, info->text);
+        return;
+    }
+    char text[ERROR_TEXT_SIZE];
+    (void)snprintf(text, sizeof(text), "%s: %s", info->text, cause);
+    grpc_end(call, info->code, text);
+}
+
+/* A client sets the flag to get an error instead of a wait while there is no leader. */
+static bool lacks_leader(const struct grpc_call *call) {
+    const struct etcd_gateway *gateway = call->ctx;
+    return call->has_flag && gateway->health != ETCD_HEALTHY;
+}
+
+/* ---- unary calls ------------------------------------------------------------------------------------------------- */
+
+struct unary_method {
+    etcd_method *serve;
+};
+
+/* The request is in the memory of its own task. */
+static void request_free(struct etcd_request *request) {
+    struct etcd_task task = request->task;
+    CHECK(task.gateway->request_count > 0);
+    task.gateway->request_count--;
+    etcd_task_release(&task);
+}
+
+static void request_ended(struct etcd_task *task, enum etcd_error error, const char *cause) {
+    struct etcd_request *request = CONTAINER(task, struct etcd_request, task);
+    if (error != ETCD_OK && task->has_committed) {
+        error = ETCD_TIMEOUT; /* the only error of etcd that leaves the outcome open */
+    }
+    const uint64_t latency_us = (uv_hrtime() - request->started_ns) / NS_PER_US;
+    etcd_metrics_count(task->gateway->metrics, request->call->method, error, latency_us);
+    end_call(request->call, error, cause);
+    request_free(request);
+}
+
+void etcd_respond(struct etcd_request *request, const ProtobufCMessage *response) {
+    grpc_send(request->call, response);
+    request_ended(&request->task, ETCD_OK, NULL);
+}
+
+static void request_received(struct grpc_call *call, struct grpc_message *message) {
+    struct etcd_gateway *gateway = call->ctx;
+    struct etcd_request *request = http_arena_alloc(&message->arena, sizeof(*request));
+    *request = (struct etcd_request){
+        .call = call, .body = message->body, .body_size = message->size, .started_ns = uv_hrtime()};
+    etcd_task_init(&request->task, gateway, request_ended);
+    request->task.arena = message->arena;
+    call->data = request;
+    gateway->request_count++;
+    if (lacks_leader(call)) {
+        etcd_task_fail(&request->task, ETCD_NO_LEADER);
+        return;
+    }
+    if (!etcd_task_hold(&request->task, message->size)) {
+        return;
+    }
+    ((const struct unary_method *)call->method->data)->serve(request);
+}
+
+static void request_cancelled(struct grpc_call *call) {
+    request_free(call->data);
+}
+
+/* ---- streams ----------------------------------------------------------------------------------------------------- */
+
+void *etcd_stream_open(struct grpc_call *call, size_t size, void (*release)(struct etcd_stream *stream)) {
+    CHECK(!call->data && size >= sizeof(struct etcd_stream));
+    if (lacks_leader(call)) {
+        end_call(call, ETCD_NO_LEADER, NULL);
+        return NULL;
+    }
+    struct etcd_stream *stream = calloc(1, size);
+    CHECK(stream);
+    *stream = (struct etcd_stream){.gateway = call->ctx, .call = call, .release = release};
+    LIST_INSERT_HEAD(&stream->gateway->streams, stream, link);
+    call->data = stream;
+    return stream;
+}
+
+static void stream_free(struct etcd_stream *stream) {
+    stream->release(stream);
+    LIST_REMOVE(stream, link);
+    free(stream);
+}
+
+void etcd_stream_end(struct etcd_stream *stream, enum etcd_error error, const char *cause) {
+    end_call(stream->call, error, cause);
+    stream_free(stream);
+}
+
+void etcd_stream_cancelled(struct grpc_call *call) {
+    stream_free(call->data);
+}
+
+/* ---- the methods ------------------------------------------------------------------------------------------------- */
+
+static const struct grpc_handlers unary_handlers = {.received = request_received, .cancelled = request_cancelled};
+
+#define UNARY(message, function)                                                                                 \
+    .request = &pb__##message##__descriptor, .handlers = &unary_handlers, .data = &(const struct unary_method) { \
+        function                                                                                                 \
+    }
+#define STREAM(message, functions) .request = &pb__##message##__descriptor, .streams = true, .handlers = &(functions)
+
+static const struct grpc_method methods[] = {
+    {"/etcdserverpb.KV/Range", {"/kv/range"}, UNARY(range_request, etcd_serve_range)},
+    {"/etcdserverpb.KV/Put", {"/kv/put"}, UNARY(put_request, etcd_serve_put)},
+    {"/etcdserverpb.KV/DeleteRange", {"/kv/deleterange"}, UNARY(delete_request, etcd_serve_delete)},
+    {"/etcdserverpb.KV/Txn", {"/kv/txn"}, UNARY(txn_request, etcd_serve_txn)},
+    {"/etcdserverpb.KV/Compact", {"/kv/compaction"}, UNARY(compact_request, etcd_serve_compact)},
+    {"/etcdserverpb.Watch/Watch", {"/watch"}, STREAM(watch_request, etcd_watch_handlers)},
+    {"/etcdserverpb.Lease/LeaseGrant", {"/lease/grant"}, UNARY(grant_request, etcd_serve_grant)},
+    {"/etcdserverpb.Lease/LeaseRevoke", {"/lease/revoke", "/kv/lease/revoke"}, UNARY(lease_id, etcd_serve_revoke)},
+    {"/etcdserverpb.Lease/LeaseKeepAlive", {"/lease/keepalive"}, STREAM(lease_id, etcd_keep_alive_handlers)},
+    {"/etcdserverpb.Lease/LeaseTimeToLive",
+     {"/lease/timetolive", "/kv/lease/timetolive"},
+     UNARY(time_to_live_request, etcd_serve_time_to_live)},
+    {"/etcdserverpb.Lease/LeaseLeases", {"/lease/leases", "/kv/lease/leases"}, UNARY(empty, etcd_serve_leases)},
+    {"/etcdserverpb.Cluster/MemberList", {"/cluster/member/list"}, UNARY(members_request, etcd_serve_members)},
+    {"/etcdserverpb.Maintenance/Status", {"/maintenance/status"}, UNARY(empty, etcd_serve_status)},
+    {"/etcdserverpb.Maintenance/Alarm", {"/maintenance/alarm"}, UNARY(alarm_request, etcd_serve_alarm)}};
+
+const struct grpc_method *etcd_methods(size_t *ret_count) {
+    *ret_count = sizeof(methods) / sizeof(methods[0]);
+    return methods;
+}

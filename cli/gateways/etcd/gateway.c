@@ -1,0 +1,216 @@
+/* The gateway's start and stop. */
+#include "cli/gateways/etcd/gateway.h"
+
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/gateways/etcd/internal.h"
+#include "cli/gateways/http/encoding.h"
+#include "cli/lib/shoal_gateway.h"
+#include "cli/proc/notify.h"
+#include "cli/term/command.h"
+#include "cli/term/connect.h"
+#include "crypto/digest.h"
+
+#define MESSAGE_SIZE_MAX (ETCD_REQUEST_MAX + 512 * 1024) /* As in etcd, a request in between gets a clearer error. */
+#define STOP_GRACE_MS ETCD_TIMEOUT_MS
+#define STOP_CHECK_MS 20
+
+struct etcd_process {
+    struct etcd_gateway gateway;
+    const struct etcd_gateway_options *options;
+    struct http_arena arena;
+    uv_signal_t interrupt, terminate;
+    uv_timer_t stop_timer;
+    uint64_t stop_at_ms; /* 0 while it serves */
+};
+
+void etcd_timer_init(struct etcd_gateway *gateway, uv_timer_t *timer, void *owner) {
+    CHECK(uv_timer_init(&gateway->loop, timer) == 0);
+    timer->data = owner;
+}
+
+static void timer_closed(uv_handle_t *timer) {
+    free(timer->data);
+}
+
+void etcd_timer_close(uv_timer_t *timer) {
+    uv_close((uv_handle_t *)timer, timer_closed);
+}
+
+/* ---- stopping ---------------------------------------------------------------------------------------------------- */
+
+static void stop_check_due(uv_timer_t *timer) {
+    const struct etcd_process *process = timer->data;
+    if (process->gateway.request_count == 0 || uv_now(timer->loop) >= process->stop_at_ms) {
+        uv_stop(timer->loop);
+    }
+}
+
+/* A second signal does not wait for the requests in progress. */
+static void stop_requested(uv_signal_t *handle, int signal) {
+    struct etcd_process *process = handle->data;
+    (void)signal;
+    process->stop_at_ms = uv_now(handle->loop) + (process->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
+    notify("STOPPING=1");
+    grpc_server_turn_away(process->gateway.server, true);
+    (void)uv_timer_start(&process->stop_timer, stop_check_due, STOP_CHECK_MS, STOP_CHECK_MS);
+}
+
+static void handle_signal(struct etcd_process *process, uv_signal_t *handle, int signal) {
+    CHECK(uv_signal_init(&process->gateway.loop, handle) == 0);
+    handle->data = process;
+    CHECK(uv_signal_start(handle, stop_requested, signal) == 0);
+}
+
+/* ---- starting ---------------------------------------------------------------------------------------------------- */
+
+static const char *scheme_of(const struct etcd_gateway_options *options) {
+    return options->cert_path ? "https" : "http";
+}
+
+/* The first request then finds the space, with its limits. */
+static void space_settled(void *gateway) {
+    const struct etcd_process *process = CONTAINER(gateway, struct etcd_process, gateway);
+    printf("ready: etcd gateway at %s://%s\n", scheme_of(process->options),
+           grpc_server_address(process->gateway.server));
+    (void)fflush(stdout);
+    notify("READY=1");
+}
+
+static uint64_t id_from(const void *bytes, size_t size, const char *text) {
+    const struct digest_part parts[] = {{bytes, size}, {text, strlen(text)}};
+    struct digest digest;
+    digest_of_parts(parts, 2, &digest);
+    return get_u64(digest.bytes);
+}
+
+/* Both ids are the same after a restart. */
+static void set_identity(struct etcd_process *process, const struct shoal_digest *swarm) {
+    struct etcd_gateway *gateway = &process->gateway;
+    const char *address = grpc_server_address(gateway->server);
+    const char *url = process->options->advertise;
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, HOST_NAME_MAX);
+    if (http_starts_with(address, "0.0.0.0:") || http_starts_with(address, "[::]:")) {
+        address = http_arena_printf(&process->arena, "%s%s", host, strrchr(address, ':'));
+    }
+    if (!url) {
+        url = http_arena_printf(&process->arena, "%s://%s", scheme_of(process->options), address);
+    }
+    gateway->member = http_arena_printf(&process->arena, "%.*s %s", (int)strcspn(host, " "), host, url);
+    gateway->cluster_id = id_from(swarm, sizeof(*swarm), gateway->space);
+    gateway->member_id = id_from(swarm, sizeof(*swarm), gateway->member);
+}
+
+static void serve(struct etcd_process *process) {
+    struct etcd_gateway *gateway = &process->gateway;
+    handle_signal(process, &process->interrupt, SIGINT);
+    handle_signal(process, &process->terminate, SIGTERM);
+    etcd_timer_init(gateway, &process->stop_timer, process);
+    gateway->counts = etcd_counts_new();
+    gateway->metrics = etcd_metrics_new();
+    gateway->probe = etcd_probe_open(gateway);
+    gateway->membership = etcd_membership_open(gateway, space_settled);
+    gateway->sweeper = etcd_sweeper_open(gateway);
+    gateway->watches = etcd_watches_open(gateway);
+
+    (void)uv_run(&gateway->loop, UV_RUN_DEFAULT);
+
+    grpc_server_close(gateway->server);
+    etcd_watches_close(gateway->watches);
+    etcd_sweeper_close(gateway->sweeper);
+    etcd_membership_close(gateway->membership);
+    etcd_probe_close(gateway->probe);
+    CHECK(gateway->request_count == 0 && gateway->held_bytes == 0);
+    free(gateway->metrics);
+    free(gateway->counts);
+    uv_close((uv_handle_t *)&process->interrupt, NULL);
+    uv_close((uv_handle_t *)&process->terminate, NULL);
+    uv_close((uv_handle_t *)&process->stop_timer, NULL);
+}
+
+static bool open_server(struct etcd_process *process) {
+    static const char *const json_prefixes[] = {"/v3", "/v3beta", NULL};
+    const struct etcd_gateway_options *options = process->options;
+    struct etcd_gateway *gateway = &process->gateway;
+    char error[HTTP_ERROR_SIZE];
+    struct grpc_options server = {.listen = options->listen,
+                                  .cert_path = options->cert_path,
+                                  .key_path = options->key_path,
+                                  .client_ca_path = options->client_ca_path,
+                                  .json_prefixes = json_prefixes,
+                                  .flag_name = "hasleader",
+                                  .message_size_max = MESSAGE_SIZE_MAX,
+                                  .page = etcd_page,
+                                  .log = cli_error,
+                                  .ctx = gateway};
+    server.methods = etcd_methods(&server.method_count);
+    gateway->server = grpc_server_open(&gateway->loop, &server, error);
+    if (!gateway->server) {
+        cli_error("%s", error);
+        return false;
+    }
+    if (!grpc_server_is_loopback(gateway->server) && !options->client_ca_path && !options->is_insecure) {
+        cli_error("etcd: any machine that reaches %s could read and change space %s; require client certificates with "
+                  "--cert, --key and --client-ca, or accept that with --insecure",
+                  grpc_server_address(gateway->server), gateway->space);
+        grpc_server_close(gateway->server);
+        return false;
+    }
+    return true;
+}
+
+/* Finds the errors that no retry can cure: a wrong name, missing rights, an old swarm. */
+static int check_space(struct shoal *shoal, const char *name) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_space_stat(shoal, name), ETCD_TIMEOUT_MS);
+    const int rc = shoal_space_next(op, &space);
+    int exit_code = CLI_DONE;
+    if (rc != SHOAL_ERR_NOT_FOUND && !shoal_status_is_transient(rc)) {
+        exit_code = cli_report(op, rc);
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
+static int start(struct etcd_process *process) {
+    struct etcd_gateway *gateway = &process->gateway;
+    struct shoal_digest swarm;
+    int exit_code = check_space(gateway->shoal, gateway->space);
+    if (exit_code == CLI_DONE) {
+        exit_code = cli_report_last(shoal_swarm_id(gateway->shoal, &swarm));
+    }
+    if (exit_code == CLI_DONE) {
+        exit_code = cli_report_last(shoal_attach_uv(gateway->shoal, &gateway->loop));
+    }
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    if (!open_server(process)) {
+        return CLI_FAILED;
+    }
+    set_identity(process, &swarm);
+    serve(process);
+    return CLI_DONE;
+}
+
+int etcd_gateway_run(struct shoal *shoal, const struct etcd_gateway_options *options) {
+    struct etcd_process process = {.gateway = {.shoal = shoal, .space = options->space, .revision = ETCD_ORIGIN},
+                                   .options = options};
+    if (uv_loop_init(&process.gateway.loop) != 0) {
+        cli_error("cannot start the gateway: out of memory or file descriptors");
+        shoal_close(shoal);
+        return CLI_FAILED;
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    const int exit_code = start(&process);
+    shoal_close(shoal);
+    (void)uv_run(&process.gateway.loop, UV_RUN_DEFAULT);
+    CHECK(uv_loop_close(&process.gateway.loop) == 0);
+    http_arena_release(&process.arena);
+    return exit_code;
+}

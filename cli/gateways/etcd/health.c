@@ -1,0 +1,91 @@
+/* Checks that the space can be read, and steers clients away from a gateway that cannot serve them.
+ *
+ * A client of etcd leaves a member when its connection breaks, or when a stream ends with "no leader". So a gateway
+ * without a node refuses connections, and one without a quorum ends the streams that require a leader. */
+#include <stdlib.h>
+
+#include "cli/gateways/etcd/internal.h"
+#include "cli/proc/notify.h"
+#include "cli/term/command.h"
+
+#define HEALTHY_INTERVAL_MS 1000
+#define UNHEALTHY_INTERVAL_MS 100
+#define PROBE_TIMEOUT_MS 3000
+
+struct etcd_probe {
+    struct etcd_task task;
+    uv_timer_t timer; /* runs between two reads */
+    struct etcd_read read;
+};
+
+static void end_leader_streams(struct etcd_gateway *gateway) {
+    struct etcd_stream *stream, *next;
+    LIST_FOREACH_SAFE(stream, &gateway->streams, link, next) {
+        if (stream->call->has_flag) {
+            etcd_stream_end(stream, ETCD_NO_LEADER, NULL);
+        }
+    }
+}
+
+static void set_health(struct etcd_gateway *gateway, enum etcd_health health, const char *cause) {
+    if (health == gateway->health) {
+        return;
+    }
+    gateway->health = health;
+    if (health == ETCD_HEALTHY) {
+        cli_error("etcd: space %s is available again", gateway->space);
+    } else {
+        cli_error("etcd: space %s is unavailable: %s", gateway->space, cause);
+    }
+    if (health == ETCD_LEADERLESS) {
+        end_leader_streams(gateway);
+    }
+    grpc_server_turn_away(gateway->server, health == ETCD_DISCONNECTED);
+}
+
+static void probe_due(uv_timer_t *timer);
+
+static void probe_ended(struct etcd_probe *probe, enum etcd_health health, const char *cause) {
+    set_health(probe->task.gateway, health, cause);
+    etcd_task_release(&probe->task);
+    notify_alive();
+    (void)uv_timer_start(&probe->timer, probe_due, health == ETCD_HEALTHY ? HEALTHY_INTERVAL_MS : UNHEALTHY_INTERVAL_MS,
+                         0);
+}
+
+static void probe_failed(struct etcd_task *task, enum etcd_error error, const char *cause) {
+    const enum etcd_health health = error == ETCD_NO_LEADER ? ETCD_DISCONNECTED : ETCD_LEADERLESS;
+    probe_ended(CONTAINER(task, struct etcd_probe, task), health, cause ? cause : etcd_error_info(error)->text);
+}
+
+static void space_read(void *ctx) {
+    probe_ended(ctx, ETCD_HEALTHY, NULL);
+}
+
+static void probe_due(uv_timer_t *timer) {
+    struct etcd_probe *probe = timer->data;
+    probe->read = (struct etcd_read){0};
+    probe->task.timeout_ms = PROBE_TIMEOUT_MS;
+    etcd_read(&probe->task, &probe->read, space_read, probe);
+}
+
+void etcd_health_note_failure(struct etcd_gateway *gateway, int status) {
+    const bool is_waiting = uv_is_active((uv_handle_t *)&gateway->probe->timer);
+    if (is_waiting && gateway->health == ETCD_HEALTHY && shoal_status_is_transient(status)) {
+        (void)uv_timer_start(&gateway->probe->timer, probe_due, 0, 0);
+    }
+}
+
+struct etcd_probe *etcd_probe_open(struct etcd_gateway *gateway) {
+    struct etcd_probe *probe = calloc(1, sizeof(*probe));
+    CHECK(probe);
+    etcd_task_init(&probe->task, gateway, probe_failed);
+    etcd_timer_init(gateway, &probe->timer, probe);
+    (void)uv_timer_start(&probe->timer, probe_due, 0, 0);
+    return probe;
+}
+
+void etcd_probe_close(struct etcd_probe *probe) {
+    etcd_task_release(&probe->task);
+    etcd_timer_close(&probe->timer);
+}

@@ -1,0 +1,57 @@
+/* Reads keys or changes of the space into a task's memory, in the form that etcd's responses need. */
+#ifndef SHOAL_ETCD_READ_H
+#define SHOAL_ETCD_READ_H
+
+#include "cli/gateways/etcd/etcd.pb-c.h"
+#include "cli/gateways/etcd/task_internal.h"
+#include "cli/gateways/etcd/value.h"
+
+#define ETCD_ORIGIN 1 /* the revision of a space that does not exist; it precedes all others */
+
+struct etcd_row {
+    Pb__KeyValue kv;           /* its value has only a size until etcd_load has read the parts */
+    char *key;                 /* the stored form */
+    const char *parts;         /* the id of the parts that remain to be read, or NULL */
+    uint64_t lease;            /* its number in the space */
+    uint64_t revision;         /* at which the space held this row, and its parts */
+    struct etcd_row *previous; /* of a change; NULL if the key was absent, or the page has omitted it */
+};
+
+struct etcd_rows {
+    struct etcd_row **at;
+    size_t count, capacity;
+};
+void etcd_rows_add(struct etcd_task *task, struct etcd_rows *rows, struct etcd_row *row);
+
+enum etcd_read_kind {
+    ETCD_READ_VALUES,
+    ETCD_READ_KEYS,   /* The values are not usable. */
+    ETCD_READ_COUNT,  /* The result is `summary.count`. */
+    ETCD_READ_CHANGES /* One page of the changes after `revision`. */
+};
+
+struct etcd_read {
+    enum etcd_read_kind kind;
+    struct etcd_span span; /* an empty one reads only the summary */
+    uint64_t revision;     /* 0: the current one */
+    uint64_t limit, wait_ms;
+    bool previous, stale; /* as in struct shoal_read_options */
+    bool is_requested;    /* A client has named the revision, which must therefore be neither compacted nor future. */
+
+    /* The results. Both revisions of the summary are at least ETCD_ORIGIN. */
+    struct etcd_rows rows;
+    struct shoal_kv_summary summary;
+    bool is_compacted; /* Of changes: some are missing, and there are no rows. */
+
+    struct etcd_task *task;
+    etcd_step *next;
+    void *ctx;
+};
+
+void etcd_read(struct etcd_task *task, struct etcd_read *read, etcd_step *next, void *ctx);
+/* The row of a read of one key, or NULL. */
+struct etcd_row *etcd_read_row(const struct etcd_read *read);
+/* etcd's compaction revision: the first one that a client may read or watch. */
+uint64_t etcd_first_revision(const struct shoal_kv_summary *summary);
+
+#endif

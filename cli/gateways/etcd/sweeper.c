@@ -1,0 +1,130 @@
+/* Removes the parts that no key refers to. Every gateway does so, without coordination: it lists the values, then the
+ * writers, and then reads each value's key. In this order, a value without a writer and a label is garbage for good. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/gateways/etcd/internal.h"
+#include "cli/gateways/etcd/parts_internal.h"
+
+#define INTERVAL_MS 10000
+#define INTERVAL_MS_PER_VALUE 20                /* so that a gateway checks at most 50 values a second on average */
+#define UPLOAD_BYTES_MAX ((uint64_t)32 << 20)   /* through this gateway, after which it sweeps at once */
+#define UPLOAD_BYTES_PER_VALUE ((uint64_t)8192) /* raises that limit */
+
+struct etcd_sweeper {
+    struct etcd_task task;
+    uv_timer_t timer;
+    bool is_running;
+    uint64_t uploaded_bytes; /* since the last sweep began */
+    size_t value_count;      /* that the last sweep has kept */
+    struct etcd_read values, writers, owner;
+    size_t index; /* in `values` */
+    struct etcd_commit commit;
+};
+
+static void sweep_due(uv_timer_t *timer);
+
+static void schedule(struct etcd_sweeper *sweeper) {
+    const bool is_urgent = sweeper->uploaded_bytes > UPLOAD_BYTES_MAX + sweeper->value_count * UPLOAD_BYTES_PER_VALUE;
+    if (sweeper->is_running) {
+        return;
+    }
+    if (is_urgent) {
+        (void)uv_timer_start(&sweeper->timer, sweep_due, 0, 0);
+    } else if (!uv_is_active((uv_handle_t *)&sweeper->timer)) {
+        (void)uv_timer_start(&sweeper->timer, sweep_due, INTERVAL_MS + sweeper->value_count * INTERVAL_MS_PER_VALUE, 0);
+    }
+}
+
+static void finish(struct etcd_sweeper *sweeper) {
+    etcd_task_release(&sweeper->task);
+    sweeper->is_running = false;
+    schedule(sweeper);
+}
+
+/* The next sweep starts again, and the health check reports a lasting cause. */
+static void sweep_failed(struct etcd_task *task, enum etcd_error error, const char *cause) {
+    (void)error, (void)cause;
+    finish(CONTAINER(task, struct etcd_sweeper, task));
+}
+
+static const char *parts_of(const struct etcd_row *value) {
+    return value->key + strlen(ETCD_VALUE_PREFIX);
+}
+
+static bool has_writer(const struct etcd_sweeper *sweeper, const struct etcd_row *value) {
+    for (size_t i = 0; i < sweeper->writers.rows.count; i++) {
+        const char *writer = sweeper->writers.rows.at[i]->key + strlen(ETCD_WRITER_PREFIX);
+        if (strncmp(writer, parts_of(value), ETCD_WRITER_DIGITS) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_next(void *ctx);
+
+static void owner_read(void *ctx) {
+    struct etcd_sweeper *sweeper = ctx;
+    const struct etcd_row *value = sweeper->values.rows.at[sweeper->index++];
+    const struct etcd_row *owner = etcd_read_row(&sweeper->owner);
+    if (owner && owner->parts && strcmp(owner->parts, parts_of(value)) == 0) {
+        sweeper->value_count++;
+        check_next(sweeper);
+        return;
+    }
+    const struct etcd_span parts = etcd_parts_span(&sweeper->task.arena, parts_of(value));
+    const struct shoal_step steps[] = {{.kind = SHOAL_STEP_REMOVE, .key = parts.key, .end = parts.end},
+                                       {.kind = SHOAL_STEP_REMOVE, .key = value->key}};
+    etcd_commit(&sweeper->task, steps, 2, &sweeper->commit, check_next, sweeper);
+}
+
+static void check_next(void *ctx) {
+    struct etcd_sweeper *sweeper = ctx;
+    const struct etcd_rows *values = &sweeper->values.rows;
+    while (sweeper->index < values->count && has_writer(sweeper, values->at[sweeper->index])) {
+        sweeper->index++;
+    }
+    if (sweeper->index == values->count) {
+        finish(sweeper);
+        return;
+    }
+    const char *owner = (const char *)values->at[sweeper->index]->kv.value.data;
+    sweeper->owner = (struct etcd_read){.kind = ETCD_READ_KEYS, .span.key = owner};
+    etcd_read(&sweeper->task, &sweeper->owner, owner_read, sweeper);
+}
+
+static void values_listed(void *ctx) {
+    struct etcd_sweeper *sweeper = ctx;
+    sweeper->index = 0;
+    sweeper->value_count = 0;
+    sweeper->writers = (struct etcd_read){.span = etcd_span_under(&sweeper->task.arena, ETCD_WRITER_PREFIX)};
+    etcd_read(&sweeper->task, &sweeper->writers, check_next, sweeper);
+}
+
+static void sweep_due(uv_timer_t *timer) {
+    struct etcd_sweeper *sweeper = timer->data;
+    sweeper->is_running = true;
+    sweeper->uploaded_bytes = 0;
+    sweeper->values = (struct etcd_read){.span = etcd_span_under(&sweeper->task.arena, ETCD_VALUE_PREFIX)};
+    etcd_read(&sweeper->task, &sweeper->values, values_listed, sweeper);
+}
+
+void etcd_sweeper_note_upload(struct etcd_sweeper *sweeper, size_t bytes) {
+    sweeper->uploaded_bytes += bytes;
+    schedule(sweeper);
+}
+
+struct etcd_sweeper *etcd_sweeper_open(struct etcd_gateway *gateway) {
+    struct etcd_sweeper *sweeper = calloc(1, sizeof(*sweeper));
+    CHECK(sweeper);
+    etcd_task_init(&sweeper->task, gateway, sweep_failed);
+    etcd_timer_init(gateway, &sweeper->timer, sweeper);
+    schedule(sweeper);
+    return sweeper;
+}
+
+void etcd_sweeper_close(struct etcd_sweeper *sweeper) {
+    etcd_task_release(&sweeper->task);
+    etcd_timer_close(&sweeper->timer);
+}

@@ -1,0 +1,137 @@
+/* Tasks, and the operations that need only one response. */
+#include "cli/gateways/etcd/internal.h"
+
+#define TASK_BYTES_MAX ((size_t)256 << 20)
+#define ALL_TASKS_BYTES_MAX ((size_t)512 << 20)
+#define SMALL_TASK_BYTES ((size_t)64 << 10) /* Such a task is not refused for the memory of the others. */
+
+void etcd_task_init(struct etcd_task *task, struct etcd_gateway *gateway, etcd_failure *failed) {
+    *task = (struct etcd_task){.gateway = gateway, .failed = failed, .timeout_ms = ETCD_TIMEOUT_MS};
+}
+
+static void revocation_ready(struct shoal_op *op, void *ctx) {
+    (void)ctx;
+    if (shoal_wait(op) != SHOAL_PENDING) {
+        shoal_op_free(op); /* After a failure, the lease expires by itself. */
+    }
+}
+
+void etcd_task_release(struct etcd_task *task) {
+    struct etcd_gateway *gateway = task->gateway;
+    etcd_task_drop_op(task);
+    if (task->lease != 0) {
+        const struct shoal_step revoke = {.kind = SHOAL_STEP_REVOKE, .number = task->lease};
+        (void)shoal_op_notify(shoal_txn(gateway->shoal, gateway->space, &revoke, 1, NULL), revocation_ready, NULL);
+    }
+    CHECK(gateway->held_bytes >= task->held_bytes);
+    gateway->held_bytes -= task->held_bytes;
+    http_arena_release(&task->arena);
+    etcd_task_init(task, gateway, task->failed);
+}
+
+static void op_ready(struct shoal_op *op, void *ctx) {
+    struct etcd_task *task = ctx;
+    CHECK(op == task->op);
+    task->step(task->ctx);
+}
+
+void etcd_task_follow(struct etcd_task *task, struct shoal_op *op, etcd_step *ready, void *ctx) {
+    CHECK(op && !task->op); /* As with an arena, the gateway ends if memory runs out. */
+    task->op = op;
+    task->step = ready;
+    task->ctx = ctx;
+    (void)shoal_op_notify(shoal_op_set_timeout(op, task->timeout_ms), op_ready, task);
+}
+
+void etcd_task_drop_op(struct etcd_task *task) {
+    shoal_op_free(task->op);
+    task->op = NULL;
+}
+
+void etcd_task_fail_op(struct etcd_task *task, int status) {
+    CHECK(status < 0);
+    const char *cause = shoal_op_error(task->op);
+    etcd_health_note_failure(task->gateway, status);
+    task->failed(task, etcd_error_of(status), cause);
+}
+
+void etcd_task_fail(struct etcd_task *task, enum etcd_error error) {
+    CHECK(error != ETCD_OK);
+    task->failed(task, error, NULL);
+}
+
+bool etcd_task_hold(struct etcd_task *task, size_t bytes) {
+    task->held_bytes += bytes;
+    task->gateway->held_bytes += bytes;
+    if (task->held_bytes > TASK_BYTES_MAX) {
+        etcd_task_fail(task, ETCD_RESPONSE_TOO_LARGE);
+        return false;
+    }
+    if (task->held_bytes > SMALL_TASK_BYTES && task->gateway->held_bytes > ALL_TASKS_BYTES_MAX) {
+        etcd_task_fail(task, ETCD_TOO_MANY_REQUESTS);
+        return false;
+    }
+    return true;
+}
+
+/* ---- operations with one response -------------------------------------------------------------------------------- */
+
+struct awaited_op {
+    struct etcd_task *task;
+    int expected;
+    void *out;
+    etcd_step *next;
+    void *ctx;
+};
+
+static void follow(struct shoal_op *op, etcd_step *ready, struct awaited_op wait) {
+    struct awaited_op *copy = ETCD_NEW(wait.task, struct awaited_op);
+    *copy = wait;
+    etcd_task_follow(wait.task, op, ready, copy);
+}
+
+static void commit_ready(void *ctx) {
+    const struct awaited_op *wait = ctx;
+    const struct shoal_txn_result *result;
+    const int rc = shoal_txn_result(wait->task->op, &result);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc != 0) {
+        etcd_task_fail_op(wait->task, rc);
+        return;
+    }
+    *(struct etcd_commit *)wait->out =
+        (struct etcd_commit){.succeeded = result->succeeded,
+                             .revision = etcd_note_revision(wait->task->gateway, result->revision),
+                             .changes = result->changes};
+    etcd_task_drop_op(wait->task);
+    wait->next(wait->ctx);
+}
+
+void etcd_commit(struct etcd_task *task, const struct shoal_step *steps, size_t count, struct etcd_commit *out,
+                 etcd_step *next, void *ctx) {
+    follow(shoal_txn(task->gateway->shoal, task->gateway->space, steps, count, NULL), commit_ready,
+           (struct awaited_op){.task = task, .out = out, .next = next, .ctx = ctx});
+}
+
+static void status_ready(void *ctx) {
+    const struct awaited_op *wait = ctx;
+    const int rc = shoal_wait(wait->task->op);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc != 0 && rc != wait->expected) {
+        etcd_task_fail_op(wait->task, rc);
+        return;
+    }
+    *(int *)wait->out = rc;
+    etcd_task_drop_op(wait->task);
+    wait->next(wait->ctx);
+}
+
+void etcd_await(struct etcd_task *task, struct shoal_op *op, int expected, int *ret_status, etcd_step *next,
+                void *ctx) {
+    follow(op, status_ready,
+           (struct awaited_op){.task = task, .expected = expected, .out = ret_status, .next = next, .ctx = ctx});
+}

@@ -1,0 +1,242 @@
+/* Runs a transaction:
+ *
+ *   check ──direct──▶ commit both branches ─────────────────────────────────────────────▶ results
+ *     │                                                                                     ▲
+ *     └──▶ plan ⇄ read a fact ──▶ read ranges at old revisions ──▶ upload parts ──▶ commit ─┘
+ *           ▲                                                                         │
+ *           └─────────────────────────────── a fact has changed ──────────────────────┘ */
+#include "cli/gateways/etcd/txn_internal.h"
+
+#define ATTEMPTS_MAX 200 /* Each failed attempt means that another client has succeeded. */
+
+struct etcd_txn {
+    struct etcd_request *request;
+    struct etcd_task *task;
+    const Pb__TxnRequest *body;
+    bool is_single; /* The body wraps a put or a delete. */
+    size_t op_count;
+    struct etcd_plan plan, other_plan; /* The latter is the `failure` branch of a direct transaction. */
+    struct etcd_commit commit;
+
+    struct etcd_facts facts;
+    struct etcd_read read;
+    uint64_t revision; /* of the facts; 0 before the first */
+    uint32_t attempts;
+    struct etcd_writer writer;
+    struct etcd_plan previous_plan; /* of the last attempt, for its uploads */
+};
+
+static struct etcd_plan plan_new(struct etcd_txn *txn) {
+    return (struct etcd_plan){.actions =
+                                  http_arena_alloc(&txn->task->arena, txn->op_count * sizeof(struct etcd_action))};
+}
+
+static void results_read(void *ctx) {
+    const struct etcd_txn *txn = ctx;
+    if (!txn->is_single) {
+        etcd_respond(txn->request, &txn->plan.response->base);
+        return;
+    }
+    const Pb__OpResult *result = txn->plan.response->responses[0];
+    if (result->kind_case == PB__OP_RESULT__KIND_RESPONSE_PUT) {
+        etcd_respond(txn->request, &result->response_put->base);
+    } else {
+        etcd_respond(txn->request, &result->response_delete_range->base);
+    }
+}
+
+static void read_results(struct etcd_txn *txn) {
+    etcd_txn_results(txn->task, &txn->plan, txn->commit, results_read, txn);
+}
+
+/* ---- by facts ---------------------------------------------------------------------------------------------------- */
+
+static void plan(void *ctx);
+
+static void committed(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    if (txn->commit.succeeded) {
+        read_results(txn);
+        return;
+    }
+    if (txn->facts.count == 0 || ++txn->attempts == ATTEMPTS_MAX) {
+        etcd_task_fail(txn->task, ETCD_TIMEOUT);
+        return;
+    }
+    txn->facts.count = 0;
+    txn->revision = 0;
+    txn->previous_plan = txn->plan;
+    txn->plan = plan_new(txn);
+    plan(txn);
+}
+
+static void revision_read(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    txn->commit = (struct etcd_commit){.revision = txn->read.summary.revision};
+    read_results(txn);
+}
+
+/* A path without writes takes effect at the revision of its facts. */
+static void finish_unchanged(struct etcd_txn *txn) {
+    if (txn->revision == 0) {
+        txn->read = (struct etcd_read){0};
+        etcd_read(txn->task, &txn->read, revision_read, txn);
+        return;
+    }
+    txn->commit = (struct etcd_commit){.revision = txn->revision};
+    read_results(txn);
+}
+
+static struct etcd_steps conditional_steps(const struct etcd_txn *txn) {
+    struct etcd_steps steps = etcd_steps_new(txn->task, txn->facts.count, txn->plan.count);
+    for (const struct etcd_fact *fact = txn->facts.at; fact < txn->facts.at + txn->facts.count; fact++) {
+        const uint64_t revision = fact->row ? (uint64_t)fact->row->kv.mod_revision : 0;
+        etcd_steps_add(&steps, (struct shoal_step){.kind = SHOAL_IF_REVISION, .key = fact->key, .number = revision});
+    }
+    if (txn->writer.key) {
+        etcd_steps_add(&steps, etcd_writer_condition(&txn->writer));
+    }
+    etcd_steps_add_writes(txn->task, &txn->plan, false, &steps);
+    return steps;
+}
+
+static void upload_or_commit(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    const struct etcd_steps steps = conditional_steps(txn);
+    if (steps.write_count == 0) {
+        finish_unchanged(txn);
+        return;
+    }
+    if (steps.count > SHOAL_TXN_STEPS_MAX) {
+        etcd_task_fail(txn->task, ETCD_TOO_MANY_OPS);
+        return;
+    }
+    if (!etcd_steps_are_too_large(&steps)) {
+        etcd_commit(txn->task, steps.at, steps.count, &txn->commit, committed, txn);
+        return;
+    }
+    struct etcd_action *put = etcd_plan_largest_value(&txn->plan);
+    CHECK(put); /* Keys and labels alone always fit. */
+    etcd_upload(txn->task, &txn->writer, put->span.key, put->value, &put->parts, upload_or_commit, txn);
+}
+
+/* A compacted or future revision refuses the whole transaction, so such ranges are read before the commit. */
+static void read_old_ranges(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    for (struct etcd_action *action = txn->plan.actions; action < txn->plan.actions + txn->plan.count; action++) {
+        const Pb__Op *op = action->op;
+        if (op->kind_case == PB__OP__KIND_REQUEST_RANGE && op->request_range->revision > 0 && !action->range) {
+            action->range = etcd_range_new(txn->task, op->request_range, 0);
+            etcd_range_run(action->range, read_old_ranges, txn);
+            return;
+        }
+    }
+    upload_or_commit(txn);
+}
+
+static void reuse_uploads(const struct etcd_plan *from, const struct etcd_plan *to) {
+    for (const struct etcd_action *old = from->actions; old < from->actions + from->count; old++) {
+        for (struct etcd_action *new = to->actions; old->parts &&new < to->actions + to->count; new ++) {
+            if (new->op == old->op && !new->op->request_put->ignore_value) {
+                new->parts = old->parts;
+            }
+        }
+    }
+}
+
+static void fact_read(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    txn->revision = txn->read.summary.revision;
+    txn->facts.at[txn->facts.count++] = (struct etcd_fact){txn->read.span.key, etcd_read_row(&txn->read)};
+    plan(txn);
+}
+
+static void plan(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    const enum etcd_error error = etcd_plan_by_facts(txn->task, txn->body, &txn->facts, &txn->plan);
+    if (error != ETCD_OK) {
+        etcd_task_fail(txn->task, error);
+    } else if (txn->facts.unloaded) {
+        etcd_load(txn->task, &txn->facts.unloaded, 1, plan, txn);
+    } else if (!txn->facts.missing_key) {
+        reuse_uploads(&txn->previous_plan, &txn->plan);
+        read_old_ranges(txn);
+    } else if (txn->facts.count == SHOAL_TXN_STEPS_MAX) {
+        etcd_task_fail(txn->task, ETCD_TOO_MANY_OPS);
+    } else {
+        txn->read = (struct etcd_read){.span.key = txn->facts.missing_key, .revision = txn->revision};
+        etcd_read(txn->task, &txn->read, fact_read, txn);
+    }
+}
+
+/* ---- directly ---------------------------------------------------------------------------------------------------- */
+
+static void committed_directly(void *ctx) {
+    struct etcd_txn *txn = ctx;
+    if (!txn->commit.succeeded) {
+        txn->plan = txn->other_plan;
+    }
+    read_results(txn);
+}
+
+/* Returns false if the transaction does not fit in one request, or writes nothing and so needs no log entry. */
+static bool commit_directly(struct etcd_txn *txn) {
+    struct etcd_steps steps = etcd_steps_new(txn->task, txn->body->n_compare, txn->op_count);
+    etcd_steps_add_comparisons(txn->task, txn->body, &steps);
+    etcd_plan_branch(txn->task, txn->body, true, &txn->plan);
+    etcd_steps_add_writes(txn->task, &txn->plan, false, &steps);
+    if (txn->body->n_compare > 0) {
+        txn->other_plan = plan_new(txn);
+        etcd_plan_branch(txn->task, txn->body, false, &txn->other_plan);
+        etcd_steps_add_writes(txn->task, &txn->other_plan, true, &steps);
+    }
+    if (steps.write_count == 0 || steps.count > SHOAL_TXN_STEPS_MAX || etcd_steps_are_too_large(&steps)) {
+        return false;
+    }
+    etcd_commit(txn->task, steps.at, steps.count, &txn->commit, committed_directly, txn);
+    return true;
+}
+
+/* ---- the methods ------------------------------------------------------------------------------------------------- */
+
+static void start(struct etcd_request *request, const Pb__TxnRequest *body, bool is_single) {
+    struct etcd_txn *txn = ETCD_NEW(&request->task, struct etcd_txn);
+    *txn = (struct etcd_txn){.request = request, .task = &request->task, .body = body, .is_single = is_single};
+    enum etcd_error error = etcd_txn_check(txn->task, body, &txn->op_count);
+    if (error == ETCD_OK && request->body_size > ETCD_REQUEST_MAX) {
+        error = ETCD_TOO_LARGE;
+    }
+    if (error != ETCD_OK) {
+        etcd_task_fail(txn->task, error);
+        return;
+    }
+
+    txn->plan = plan_new(txn);
+    if (etcd_txn_is_direct(body) && commit_directly(txn)) {
+        return;
+    }
+    txn->facts.at = http_arena_alloc(&txn->task->arena, SHOAL_TXN_STEPS_MAX * sizeof(*txn->facts.at));
+    plan(txn);
+}
+
+static void start_single(struct etcd_request *request, Pb__Op op) {
+    struct single {
+        Pb__TxnRequest txn;
+        Pb__Op op, *ops[1];
+    } *single = ETCD_NEW(&request->task, struct single);
+    *single = (struct single){.txn = {.n_success = 1, .success = single->ops}, .op = op, .ops = {&single->op}};
+    start(request, &single->txn, true);
+}
+
+void etcd_serve_put(struct etcd_request *request) {
+    start_single(request, (Pb__Op){.kind_case = PB__OP__KIND_REQUEST_PUT, .request_put = request->body});
+}
+
+void etcd_serve_delete(struct etcd_request *request) {
+    start_single(request,
+                 (Pb__Op){.kind_case = PB__OP__KIND_REQUEST_DELETE_RANGE, .request_delete_range = request->body});
+}
+
+void etcd_serve_txn(struct etcd_request *request) {
+    start(request, request->body, false);
+}

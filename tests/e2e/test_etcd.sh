@@ -1,0 +1,92 @@
+#!/bin/sh
+# The etcd gateway as a command, through its JSON API: options, the keys that it shares with 'shoal kv', large values, watches,
+# leases, full spaces, and a node that stops. tests/etcd compares it with a real etcd.
+# shellcheck shell=dash
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+gateway() { # sets $url
+    : >"$work/etcd.out"
+    "$SHOAL" etcd -d "$work/1" --space k8s --listen 127.0.0.1:0 >"$work/etcd.out" 2>>"$work/etcd.log" &
+    echo $! >"$work/etcd.pid"
+    pids="$pids $!"
+    wait_for 60 'the gateway is ready' grep -q '^ready:' "$work/etcd.out"
+    url=$(sed -n 's/^ready: etcd gateway at //p' "$work/etcd.out")
+}
+
+call() { # PATH JSON: texts in the fields key, range_end and value are encoded here
+    printf '%s' "$2" | jq 'walk(if type == "object" then with_entries(
+        if .key | IN("key", "range_end", "value") then .value |= @base64 else . end) else . end)' |
+        curl -sSN --data-binary @- "$url/v3$1"
+}
+
+check() { # WHAT FILTER PATH JSON
+    call "$3" "$4" >"$work/response"
+    jq -e "$2" "$work/response" >/dev/null || fail "$1: $(head -c 500 "$work/response")"
+    ok "$1"
+}
+
+status_is() { # STATUS PATH
+    [ "$(curl -s -o /dev/null -w '%{http_code}' "$url$2")" = "$1" ]
+}
+
+space_is_below() { # BYTES
+    [ "$(call /maintenance/status '{}' | jq -r .dbSize)" -lt "$1" ]
+}
+
+found 1 --arcs 4
+refused 1 'client-ca' 'another address needs certificates' shoal 1 etcd --listen 0.0.0.0:0
+refused 2 'needs --cert' 'an authority needs TLS' shoal 1 etcd --client-ca ca.pem
+refused 2 'not a URL' 'a URL is no address' shoal 1 etcd --listen http://127.0.0.1:2379
+gateway
+
+check 'a put has a revision' '.header.revision' /kv/put '{"key": "café", "value": "blue"}'
+[ "$(shoal 1 kv get k8s café)" = blue ] || fail "'shoal kv' does not see the key"
+first=$(jq -r .header.revision "$work/response")
+shoal 1 kv put k8s native green >/dev/null
+check "the gateway sees the keys of 'shoal kv', and none of its own" '[.kvs[].value | @base64d] == ["blue", "green"]' \
+    /kv/range '{"key": "\u0000", "range_end": "\u0000"}'
+
+large=$(head -c 750000 /dev/urandom | base64 -w 0)
+check 'a large value is stored' '.header.revision' /kv/put "{\"key\": \"large\", \"value\": \"$large\"}"
+[ "$(call /kv/range '{"key": "large"}' | jq -r '.kvs[0].value | @base64d')" = "$large" ] || fail 'the large value differs'
+check 'a delete returns the large value' '.prev_kvs[0].value | @base64d | length == 1000000' \
+    /kv/deleterange '{"key": "large", "prev_kv": true}'
+
+check 'a lease has its chosen id' '.ID == "7"' /lease/grant '{"ID": 7, "TTL": 600}'
+check 'a transaction reads its own write' '.succeeded and .responses[1].response_range.kvs[0].lease == "7"' /kv/txn '{
+    "compare": [{"key": "café", "target": "VALUE", "value": "blue"}],
+    "success": [{"request_put": {"key": "leased", "value": "x", "lease": 7}}, {"request_range": {"key": "leased"}}]}'
+check 'a lease is renewed' '.result.TTL == "600"' /lease/keepalive '{"ID": 7}'
+
+printf '{"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": %s}}' "$first" >"$work/watch.json"
+curl -sN --data-binary "@$work/watch.json" "$url/v3/watch" >"$work/events" &
+pids="$pids $!"
+check 'a lease is revoked' '.header.revision' /lease/revoke '{"ID": 7}'
+last=$(jq -r .header.revision "$work/response")
+has_all_events() {
+    [ "$(jq -r '.result.events[]? | "\(.type // "PUT") \(.kv.key | @base64d)"' "$work/events" 2>/dev/null | paste -s -d ,)" = \
+        'PUT café,PUT native,PUT large,DELETE large,PUT leased,DELETE leased' ]
+}
+wait_for 30 'a watch gets old and new events, in order' has_all_events
+
+check 'a compaction succeeds' '.header.revision' /kv/compaction "{\"revision\": $last}"
+check 'an earlier revision is compacted' '.code == 11 and (.message | test("has been compacted"))' \
+    /kv/range "{\"key\": \"café\", \"revision\": $first}"
+check 'other methods are refused by name' '.code == 12 and (.message | test("auth/enable"))' /auth/enable '{}'
+wait_for 60 'the parts of the deleted value are removed' space_is_below 10000
+
+shoal 1 space set k8s size=100kB >/dev/null
+check 'a full space refuses a put' '.code == 8 and (.message | test("space exceeded"))' \
+    /kv/put "{\"key\": \"large\", \"value\": \"$large\"}"
+check 'nothing of that put is visible' '.count == null' /kv/range '{"key": "large"}'
+
+stop_node 1
+wait_for 30 'the gateway reports that its node has stopped' status_is 503 /health
+status_is 200 /livez || fail 'the gateway is not alive'
+start 1
+wait_for 30 'the gateway recovers' status_is 200 /health
+curl -s "$url/metrics" | grep -q '^shoal_etcd_requests_total{method="Put",result="NO_SPACE"} 1$' || fail 'the metrics miss the refusal'
+ok 'the gateway outlasts its node'
+stop_node etcd
+[ "$status" -eq 0 ] || fail "the gateway ended with status $status"
