@@ -61,7 +61,8 @@ int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret
 /* shoal_key_next returns one page of the changes after `revision`, in order and in whole revisions. That revision may
  * be 0, or above the space's; below `oldest_revision`, the error is SHOAL_ERR_STALE. The keys are selected as for
  * shoal_watch, and the read is linearizable. Any new revision of the space ends a wait, also one without a matching
- * change. A missing space is SHOAL_ERR_NOT_FOUND, but a wait from revision 0 first waits for its creation. */
+ * change. A missing space is SHOAL_ERR_NOT_FOUND, but a wait from revision 0 first waits for its creation.
+ * A node runs 32 pages at a time for one handle, so that many waits delay its other reads. */
 struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
                                   const struct shoal_read_options *o);
 

@@ -342,7 +342,7 @@ static const struct operation operations[] = {
      .drained = watch_drained, .abandon = watch_abandon},
     {OPERATION(CLIENT_RENEW, "renew", renew_begin, ACCESS_WRITE, NAMES_SPACE)},
     {OPERATION(CLIENT_SPACE_SET, "space set", set_begin, ACCESS_WRITE, NAMES_SPACE), .rule.needs_admin = sets_quota,
-     AUDIT("change the size limit of space", u.space.name)},
+     AUDIT("change the settings of space", u.space.name)},
     {OPERATION(CLIENT_SPACE_CHANGES, "kv", changes_begin, ACCESS_READ, NAMES_SPACE), GATE(FEATURE_SPACE_PAGES)},
     {OPERATION(CLIENT_LEASE, "lease", lease_begin, ACCESS_READ, NAMES_SPACE), GATE(FEATURE_SPACE_PAGES)},
     {OPERATION(CLIENT_SPACE_STAT, "space stat", stat_begin, ACCESS_READ, NAMES_SPACE), GATE(FEATURE_SPACE_PAGES)},

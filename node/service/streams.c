@@ -254,9 +254,6 @@ static uint32_t read_weight(const struct operation *op, const struct client_mess
     if (message->kind == CLIENT_KEYS && message->u.space.options.wide) {
         return WIDE_PAGE_WEIGHT;
     }
-    if (message->kind == CLIENT_SPACE_CHANGES && message->u.space.options.wait_ms > 0) {
-        return 1; /* Its page is small unless the client lags, and the other reads must not wait for it. */
-    }
     if (message->kind == CLIENT_FS_QUERY) {
         const uint8_t fs_op = message->u.fs.request.op;
         if (fs_op == FS_POLL) {

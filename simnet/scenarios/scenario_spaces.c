@@ -5,9 +5,11 @@
 #include "crypto/errors.h"
 #include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/disk_space.h"
 
 #define SPACE "drill/keys"
 #define WAITERS 4
+#define NO_NAMES ((uint64_t)56 << 20) /* With this much free space, a node accepts only removals. */
 #define DAY_MS ((int64_t)24 * 3600 * 1000)
 
 void scenario_space_recreated(struct script *s) {
@@ -76,7 +78,8 @@ static struct space_state state_of(struct sim_fixture *d, uint32_t node) {
     return q->state;
 }
 
-/* The leader's responses to the compacting node are lost, so that node repeats a compaction that has been applied. */
+/* The leader's responses to the compacting node are lost, so that node repeats a compaction that has been applied. All
+ * disks are full. */
 void scenario_space_compacted(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 3);
     const uint32_t leader = fixture_leader(d, space_test_group(d, SPACE)), other = fixture_other(d, leader, 0);
@@ -95,6 +98,14 @@ void scenario_space_compacted(struct script *s) {
     }
     (void)space_put_wait(d, leader, SPACE, "a", "1");
 
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_fill(fixture_host(d, node), NO_NAMES);
+    }
+    fixture_run_for(d, 3000);
+    script_require(s, space_exchange_status(space_send_step(d, leader, SPACE, steps[0])) == ERR_NO_SPACE,
+                   "the disks are full");
+
     fixture_block(d, leader, other, true);
     const struct space_exchange *q = send_compaction(d, other, revision);
     fixture_run_for(d, 500);
@@ -107,6 +118,38 @@ void scenario_space_compacted(struct script *s) {
     script_expect(s, last.changes == 1 && last.trimmed == revision, "a compaction leaves the wrong changes");
     script_expect(s, space_exchange_status(send_compaction(d, other, revision)) == ERR_STALE,
                   "a second compaction succeeds");
+    fixture_end(d);
+}
+
+void scenario_space_old_protocol(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = SPACE_TEST_BITS, .protocol_cap = 10});
+    const struct space_text name = space_test_text(SPACE);
+    const struct space_keys all = {.span = SPACE_PREFIX};
+    const uint64_t revision = space_put_wait(d, 1, SPACE, "a", "1");
+    const struct client_message refused[] = {
+        {.kind = CLIENT_KEYS, .u.space = {.name = name, .keys = all, .options.counts = true}},
+        {.kind = CLIENT_SPACE_CHANGES, .u.space = {.name = name, .keys = all}},
+        {.kind = CLIENT_LEASE, .u.space.name = name},
+        {.kind = CLIENT_SPACE_STAT, .u.space.name = name},
+        {.kind = CLIENT_SPACE_SET, .u.space = {.name = name, .trims = true}},
+        {.kind = CLIENT_SPACE_COMPACT, .u.space = {.name = name, .revision = revision}}};
+    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+        script_expect(s, space_exchange_status(space_send_message(d, 1, &refused[i])) == ERR_VERSION,
+                      "%s is not refused", client_kind_name(refused[i].kind));
+    }
+
+    const struct space_exchange *watches[4];
+    for (uint32_t node = 1; node <= 4; node++) {
+        watches[node - 1] = space_send_watch(d, node, SPACE, "", revision);
+    }
+    fixture_run_for(d, 1000);
+    (void)space_put_wait(d, 1, SPACE, "a", "2");
+    fixture_run_for(d, 1000);
+    for (uint32_t node = 1; node <= 4; node++) {
+        script_expect(s, strcmp(watches[node - 1]->text, "a=2 ") == 0, "a watch misses a change for a second");
+    }
+    space_remove_wait(d, 1, SPACE);
     fixture_end(d);
 }
 

@@ -12,6 +12,8 @@
 #define PROGRESS_MS 6000 /* An idle watch reports its revision within this time. */
 #define CUT_OFF_MS 10000 /* An isolated node's watch reports that within this time. */
 #define FILLS 20         /* Transactions of SPACE_STEPS_MAX keys each, for several pages. */
+#define PROTOCOL_WITHOUT_PUSH 10
+#define SETTLED_MS 15000 /* The leaders move to their preferred nodes within this time. */
 #define PUSH_MS 60       /* On a LAN, a change reaches a waiting client this soon after its writer. */
 #define FAILOVER_MS 800  /* The same, counted from the death of the leader. */
 #define IDLE_MS 30000
@@ -23,8 +25,11 @@ struct watching {
     uint32_t leader, follower, outsider;
 };
 
-static struct watching begin_with(struct script *s, struct sim_fixture *d) {
-    struct watching w = {.d = d};
+static struct watching begin_with(struct script *s, struct fixture_options options) {
+    options.nodes = 4;
+    options.bits = SPACE_TEST_BITS;
+    struct watching w = {.d = sim_fixture_new(s, &options)};
+    fixture_run_for(w.d, SETTLED_MS);
     uint32_t group = space_test_group(w.d, SPACE);
     w.leader = fixture_leader(w.d, group);
     for (uint32_t node = 1; node <= 4; node++) {
@@ -36,7 +41,7 @@ static struct watching begin_with(struct script *s, struct sim_fixture *d) {
 }
 
 static struct watching begin(struct script *s) {
-    return begin_with(s, space_fixture_new(s, 4));
+    return begin_with(s, (struct fixture_options){0});
 }
 
 static uint64_t put(const struct watching *w, const char *key, const char *value) {
@@ -109,8 +114,8 @@ void scenario_watch_reset_cut(struct script *s) {
 }
 
 /* The second watch starts during the isolation, at an earlier revision than the node will next read for the first. */
-void scenario_watch_cut_off(struct script *s) {
-    const struct watching w = begin(s);
+static void cut_off(struct script *s, uint32_t protocol_cap) {
+    const struct watching w = begin_with(s, (struct fixture_options){.protocol_cap = protocol_cap});
     uint64_t old = put(&w, "a", "1");
     const struct client_message resume = {
         .kind = CLIENT_WATCH,
@@ -129,6 +134,14 @@ void scenario_watch_cut_off(struct script *s) {
     space_exchange_expect_text(first, "a=2 a=3 ");
     space_exchange_expect_text(second, "a=2 a=3 ");
     fixture_end(w.d);
+}
+
+void scenario_watch_cut_off(struct script *s) {
+    cut_off(s, 0);
+}
+
+void scenario_watch_cut_off_polled(struct script *s) {
+    cut_off(s, PROTOCOL_WITHOUT_PUSH);
 }
 
 void scenario_watch_late_replica(struct script *s) {
@@ -175,13 +188,6 @@ void scenario_watch_pages(struct script *s) {
     fixture_end(w.d);
 }
 
-static struct watching begin_on_lan(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = SPACE_TEST_BITS, .near = true});
-    fixture_run_for(d, IDLE_MS);
-    return begin_with(s, d);
-}
-
 static const struct space_exchange *send_wait(const struct watching *w, uint64_t revision) {
     const struct client_message m = {.kind = CLIENT_SPACE_CHANGES,
                                      .u.space = {.name = space_test_text(SPACE),
@@ -203,7 +209,7 @@ static uint64_t leader_messages(const struct watching *w) {
 
 /* The first change creates the space. The pauses spread the others over the period of the progress reports. */
 void scenario_watch_pushed(struct script *s) {
-    const struct watching w = begin_on_lan(s);
+    const struct watching w = begin_with(s, (struct fixture_options){.near = true});
     const struct space_exchange *watch = space_send_watch(w.d, w.outsider, SPACE, "", 0);
     uint64_t revision = 0;
     for (uint64_t round = 0; round < 12; round++) {
@@ -229,9 +235,9 @@ void scenario_watch_pushed(struct script *s) {
     fixture_end(w.d);
 }
 
-/* The deposed leader still reaches the outsider, so only its own response can end the queries that it holds. */
+/* The deposed leader still reaches the outsider, so no session breaks. */
 void scenario_watch_failover(struct script *s) {
-    struct watching w = begin_on_lan(s);
+    struct watching w = begin_with(s, (struct fixture_options){.near = true});
     const uint32_t group = space_test_group(w.d, SPACE), third = 10 - w.leader - w.follower - w.outsider;
     uint64_t revision = put(&w, "a", "1");
     const struct space_exchange *watch = space_send_watch(w.d, w.outsider, SPACE, "", revision);

@@ -198,6 +198,7 @@
     X(space_full, "space-full", "a space exceeds its lowered size limit")                                              \
     X(space_trimmed, "space-trimmed", "reads and watches at the edge of the history")                                  \
     X(space_compacted, "space-compacted", "a long history is compacted in batches, and only once")                     \
+    X(space_old_protocol, "space-old-protocol", "I16, before protocol 11, new requests are refused and watches poll")  \
     X(space_once, "space-once", "a transaction is retried with its id through another node")                           \
     X(space_compared, "space-compared", "a transaction that compares two absent keys")                                 \
     X(space_pages, "space-pages", "keys change between two pages, and a future revision is refused")                   \
@@ -215,6 +216,7 @@
     X(watch_filtered, "watch-filtered", "filtered watches report their progress, and resume on another node")          \
     X(watch_recreated, "watch-recreated", "watches of a space that is removed and recreated")                          \
     X(watch_cut_off, "watch-cut-off", "watches at an isolated node without a replica")                                 \
+    X(watch_cut_off_polled, "watch-cut-off-polled", "the same in a swarm whose leaders hold no queries")               \
     X(watch_reset_cut, "watch-reset-cut", "a node is isolated while it resets a watch")                                \
     X(watch_late_replica, "watch-late-replica", "a watch resumes at a replica that is behind it")                      \
     X(watch_pages, "watch-pages", "changes of several pages, and a listing that must restart")                         \

@@ -388,8 +388,9 @@ static void every_committed_name_is_checked(void **state) {
 }
 
 static void only_an_admin_reaches_the_spaces_of_s3(void **state) {
-    static const enum client_kind kinds[] = {CLIENT_KEYS, CLIENT_WATCH, CLIENT_TRANSACT, CLIENT_RENEW,
-                                             CLIENT_SPACE_SET};
+    static const enum client_kind kinds[] = {CLIENT_KEYS,  CLIENT_WATCH,      CLIENT_TRANSACT,
+                                             CLIENT_RENEW, CLIENT_SPACE_SET,  CLIENT_SPACE_CHANGES,
+                                             CLIENT_LEASE, CLIENT_SPACE_STAT, CLIENT_SPACE_COMPACT};
     static const char *const names[] = {"s3-system/config", "elect/s3-system/lifecycle", "s3-systems/x"};
     const struct access_rights clients[] = {
         {ACCESS_ADMIN, ""}, {ACCESS_WRITE, ""}, {ACCESS_WRITE, "elect/\ns3-system/\n"}};
