@@ -42,7 +42,7 @@ static bool is_on(const char *address) {
     return strcmp(address, "off") != 0;
 }
 
-/* For a gateway that is off by default, because it does not authenticate its clients. */
+/* For a gateway that is off by default, because it needs no key of its clients. */
 static bool is_requested(const char *address, const struct serve_command_line *line) {
     const char *name = line->command->name;
     if (!is_on(address) && serve_has_options(line)) {
@@ -52,7 +52,8 @@ static bool is_requested(const char *address, const struct serve_command_line *l
 }
 
 /* The dashboard and DNS also help while there is no quorum, so they do not wait for the declared key. The S3 gateway
- * does, so that a client can use the key as soon as the port is open. */
+ * does, so that a client can use the key as soon as the port is open. The etcd gateway is ready only with a quorum, so
+ * no other process waits for it. */
 static int supervise(const struct cli_args *args, struct serve_settings *s, struct serve_declared *declared) {
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
@@ -61,6 +62,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
     const bool web = is_on(s->web_listen);
     const bool s3 = is_on(s->s3_listen);
     const bool dns = is_requested(s->dns_listen, &s->dns);
+    const bool etcd = is_requested(s->etcd_listen, &s->etcd);
     const bool probed = is_on(s->probe_listen);
     const struct serve_child children[] = {
         {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes},
@@ -71,6 +73,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
         {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
         {"shoal-dns", "the DNS gateway", "dns", SERVE_HELPER, 3, dns ? run_command : NULL, &s->dns},
         {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s},
+        {"shoal-etcd", "the etcd gateway", "etcd", SERVE_HELPER, 4, etcd ? run_command : NULL, &s->etcd},
     };
     return serve_children_run(children, sizeof(children) / sizeof(children[0]), status);
 }
@@ -100,8 +103,11 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
 }
 
 static int serve_run(struct cli_args *args) {
-    struct serve_settings s = {
-        .s3_listen = S3_ADDRESS, .web_listen = WEB_ADDRESS, .dns_listen = "off", .probe_listen = PROBE_ADDRESS};
+    struct serve_settings s = {.s3_listen = S3_ADDRESS,
+                               .web_listen = WEB_ADDRESS,
+                               .dns_listen = "off",
+                               .etcd_listen = "off",
+                               .probe_listen = PROBE_ADDRESS};
     const int result = serve(args, &s);
     args->command = &command_serve;
     http_arena_release(&s.arena);
@@ -125,6 +131,8 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct serve_settings, web_listen)},
     {"dns-listen", 0, "HOST:PORT", "Serve DNS for services here (default off).",
      CLI_TEXT(struct serve_settings, dns_listen)},
+    {"etcd-listen", 0, "HOST:PORT", "Serve the API of etcd here (default off).",
+     CLI_TEXT(struct serve_settings, etcd_listen)},
     {"probe-listen", 0, "HOST:PORT", "Serve GET /healthz and GET /readyz here (default " PROBE_ADDRESS ").",
      CLI_TEXT(struct serve_settings, probe_listen)},
     {0}};
@@ -138,7 +146,7 @@ const struct cli_command command_serve = {
     .location_help = "Run the node in DIR, which may be empty or missing.",
     .description =
         "It also takes the options of 'shoal node', such as --join and --zone, and those of 'shoal s3',\n"
-        "'shoal web' and 'shoal dns' with a prefix, such as --s3-cert and --web-host. The\n"
+        "'shoal web', 'shoal dns' and 'shoal etcd' with a prefix, such as --s3-cert and --web-host. The\n"
         "address 'off' leaves out a gateway or the probes. Each option can be a variable instead:\n"
         "--s3-listen is SHOAL_S3_LISTEN.\n\n"
         "An empty DIR becomes a new swarm with one replica, unless an option names a swarm to join. The\n"

@@ -23,6 +23,7 @@ endfunction()
 shoal_gateway_unit(s3 "S3 gateway")
 shoal_gateway_unit(web "dashboard")
 shoal_gateway_unit(dns "DNS gateway")
+shoal_gateway_unit(etcd "etcd gateway")
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
 install(FILES ${units} ${configurations} DESTINATION share/shoal)

@@ -34,6 +34,7 @@ static const struct serve_source {
     {&command_s3, "s3-", offsetof(struct serve_settings, s3), "listen"},
     {&command_web, "web-", offsetof(struct serve_settings, web), "listen url offline valid-for"},
     {&command_dns, "dns-", offsetof(struct serve_settings, dns), "listen"},
+    {&command_etcd, "etcd-", offsetof(struct serve_settings, etcd), "listen"},
 };
 #define SOURCES (sizeof(sources) / sizeof(sources[0]))
 
@@ -203,9 +204,9 @@ static int read_options_and_variables(struct cli_args *args, struct serve_settin
 }
 
 int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
-    struct serve_command_line *const lines[] = {&out->init, &out->node, &out->s3, &out->web, &out->dns};
-    const struct cli_command *const commands[] = {&command_init, &command_node, &command_s3, &command_web,
-                                                  &command_dns};
+    struct serve_command_line *const lines[] = {&out->init, &out->node, &out->s3, &out->web, &out->dns, &out->etcd};
+    const struct cli_command *const commands[] = {&command_init, &command_node, &command_s3,
+                                                  &command_web,  &command_dns,  &command_etcd};
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         begin_line(out, lines[i], commands[i]);
     }
@@ -219,6 +220,7 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     add_word(&out->s3, http_arena_printf(&out->arena, "--listen=%s", out->s3_listen));
     add_word(&out->web, http_arena_printf(&out->arena, "--listen=%s", out->web_listen));
     add_word(&out->dns, http_arena_printf(&out->arena, "--listen=%s", out->dns_listen));
+    add_word(&out->etcd, http_arena_printf(&out->arena, "--listen=%s", out->etcd_listen));
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         add_word(lines[i], http_arena_printf(&out->arena, "--data=%s", args->dir));
     }

@@ -16,8 +16,8 @@ struct serve_command_line {
 struct serve_settings {
     struct http_arena arena; /* holds all texts; release it after a failure too */
     const char *access_key, *access_key_file, *secret_key, *secret_key_file, *keys, *keys_file, *sse_keys, *buckets;
-    const char *s3_listen, *web_listen, *dns_listen, *probe_listen; /* never NULL */
-    struct serve_command_line init, node, s3, web, dns;
+    const char *s3_listen, *web_listen, *dns_listen, *etcd_listen, *probe_listen; /* never NULL */
+    struct serve_command_line init, node, s3, web, dns, etcd;
     bool joins; /* an option names other nodes, so an empty directory must not found a swarm of its own (I11) */
 
     struct cli_command command; /* with the complete table */

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+import gateways
 import releases
 import specs
 from cluster import Cluster
@@ -75,6 +76,9 @@ def run_tests(args: argparse.Namespace, work: pathlib.Path) -> None:
         test_three(image, network, work / "compose", specs.from_compose("three-nodes.yaml"), args.orders).stop()
     if "chart" in args.tests:
         test_three(image, network, work / "chart", specs.from_chart(), args.orders).stop()
+    if "gateways" in args.tests:
+        gateways.test_compose(image, network, work / "compose-gateways")
+        gateways.test_chart(image, network, work / "chart-gateways")
     if "scale" in args.tests:
         with Cluster({"shoal:new": image}, network, work / "scale") as cluster:
             releases.test_scale(cluster)
@@ -87,7 +91,7 @@ def run_tests(args: argparse.Namespace, work: pathlib.Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("image", type=pathlib.Path, help="an archive from release.sh or 'docker save'")
-    parser.add_argument("tests", nargs="+", choices=["one", "compose", "chart", "scale", "upgrade"])
+    parser.add_argument("tests", nargs="+", choices=["one", "compose", "chart", "gateways", "scale", "upgrade"])
     parser.add_argument("--orders", type=int, choices=range(1, 7), default=6, help="the number of start orders")
     parser.add_argument("--program", type=pathlib.Path, help="replace the image's program with this build")
     parser.add_argument("--old-image", type=pathlib.Path, help="the image of the last release")

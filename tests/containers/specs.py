@@ -14,13 +14,14 @@ ACCESS_KEY, SECRET_KEY, BUCKET = "minioadmin", "a secret/of+mine", "photos"
 NAMESPACE = "storage"
 
 
-def from_compose(name: str) -> list[Spec]:
+def from_compose(name: str, **settings: str) -> list[Spec]:
     variables = {
         "PATH": os.environ["PATH"],
         "SHOAL_ACCESS_KEY": ACCESS_KEY,
         "SHOAL_SECRET_KEY": SECRET_KEY,
         "SHOAL_BUCKETS": BUCKET,
         "SHOAL_SWARM_SECRET": os.urandom(32).hex(),
+        **settings,
     }
     config = run("docker-compose", "-f", PACKAGING / "compose" / name, "config", "--format", "json", env=variables)
     return [
@@ -72,14 +73,15 @@ def from_pod(name: str, pod: dict, objects: dict[tuple[str, str], dict]) -> Spec
     )
 
 
-def from_chart() -> list[Spec]:
+def from_chart(*secrets: dict, **settings: dict) -> list[Spec]:
     values = {
         "image": {"repository": "shoal"},
         "s3": {"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY, "buckets": [BUCKET]},
         "podSecurityContext": {"runAsUser": 1234, "runAsGroup": 2345, "fsGroup": 3456},
+        **settings,
     }
     text = run("helm", "template", "shoal", PACKAGING / "helm", "-n", NAMESPACE, "-f", "-", input=json.dumps(values))
-    objects = by_kind_and_name(list(yaml.safe_load_all(text)))
+    objects = by_kind_and_name([*yaml.safe_load_all(text), *secrets])
     stateful_set = objects["StatefulSet", "shoal"]["spec"]
     pod = stateful_set["template"]["spec"] | {"subdomain": stateful_set["serviceName"]}
     pod["volumes"].append({"name": "data", "persistentVolumeClaim": {}})

@@ -168,6 +168,11 @@ wait_for 20 "the sandboxed DNS gateway has the list" \
     nsenter -t "$init" -n sh -c 'dig -r @127.0.0.1 +short web.service.shoal | grep -qx 10.0.0.1'
 expect 0 "the DNS gateway stops" as_root 'systemctl stop shoal-dns'
 unit_has shoal-dns Result success || fail "the DNS gateway does not stop cleanly"
+expect 0 "the etcd gateway starts" as_root 'systemctl start shoal-etcd'
+wait_for 20 "the sandboxed etcd gateway reaches the node" \
+    nsenter -t "$init" -n curl -fs --noproxy '*' -o /dev/null http://127.0.0.1:2379/health
+expect 0 "the etcd gateway stops" as_root 'systemctl stop shoal-etcd'
+unit_has shoal-etcd Result success || fail "the etcd gateway does not stop cleanly"
 as_user alice 'shoal job key >trusted-keys' 2>/dev/null || fail "job key"
 expect 0 "the agent starts" as_root 'install -m 644 ~alice/trusted-keys /etc/shoal; systemctl start shoal-agent'
 expect 0 "a job runs as the package's user" as_user alice 'shoal run -- id -un </dev/null | grep -x shoal-jobs'

@@ -169,21 +169,38 @@ resolves() { # N
     [ "$(dig -r @127.0.0.1 -p "$port" +short web.service.corp)" = 10.0.0.1 ]
 }
 
-[ -z "$(child 1 dns)" ] || fail "a gateway runs without an address"
+# The key is "a" and the value "b", in base64.
+etcd_stores() { # N
+    [ "$(request --data '{"key":"YQ==","value":"Yg=="}' "$(url_of "$1" 'etcd gateway at ')/v3/kv/put")" = 200 ]
+}
+
+[ -z "$(child 1 dns)$(child 1 etcd)" ] || fail "a gateway runs without an address"
 serve 4 SHOAL_DNS_TTL=5s
 grep -q "options of 'shoal dns', which is off" 4.log || fail "the options of a gateway that is off cause no warning"
 stop_node 4
-serve 4 SHOAL_DNS_LISTEN=127.0.0.1:0 SHOAL_DNS_DOMAIN=corp
+if unshare --net --map-root-user true 2>/dev/null; then
+    run timeout 60 unshare --net --map-root-user sh -c 'ip link set lo up && exec "$@"' sh \
+        "$SHOAL" serve -d open --etcd-listen 0.0.0.0:0
+    grep -q -- --client-ca stderr && grep -q 'etcd gateway has exited.*stopping' stderr ||
+        fail "an etcd gateway on all addresses needs no certificates: $(cat stderr)"
+fi
+
+serve 4 SHOAL_DNS_LISTEN=127.0.0.1:0 SHOAL_DNS_DOMAIN=corp SHOAL_ETCD_LISTEN=127.0.0.1:0 SHOAL_ETCD_SPACE=k8s
 shoal 4 kv put service/web 10.0.0.1:80 '{"state":"passing"}' >/dev/null
 wait_for 30 "the DNS gateway serves" resolves 4
-kill -KILL "$(child 4 dns)"
+wait_for 30 "the etcd gateway serves" etcd_stores 4
+[ "$(shoal 4 kv get k8s a)" = b ] || fail "the etcd gateway uses another space"
+kill -KILL "$(child 4 dns)" "$(child 4 etcd)"
 wait_for 30 "the DNS gateway is restarted" resolves 4
+wait_for 30 "the etcd gateway is restarted" etcd_stores 4
 signal HUP "$(pid_of 4)"
-kill -STOP "$(child 4 dns)"
-wait_for 60 "a hung DNS gateway" probe 4 /healthz 503 'DNS gateway does not respond'
-kill -CONT "$(child 4 dns)"
-wait_for 60 "all processes report that they run" probe 4 /healthz 200
-[ "$(grep -c 'has exited' 4.log)" -eq 1 ] || fail "SIGHUP has ended a process"
+for process in dns:DNS etcd:etcd; do
+    kill -STOP "$(child 4 "${process%:*}")"
+    wait_for 60 "a hung ${process#*:} gateway" probe 4 /healthz 503 "${process#*:} gateway does not respond"
+    kill -CONT "$(child 4 "${process%:*}")"
+    wait_for 60 "all processes report that they run" probe 4 /healthz 200
+done
+[ "$(grep -c 'has exited' 4.log)" -eq 2 ] || fail "SIGHUP has ended a process"
 signal TERM "$(pid_of 4)"
 exits_with 4 0
 ok "gateways that are off by default"

@@ -97,17 +97,21 @@ check_system_libraries() {
     ! grep -E '/lib/shoal/(glibc|fallback)/' "/proc/$gateway/maps" || fail "the system's libraries are not preferred"
 }
 
-has_dns_record() {
+dns_responds() {
     dig -r @127.0.0.1 -p 8600 +short 7f000001.addr.shoal | grep -qx 127.0.0.1
 }
 
-check_dns() {
-    "$SHOAL" dns >"$title-dns.log" 2>&1 &
+etcd_responds() {
+    curl -fs --noproxy '*' -o /dev/null http://127.0.0.1:2379/health
+}
+
+check_gateway() { # COMMAND
+    "$SHOAL" "$1" >"$title-$1.log" 2>&1 &
     pids="$pids $!"
-    wait_for 120 "the DNS gateway" has_dns_record
+    wait_for 120 "the $1 gateway" "$1_responds"
     signal TERM $!
-    wait $! || fail "the DNS gateway has failed"
-    ok "$title: the DNS gateway"
+    wait $! || fail "the $1 gateway has failed"
+    ok "$title: the $1 gateway"
 }
 
 is_passing() {
@@ -147,7 +151,8 @@ check_system() { # NAME TITLE
     export SHOAL_DATA="$work/$title-node"
     start "$title-node" --join "$("$native" invite -d 1)" --capacity 1GB # an emulator maps a whole disk slowly
     check_files
-    check_dns
+    check_gateway dns
+    check_gateway etcd
     check_s3
     case $1 in
     host) check_system_libraries ;;

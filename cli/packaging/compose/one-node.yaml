@@ -12,6 +12,8 @@ services:
       SHOAL_KEYS: ${SHOAL_KEYS:-}
       SHOAL_S3_SSE_KEYS: ${SHOAL_S3_SSE_KEYS:-}
       SHOAL_DNS_LISTEN: ${SHOAL_DNS_LISTEN:-}
+      SHOAL_ETCD_LISTEN: ${SHOAL_ETCD_LISTEN:-}
+      SHOAL_ETCD_INSECURE: ${SHOAL_ETCD_INSECURE:-}
     ports:
       - 127.0.0.1:3900:3900 # S3
       - 127.0.0.1:3901:3901 # dashboard

@@ -13,6 +13,8 @@ x-node: &node
     SHOAL_KEYS: ${SHOAL_KEYS:-}
     SHOAL_S3_SSE_KEYS: ${SHOAL_S3_SSE_KEYS:-}
     SHOAL_DNS_LISTEN: ${SHOAL_DNS_LISTEN:-}
+    SHOAL_ETCD_LISTEN: ${SHOAL_ETCD_LISTEN:-}
+    SHOAL_ETCD_INSECURE: ${SHOAL_ETCD_INSECURE:-}
   networks:
     default:
       aliases: [shoal] # other services reach any of the gateways as http://shoal:3900

@@ -32,6 +32,13 @@ dns:
   # Serves the registered services through the Service RELEASE-dns, to every pod. env.SHOAL_DNS_DOMAIN sets the domain.
   enabled: false
 
+etcd:
+  # Serves the API of etcd through the Service RELEASE-etcd. env.SHOAL_ETCD_SPACE sets the space.
+  enabled: false
+  # A Secret of your own with the keys tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate must name
+  # RELEASE-etcd.NAMESPACE.svc. Every client with a certificate from ca.crt may read and change the whole space.
+  tlsSecret: ""
+
 # A Secret of your own with the keys access-key, secret-key and swarm-secret ('openssl rand -hex 32'). Use it with Argo CD
 # and other tools that run 'helm template', because they would get new random secrets each time.
 # Its optional key 'keys' has the lines of SHOAL_KEYS, in place of s3.keys.

@@ -14,6 +14,10 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
+{{- define "shoal.etcdUrl" -}}
+{{ if .Values.etcd.tlsSecret }}https{{ else }}http{{ end }}://{{ .Release.Name }}-etcd.{{ .Release.Namespace }}.svc:2379
+{{- end }}
+
 {{/* The present number of pods; 0 at the installation and in 'helm template'. */}}
 {{- define "shoal.oldReplicas" -}}
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 }}

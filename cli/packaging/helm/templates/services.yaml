@@ -48,3 +48,15 @@ spec:
     - {name: dns, port: 53, targetPort: dns, protocol: UDP}
     - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
 {{- end }}
+{{- if (.Values.etcd).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-etcd
+  labels: {{- include "shoal.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "shoal.labels" . | nindent 4 }}
+  ports:
+    - {name: etcd, port: 2379, targetPort: etcd}
+{{- end }}

@@ -15,6 +15,18 @@
 {{- if (.Values.dns).enabled }}
 {{- $_ := set $env "SHOAL_DNS_LISTEN" "[::]:8600" }}
 {{- end }}
+{{- $etcdSecret := and (.Values.etcd).enabled .Values.etcd.tlsSecret }}
+{{- if (.Values.etcd).enabled }}
+{{- $_ := set $env "SHOAL_ETCD_LISTEN" "[::]:2379" }}
+{{- $_ := set $env "SHOAL_ETCD_ADVERTISE" (include "shoal.etcdUrl" .) }}
+{{- if $etcdSecret }}
+{{- $_ := set $env "SHOAL_ETCD_CERT" "/etcd/tls.crt" }}
+{{- $_ := set $env "SHOAL_ETCD_KEY" "/etcd/tls.key" }}
+{{- $_ := set $env "SHOAL_ETCD_CLIENT_CA" "/etcd/ca.crt" }}
+{{- else if not (.Values.env).SHOAL_ETCD_INSECURE }}
+{{- fail "etcd.enabled needs etcd.tlsSecret; to let every pod change the keys instead, set env.SHOAL_ETCD_INSECURE=true" }}
+{{- end }}
+{{- end }}
 {{- range $name, $value := .Values.env }}
 {{- $_ := set $env $name (include "shoal.list" (list (print "env." $name) $value)) }}
 {{- end }}
@@ -80,6 +92,9 @@ spec:
             - {name: dns, containerPort: 8600, protocol: UDP}
             - {name: dns-tcp, containerPort: 8600, protocol: TCP}
             {{- end }}
+            {{- if (.Values.etcd).enabled }}
+            - {name: etcd, containerPort: 2379}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: probes}
             timeoutSeconds: 5
@@ -95,6 +110,9 @@ spec:
             {{- if .Values.s3.sseKeysSecret }}
             - {name: sse, mountPath: /sse, readOnly: true}
             {{- end }}
+            {{- if $etcdSecret }}
+            - {name: etcd, mountPath: /etcd, readOnly: true}
+            {{- end }}
       volumes:
         - name: peers
           configMap: {name: {{ .Release.Name }}-peers}
@@ -104,6 +122,10 @@ spec:
             defaultMode: 288 # 0440
         {{- with .Values.s3.sseKeysSecret }}
         - name: sse
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+        {{- with $etcdSecret }}
+        - name: etcd
           secret: {secretName: {{ quote . }}, defaultMode: 288}
         {{- end }}
   volumeClaimTemplates:
