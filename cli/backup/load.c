@@ -62,14 +62,37 @@ static int end_search(struct shoal_op *op, int status, const char *kind, const c
     return rc;
 }
 
-/* The dashboard's spaces do not count as data, because an operator may open it before the restore. */
-static bool has_data(const struct shoal_space *space) {
-    return space->keys > 0 && !is_web_space(space->name);
+/* Keys with a lease belong to running programs, such as an etcd gateway that starts with its node. They are not data,
+ * and neither are the dashboard's spaces, because an operator may open it before the restore. */
+static int check_empty_space(struct shoal *shoal, const struct shoal_space *space) {
+    const struct shoal_key *key;
+    int status;
+    if (space->keys == 0 || is_web_space(space->name)) {
+        return CLI_DONE;
+    }
+    struct shoal_op *op = shoal_kv_list(shoal, space->name, "", NULL);
+    do {
+        status = shoal_key_next(op, &key);
+    } while (status == 0 && key->lease != 0);
+    return end_search(op, status, "keys in the space ", space->name);
+}
+
+static int check_empty_spaces(struct shoal *shoal) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_space_list_current(shoal);
+    int status, rc = CLI_DONE;
+    while (rc == CLI_DONE && (status = shoal_space_next(op, &space)) == 0) {
+        rc = check_empty_space(shoal, space);
+    }
+    if (rc == CLI_DONE) {
+        rc = cli_report(op, status);
+    }
+    shoal_op_free(op);
+    return rc;
 }
 
 static int check_empty(struct shoal *shoal) {
     const struct shoal_bucket *bucket = NULL;
-    const struct shoal_space *space = NULL;
     const struct shoal_fence *fence;
     int status;
     struct shoal_op *op = shoal_bucket_list(shoal, NULL);
@@ -78,11 +101,7 @@ static int check_empty(struct shoal *shoal) {
     } while (status == 0 && bucket->files == 0 && bucket->old_versions == 0);
     TRY(end_search(op, status, "files in the bucket ", status == 0 ? bucket->name : ""));
 
-    op = shoal_space_list_current(shoal);
-    do {
-        status = shoal_space_next(op, &space);
-    } while (status == 0 && !has_data(space));
-    TRY(end_search(op, status, "keys in the space ", status == 0 ? space->name : ""));
+    TRY(check_empty_spaces(shoal));
 
     op = shoal_fence_list(shoal);
     return end_search(op, shoal_fence_next(op, &fence), "a guarded name", "");
@@ -354,6 +373,19 @@ static int load_keys(struct shoal *shoal, struct catalog *catalog, const char *s
     return rc;
 }
 
+/* The history of a restore shows states that the space never had, such as a large value of etcd without its parts. */
+static int drop_history(struct shoal *shoal, const char *name) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_space_stat(shoal, name);
+    const int status = shoal_space_next(op, &space);
+    int rc = cli_report(op, status);
+    if (status == 0 && space->oldest_revision < space->revision) {
+        rc = cli_finish(shoal_space_compact(shoal, name, space->revision));
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
 /* Loads the keys with the quota lifted and then sets the saved quota, which may be below the size of the space. */
 static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
     struct shoal_space_options settings;
@@ -363,7 +395,8 @@ static int load_space(struct shoal *shoal, struct catalog *catalog, const struct
     if (settings.history_ms == 0) {
         return cli_finish(shoal_space_set_quota(shoal, item->name, settings.quota_bytes)); /* needs no protocol 11 */
     }
-    return cli_finish(shoal_space_set(shoal, item->name, &settings));
+    TRY(cli_finish(shoal_space_set(shoal, item->name, &settings)));
+    return drop_history(shoal, item->name);
 }
 
 /* No client of the old swarm holds a lock in the new one. So the fence rises to the start of the new era, which also

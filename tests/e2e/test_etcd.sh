@@ -1,13 +1,13 @@
 #!/bin/sh
 # The etcd gateway as a command, through its JSON API: options, the keys that it shares with 'shoal kv', large values, watches,
-# leases, full spaces, and a node that stops. tests/etcd compares it with a real etcd.
+# leases, full spaces, a node that stops, a restore and a rescue. tests/etcd compares it with a real etcd.
 # shellcheck shell=dash
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
-gateway() { # sets $url
+gateway() { # NODE: sets $url
     : >"$work/etcd.out"
-    "$SHOAL" etcd -d "$work/1" --space k8s --listen 127.0.0.1:0 >"$work/etcd.out" 2>>"$work/etcd.log" &
+    "$SHOAL" etcd -d "$work/$1" --space k8s --listen 127.0.0.1:0 >"$work/etcd.out" 2>>"$work/etcd.log" &
     echo $! >"$work/etcd.pid"
     pids="$pids $!"
     wait_for 60 'the gateway is ready' grep -q '^ready:' "$work/etcd.out"
@@ -30,6 +30,20 @@ status_is() { # STATUS PATH
     [ "$(curl -s -o /dev/null -w '%{http_code}' "$url$2")" = "$1" ]
 }
 
+watch_all() { # REVISION COUNT: so many watchers of all keys, on one stream
+    jq -nc "range($2) | {create_request: {key: \"AA==\", range_end: \"AA==\", start_revision: $1}}" >"$work/watch.json"
+    curl -sN --data-binary "@$work/watch.json" "$url/v3/watch" >"$work/events" &
+    watcher=$!
+    pids="$pids $watcher"
+}
+
+history_is_compacted() { # WHAT
+    watch_all 1 1
+    wait_for 30 "$1" grep -q compact_revision "$work/events"
+    ! grep -q '"events"' "$work/events" || fail "$1: there are events"
+    check "$1, and the large value is whole" '.kvs[0].value | @base64d | length == 40000' /kv/range "{\"key\": \"$odd_key\"}"
+}
+
 space_is_below() { # BYTES
     [ "$(call /maintenance/status '{}' | jq -r .dbSize)" -lt "$1" ]
 }
@@ -38,7 +52,7 @@ found 1 --arcs 4
 refused 1 'client-ca' 'another address needs certificates' shoal 1 etcd --listen 0.0.0.0:0
 refused 2 'needs --cert' 'an authority needs TLS' shoal 1 etcd --client-ca ca.pem
 refused 2 'not a URL' 'a URL is no address' shoal 1 etcd --listen http://127.0.0.1:2379
-gateway
+gateway 1
 
 check 'a put has a revision' '.header.revision' /kv/put '{"key": "café", "value": "blue"}'
 [ "$(shoal 1 kv get k8s café)" = blue ] || fail "'shoal kv' does not see the key"
@@ -59,9 +73,7 @@ check 'a transaction reads its own write' '.succeeded and .responses[1].response
     "success": [{"request_put": {"key": "leased", "value": "x", "lease": 7}}, {"request_range": {"key": "leased"}}]}'
 check 'a lease is renewed' '.result.TTL == "600"' /lease/keepalive '{"ID": 7}'
 
-printf '{"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": %s}}' "$first" >"$work/watch.json"
-curl -sN --data-binary "@$work/watch.json" "$url/v3/watch" >"$work/events" &
-pids="$pids $!"
+watch_all "$first" 1
 check 'a lease is revoked' '.header.revision' /lease/revoke '{"ID": 7}'
 last=$(jq -r .header.revision "$work/response")
 has_all_events() {
@@ -70,11 +82,23 @@ has_all_events() {
 }
 wait_for 30 'a watch gets old and new events, in order' has_all_events
 
+watch_all "$first" 60
+wait_for 30 'watchers catch up' grep -q '"events"' "$work/events"
+signal KILL "$watcher"
+check 'a client may leave while its watchers catch up' '.header.revision' /kv/range '{"key": "café"}'
+
+odd_key='shoal-etcd: size=00000001 lease=0000000000000000 parts=00000000000000000000\nx'
+put_odd_key() {
+    check 'a key may look like the label of a value' '.header.revision' \
+        /kv/put "{\"key\": \"$odd_key\", \"value\": \"$(printf '%s' "$large" | head -c 40000)\"}"
+}
+put_odd_key
+
 check 'a compaction succeeds' '.header.revision' /kv/compaction "{\"revision\": $last}"
 check 'an earlier revision is compacted' '.code == 11 and (.message | test("has been compacted"))' \
     /kv/range "{\"key\": \"café\", \"revision\": $first}"
 check 'other methods are refused by name' '.code == 12 and (.message | test("auth/enable"))' /auth/enable '{}'
-wait_for 60 'the parts of the deleted value are removed' space_is_below 10000
+wait_for 60 'the parts of the deleted value are removed' space_is_below 50000
 
 shoal 1 space set k8s size=100kB >/dev/null
 check 'a full space refuses a put' '.code == 8 and (.message | test("space exceeded"))' \
@@ -90,3 +114,22 @@ curl -s "$url/metrics" | grep -q '^shoal_etcd_requests_total{method="Put",result
 ok 'the gateway outlasts its node'
 stop_node etcd
 [ "$status" -eq 0 ] || fail "the gateway ended with status $status"
+
+expect 0 'the space is backed up' shoal 1 backup "$work/backup"
+stop_node 1
+found 2 --arcs 4
+gateway 2
+expect 0 'a running gateway does not prevent a restore' shoal 2 restore "$work/backup"
+history_is_compacted 'the history of a restore counts as compacted'
+stop_node etcd
+stop_node 2
+
+found 3 --arcs 4
+gateway 3
+put_odd_key
+stop_node etcd
+stop_node 3
+expect 0 'the node is rescued' shoal 4 rescue --from "$work/3" --yes
+start 4
+gateway 4
+history_is_compacted 'the history before a rescue counts as compacted'

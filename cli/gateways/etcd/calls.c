@@ -73,8 +73,8 @@ static void request_ended(struct etcd_task *task, enum etcd_error error, const c
 }
 
 void etcd_respond(struct etcd_request *request, const ProtobufCMessage *response) {
-    grpc_send(request->call, response);
-    request_ended(&request->task, ETCD_OK, NULL);
+    const bool is_sent = grpc_send(request->call, response);
+    request_ended(&request->task, !is_sent && request->task.has_committed ? ETCD_TIMEOUT : ETCD_OK, NULL);
 }
 
 static void request_received(struct grpc_call *call, struct grpc_message *message) {

@@ -57,7 +57,7 @@ static void members_read(void *ctx) {
     response.members = http_arena_alloc(&task->arena, (rows->count + 1) * sizeof(*response.members));
     response.members[response.n_members++] = self;
     for (size_t i = 0; i < rows->count; i++) {
-        if (rows->at[i]->parts || id_of(rows->at[i]) == self->id) {
+        if (id_of(rows->at[i]) == self->id) {
             continue;
         }
         Pb__Member *other = member_new(task, id_of(rows->at[i]), (const char *)rows->at[i]->kv.value.data);

@@ -9,8 +9,6 @@
 #define RETRY_MS 100
 #define PAGE_BYTES_MAX ((size_t)2 << 20) /* A page ends with the revision whose large values exceed this. */
 
-TAILQ_HEAD(cursor_list, etcd_cursor);
-
 struct feed_reader {
     struct etcd_task task;
     struct etcd_feed *feed;
@@ -25,7 +23,7 @@ struct etcd_feed {
     struct etcd_gateway *gateway;
     const struct etcd_feed_handlers *handlers;
     uint64_t revision;
-    struct cursor_list current, queued;
+    struct etcd_cursors current, queued;
     size_t current_count;
     size_t previous_count; /* of the current cursors that want previous values */
     struct feed_reader shared, readers[READERS_MAX];
@@ -40,7 +38,6 @@ static void reader_stop(struct feed_reader *reader) {
     reader->cursor = NULL;
 }
 
-/* Leaves the cursor BLOCKED. A reader of its own is stopped. */
 static void detach(struct etcd_feed *feed, struct etcd_cursor *cursor) {
     if (cursor->state == ETCD_CURSOR_CURRENT) {
         TAILQ_REMOVE(&feed->current, cursor, link);
@@ -48,10 +45,18 @@ static void detach(struct etcd_feed *feed, struct etcd_cursor *cursor) {
         feed->previous_count -= cursor->wants_previous;
     } else if (cursor->state == ETCD_CURSOR_QUEUED) {
         TAILQ_REMOVE(&feed->queued, cursor, link);
+    } else if (cursor->state == ETCD_CURSOR_BLOCKED) {
+        TAILQ_REMOVE(cursor->blocked, cursor, link);
     } else if (cursor->state == ETCD_CURSOR_READING) {
         reader_stop(cursor->reader);
     }
+    cursor->state = ETCD_CURSOR_DETACHED;
+}
+
+static void block(struct etcd_feed *feed, struct etcd_cursor *cursor) {
+    detach(feed, cursor);
     cursor->state = ETCD_CURSOR_BLOCKED;
+    TAILQ_INSERT_TAIL(cursor->blocked, cursor, link);
 }
 
 static void enqueue(struct etcd_feed *feed, struct etcd_cursor *cursor) {
@@ -157,7 +162,7 @@ static void deliver_shared(struct feed_reader *reader) {
         if (has_key_in(keys, reader->page.rows.count, cursor->span) && !select_rows(reader, cursor, &rows)) {
             enqueue(feed, cursor);
         } else if (rows.count > 0 && grpc_is_full(cursor->call)) {
-            detach(feed, cursor);
+            block(feed, cursor);
         } else {
             deliver(reader, cursor, &rows);
         }
@@ -313,10 +318,11 @@ static void start_reader(struct feed_reader *reader, struct etcd_read page) {
 static struct etcd_cursor *take_queued(struct etcd_feed *feed) {
     while (!TAILQ_EMPTY(&feed->queued)) {
         struct etcd_cursor *cursor = TAILQ_FIRST(&feed->queued);
-        detach(feed, cursor);
         if (!grpc_is_full(cursor->call)) {
+            detach(feed, cursor);
             return cursor;
         }
+        block(feed, cursor);
     }
     return NULL;
 }
@@ -348,25 +354,25 @@ static void start_readers(struct etcd_feed *feed) {
 /* ---- the interface ----------------------------------------------------------------------------------------------- */
 
 void etcd_feed_add(struct etcd_feed *feed, struct etcd_cursor *cursor, uint64_t revision) {
-    CHECK(cursor->span.key);
-    cursor->state = ETCD_CURSOR_BLOCKED;
+    CHECK(cursor->span.key && cursor->state == ETCD_CURSOR_DETACHED);
     attach(feed, cursor, revision);
     start_readers(feed);
 }
 
+/* The cursor's call may have ended, with others of its cursors still queued. So the next reader starts later. */
 void etcd_feed_remove(struct etcd_feed *feed, struct etcd_cursor *cursor) {
     const bool frees_reader = cursor->state == ETCD_CURSOR_READING;
     detach(feed, cursor);
-    if (frees_reader) {
-        start_readers(feed);
+    if (frees_reader && !uv_is_active((uv_handle_t *)&feed->pause)) {
+        (void)uv_timer_start(&feed->pause, pause_ended, 0, 0);
     }
 }
 
-void etcd_feed_resume(struct etcd_feed *feed, struct etcd_cursor *cursor) {
-    if (cursor->state == ETCD_CURSOR_BLOCKED) {
-        enqueue(feed, cursor);
-        start_readers(feed);
+void etcd_feed_resume(struct etcd_feed *feed, struct etcd_cursors *blocked) {
+    while (!TAILQ_EMPTY(blocked)) {
+        enqueue(feed, TAILQ_FIRST(blocked));
     }
+    start_readers(feed);
 }
 
 uint64_t etcd_feed_revision(const struct etcd_feed *feed) {

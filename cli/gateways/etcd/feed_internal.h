@@ -13,17 +13,26 @@
 
 #include "cli/gateways/etcd/internal.h"
 
-enum etcd_cursor_state { ETCD_CURSOR_CURRENT, ETCD_CURSOR_BLOCKED, ETCD_CURSOR_QUEUED, ETCD_CURSOR_READING };
+TAILQ_HEAD(etcd_cursors, etcd_cursor);
+
+enum etcd_cursor_state {
+    ETCD_CURSOR_DETACHED,
+    ETCD_CURSOR_CURRENT,
+    ETCD_CURSOR_BLOCKED,
+    ETCD_CURSOR_QUEUED,
+    ETCD_CURSOR_READING
+};
 
 /* The feed's part of a watcher. */
 struct etcd_cursor {
     struct grpc_call *call;
+    struct etcd_cursors *blocked; /* those of that call, which resume in turn */
     struct etcd_span span;
     bool wants_puts, wants_deletes, wants_previous;
     uint64_t revision; /* It has all events up to here. */
 
     enum etcd_cursor_state state;
-    TAILQ_ENTRY(etcd_cursor) link; /* while CURRENT or QUEUED */
+    TAILQ_ENTRY(etcd_cursor) link; /* unless it is DETACHED or READING */
     struct feed_reader *reader;    /* while READING */
 };
 
@@ -39,11 +48,10 @@ struct etcd_feed_handlers {
 
 struct etcd_feed *etcd_feed_open(struct etcd_gateway *gateway, const struct etcd_feed_handlers *handlers);
 void etcd_feed_close(struct etcd_feed *feed); /* It must have no cursors. */
-/* `revision` is one that the space has just had. These three call no handler. */
+/* `revision` is one that the space has just had. These three call no handler, and a removal uses no call. */
 void etcd_feed_add(struct etcd_feed *feed, struct etcd_cursor *cursor, uint64_t revision);
 void etcd_feed_remove(struct etcd_feed *feed, struct etcd_cursor *cursor);
-/* Continues a cursor that may have been blocked. */
-void etcd_feed_resume(struct etcd_feed *feed, struct etcd_cursor *cursor);
+void etcd_feed_resume(struct etcd_feed *feed, struct etcd_cursors *blocked);
 /* The revision that the current cursors have reached. Those that start in the future have a higher one of their own. */
 uint64_t etcd_feed_revision(const struct etcd_feed *feed);
 size_t etcd_feed_current_count(const struct etcd_feed *feed);

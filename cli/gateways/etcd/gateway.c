@@ -55,6 +55,7 @@ static void stop_requested(uv_signal_t *handle, int signal) {
     struct etcd_process *process = handle->data;
     (void)signal;
     process->stop_at_ms = uv_now(handle->loop) + (process->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
+    process->gateway.is_stopping = true;
     notify("STOPPING=1");
     grpc_server_turn_away(process->gateway.server, true);
     (void)uv_timer_start(&process->stop_timer, stop_check_due, STOP_CHECK_MS, STOP_CHECK_MS);

@@ -40,7 +40,7 @@ static void set_health(struct etcd_gateway *gateway, enum etcd_health health, co
     if (health == ETCD_LEADERLESS) {
         end_leader_streams(gateway);
     }
-    grpc_server_turn_away(gateway->server, health == ETCD_DISCONNECTED);
+    grpc_server_turn_away(gateway->server, health == ETCD_DISCONNECTED || gateway->is_stopping);
 }
 
 static void probe_due(uv_timer_t *timer);

@@ -31,6 +31,8 @@ struct etcd_gateway {
     enum etcd_health health;
     size_t held_bytes;    /* of all tasks */
     size_t request_count; /* unary ones in progress */
+    size_t renewal_count; /* of leases, in progress */
+    bool is_stopping;
     LIST_HEAD(, etcd_stream) streams;
 
     struct etcd_counts *counts;
@@ -107,6 +109,7 @@ void etcd_membership_close(struct etcd_membership *membership);
 struct etcd_sweeper *etcd_sweeper_open(struct etcd_gateway *gateway);
 void etcd_sweeper_close(struct etcd_sweeper *sweeper);
 void etcd_sweeper_note_upload(struct etcd_sweeper *sweeper, size_t bytes);
+void etcd_sweeper_note_full(struct etcd_sweeper *sweeper);
 
 /* watch.c. All streams must have ended before the close. */
 struct etcd_watches *etcd_watches_open(struct etcd_gateway *gateway);

@@ -3,7 +3,8 @@
 
 #include "cli/gateways/etcd/internal.h"
 
-#define RENEWALS_MAX 256 /* in progress on one stream */
+#define RENEWALS_MAX 256      /* in progress on one stream */
+#define ALL_RENEWALS_MAX 2048 /* Beyond these, each stream has one at a time. */
 
 struct keep_alive_stream {
     struct etcd_stream stream;
@@ -24,6 +25,7 @@ struct stream_renewal {
 static void renewal_free(struct stream_renewal *renewal) {
     LIST_REMOVE(renewal, link);
     renewal->stream->renewal_count--;
+    renewal->task.gateway->renewal_count--;
     etcd_task_release(&renewal->task);
     free(renewal);
 }
@@ -42,7 +44,8 @@ static void advance(struct keep_alive_stream *stream) {
         }
         return;
     }
-    if (!stream->is_receiving && stream->renewal_count < RENEWALS_MAX && !grpc_is_full(stream->stream.call)) {
+    const size_t limit = stream->stream.gateway->renewal_count < ALL_RENEWALS_MAX ? RENEWALS_MAX : 1;
+    if (!stream->is_receiving && stream->renewal_count < limit && !grpc_is_full(stream->stream.call)) {
         stream->is_receiving = true;
         grpc_receive(stream->stream.call);
     }
@@ -98,6 +101,7 @@ static void request_received(struct grpc_call *call, struct grpc_message *messag
     renewal->id = id;
     LIST_INSERT_HEAD(&stream->renewals, renewal, link);
     stream->renewal_count++;
+    stream->stream.gateway->renewal_count++;
     stream->is_receiving = false;
     advance(stream);
 

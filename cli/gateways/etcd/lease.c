@@ -16,7 +16,7 @@ const char *etcd_lease_record(struct http_arena *arena, int64_t id) {
 }
 
 int64_t etcd_lease_ttl(const struct etcd_row *record) {
-    return record->parts ? 0 : strtoll((const char *)record->kv.value.data, NULL, 10);
+    return strtoll((const char *)record->kv.value.data, NULL, 10);
 }
 
 struct lease_call {

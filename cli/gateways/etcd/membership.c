@@ -9,7 +9,8 @@
 
 #define MEMBER_TTL_MS 30000
 #define INTERVAL_MS 5000
-#define QUOTA_BYTES ((uint64_t)2 << 30) /* etcd's default */
+#define NEW_SPACE_QUOTA_BYTES ((uint64_t)64 << 20) /* of a space that a write has created */
+#define QUOTA_BYTES ((uint64_t)2 << 30)            /* etcd's default */
 #define HISTORY_BYTES ((uint64_t)512 << 20)
 
 struct etcd_membership {
@@ -37,8 +38,7 @@ static void attempt_ended(struct etcd_membership *membership) {
 static void attempt_failed(struct etcd_task *task, enum etcd_error error, const char *cause) {
     struct etcd_membership *membership = CONTAINER(task, struct etcd_membership, task);
     if (!etcd_error_is_transient(error) && error != membership->logged) {
-        cli_error("etcd: cannot configure the space and register as its member: %s",
-                  cause ? cause : etcd_error_info(error)->text);
+        cli_error("etcd: cannot register as a member of the space: %s", cause ? cause : etcd_error_info(error)->text);
         membership->logged = error;
     }
     attempt_ended(membership);
@@ -54,6 +54,12 @@ static void member_registered(void *ctx) {
 static void space_configured(void *ctx) {
     struct etcd_membership *membership = ctx;
     struct etcd_task *task = &membership->task;
+    if (membership->status == SHOAL_ERR_DENIED) {
+        cli_error(
+            "etcd: space %s keeps only 10 minutes of history, and this login cannot change that; as an admin, run "
+            "'shoal space set %s size=2GiB history-size=512MiB history-age=forever history-changes=unlimited'",
+            task->gateway->space, task->gateway->space);
+    }
     const struct shoal_step steps[] = {
         {.kind = SHOAL_STEP_GRANT, .number = MEMBER_TTL_MS},
         {.kind = SHOAL_STEP_PUT,
@@ -77,23 +83,24 @@ static void space_ready(void *ctx) {
         etcd_task_fail_op(task, rc);
         return;
     }
-    const bool exists = rc == 0;
-    const bool is_configured = exists && space->has_history_settings;
+    const bool is_configured = rc == 0 && space->has_history_settings;
+    const bool has_quota = rc == 0 && space->quota_bytes != NEW_SPACE_QUOTA_BYTES;
     etcd_task_drop_op(task);
     if (is_configured) {
         space_configured(membership);
         return;
     }
     struct shoal_op *op = shoal_space_set(task->gateway->shoal, task->gateway->space,
-                                          SHOAL_OPTIONS(shoal_space_options, .quota_bytes = exists ? 0 : QUOTA_BYTES,
+                                          SHOAL_OPTIONS(shoal_space_options, .quota_bytes = has_quota ? 0 : QUOTA_BYTES,
                                                         .history_ms = SHOAL_FOREVER, .history_changes = SHOAL_FOREVER,
                                                         .history_bytes = HISTORY_BYTES));
-    etcd_await(task, op, 0, &membership->status, space_configured, membership);
+    etcd_await(task, op, SHOAL_ERR_DENIED, &membership->status, space_configured, membership);
 }
 
 static void start_registration(struct etcd_membership *membership) {
     const struct etcd_gateway *gateway = membership->task.gateway;
     membership->lease = 0;
+    membership->status = 0;
     etcd_task_follow(&membership->task, shoal_space_stat(gateway->shoal, gateway->space), space_ready, membership);
 }
 
@@ -127,9 +134,7 @@ struct etcd_membership *etcd_membership_open(struct etcd_gateway *gateway, etcd_
     return membership;
 }
 
-/* The end of the task revokes the lease, if the request still gets out. */
 void etcd_membership_close(struct etcd_membership *membership) {
-    membership->task.lease = membership->lease;
     etcd_task_release(&membership->task);
     etcd_timer_close(&membership->timer);
 }

@@ -5,7 +5,7 @@
 #include "cli/gateways/etcd/internal.h"
 #include "cli/gateways/etcd/parts_internal.h"
 
-#define PART_SIZE 32000 /* Four of them fit in a transaction, with their keys. */
+#define PART_SIZE ETCD_INLINE_SIZE_MAX /* Four of them fit in a transaction, with their keys. */
 #define PARTS_AT_ONCE 4
 #define WRITER_TTL_MS 60000
 
@@ -99,7 +99,7 @@ void etcd_upload(struct etcd_task *task, struct etcd_writer *writer, const char 
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-/* The parts go directly into the value. They are not rows, because any bytes may look like a label. */
+/* The parts go directly into the value. */
 struct parts_load {
     struct etcd_task *task;
     struct etcd_row *const *rows; /* The first one is being read. */
@@ -122,7 +122,7 @@ static void parts_ready(void *ctx) {
     if (rc == SHOAL_PENDING) {
         return;
     }
-    if (rc == SHOAL_ERR_STALE || rc == SHOAL_ERR_NOT_FOUND) {
+    if (rc == SHOAL_ERR_STALE || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_NOT_FOUND) {
         etcd_task_fail(load->task, ETCD_OVERTAKEN);
     } else if (rc < 0) {
         etcd_task_fail_op(load->task, rc);
@@ -155,7 +155,7 @@ static void load_next(struct parts_load *load) {
     load->filled_size = 0;
     const struct etcd_span span = etcd_parts_span(&task->arena, row->parts);
     const struct shoal_read_options options = {
-        .size = sizeof(options), .end = span.end, .revision = row->revision, .stale = gateway->health != ETCD_HEALTHY};
+        .size = sizeof(options), .end = span.end, .revision = row->revision, .stale = row->is_stale};
     etcd_task_follow(task, shoal_kv_list(gateway->shoal, gateway->space, span.key, &options), parts_ready, load);
 }
 

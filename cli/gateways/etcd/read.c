@@ -29,11 +29,12 @@ uint64_t etcd_first_revision(const struct shoal_kv_summary *summary) {
 
 static void set_value(struct etcd_task *task, const struct shoal_key *key, struct etcd_row *row) {
     struct etcd_label label = {0};
-    const size_t skipped = etcd_label_parse(key->value, key->value_size, &label) ? ETCD_LABEL_SIZE : 0;
+    const bool has_label = !etcd_key_is_hidden(key->key) && etcd_label_parse(key->value, key->value_size, &label);
+    const size_t skipped = has_label ? ETCD_LABEL_SIZE : 0;
     if (key->lease != 0) {
-        row->kv.lease = skipped > 0 && label.lease != 0 ? label.lease : (int64_t)etcd_lease_mask(key->lease);
+        row->kv.lease = has_label && label.lease != 0 ? label.lease : (int64_t)etcd_lease_mask(key->lease);
     }
-    if (skipped > 0 && label.parts[0] != '\0') {
+    if (has_label && label.parts[0] != '\0') {
         row->parts = http_arena_copy(&task->arena, label.parts, strlen(label.parts));
         row->kv.value.len = label.size;
         return;
@@ -77,6 +78,7 @@ static void set_revisions(struct etcd_read *read) {
     for (size_t i = 0; i < read->rows.count; i++) {
         struct etcd_row *row = read->rows.at[i];
         row->revision = read->kind == ETCD_READ_CHANGES ? (uint64_t)row->kv.mod_revision : read->summary.revision;
+        row->is_stale = read->stale;
         if (row->previous) {
             row->previous->revision = row->revision - 1;
         }
@@ -86,11 +88,14 @@ static void set_revisions(struct etcd_read *read) {
 /* Judges the revision of a read that a node has responded to with this status. */
 static enum etcd_error check_revision(struct etcd_read *read, int status) {
     const uint64_t first = etcd_first_revision(&read->summary);
-    if (read->revision <= ETCD_ORIGIN && read->summary.oldest_revision == 0) {
+    const bool is_origin = read->revision <= ETCD_ORIGIN && read->summary.oldest_revision == 0;
+    if (read->kind == ETCD_READ_CHANGES) {
+        const bool has_earlier_incarnation =
+            read->rows.count > 0 && (uint64_t)read->rows.at[0]->kv.mod_revision < first;
+        read->is_compacted = is_origin ? has_earlier_incarnation : read->revision + 1 < first;
         return ETCD_OK;
     }
-    if (read->kind == ETCD_READ_CHANGES) {
-        read->is_compacted = read->revision + 1 < first;
+    if (is_origin) {
         return ETCD_OK;
     }
     if (!read->is_requested) {

@@ -14,6 +14,7 @@ struct etcd_row {
     const char *parts;         /* the id of the parts that remain to be read, or NULL */
     uint64_t lease;            /* its number in the space */
     uint64_t revision;         /* at which the space held this row, and its parts */
+    bool is_stale;             /* It is from the node's own replica. */
     struct etcd_row *previous; /* of a change; NULL if the key was absent, or the page has omitted it */
 };
 
@@ -41,7 +42,7 @@ struct etcd_read {
     /* The results. Both revisions of the summary are at least ETCD_ORIGIN. */
     struct etcd_rows rows;
     struct shoal_kv_summary summary;
-    bool is_compacted; /* Of changes: some are missing, and there are no rows. */
+    bool is_compacted; /* Of changes: some are missing, so the rows are not usable. */
 
     struct etcd_task *task;
     etcd_step *next;

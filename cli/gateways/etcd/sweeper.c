@@ -7,6 +7,7 @@
 #include "cli/gateways/etcd/parts_internal.h"
 
 #define INTERVAL_MS 10000
+#define FULL_DELAY_MS 500                       /* after a write that the space has refused */
 #define INTERVAL_MS_PER_VALUE 20                /* so that a gateway checks at most 50 values a second on average */
 #define UPLOAD_BYTES_MAX ((uint64_t)32 << 20)   /* through this gateway, after which it sweeps at once */
 #define UPLOAD_BYTES_PER_VALUE ((uint64_t)8192) /* raises that limit */
@@ -113,6 +114,12 @@ static void sweep_due(uv_timer_t *timer) {
 void etcd_sweeper_note_upload(struct etcd_sweeper *sweeper, size_t bytes) {
     sweeper->uploaded_bytes += bytes;
     schedule(sweeper);
+}
+
+void etcd_sweeper_note_full(struct etcd_sweeper *sweeper) {
+    if (!sweeper->is_running && uv_timer_get_due_in(&sweeper->timer) > FULL_DELAY_MS) {
+        (void)uv_timer_start(&sweeper->timer, sweep_due, FULL_DELAY_MS, 0);
+    }
 }
 
 struct etcd_sweeper *etcd_sweeper_open(struct etcd_gateway *gateway) {

@@ -52,6 +52,9 @@ void etcd_task_fail_op(struct etcd_task *task, int status) {
     CHECK(status < 0);
     const char *cause = shoal_op_error(task->op);
     etcd_health_note_failure(task->gateway, status);
+    if (etcd_error_of(status) == ETCD_NO_SPACE) {
+        etcd_sweeper_note_full(task->gateway->sweeper);
+    }
     task->failed(task, etcd_error_of(status), cause);
 }
 

@@ -5,6 +5,8 @@
  *     └──▶ plan ⇄ read a fact ──▶ read ranges at old revisions ──▶ upload parts ──▶ commit ─┘
  *           ▲                                                                         │
  *           └─────────────────────────────── a fact has changed ──────────────────────┘ */
+#include <string.h>
+
 #include "cli/gateways/etcd/txn_internal.h"
 
 #define ATTEMPTS_MAX 200 /* Each failed attempt means that another client has succeeded. */
@@ -20,7 +22,8 @@ struct etcd_txn {
 
     struct etcd_facts facts;
     struct etcd_read read;
-    uint64_t revision; /* of the facts; 0 before the first */
+    uint64_t revision;       /* of the facts; 0 before the first */
+    enum etcd_error refusal; /* of the plan's last action */
     uint32_t attempts;
     struct etcd_writer writer;
     struct etcd_plan previous_plan; /* of the last attempt, for its uploads */
@@ -88,7 +91,7 @@ static void finish_unchanged(struct etcd_txn *txn) {
 }
 
 static struct etcd_steps conditional_steps(const struct etcd_txn *txn) {
-    struct etcd_steps steps = etcd_steps_new(txn->task, txn->facts.count, txn->plan.count);
+    struct etcd_steps steps = etcd_steps_new(&txn->task->arena, txn->facts.count, txn->plan.count);
     for (const struct etcd_fact *fact = txn->facts.at; fact < txn->facts.at + txn->facts.count; fact++) {
         const uint64_t revision = fact->row ? (uint64_t)fact->row->kv.mod_revision : 0;
         etcd_steps_add(&steps, (struct shoal_step){.kind = SHOAL_IF_REVISION, .key = fact->key, .number = revision});
@@ -96,12 +99,17 @@ static struct etcd_steps conditional_steps(const struct etcd_txn *txn) {
     if (txn->writer.key) {
         etcd_steps_add(&steps, etcd_writer_condition(&txn->writer));
     }
-    etcd_steps_add_writes(txn->task, &txn->plan, false, &steps);
+    etcd_steps_add_writes(&txn->task->arena, &txn->plan, false, &steps);
     return steps;
 }
 
 static void upload_or_commit(void *ctx) {
     struct etcd_txn *txn = ctx;
+    struct etcd_action *put = etcd_plan_excess(&txn->plan, &(const struct etcd_plan){0}, txn->facts.count + 1);
+    if (put) {
+        etcd_upload(txn->task, &txn->writer, put->span.key, put->value, &put->parts, upload_or_commit, txn);
+        return;
+    }
     const struct etcd_steps steps = conditional_steps(txn);
     if (steps.write_count == 0) {
         finish_unchanged(txn);
@@ -111,16 +119,11 @@ static void upload_or_commit(void *ctx) {
         etcd_task_fail(txn->task, ETCD_TOO_MANY_OPS);
         return;
     }
-    if (!etcd_steps_are_too_large(&steps)) {
-        etcd_commit(txn->task, steps.at, steps.count, &txn->commit, committed, txn);
-        return;
-    }
-    struct etcd_action *put = etcd_plan_largest_value(&txn->plan);
-    CHECK(put); /* Keys and labels alone always fit. */
-    etcd_upload(txn->task, &txn->writer, put->span.key, put->value, &put->parts, upload_or_commit, txn);
+    etcd_commit(txn->task, steps.at, steps.count, &txn->commit, committed, txn);
 }
 
-/* A compacted or future revision refuses the whole transaction, so such ranges are read before the commit. */
+/* A compacted or future revision refuses the whole transaction, so such ranges are read before the commit. As in etcd,
+ * that error also precedes the refusal of a later put. */
 static void read_old_ranges(void *ctx) {
     struct etcd_txn *txn = ctx;
     for (struct etcd_action *action = txn->plan.actions; action < txn->plan.actions + txn->plan.count; action++) {
@@ -130,6 +133,10 @@ static void read_old_ranges(void *ctx) {
             etcd_range_run(action->range, read_old_ranges, txn);
             return;
         }
+    }
+    if (txn->refusal != ETCD_OK) {
+        etcd_task_fail(txn->task, txn->refusal);
+        return;
     }
     upload_or_commit(txn);
 }
@@ -151,12 +158,25 @@ static void fact_read(void *ctx) {
     plan(txn);
 }
 
+/* Each missing fact restarts the planning, so the task keeps only the memory of a complete plan. */
+static enum etcd_error try_plan(struct etcd_txn *txn) {
+    struct http_arena scratch = {0};
+    struct etcd_facts *facts = &txn->facts;
+    (void)etcd_plan_by_facts(&scratch, txn->body, facts, &txn->plan);
+    if (facts->missing_key) {
+        facts->missing_key = http_arena_copy(&txn->task->arena, facts->missing_key, strlen(facts->missing_key));
+    }
+    http_arena_release(&scratch);
+    if (facts->missing_key || facts->unloaded) {
+        return ETCD_OK;
+    }
+    return etcd_plan_by_facts(&txn->task->arena, txn->body, facts, &txn->plan);
+}
+
 static void plan(void *ctx) {
     struct etcd_txn *txn = ctx;
-    const enum etcd_error error = etcd_plan_by_facts(txn->task, txn->body, &txn->facts, &txn->plan);
-    if (error != ETCD_OK) {
-        etcd_task_fail(txn->task, error);
-    } else if (txn->facts.unloaded) {
+    txn->refusal = try_plan(txn);
+    if (txn->facts.unloaded) {
         etcd_load(txn->task, &txn->facts.unloaded, 1, plan, txn);
     } else if (!txn->facts.missing_key) {
         reuse_uploads(&txn->previous_plan, &txn->plan);
@@ -181,16 +201,23 @@ static void committed_directly(void *ctx) {
 
 /* Returns false if the transaction does not fit in one request, or writes nothing and so needs no log entry. */
 static bool commit_directly(struct etcd_txn *txn) {
-    struct etcd_steps steps = etcd_steps_new(txn->task, txn->body->n_compare, txn->op_count);
-    etcd_steps_add_comparisons(txn->task, txn->body, &steps);
-    etcd_plan_branch(txn->task, txn->body, true, &txn->plan);
-    etcd_steps_add_writes(txn->task, &txn->plan, false, &steps);
-    if (txn->body->n_compare > 0) {
+    struct http_arena *arena = &txn->task->arena;
+    const size_t condition_count = txn->body->n_compare;
+    etcd_plan_branch(arena, txn->body, true, &txn->plan);
+    if (condition_count > 0) {
         txn->other_plan = plan_new(txn);
-        etcd_plan_branch(txn->task, txn->body, false, &txn->other_plan);
-        etcd_steps_add_writes(txn->task, &txn->other_plan, true, &steps);
+        etcd_plan_branch(arena, txn->body, false, &txn->other_plan);
     }
-    if (steps.write_count == 0 || steps.count > SHOAL_TXN_STEPS_MAX || etcd_steps_are_too_large(&steps)) {
+    if (etcd_plan_excess(&txn->plan, &txn->other_plan, condition_count) ||
+        etcd_plan_excess(&txn->other_plan, &txn->plan, condition_count)) {
+        return false;
+    }
+
+    struct etcd_steps steps = etcd_steps_new(arena, condition_count, txn->op_count);
+    etcd_steps_add_comparisons(arena, txn->body, &steps);
+    etcd_steps_add_writes(arena, &txn->plan, false, &steps);
+    etcd_steps_add_writes(arena, &txn->other_plan, true, &steps);
+    if (steps.write_count == 0 || steps.count > SHOAL_TXN_STEPS_MAX) {
         return false;
     }
     etcd_commit(txn->task, steps.at, steps.count, &txn->commit, committed_directly, txn);

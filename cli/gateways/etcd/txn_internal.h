@@ -56,21 +56,21 @@ struct etcd_steps {
 };
 
 /* Follows the comparisons to the actions, as far as the facts allow. `out->actions` has space for all operations. */
-enum etcd_error etcd_plan_by_facts(struct etcd_task *task, const Pb__TxnRequest *txn, struct etcd_facts *facts,
+enum etcd_error etcd_plan_by_facts(struct http_arena *arena, const Pb__TxnRequest *txn, struct etcd_facts *facts,
                                    struct etcd_plan *out);
 /* Whether the transaction has only comparisons and operations that the space can evaluate. */
 bool etcd_txn_is_direct(const Pb__TxnRequest *txn);
 /* The actions of one branch of such a transaction. */
-void etcd_plan_branch(struct etcd_task *task, const Pb__TxnRequest *txn, bool succeeded, struct etcd_plan *out);
+void etcd_plan_branch(struct http_arena *arena, const Pb__TxnRequest *txn, bool succeeded, struct etcd_plan *out);
 
-struct etcd_steps etcd_steps_new(struct etcd_task *task, size_t condition_count, size_t op_count);
+struct etcd_steps etcd_steps_new(struct http_arena *arena, size_t condition_count, size_t op_count);
 void etcd_steps_add(struct etcd_steps *steps, struct shoal_step step);
-void etcd_steps_add_comparisons(struct etcd_task *task, const Pb__TxnRequest *txn, struct etcd_steps *steps);
-void etcd_steps_add_writes(struct etcd_task *task, const struct etcd_plan *plan, bool otherwise,
+void etcd_steps_add_comparisons(struct http_arena *arena, const Pb__TxnRequest *txn, struct etcd_steps *steps);
+void etcd_steps_add_writes(struct http_arena *arena, const struct etcd_plan *plan, bool otherwise,
                            struct etcd_steps *steps);
-bool etcd_steps_are_too_large(const struct etcd_steps *steps); /* in bytes */
-/* The put with the largest value that is not in parts, or NULL. */
-struct etcd_action *etcd_plan_largest_value(const struct etcd_plan *plan);
+/* Returns the put of `plan` whose value must go into parts next, so that both plans fit in one transaction; or NULL. */
+struct etcd_action *etcd_plan_excess(const struct etcd_plan *plan, const struct etcd_plan *other,
+                                     size_t condition_count);
 
 /* txn_results.c: fills in the results of the plan, and all headers. Without a change, `commit.changes` is 0. */
 void etcd_txn_results(struct etcd_task *task, const struct etcd_plan *plan, struct etcd_commit commit, etcd_step *next,

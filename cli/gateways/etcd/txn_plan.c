@@ -68,7 +68,7 @@ static bool holds(const Pb__Compare *compare, const struct etcd_row *row) {
 /* ---- planning ---------------------------------------------------------------------------------------------------- */
 
 struct txn_planner {
-    struct etcd_task *task;
+    struct http_arena *arena;
     struct etcd_facts *facts; /* NULL for a direct transaction, which needs none */
     struct etcd_plan *plan;
     enum etcd_error error;
@@ -111,10 +111,10 @@ static void set_lease(struct etcd_action *action, uint64_t number, int64_t id) {
 /* This and the next functions return false if planning must stop, for an error or a missing fact. */
 static bool plan_put(struct txn_planner *planner, const Pb__PutRequest *put, struct etcd_action *action) {
     const struct etcd_row *row;
-    action->span.key = etcd_key_encode(&planner->task->arena, put->key);
+    action->span.key = etcd_key_encode(planner->arena, put->key);
     action->value = put->value;
     if (put->lease != 0) {
-        if (!look_up(planner, etcd_lease_record(&planner->task->arena, put->lease), false, &row)) {
+        if (!look_up(planner, etcd_lease_record(planner->arena, put->lease), false, &row)) {
             return false;
         }
         if (!row) {
@@ -144,7 +144,7 @@ static bool plan_put(struct txn_planner *planner, const Pb__PutRequest *put, str
 static bool plan_txn(struct txn_planner *planner, const Pb__TxnRequest *txn, Pb__TxnResponse **ret_response);
 
 static bool plan_op(struct txn_planner *planner, const Pb__Op *op, Pb__OpResult *result) {
-    struct http_arena *arena = &planner->task->arena;
+    struct http_arena *arena = planner->arena;
     if (op->kind_case == PB__OP__KIND_REQUEST_TXN) {
         result->kind_case = PB__OP_RESULT__KIND_RESPONSE_TXN;
         return plan_txn(planner, op->request_txn, &result->response_txn);
@@ -165,19 +165,19 @@ static bool plan_op(struct txn_planner *planner, const Pb__Op *op, Pb__OpResult 
 
 static bool plan_branch(struct txn_planner *planner, const Pb__TxnRequest *txn, bool succeeded,
                         Pb__TxnResponse **ret_response) {
-    struct etcd_task *task = planner->task;
+    struct http_arena *arena = planner->arena;
     Pb__Op *const *ops = succeeded ? txn->success : txn->failure;
-    Pb__TxnResponse *response = ETCD_NEW(task, Pb__TxnResponse);
+    Pb__TxnResponse *response = http_arena_alloc(arena, sizeof(Pb__TxnResponse));
     *response = (Pb__TxnResponse)PB__TXN_RESPONSE__INIT;
-    response->header = ETCD_NEW(task, Pb__Header); /* That of a nested transaction stays empty. */
+    response->header = http_arena_alloc(arena, sizeof(Pb__Header)); /* That of a nested transaction stays empty. */
     *response->header = (Pb__Header)PB__HEADER__INIT;
     response->succeeded = succeeded;
     response->n_responses = succeeded ? txn->n_success : txn->n_failure;
-    response->responses = http_arena_alloc(&task->arena, response->n_responses * sizeof(*response->responses));
+    response->responses = http_arena_alloc(arena, response->n_responses * sizeof(*response->responses));
     *ret_response = response;
 
     for (size_t i = 0; i < response->n_responses; i++) {
-        response->responses[i] = ETCD_NEW(task, Pb__OpResult);
+        response->responses[i] = http_arena_alloc(arena, sizeof(Pb__OpResult));
         *response->responses[i] = (Pb__OpResult)PB__OP_RESULT__INIT;
         if (!plan_op(planner, ops[i], response->responses[i])) {
             return false;
@@ -190,7 +190,7 @@ static bool plan_txn(struct txn_planner *planner, const Pb__TxnRequest *txn, Pb_
     bool succeeded = true;
     for (size_t i = 0; i < txn->n_compare && succeeded; i++) {
         const Pb__Compare *compare = txn->compare[i];
-        const char *key = etcd_key_encode(&planner->task->arena, compare->key);
+        const char *key = etcd_key_encode(planner->arena, compare->key);
         const struct etcd_row *row;
         if (!look_up(planner, key, compare->target == TARGET(VALUE), &row)) {
             return false;
@@ -200,9 +200,9 @@ static bool plan_txn(struct txn_planner *planner, const Pb__TxnRequest *txn, Pb_
     return plan_branch(planner, txn, succeeded, ret_response);
 }
 
-enum etcd_error etcd_plan_by_facts(struct etcd_task *task, const Pb__TxnRequest *txn, struct etcd_facts *facts,
+enum etcd_error etcd_plan_by_facts(struct http_arena *arena, const Pb__TxnRequest *txn, struct etcd_facts *facts,
                                    struct etcd_plan *out) {
-    struct txn_planner planner = {.task = task, .facts = facts, .plan = out};
+    struct txn_planner planner = {.arena = arena, .facts = facts, .plan = out};
     facts->missing_key = NULL;
     facts->unloaded = NULL;
     out->count = 0;
@@ -211,8 +211,8 @@ enum etcd_error etcd_plan_by_facts(struct etcd_task *task, const Pb__TxnRequest 
     return planner.error;
 }
 
-void etcd_plan_branch(struct etcd_task *task, const Pb__TxnRequest *txn, bool succeeded, struct etcd_plan *out) {
-    struct txn_planner planner = {.task = task, .plan = out};
+void etcd_plan_branch(struct http_arena *arena, const Pb__TxnRequest *txn, bool succeeded, struct etcd_plan *out) {
+    struct txn_planner planner = {.arena = arena, .plan = out};
     out->count = 0;
     CHECK(plan_branch(&planner, txn, succeeded, &out->response));
 }
@@ -254,9 +254,9 @@ bool etcd_txn_is_direct(const Pb__TxnRequest *txn) {
 /* ---- steps ------------------------------------------------------------------------------------------------------- */
 
 /* Splitting the deletes gives at most two steps for each. One more step is the writer's condition. */
-struct etcd_steps etcd_steps_new(struct etcd_task *task, size_t condition_count, size_t op_count) {
+struct etcd_steps etcd_steps_new(struct http_arena *arena, size_t condition_count, size_t op_count) {
     const size_t capacity = condition_count + 1 + 2 * op_count;
-    return (struct etcd_steps){.at = http_arena_alloc(&task->arena, capacity * sizeof(struct shoal_step)),
+    return (struct etcd_steps){.at = http_arena_alloc(arena, capacity * sizeof(struct shoal_step)),
                                .capacity = capacity};
 }
 
@@ -265,7 +265,7 @@ void etcd_steps_add(struct etcd_steps *steps, struct shoal_step step) {
     steps->at[steps->count++] = step;
 }
 
-void etcd_steps_add_comparisons(struct etcd_task *task, const Pb__TxnRequest *txn, struct etcd_steps *steps) {
+void etcd_steps_add_comparisons(struct http_arena *arena, const Pb__TxnRequest *txn, struct etcd_steps *steps) {
     static const int kinds[] = {
         [TARGET(VERSION)] = SHOAL_IF_VERSION, [TARGET(CREATE)] = SHOAL_IF_CREATED, [TARGET(MOD)] = SHOAL_IF_REVISION};
     static const int relations[] = {[RESULT(EQUAL)] = SHOAL_EQUAL,
@@ -274,7 +274,7 @@ void etcd_steps_add_comparisons(struct etcd_task *task, const Pb__TxnRequest *tx
                                     [RESULT(NOT_EQUAL)] = SHOAL_NOT_EQUAL};
     for (size_t i = 0; i < txn->n_compare; i++) {
         const Pb__Compare *compare = txn->compare[i];
-        const char *key = etcd_key_encode(&task->arena, compare->key);
+        const char *key = etcd_key_encode(arena, compare->key);
         CHECK(is_direct_comparison(compare));
         etcd_steps_add(steps, (struct shoal_step){.kind = kinds[compare->target],
                                                   .relation = relations[compare->result],
@@ -285,7 +285,7 @@ void etcd_steps_add_comparisons(struct etcd_task *task, const Pb__TxnRequest *tx
 
 /* etcd lets deletes overlap, and the space does not. So this adds only the pieces of the span that the removals from
  * the step `from` on leave. */
-static void add_removal(struct etcd_task *task, struct etcd_span span, size_t from, bool otherwise,
+static void add_removal(struct http_arena *arena, struct etcd_span span, size_t from, bool otherwise,
                         struct etcd_steps *steps) {
     for (size_t i = from; i < steps->count; i++) {
         struct etcd_span earlier = {steps->at[i].key, steps->at[i].end};
@@ -296,13 +296,13 @@ static void add_removal(struct etcd_task *task, struct etcd_span span, size_t fr
             return;
         }
         if (!earlier.end) {
-            earlier.end = http_arena_printf(&task->arena, "%s\1", earlier.key); /* the next possible key */
+            earlier.end = http_arena_printf(arena, "%s\1", earlier.key); /* the next possible key */
         }
         if (strcmp(span.key, earlier.key) < 0) {
-            add_removal(task, (struct etcd_span){span.key, earlier.key}, i + 1, otherwise, steps);
+            add_removal(arena, (struct etcd_span){span.key, earlier.key}, i + 1, otherwise, steps);
         }
         if (strcmp(earlier.end, span.end) < 0) {
-            add_removal(task, (struct etcd_span){earlier.end, span.end}, i + 1, otherwise, steps);
+            add_removal(arena, (struct etcd_span){earlier.end, span.end}, i + 1, otherwise, steps);
         }
         return;
     }
@@ -310,10 +310,9 @@ static void add_removal(struct etcd_task *task, struct etcd_span span, size_t fr
                               .kind = SHOAL_STEP_REMOVE, .key = span.key, .end = span.end, .otherwise = otherwise});
 }
 
-static void add_put(struct etcd_task *task, const struct etcd_action *action, bool otherwise,
+static void add_put(struct http_arena *arena, const struct etcd_action *action, bool otherwise,
                     struct etcd_steps *steps) {
-    const ProtobufCBinaryData stored =
-        etcd_value_encode(&task->arena, action->value, action->chosen_lease, action->parts);
+    const ProtobufCBinaryData stored = etcd_value_encode(arena, action->value, action->chosen_lease, action->parts);
     etcd_steps_add(steps, (struct shoal_step){.kind = SHOAL_STEP_PUT,
                                               .key = action->span.key,
                                               .value = stored.data,
@@ -323,36 +322,44 @@ static void add_put(struct etcd_task *task, const struct etcd_action *action, bo
 }
 
 /* The order of the steps is that of the events. */
-void etcd_steps_add_writes(struct etcd_task *task, const struct etcd_plan *plan, bool otherwise,
+void etcd_steps_add_writes(struct http_arena *arena, const struct etcd_plan *plan, bool otherwise,
                            struct etcd_steps *steps) {
     const size_t first = steps->count;
     for (const struct etcd_action *action = plan->actions; action < plan->actions + plan->count; action++) {
         if (action->op->kind_case == PB__OP__KIND_REQUEST_PUT) {
-            add_put(task, action, otherwise, steps);
+            add_put(arena, action, otherwise, steps);
         } else if (action->op->kind_case == PB__OP__KIND_REQUEST_DELETE_RANGE && action->span.key) {
-            add_removal(task, action->span, first, otherwise, steps);
+            add_removal(arena, action->span, first, otherwise, steps);
         }
     }
     steps->write_count += steps->count - first;
 }
 
-bool etcd_steps_are_too_large(const struct etcd_steps *steps) {
+/* An upper bound of the bytes that the space counts for the plan's writes. */
+static size_t size_of(const struct etcd_plan *plan) {
     size_t bytes = 0;
-    for (const struct shoal_step *step = steps->at; step < steps->at + steps->count; step++) {
-        if (step->value_size > SHOAL_VALUE_MAX) {
-            return true;
+    for (const struct etcd_action *action = plan->actions; action < plan->actions + plan->count; action++) {
+        if (action->op->kind_case == PB__OP__KIND_REQUEST_PUT) {
+            bytes +=
+                STEP_OVERHEAD + strlen(action->span.key) + ETCD_LABEL_SIZE + (action->parts ? 0 : action->value.len);
+        } else if (action->op->kind_case == PB__OP__KIND_REQUEST_DELETE_RANGE) {
+            bytes += 2 * (STEP_OVERHEAD + SHOAL_KEY_MAX);
         }
-        bytes += STEP_OVERHEAD + strlen(step->key) + step->value_size;
     }
-    return bytes > STEPS_BYTES_MAX;
+    return bytes;
 }
 
-struct etcd_action *etcd_plan_largest_value(const struct etcd_plan *plan) {
+struct etcd_action *etcd_plan_excess(const struct etcd_plan *plan, const struct etcd_plan *other,
+                                     size_t condition_count) {
     struct etcd_action *largest = NULL;
     for (struct etcd_action *action = plan->actions; action < plan->actions + plan->count; action++) {
         if (!action->parts && action->value.len > (largest ? largest->value.len : 0)) {
             largest = action;
         }
+    }
+    const size_t bytes = condition_count * (STEP_OVERHEAD + SHOAL_KEY_MAX) + size_of(plan) + size_of(other);
+    if (largest && largest->value.len <= ETCD_INLINE_SIZE_MAX && bytes <= STEPS_BYTES_MAX) {
+        return NULL;
     }
     return largest;
 }

@@ -10,6 +10,7 @@
 #include "cli/gateways/etcd/key.h"
 
 #define ETCD_REQUEST_MAX (1536 * 1024) /* bytes; etcd's default */
+#define ETCD_INLINE_SIZE_MAX 32000     /* of a value without parts */
 #define ETCD_LABEL_SIZE 76
 #define ETCD_PARTS_ID_SIZE 21 /* the 16 digits of the writer, 4 that count its values, and a terminator */
 

@@ -23,6 +23,7 @@ struct watch_stream {
     struct etcd_stream stream;
     LIST_ENTRY(watch_stream) link, progress_link;
     struct watcher *watchers;
+    struct etcd_cursors blocked;
     int64_t next_id;
     struct etcd_task task; /* creates one watcher */
     const Pb__WatchCreate *creation;
@@ -165,9 +166,9 @@ static void report_if_current(struct watch_stream *stream) {
  * consistent list from its cache. */
 static void request_progress(struct watch_stream *stream) {
     if (stream->progress_revision == 0) {
-        stream->progress_revision = stream->stream.gateway->revision;
         LIST_INSERT_HEAD(&watches_of(stream)->awaiting_progress, stream, progress_link);
     }
+    stream->progress_revision = stream->stream.gateway->revision;
     report_if_current(stream);
 }
 
@@ -209,7 +210,7 @@ static const char *refusal_of(const struct watch_stream *stream, const Pb__Watch
         return etcd_error_info(ETCD_COMPACTED)->text;
     }
     if (!span.key) {
-        return creation->range_end.len > 0 ? "mvcc: watcher range is empty" : etcd_error_info(ETCD_KEY_TOO_LONG)->text;
+        return "mvcc: watcher range is empty";
     }
     if (creation->watch_id != 0 && watcher_find(stream, creation->watch_id)) {
         return "mvcc: duplicate watch ID provided on the WatchStream";
@@ -235,6 +236,7 @@ static struct watcher *watcher_new(struct watch_stream *stream, const Pb__WatchC
     struct watcher *watcher = calloc(1, sizeof(*watcher) + key_size + end_size);
     CHECK(watcher);
     watcher->cursor = (struct etcd_cursor){.call = stream->stream.call,
+                                           .blocked = &stream->blocked,
                                            .span.key = memcpy(watcher->keys, span.key, key_size),
                                            .wants_puts = !has_filter(creation, PB__WATCH_CREATE__FILTER__NOPUT),
                                            .wants_deletes = !has_filter(creation, PB__WATCH_CREATE__FILTER__NODELETE),
@@ -265,7 +267,10 @@ static void revision_read(void *ctx) {
     const uint64_t revision = stream->read.summary.latest_revision;
     uint8_t least_key = 0;
     const ProtobufCBinaryData key = creation->key.len > 0 ? creation->key : (ProtobufCBinaryData){1, &least_key};
-    const struct etcd_span span = etcd_span_of(&stream->task.arena, key, creation->range_end);
+    struct etcd_span span = etcd_span_of(&stream->task.arena, key, creation->range_end);
+    if (!span.key && (creation->range_end.len == 0 || etcd_bytes_compare(key, creation->range_end) < 0)) {
+        span.key = ETCD_ABSENT_KEY; /* Its keys are too long to be stored. */
+    }
     const char *refusal = refusal_of(stream, creation, span);
     if (refusal) {
         send_cancelled(stream, (Pb__WatchResponse){.watch_id = NO_WATCHER, .created = true}, refusal);
@@ -312,6 +317,7 @@ static struct watch_stream *stream_of(struct grpc_call *call) {
     struct watch_stream *stream = etcd_stream_open(call, sizeof(*stream), stream_release);
     if (stream) {
         etcd_task_init(&stream->task, stream->stream.gateway, creation_failed);
+        TAILQ_INIT(&stream->blocked);
         LIST_INSERT_HEAD(&watches_of(stream)->streams, stream, link);
     }
     return stream;
@@ -346,9 +352,7 @@ static void input_ended(struct grpc_call *call) {
 
 static void call_writable(struct grpc_call *call) {
     struct watch_stream *stream = call->data;
-    for (struct watcher *watcher = stream->watchers; watcher; watcher = watcher->hh.next) {
-        etcd_feed_resume(watches_of(stream)->feed, &watcher->cursor);
-    }
+    etcd_feed_resume(watches_of(stream)->feed, &stream->blocked);
     if (stream->is_paused) {
         finish_request(stream);
     }

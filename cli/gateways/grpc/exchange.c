@@ -108,6 +108,11 @@ static void cancel(struct grpc_exchange *x) {
 
 void grpc_end(struct grpc_call *call, enum grpc_code code, const char *text) {
     struct grpc_exchange *x = exchange_of(call);
+    if (code != GRPC_OK) { /* The application knows best what a failed response means. */
+        free(x->text);
+        x->text = NULL;
+        x->code = GRPC_OK;
+    }
     set_status(x, code, text);
     CHECK(x->code != GRPC_OK || call->method->streams || !STAILQ_EMPTY(&x->output));
     end(x);
@@ -180,7 +185,7 @@ void grpc_exchange_queue(struct grpc_exchange *x, struct buf *chunk) {
 }
 
 /* A response that cannot be queued fails the call, and no later one is sent. */
-void grpc_send(struct grpc_call *call, const ProtobufCMessage *message) {
+bool grpc_send(struct grpc_call *call, const ProtobufCMessage *message) {
     struct grpc_exchange *x = exchange_of(call);
     struct buf chunk;
     CHECK(call->method->streams || STAILQ_EMPTY(&x->output));
@@ -194,12 +199,13 @@ void grpc_send(struct grpc_call *call, const ProtobufCMessage *message) {
     if (x->code != GRPC_OK) {
         buf_release(&chunk);
         schedule(x);
-        return;
+        return false;
     }
     grpc_exchange_queue(x, &chunk);
     if (call->method->streams) {
         x->transport->output_queued(x);
     }
+    return true;
 }
 
 size_t grpc_exchange_output_size(const struct grpc_exchange *x) {

@@ -104,9 +104,9 @@ void grpc_server_usage(const struct grpc_server *server, struct grpc_usage *out)
 
 /* Requests the next message of a stream. */
 void grpc_receive(struct grpc_call *call);
-/* Encodes and queues a response. A unary call has one, unless it fails. A response that exceeds a limit fails the call:
- * that status replaces the one of grpc_end, and `cancelled` follows if the call stays open. */
-void grpc_send(struct grpc_call *call, const ProtobufCMessage *message);
+/* Encodes and queues a response. A unary call has one, unless it fails. A response that exceeds a limit fails the call,
+ * and returns false: that status replaces GRPC_OK in grpc_end, and `cancelled` follows if the call stays open. */
+bool grpc_send(struct grpc_call *call, const ProtobufCMessage *message);
 /* Whether the client, or all clients together, have so much unread data that the application should wait for
  * `writable`. */
 bool grpc_is_full(struct grpc_call *call);
