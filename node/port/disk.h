@@ -33,7 +33,7 @@ enum disk_env {
     DISK_CHUNKS, /* File content */
     DISK_ENVS
 };
-/* A transaction with lazy writes commits at the latest after this time, or when it holds this many of them. */
+/* A transaction with lazy writes commits after this time, which a slow disk stretches, or when it holds this many. */
 #define DISK_LAZY_MS 200
 #define DISK_LAZY_OPS 4096
 

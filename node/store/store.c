@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/store/store_impl.h"
 
 void store_close(struct store *s) {
@@ -36,6 +37,10 @@ void store_abort(struct txn *t) {
 
 uint64_t store_txn_bytes(const struct txn *t) {
     return t->written_bytes;
+}
+
+uint64_t store_txn_dirty_bytes(const struct txn *t) {
+    return t->page_bytes > 0 ? MIN(t->page_bytes, t->written_bytes) : t->written_bytes;
 }
 
 void store_limit_txn(struct txn *t, uint64_t space_bytes) {

@@ -120,6 +120,8 @@ int store_commit(struct txn *t); /* frees t, also on failure */
 void store_abort(struct txn *t); /* also ends a read transaction */
 /* Estimates the memory that a write transaction holds: the bytes written, and a share of the pages touched. */
 uint64_t store_txn_bytes(const struct txn *t);
+/* The same, but lower if the store knows that the rows share their pages. */
+uint64_t store_txn_dirty_bytes(const struct txn *t);
 /* Sets the disk space from which txn_space_left() counts down. */
 void store_limit_txn(struct txn *t, uint64_t space_bytes);
 

@@ -72,7 +72,7 @@ struct writer {
     bool gives_more;       /* more spare space is to be returned soon */
     bool maintains_more;   /* the last step on the chunk files found work */
     uint64_t maintain_ns;  /* when the next one is due */
-    uint64_t committed_ns;
+    uint64_t committed_ns, commit_took_ns;
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* the open transaction, or NULL */
     bool holds_plain;        /* the transaction contains a plain write */

@@ -14,6 +14,8 @@
 #define GIVE_BACK_NS 1000000000u /* between steps that return spare space to the file system */
 #define GIVE_MORE_NS 50000000u   /* the same while more is left to return */
 #define MAINTAIN_REST_FACTOR 3   /* indexing and compaction take at most a quarter of the writer's time */
+#define LAZY_REST_FACTOR 30      /* the commits of lazy writes take about a thirtieth of it */
+#define LAZY_MS_MAX 2000
 /* With this much free space, the log's frequent commits rely on the periodic measurement. */
 #define AMPLE_FREE_BYTES (UINT64_C(8) << 30)
 /* A writer reports its results to the loop after this many operations, even if more are queued. */
@@ -253,7 +255,8 @@ static int writer_commit(struct writer *w) {
     w->holds_plain = false;
     w->waiting_count = 0;
     w->committed_ns = uv_hrtime();
-    writer_count(w, w->committed_ns - began_ns, bytes);
+    w->commit_took_ns = w->committed_ns - began_ns;
+    writer_count(w, w->commit_took_ns, bytes);
     if (w->env == DISK_LOG) {
         atomic_store(&w->disk->log_position, store_position(w->disk->stores[DISK_LOG]));
     }
@@ -282,6 +285,17 @@ static int writer_run_latest(struct writer *w, struct disk_op *op) {
     return rc;
 }
 
+/* All commands wait while the state commits, and a busy state rewrites the same pages each time. So a slow commit is
+ * followed by a longer transaction. On a nearly full disk, pending writes count against the free space, and commits
+ * stay frequent. */
+static uint64_t writer_lazy_ns(const struct writer *w) {
+    const uint64_t least_ns = DISK_LAZY_MS * NS_PER_MS;
+    if (writer_needs_spare(w)) {
+        return least_ns;
+    }
+    return MIN(MAX(LAZY_REST_FACTOR * w->commit_took_ns, least_ns), LAZY_MS_MAX * NS_PER_MS);
+}
+
 static int writer_run_write(struct writer *w, struct disk_op *op) {
     if (!w->txn) {
         TRY(store_begin(w->disk->stores[w->env], true, &w->txn));
@@ -294,7 +308,7 @@ static int writer_run_write(struct writer *w, struct disk_op *op) {
         return op_run(w->txn, op);
     }
     if (w->waiting_count++ == 0) {
-        w->due_ns = uv_hrtime() + DISK_LAZY_MS * NS_PER_MS;
+        w->due_ns = uv_hrtime() + writer_lazy_ns(w);
     }
     ops_push(&w->waiting, op);
     return op_run(w->txn, op);
@@ -322,7 +336,7 @@ static bool writer_full(const struct writer *w) {
     if (!w->txn) {
         return false;
     }
-    return w->waiting_count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= w->txn_bytes_max ||
+    return w->waiting_count >= DISK_LAZY_OPS || store_txn_dirty_bytes(w->txn) >= w->txn_bytes_max ||
            txn_space_left(w->txn) == 0;
 }
 
