@@ -19,6 +19,11 @@ extern "C" {
 #define SHOAL_FS_NAME_MAX 255
 #define SHOAL_FS_BLOCK 1048576
 #define SHOAL_FS_INODES_MAX 10000000
+#define SHOAL_FS_APPLY_MS 1000 /* see `drop_attributes` */
+
+/* Forgets the inode's attributes and ACLs, including those that SHOAL_FS_GETATTR has returned but the caller has not
+ * yet applied. It runs inside the library, and must neither call it nor wait for it. */
+typedef void shoal_fs_drop(void *context, uint64_t inode);
 
 struct shoal_fs_options {
     size_t size;
@@ -36,6 +41,10 @@ struct shoal_fs_options {
     /* NULL, or the path of a directory, such as "a/b". Calls then need rights only on that prefix, and inodes outside
      * it give ESTALE. Begin with SHOAL_FS_ATTACH. Not for a flat bucket. */
     const char *directory;
+    /* With `caches` and this function, results may let the caller cache names and attributes too. The caller must apply
+     * such a result within SHOAL_FS_APPLY_MS of the call's end, and before the next call with the same `thread`. */
+    shoal_fs_drop *drop_attributes;
+    void *context; /* for that function */
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
@@ -109,7 +118,8 @@ enum shoal_fs_flag {
     SHOAL_FS_APPEND = 64,
     SHOAL_FS_RAW = 128,
     SHOAL_FS_DURABLE = 256,
-    SHOAL_FS_NO_INHERITANCE = 512 /* a new inode ignores the default ACL of its directory */
+    SHOAL_FS_NO_INHERITANCE = 512, /* a new inode ignores the default ACL of its directory */
+    SHOAL_FS_CACHE_ENTRIES = 1024  /* the caller would cache the names and attributes of a listing */
 };
 
 enum shoal_fs_part {
@@ -155,7 +165,7 @@ struct shoal_fs_call {
     uint64_t offset, to_offset, length;
     const void *data;
     size_t data_size;
-    uint32_t thread; /* ignored */
+    uint32_t thread; /* that waits for the call; 0: unknown, or none */
     uint32_t parts;
     struct shoal_fs_stat to;
     struct shoal_fs_lock lock;

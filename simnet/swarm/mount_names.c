@@ -1,6 +1,7 @@
 /* Programs that change and look up names; see mounts.h. */
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/chunk_header.h"
 #include "simnet/swarm/durability.h"
 #include "simnet/swarm/mounts.h"
@@ -9,6 +10,7 @@
 #define FILE_NAME "file"
 #define CURRENT_NAME "current"
 #define SMALL_SIZE 300
+#define LISTED_MAX 16                        /* The name "current" is among the first of its directory. */
 #define KEEP_US (125 * (uint64_t)SIM_SECOND) /* An orphan's minute, and the period of its deletion. */
 #define KEEP_POLL_US (2 * SIM_SECOND)
 #define SILENCE_US (18 * SIM_SECOND) /* Two such gaps and the period of FS_KEEP are shorter than that minute. */
@@ -88,6 +90,26 @@ const struct program_type namer_type = {.run = namer_run, .idle_us = 400 * SIM_M
 
 /* ---- reading the attributes of the root often, and changing them seldom ------------------------------------------ */
 
+/* The latest time at which a kernel may stop using the result of the session's last call. */
+static uint64_t cached_until_us(const struct program *p, uint32_t valid_ms) {
+    return valid_ms == 0 ? 0 : p->s.call_us + (uint64_t)(SHOAL_FS_APPLY_MS + valid_ms) * SIM_MS;
+}
+
+/* A kernel also answers from its cache while its mount is stopped or dead. */
+static void watcher_learn(struct program *p, const struct shoal_fs_stat *root) {
+    struct mounts *m = p->mounts;
+    m->root_change = MAX(m->root_change, root->change);
+    if (root->valid_ms > 0 && p->s.version == p->kernel->root.drops) {
+        p->kernel->root.change = root->change;
+        p->kernel->root.until_us = cached_until_us(p, root->valid_ms);
+    }
+    for (const struct kernel *k = m->kernels; k < m->kernels + TASK_PROCESSES; k++) {
+        if (task_now_us(&p->task) < k->root.until_us && k->root.change < m->root_change) {
+            program_judge(p, "a kernel caches attributes that are older than those that a call has returned");
+        }
+    }
+}
+
 static void watcher_run(struct program *p, const struct shoal_fs_result *r) {
     struct mounts *m = p->mounts;
     if (!r) {
@@ -96,8 +118,8 @@ static void watcher_run(struct program *p, const struct shoal_fs_result *r) {
         program_call(p, 1, (struct shoal_fs_call){.kind = kind, .inode = SHOAL_FS_ROOT, .parts = SHOAL_FS_GID}, 0);
     } else if (r->stat.change < p->s.number) {
         program_judge(p, "attributes are older than those that an earlier call has returned");
-    } else if (r->stat.change > m->root_change) {
-        m->root_change = r->stat.change;
+    } else {
+        watcher_learn(p, &r->stat);
     }
 }
 
@@ -146,6 +168,15 @@ static void check_durability(struct program *p) {
 
 enum { REPLACE_WRITE = 1, REPLACE_SHRINK, REPLACE_EXTEND, REPLACE_CLOSE, REPLACE_RENAME, REPLACE_END };
 
+static void judge_replaced_names(struct program *p) {
+    for (const struct kernel *k = p->mounts->kernels; k < p->mounts->kernels + TASK_PROCESSES; k++) {
+        const bool is_replaced = k->current.since_us < p->s.call_us;
+        if (is_replaced && task_now_us(&p->task) < k->current.until_us) {
+            program_judge(p, "a kernel caches a name after the rename that has replaced it");
+        }
+    }
+}
+
 static void replacer_run(struct program *p, const struct shoal_fs_result *r) {
     struct mounts *m = p->mounts;
     const uint64_t top = m->directories[0], size = size_of(p, p->s.number);
@@ -178,19 +209,55 @@ static void replacer_run(struct program *p, const struct shoal_fs_result *r) {
         break;
     default:
         cells_acknowledge(&m->cells, p->s.number, task_now_us(&p->task));
-        p->kernel->current_until_us = 0;
-        p->kernel->renames++;
+        judge_replaced_names(p);
     }
 }
 
 const struct program_type replacer_type = {.run = replacer_run, .idle_us = 2 * SIM_SECOND};
 
+static void cache_current(struct program *p, const struct shoal_fs_stat *stat) {
+    struct kernel *k = p->kernel;
+    if (stat->name_valid_ms > 0) {
+        k->current.inode = stat->inode;
+        k->current.since_us = task_now_us(&p->task);
+        k->current.until_us = cached_until_us(p, stat->name_valid_ms);
+        k->current.thread = p->task.number;
+        k->current.valid_ms = stat->name_valid_ms;
+    }
+}
+
+enum { LIST_OPENED = 1, LIST_READ };
+
+/* The pause before the release leaves the listing unconfirmed for a while. */
+static void lister_run(struct program *p, const struct shoal_fs_result *r) {
+    if (!r) {
+        program_call(p, LIST_OPENED,
+                     (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = p->mounts->directories[0]}, 0);
+        return;
+    }
+    if (p->s.step == LIST_OPENED) {
+        program_call(
+            p, LIST_READ,
+            (struct shoal_fs_call){.kind = SHOAL_FS_READDIR, .flags = SHOAL_FS_CACHE_ENTRIES, .length = LISTED_MAX}, 0);
+        return;
+    }
+    for (const struct shoal_fs_entry *entry = r->entries; entry < r->entries + r->number; entry++) {
+        if (strcmp(entry->name, CURRENT_NAME) == 0) {
+            cache_current(p, &entry->stat);
+        }
+    }
+    p->due_us = task_now_us(&p->task) + prng_exponential(&p->task.prng, p->type->idle_us);
+}
+
+const struct program_type lister_type = {.run = lister_run, .idle_us = 200 * SIM_MS};
+
 enum { FOLLOW_FOUND = 1, FOLLOW_OPENED, FOLLOW_READ };
 
 static void follower_find(struct program *p) {
     const struct kernel *k = p->kernel;
-    if (p->s.round++ == 0 && task_now_us(&p->task) < k->current_until_us) {
-        program_call(p, FOLLOW_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = k->current}, ESTALE);
+    if (p->s.round++ == 0 && task_now_us(&p->task) < k->current.until_us) {
+        program_call(p, FOLLOW_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = k->current.inode},
+                     ESTALE);
     } else if (p->s.round <= 2) { /* The kernel repeats an open once. */
         program_call(
             p, FOLLOW_FOUND,
@@ -200,15 +267,13 @@ static void follower_find(struct program *p) {
 }
 
 static void follower_run(struct program *p, const struct shoal_fs_result *r) {
-    struct kernel *k = p->kernel;
     const uint64_t now_us = task_now_us(&p->task);
     uint64_t number = 0;
     if (!r || (p->s.step == FOLLOW_OPENED && r->error != 0)) {
         follower_find(p);
     } else if (p->s.step == FOLLOW_FOUND && r->error == 0) {
-        k->current = r->stat.inode;
-        k->current_until_us = p->s.version == k->renames ? now_us + r->stat.name_valid_ms * SIM_MS : 0;
-        program_call(p, FOLLOW_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = k->current}, ESTALE);
+        cache_current(p, &r->stat);
+        program_call(p, FOLLOW_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = r->stat.inode}, ESTALE);
     } else if (p->s.step == FOLLOW_OPENED) {
         program_call(p, FOLLOW_READ, (struct shoal_fs_call){.kind = SHOAL_FS_READ, .length = SHOAL_FS_BLOCK}, ESTALE);
     } else if (r->error != ESTALE) { /* The keeper checks that error. */

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "cli/lib/core/files.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/swarm/storage.h"
@@ -20,12 +21,21 @@ const char *mounts_directory_name(uint32_t directory) {
     return names[directory];
 }
 
+static void drop_attributes(void *context, uint64_t inode) {
+    struct kernel *k = context;
+    if (inode == SHOAL_FS_ROOT) {
+        k->root.until_us = 0;
+        k->root.drops++;
+    }
+}
+
 /* The mount of the task's process. Calls wait for a quorum, as those of 'shoal mount' do. */
 static struct kernel *kernel_of(struct task *t, struct client *c) {
     struct mounts *m = (struct mounts *)t->group;
     const size_t process = (size_t)(t->process - t->group->pool->processes);
-    const struct shoal_fs_options options = {.waits = true, .caches = process != m->uncached};
     struct kernel *k = &m->kernels[process];
+    const struct shoal_fs_options options = {
+        .waits = true, .caches = process != m->uncached, .drop_attributes = drop_attributes, .context = k};
     if (!k->mount || k->start != t->process->starts) {
         *k = (struct kernel){.start = t->process->starts, .mount = mount_new(c, MOUNTS_BUCKET, &options)};
         CHECK(k->mount);
@@ -118,6 +128,14 @@ static void session_end(struct program *p) {
     p->s = (struct program_session){0};
 }
 
+/* A thread has applied its last result when it makes the next call. */
+static void thread_continues(struct kernel *k, uint32_t thread, uint64_t now_us) {
+    if (k->current.thread == thread) {
+        k->current.thread = 0;
+        k->current.until_us = MIN(k->current.until_us, now_us + k->current.valid_ms * SIM_MS);
+    }
+}
+
 static struct client_op *program_start(struct task *t, struct client *c) {
     struct program *p = (struct program *)t;
     const uint64_t now_us = task_now_us(t);
@@ -139,7 +157,11 @@ static struct client_op *program_start(struct task *t, struct client *c) {
     }
     p->s.call_us = now_us;
     p->s.call.now_ns = (int64_t)now_us * 1000;
-    p->s.version = p->type->opens_shared ? p->kernel->files[p->s.file].version : p->kernel->renames;
+    p->s.version = p->type->opens_shared ? p->kernel->files[p->s.file].version : p->kernel->root.drops;
+    p->s.call.thread = t->number;
+    if (p->s.mount == p->kernel->mount) {
+        thread_continues(p->kernel, t->number, now_us);
+    }
     struct client_op *op = mount_call(p->s.mount, &p->s.call);
     CHECK(op);
     return op;
@@ -207,7 +229,8 @@ static void mounts_init(struct task_group *g) {
     static const struct program_type *const types[MOUNT_PROGRAMS] = {
         &namer_type,       &namer_type,       &namer_type,       &replacer_type, &follower_type, &follower_type,
         &keeper_type,      &editor_type,      &editor_type,      &editor_type,   &editor_type,   &lock_holder_type,
-        &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type};
+        &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type,
+        &lister_type,      &lister_type,      &lister_type};
     struct mounts *m = (struct mounts *)g;
     cells_init(&m->cells);
     if (prng_chance(&g->prng, PRNG_MILLION / 2)) {

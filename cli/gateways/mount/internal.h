@@ -4,6 +4,8 @@
 
 #include <bsd/sys/queue.h>
 #include <pthread.h>
+#include <signal.h>
+#include <time.h>
 
 #include "cli/gateways/mount/libfuse_internal.h"
 #include "cli/gateways/mount/session.h"
@@ -18,6 +20,18 @@ struct invalidator {
     int inodes[2];       /* a pipe to the thread */
     int done_fd;         /* an eventfd that counts the inodes that it has handled */
     uint64_t sent, done; /* only the main thread uses these */
+};
+
+struct timed_reply {
+    void (*clear)(void *bytes, size_t size); /* sets its timeouts to zero */
+    void *bytes;
+    size_t size;
+};
+
+struct reply_timer {
+    timer_t id;
+    uint64_t due_ms;
+    const struct timed_reply *_Atomic reply; /* that is being sent, or NULL */
 };
 
 struct kernel_request;
@@ -47,6 +61,7 @@ struct fuse_adapter {
     struct fuse_session *session;
     struct shoal_op *fs;
     struct invalidator invalidator;
+    struct reply_timer reply_timer;
     struct mount_metrics *metrics; /* NULL unless they are served */
     TAILQ_HEAD(, kernel_request) running, delayed;
     struct {
@@ -95,6 +110,13 @@ reply_function reply_entry, reply_attr, reply_open, reply_write, reply_data, rep
 /* The attributes that hold the metadata of the file commands and S3 are hidden from programs, and so are ACLs that
  * nothing would enforce. */
 bool xattr_is_hidden(const struct fuse_adapter *adapter, const char *name);
+
+/* timed_replies.c. The first returns false with errno set. Other threads must block all signals. */
+bool reply_timer_start(struct reply_timer *timer);
+void reply_timer_stop(struct reply_timer *timer);
+void send_timed_entry(const struct kernel_request *request, const struct fuse_entry_param *entry);
+void send_timed_attr(const struct kernel_request *request, const struct fuse_entry_param *entry);
+void send_timed_listing(const struct kernel_request *request, void *bytes, size_t size); /* with attributes */
 
 /* operations.c */
 void operations_get(struct fuse_lowlevel_ops *out, bool with_locks);

@@ -26,8 +26,13 @@ bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct
     if (fcntl(v->inodes[1], F_SETFL, O_NONBLOCK) != 0) {
         return false;
     }
-    errno = pthread_create(&v->thread, NULL, invalidate, v);
-    return errno == 0;
+    sigset_t all, before;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int error = pthread_create(&v->thread, NULL, invalidate, v);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    errno = error;
+    return error == 0;
 }
 
 bool invalidator_add(struct invalidator *v, uint64_t inode) {

@@ -10,7 +10,7 @@
 #define LIBFUSE_FUNCTIONS(X) \
     X(session_mount) X(session_unmount) X(session_destroy) X(session_fd) X(session_exited) X(session_receive_buf) \
     X(session_process_buf) X(opt_free_args) X(lowlevel_notify_inval_inode) X(req_ctx) X(req_interrupt_func) \
-    X(add_direntry) X(add_direntry_plus) X(reply_err) X(reply_entry) X(reply_create) X(reply_attr) X(lowlevel_notify_store) \
+    X(add_direntry) X(add_direntry_plus) X(reply_err) X(reply_create) X(lowlevel_notify_store) \
     X(reply_open) X(reply_write) X(reply_buf) X(reply_statfs) X(reply_xattr) X(reply_lock) X(reply_lseek)
 // clang-format on
 

@@ -43,12 +43,12 @@ static struct fuse_entry_param entry_of(const struct shoal_fs_stat *stat) {
 
 void reply_entry(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param entry = entry_of(&result->stat);
-    request->adapter->fuse.reply_entry(request->req, &entry);
+    send_timed_entry(request, &entry);
 }
 
 void reply_attr(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param entry = entry_of(&result->stat);
-    request->adapter->fuse.reply_attr(request->req, &entry.attr, entry.attr_timeout);
+    send_timed_attr(request, &entry);
 }
 
 /* The kernel may keep a file's cached pages, because the invalidator has already dropped stale ones. If the reply
@@ -147,7 +147,11 @@ void reply_directory(struct kernel_request *request, const struct shoal_fs_resul
         }
         used += size;
     }
-    fuse->reply_buf(request->req, out, used);
+    if (request->with_attributes) {
+        send_timed_listing(request, out, used);
+    } else {
+        fuse->reply_buf(request->req, out, used);
+    }
     free(out);
 }
 

@@ -202,6 +202,12 @@ static bool ends_at_once(const struct kernel_request *request) {
     return is_alone && shoal_fs_result(shoal_op_set_wait(request->op, 0), &result) != SHOAL_PENDING;
 }
 
+/* Whether such a request proves that its thread has applied its last reply. Reads and writes may have been queued
+ * earlier, and a security module reads attributes in the middle of a lookup. */
+static bool follows_last_reply(enum shoal_fs_kind kind) {
+    return kind != SHOAL_FS_READ && kind != SHOAL_FS_WRITE && kind != SHOAL_FS_GETXATTR;
+}
+
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call) {
     struct kernel_request *request = malloc(sizeof(*request));
     pid_t pid = 0;
@@ -213,6 +219,7 @@ void request_start(struct fuse_adapter *adapter, const struct kernel_request *te
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
+    call->thread = follows_last_reply(call->kind) ? (uint32_t)pid : 0;
     call->inode = adapter_inode(adapter, call->inode);
     call->to_inode = adapter_inode(adapter, call->to_inode);
     if (!call->now_ns) {

@@ -24,7 +24,7 @@
 #define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
 #define LAST_SYNC_MS 30000
-#define LAST_POLL_MS 1000
+#define LAST_POLL_MS (SHOAL_FS_APPLY_MS + 1000)
 #define LAST_REQUESTS_POLL_MS 10
 
 /* ---- mounting ---- */
@@ -199,6 +199,10 @@ static int run_mounted(struct fuse_adapter *adapter) {
     if (adapter->params->notice && adapter->logs_to_syslog) {
         adapter_log(adapter, "%s", adapter->params->notice);
     }
+    if (!reply_timer_start(&adapter->reply_timer)) {
+        adapter_log(adapter, "cannot create a timer: %s", strerror(errno));
+        return CLI_FAILED;
+    }
     if (!invalidator_start(&adapter->invalidator, &adapter->fuse, adapter->session)) {
         adapter_log(adapter, "cannot start a thread: %s", strerror(errno));
         return CLI_FAILED;
@@ -221,7 +225,15 @@ static int run_mounted(struct fuse_adapter *adapter) {
         free(buffer.mem);
     }
     invalidator_stop(&adapter->invalidator);
+    reply_timer_stop(&adapter->reply_timer);
     return exit_code;
+}
+
+/* Without a range of pages, this waits for no request. The kernel may not have the inode. */
+static void drop_attributes(void *context, uint64_t inode) {
+    const struct fuse_adapter *adapter = context;
+    const fuse_ino_t id = inode == adapter->params->top ? FUSE_ROOT_ID : inode;
+    (void)adapter->fuse.lowlevel_notify_inval_inode(adapter->session, id, -1, 0);
 }
 
 int session_run(const struct mount_params *params) {
@@ -234,7 +246,8 @@ int session_run(const struct mount_params *params) {
     adapter.fs = shoal_fs_open(params->shoal, params->bucket,
                                SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
                                              .caches = true, .is_flat = params->is_flat, .uid = getuid(),
-                                             .gid = getgid(), .directory = params->subdirectory));
+                                             .gid = getgid(), .directory = params->subdirectory,
+                                             .drop_attributes = drop_attributes, .context = &adapter));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }

@@ -48,6 +48,7 @@ static void finish_with_acl(struct mount_call *call, uint32_t kind, struct space
     if (file && kind == FS_ACCESS_ACL) {
         fs_acl_chmod(call->out.bytes, acl.size, file_inode(file).mode);
     }
+    call->mount->slots[call->in.inode % MOUNT_SLOTS].had_acl = true;
     call->result.data = call->out.bytes;
     call->result.data_size = acl.size;
     call_finish(call, 0);

@@ -210,7 +210,8 @@ static void slot_evict(struct mount *mount, struct mount_slot *slot) {
         lease_drop(mount, slot->inode.number);
     }
     names_drop(mount, slot);
-    *slot = (struct mount_slot){.dropped_tick = slot->dropped_tick, .was_open = slot->was_open};
+    *slot =
+        (struct mount_slot){.dropped_tick = slot->dropped_tick, .was_open = slot->was_open, .had_acl = slot->had_acl};
 }
 
 void root_forget(struct mount *mount) {

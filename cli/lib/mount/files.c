@@ -183,6 +183,7 @@ void call_report_growth(struct mount_call *call) {
 static void finish_getattr(struct mount_call *call, const struct fs_inode *inode) {
     mount_describe(call->mount, inode, false, &call->result.stat);
     call_report_growth(call);
+    grant_attributes(call);
     call_finish(call, 0);
 }
 

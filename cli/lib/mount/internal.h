@@ -13,6 +13,7 @@
 #define MOUNT_ACLS 4096
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
+#define MOUNT_THREADS 16
 #define MOUNT_MESSAGE_SIZE 256
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
@@ -26,6 +27,7 @@ struct mount_slot {
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
     bool was_open;              /* this inode, or another that has had the slot */
+    bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 
     /* The inode has a lease if the request for it was sent after the last drop. */
     uint64_t leased_tick, dropped_tick;
@@ -35,6 +37,22 @@ struct mount_slot {
     /* In a snapshot or a flat bucket. */
     uint64_t valid_until_ms;
     uint64_t named_until_ms; /* the caller may have a name of it until then */
+};
+
+/* The caller's permission to cache an inode, with the latest time at which each part expires. */
+struct grant {
+    uint64_t inode;
+    uint64_t attributes_until_ms, name_until_ms;
+    uint64_t dropped_until_ms; /* a drop of its attributes may make the caller ignore a result until then */
+    uint64_t busy_until_ms;
+    uint64_t counted_until_ms;
+    uint32_t lookups; /* in the period that ends then */
+};
+
+/* A thread that may not yet have applied the names in its last result. */
+struct granted_thread {
+    uint32_t thread;
+    uint64_t until_ms;
 };
 
 struct cached_name {
@@ -211,12 +229,21 @@ struct mount {
     struct {
         uint64_t holder; /* 0: none */
         uint64_t token;
+        uint64_t abandoned;                 /* the holder before, until its leases can be returned */
         struct client_op *poll, *last_poll; /* the second returns the leases of the holder before */
         uint64_t polled_ms, due_ms, wanted_until_ms;
         uint64_t until_ms;     /* the end of the term */
         uint64_t tick;         /* orders requests and drops */
         uint64_t dropped_tick; /* of the last drop of all leases */
     } leases;                  /* the read leases */
+    struct {
+        struct grant *table; /* MOUNT_SLOTS, by inode number; NULL unless the caller caches */
+        struct granted_thread threads[MOUNT_THREADS];
+        uint64_t until_ms;           /* all have expired then */
+        uint64_t confirmed_until_ms; /* the names that the threads are known to have applied have expired then */
+        uint64_t paused_until_ms;    /* no name is granted until then */
+        uint32_t changes;            /* the calls that block grants */
+    } grants;
     struct {
         struct client_op *request;
         bool is_change, has_orphans;
@@ -235,6 +262,7 @@ struct mount_call {
     uint32_t stage;
     bool waits; /* for mount_wake */
     bool is_interrupted;
+    bool blocks_grants, awaits_grants;
     bool is_sequential; /* a read */
     bool has_sent_wide; /* it has caused a request for the wide lock */
     bool commits;       /* a write that waits for its commit */
@@ -314,6 +342,21 @@ void lease_drop(struct mount *mount, uint64_t number); /* also FS_ALL_INODES */
  * holder if that change is applied late. */
 void leases_abandon(struct mount *mount, uint64_t holder);
 mount_step uncache_step;
+
+/* ---- grants.c ---- */
+
+/* These may set `valid_ms` and `name_valid_ms`: in the result of SHOAL_FS_GETATTR or SHOAL_FS_LOOKUP, or in an entry.
+ */
+void grant_attributes(struct mount_call *call);
+void grant_name(struct mount_call *call);
+void grant_entry(struct mount_call *call, uint64_t directory, struct shoal_fs_entry *entry);
+void grants_confirm(struct mount *mount, uint32_t thread); /* at each call */
+void grants_recall(struct mount *mount, uint64_t number);  /* also FS_ALL_INODES */
+/* The caller has nothing that was recalled from this time on. A later call may bring it forward. */
+uint64_t grants_recalled_ms(const struct mount *mount);
+/* Before a change of this mount, which the leader does not recall. Nothing is granted until the call ends. */
+void call_recall_grants(struct mount_call *call);
+bool call_awaits_grants(struct mount_call *call); /* if it returns true, the call runs again later */
 
 /* ---- name_cache.c ---- */
 

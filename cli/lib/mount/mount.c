@@ -100,6 +100,7 @@ static void mount_release(struct client_op *op) {
     names_drop_all((struct mount *)op);
     free(((struct mount *)op)->slots);
     free(((struct mount *)op)->incomplete);
+    free(((struct mount *)op)->grants.table);
 }
 
 static bool set_scope(struct mount *mount, const char *directory) {
@@ -125,6 +126,10 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
     mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
     mount->incomplete = calloc(MOUNT_SLOTS, sizeof(*mount->incomplete));
     bool has_memory = mount->slots && mount->incomplete;
+    if (has_memory && options->drop_attributes && !mount_is_read_only(mount)) {
+        mount->grants.table = calloc(MOUNT_SLOTS, sizeof(*mount->grants.table));
+        has_memory = mount->grants.table != NULL;
+    }
     if (has_memory && options->is_flat) {
         has_memory = flat_init(mount);
     }
@@ -151,7 +156,8 @@ enum call_need {
     NEEDS_WRITE = 1,  /* it is refused in a snapshot and in a flat bucket */
     NEEDS_HANDLE = 2, /* of any kind */
     NEEDS_FILE = 4 | NEEDS_HANDLE,
-    NEEDS_LOCKS = 8 | NEEDS_FILE /* it is refused once the file's locks have expired */
+    NEEDS_LOCKS = 8 | NEEDS_FILE,   /* it is refused once the file's locks have expired */
+    NEEDS_RECALL = 16 | NEEDS_WRITE /* it changes an inode that may not be open, and so may have grants */
 };
 
 static const struct {
@@ -160,14 +166,14 @@ static const struct {
 } kinds[] = {
     [SHOAL_FS_LOOKUP] = {lookup_step, 0},
     [SHOAL_FS_GETATTR] = {getattr_step, 0},
-    [SHOAL_FS_SETATTR] = {setattr_step, NEEDS_WRITE},
+    [SHOAL_FS_SETATTR] = {setattr_step, NEEDS_RECALL},
     [SHOAL_FS_READLINK] = {readlink_step, 0},
-    [SHOAL_FS_MAKE] = {make_step, NEEDS_WRITE},
-    [SHOAL_FS_CREATE] = {make_step, NEEDS_WRITE},
-    [SHOAL_FS_LINK] = {link_step, NEEDS_WRITE},
-    [SHOAL_FS_UNLINK] = {remove_step, NEEDS_WRITE},
-    [SHOAL_FS_RMDIR] = {remove_step, NEEDS_WRITE},
-    [SHOAL_FS_RENAME] = {rename_step, NEEDS_WRITE},
+    [SHOAL_FS_MAKE] = {make_step, NEEDS_RECALL},
+    [SHOAL_FS_CREATE] = {make_step, NEEDS_RECALL},
+    [SHOAL_FS_LINK] = {link_step, NEEDS_RECALL},
+    [SHOAL_FS_UNLINK] = {remove_step, NEEDS_RECALL},
+    [SHOAL_FS_RMDIR] = {remove_step, NEEDS_RECALL},
+    [SHOAL_FS_RENAME] = {rename_step, NEEDS_RECALL},
     [SHOAL_FS_OPEN] = {open_step, 0},
     [SHOAL_FS_READ] = {read_step, NEEDS_LOCKS},
     [SHOAL_FS_WRITE] = {write_step, NEEDS_WRITE | NEEDS_LOCKS},
@@ -182,8 +188,8 @@ static const struct {
     [SHOAL_FS_READDIR] = {readdir_step, NEEDS_HANDLE},
     [SHOAL_FS_GETXATTR] = {read_acl_or_xattr_step, 0},
     [SHOAL_FS_LISTXATTR] = {read_xattr_step, 0},
-    [SHOAL_FS_SETXATTR] = {change_acl_or_xattr_step, NEEDS_WRITE},
-    [SHOAL_FS_REMOVEXATTR] = {change_acl_or_xattr_step, NEEDS_WRITE},
+    [SHOAL_FS_SETXATTR] = {change_acl_or_xattr_step, NEEDS_RECALL},
+    [SHOAL_FS_REMOVEXATTR] = {change_acl_or_xattr_step, NEEDS_RECALL},
     [SHOAL_FS_TEST_LOCK] = {test_lock_step, NEEDS_FILE},
     [SHOAL_FS_LOCK] = {lock_step, NEEDS_WRITE | NEEDS_FILE},
     [SHOAL_FS_USAGE] = {usage_step, 0},
@@ -255,7 +261,7 @@ static void call_run(struct client_op *op) {
     call->waits = false;
     if (lacks_locks(&call->in)) {
         call_finish(call, EIO);
-    } else {
+    } else if (!call_awaits_grants(call)) {
         kinds[call->in.kind].step(call);
     }
     if (call->has_late_root) {
@@ -268,6 +274,9 @@ static void call_stop(struct client_op *op) {
     struct mount_call *call = (struct mount_call *)op;
     struct shoal_fs_handle *const handles[] = {call->in.handle, call->in.to_handle};
     LIST_REMOVE(call, link);
+    if (call->blocks_grants) {
+        call->mount->grants.changes--;
+    }
     if (call->is_requesting && fs_is_change(&call->sent)) {
         leases_abandon(call->mount, call->sent.holder);
     }
@@ -338,7 +347,11 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
         call_finish(c, rc);
     } else {
         leases_want(m);
+        grants_confirm(m, call->thread);
         call_take(c, call);
+        if (needs(call, NEEDS_RECALL) || (call->flags & SHOAL_FS_WRITES)) {
+            call_recall_grants(c);
+        }
         call_run(&c->op);
     }
     if (c->op.status == CLIENT_PENDING && call->data_size > 0) {

@@ -18,6 +18,9 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
     }
     mount_describe(call->mount, inode, true, &call->result.stat);
     call_report_growth(call);
+    if (call->in.kind == SHOAL_FS_LOOKUP) {
+        grant_name(call);
+    }
     call_finish(call, 0);
 }
 

@@ -31,6 +31,7 @@ void lease_drop(struct mount *mount, uint64_t number) {
 static void lease_recalled(struct mount *mount, uint64_t number) {
     struct mount_slot *slot = slot_find(mount, number);
     lease_drop(mount, number);
+    grants_recall(mount, number);
     wide_recall(file_find(mount, number));
     if (!slot) {
         return;
@@ -42,29 +43,48 @@ static void lease_recalled(struct mount *mount, uint64_t number) {
     slot->recalls++;
 }
 
-/* Ends the use of all leases and of their holder's id. Returns the request that reports this to the leader. */
-static struct fs_request end_holder(struct mount *mount) {
-    const struct fs_request request = {.op = FS_POLL, .flags = FS_RETURNS, .lease = mount->leases.holder};
+static struct fs_request return_request(uint64_t holder) {
+    return (struct fs_request){.op = FS_POLL, .flags = FS_RETURNS, .lease = holder};
+}
+
+/* Ends the use of all leases and of their holder's id, which it returns. */
+static uint64_t end_holder(struct mount *mount) {
+    const uint64_t holder = mount->leases.holder;
     lease_drop(mount, FS_ALL_INODES);
+    grants_recall(mount, FS_ALL_INODES);
     client_op_free(mount->leases.poll);
     mount->leases.poll = NULL;
     mount->leases.holder = mount->leases.token = mount->leases.until_ms = mount->leases.wanted_until_ms = 0;
-    return request;
+    return holder;
 }
 
 void leases_abandon(struct mount *mount, uint64_t holder) {
     if (holder == 0 || holder != mount->leases.holder || mount->op.status != CLIENT_PENDING) {
         return;
     }
-    const struct fs_request request = end_holder(mount);
+    mount->leases.abandoned = end_holder(mount);
+    client_op_schedule(&mount->op);
+}
+
+static void return_abandoned(struct mount *mount) {
+    const struct fs_request request = return_request(mount->leases.abandoned);
+    mount->leases.abandoned = 0;
     client_op_free(mount->leases.last_poll);
     mount->leases.last_poll = mount_request(mount, &mount->op, &request);
 }
 
 void uncache_step(struct mount_call *call) {
-    call->mount->options.caches = false;
-    const struct fs_request request = end_holder(call->mount);
-    if ((request.lease == 0 && !call->is_requesting) || call_get(call, &request)) {
+    if (call->stage == 0) {
+        call->stage++;
+        call->mount->options.caches = false;
+        call->done = end_holder(call->mount);
+        call->awaits_grants = true;
+    }
+    if (call_awaits_grants(call)) {
+        return;
+    }
+    const struct fs_request request = return_request(call->done);
+    if (request.lease == 0 || call_get(call, &request)) {
         call_finish(call, 0);
     }
 }
@@ -111,6 +131,15 @@ uint64_t leases_step(struct mount *mount) {
     }
     if (now >= mount->leases.wanted_until_ms) {
         leases_abandon(mount, mount->leases.holder);
+    }
+    /* Each poll, and the return of the leases, acknowledges the recalls so far. */
+    if (now < grants_recalled_ms(mount)) {
+        return grants_recalled_ms(mount);
+    }
+    if (mount->leases.abandoned != 0) {
+        return_abandoned(mount);
+    }
+    if (mount->leases.holder == 0) {
         return CLIENT_NEVER;
     }
     if (mount->leases.poll) {

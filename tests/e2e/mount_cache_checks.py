@@ -1,0 +1,167 @@
+"""Changes that meet the kernel's caches of mount A, whose process is $MOUNT_PID.
+
+Usage: mount_cache_checks.py CHECK DIRECTORY_A DIRECTORY_B
+"""
+
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+MOUNT = int(os.environ["MOUNT_PID"])
+
+
+def wait_for(what: str, condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out: {what}"
+        time.sleep(0.01)
+
+
+def mount_reads() -> str:
+    return next(line for line in Path(f"/proc/{MOUNT}/io").read_text().splitlines() if line.startswith("syscr"))
+
+
+def mount_is_stopped() -> bool:
+    return "(stopped)" in Path(f"/proc/{MOUNT}/status").read_text()
+
+
+def use(path: Path) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        os.listdir(path.parent)
+        for _ in range(20):
+            path.stat()
+
+
+def is_cached(path: Path) -> bool:
+    use(path)
+    before = mount_reads()
+    path.stat()
+    return mount_reads() == before
+
+
+@contextlib.contextmanager
+def kept_cached(path: Path) -> Iterator[None]:
+    """A stat of the path needs no request, and another thread keeps using it."""
+    wait_for(f"the kernel caches {path}", lambda: is_cached(path))
+    ends = threading.Event()
+
+    def keep_using() -> None:
+        while not ends.wait(0.002):
+            use(path)
+
+    with ThreadPoolExecutor(1) as pool:
+        user = pool.submit(keep_using)
+        try:
+            yield
+        finally:
+            ends.set()
+        user.result()
+
+
+def make_file(top: Path, name: str) -> None:
+    (top / name).mkdir()
+    (top / name / "file").write_text("old")
+
+
+def names(a: Path, b: Path) -> None:
+    make_file(a, "replaced")
+    (a / "new").write_text("the new one")
+    with kept_cached(a / "replaced/file"):
+        os.rename(b / "new", b / "replaced/file")
+        assert (a / "replaced/file").read_text() == "the new one"
+
+    make_file(a, "moved")
+    with kept_cached(a / "moved/file"):
+        os.rename(b / "moved", b / "backup")
+        assert not (a / "moved/file").exists()
+
+    make_file(a, "removed")
+    with kept_cached(a / "removed/file"):
+        os.unlink(b / "removed/file")
+        assert not (a / "removed/file").exists()
+
+
+def attributes(a: Path, b: Path) -> None:
+    make_file(a, "lengthened")
+    with kept_cached(a / "lengthened/file"):
+        os.truncate(b / "lengthened/file", 5000)
+        source = os.open(a / "lengthened/file", os.O_RDONLY)
+        assert os.sendfile(os.memfd_create("copy"), source, None, 10_000) == 5000
+
+    make_file(a, "linked")
+    with kept_cached(a / "linked/file"):
+        os.link(a / "linked/file", a / "link")
+        assert (a / "linked/file").stat().st_nlink == 2
+
+
+def top(a: Path, b: Path) -> None:
+    """The kernel has its own number for the mounted directory, which has no name to wait for."""
+    for mode in (0o751, 0o755) * 10:
+        a.parent.stat()
+        b.parent.chmod(mode)
+        assert a.parent.stat().st_mode & 0o777 == mode
+
+
+def removed_acl(a: Path, b: Path) -> None:
+    """A listing gives the kernel a new name for an inode whose old ACL it still has."""
+    make_file(a, "shared")
+    subprocess.run(["setfacl", "-m", "u:1001:r", b / "shared/file"], check=True)
+    held = os.open(a / "shared/file", os.O_PATH)
+    assert os.getxattr(a / "shared/file", "system.posix_acl_access")
+    make_file(a, "private")
+    subprocess.run(["setfacl", "-b", b / "shared/file"], check=True)
+    os.link(b / "shared/file", b / "private/link")
+    wait_for("the kernel caches a listing", lambda: is_cached(a / "private/file"))
+    (a / "private/link").stat()
+    with contextlib.suppress(OSError):
+        raise AssertionError(f"an ACL is stale: {os.getxattr(a / 'private/link', 'system.posix_acl_access')!r}")
+    os.close(held)
+
+
+def stopped(a: Path, b: Path) -> None:
+    """The kernel answers from its cache while the mount is stopped, but not for longer than the lease."""
+    make_file(a, "stopped")
+    wait_for("the kernel caches a file", lambda: is_cached(a / "stopped/file"))
+    os.kill(MOUNT, signal.SIGSTOP)
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            os.unlink(b / "stopped/file")
+            exists = pool.submit((a / "stopped/file").exists)
+        finally:
+            os.kill(MOUNT, signal.SIGCONT)
+        assert not exists.result()
+
+
+def late_reply(a: Path, b: Path) -> None:
+    """The mount is stopped between the computation of a reply and its write; see preload/stop_reply.c."""
+    held = os.open(a, os.O_RDONLY)
+    resumed = threading.Event()
+
+    def mode_after_resumption() -> int:
+        while not resumed.is_set():
+            os.fstat(held)
+        return os.fstat(held).st_mode & 0o777
+
+    Path(os.environ["STOP_REPLY"]).touch()
+    with ThreadPoolExecutor(1) as pool:
+        mode = pool.submit(mode_after_resumption)
+        try:
+            wait_for("the mount stops", mount_is_stopped)
+            b.chmod(0o701)
+        finally:
+            resumed.set()
+            os.kill(MOUNT, signal.SIGCONT)
+        assert mode.result() == 0o701
+
+
+if __name__ == "__main__":
+    check, first_mount, second_mount = sys.argv[1:]
+    Path(first_mount, check).mkdir()
+    globals()[check](Path(first_mount, check), Path(second_mount, check))
