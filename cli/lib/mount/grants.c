@@ -121,11 +121,12 @@ void grant_entry(struct mount_call *call, uint64_t directory, struct shoal_fs_en
     if (!grant) {
         return;
     }
-    const struct mount_slot *slot = slot_find(call->mount, grant->inode);
+    struct mount_slot *slot = slot_find(call->mount, grant->inode);
     if (slot->had_acl || (slot->inode.xattr_bytes & FS_ACL_FLAGS)) {
         return;
     }
     if (allow_name(call, grant, directory, entry->name)) {
+        slot->directory = directory; /* as at the lookup that this replaces */
         entry->stat.name_valid_ms = GRANT_MS;
         allow_attributes(call->mount, grant, &entry->stat);
     }

@@ -72,6 +72,14 @@ struct cached_names {
     bool is_complete; /* any other name is absent */
 };
 
+/* Small files that are read ahead with one FS_CONTENTS. */
+struct ahead_batch {
+    struct client_op *request; /* it owns the contents */
+    struct space_bytes contents;
+    uint32_t opens;
+    bool is_loading;
+};
+
 /* A file that was closed after its writes had failed, without an fsync that reported it. */
 struct incomplete_file {
     uint64_t number;
@@ -202,8 +210,9 @@ struct mount {
     LIST_HEAD(, shoal_fs_handle) directories;
     TAILQ_HEAD(, cached_block) cached;
     TAILQ_HEAD(, cached_names) names;
-    struct buf ahead[MOUNT_BATCHES_AHEAD]; /* the last responses to FS_CONTENTS */
+    struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
+    uint64_t opens_ahead; /* of files in those, since the last one that was in none */
     uint64_t page_losses; /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
@@ -410,7 +419,8 @@ uint64_t file_stored(const struct mount_file *file);
 
 /* ---- small_files.c ---- */
 
-bool call_read_ahead(struct mount_call *call);         /* before an open; returns false while it waits */
+bool call_read_ahead(struct mount_call *call); /* before an open; returns false while it waits */
+void small_files_step(struct mount *mount);
 void small_file_missed(const struct mount_file *file); /* when a read must load a block */
 /* Finds the content of a file that was read ahead, and so is not encrypted. */
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches);

@@ -73,6 +73,7 @@ static uint64_t keep_step(struct mount *mount) {
 /* ---- the mount ---- */
 
 static void mount_run(struct client_op *op) {
+    small_files_step((struct mount *)op);
     const uint64_t lease_ms = lease_step((struct mount *)op);
     const uint64_t keep_ms = keep_step((struct mount *)op);
     const uint64_t poll_ms = leases_step((struct mount *)op);
@@ -92,9 +93,6 @@ static void mount_stop(struct client_op *op) {
 }
 
 static void mount_release(struct client_op *op) {
-    for (size_t i = 0; i < MOUNT_BATCHES_AHEAD; i++) {
-        buf_release(&((struct mount *)op)->ahead[i]);
-    }
     acls_release((struct mount *)op);
     flat_release((struct mount *)op);
     names_drop_all((struct mount *)op);

@@ -3,7 +3,9 @@
 #include "cli/lib/mount/internal.h"
 
 #define SINGLE_OPENS 2 /* in a directory, before it is read ahead */
+#define STREAK_OPENS 8 /* of files that were read ahead, after which the next directory is read ahead at once */
 #define AHEAD_BYTES_MAX (128 * 1024)
+#define CHOSEN_BYTES_MAX (FS_CONTENTS_MAX * sizeof(uint64_t))
 
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches) {
     const struct mount_slot *slot = slot_find(mount, inode->number);
@@ -11,8 +13,8 @@ bool small_file_find(const struct mount *mount, const struct fs_inode *inode, st
     if (!slot || slot->ahead == 0) {
         return false;
     }
-    const struct buf *batch = &mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD];
-    struct rows_reader rows = fs_rows(&fs_content_schema, fs_bytes_of(batch), FS_CONTENTS_MAX);
+    const struct ahead_batch *batch = &mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD];
+    struct rows_reader rows = fs_rows(&fs_content_schema, batch->contents, FS_CONTENTS_MAX);
     while (rows.offset < rows.size && rows_next(&rows, &content) == 0) {
         if (content.inode == inode->number && content.change == inode->change) {
             *ret_patches = content.patches;
@@ -38,74 +40,102 @@ void small_file_missed(const struct mount_file *file) {
     }
 }
 
-static bool is_unread(const struct mount *mount, const struct mount_slot *slot) {
-    const bool is_ahead = slot->ahead != 0 && slot->ahead + MOUNT_BATCHES_AHEAD > mount->batches_ahead;
-    return is_small(&slot->inode) && !seems_paged(mount, slot) && !is_ahead;
+static bool is_ahead(const struct mount *mount, const struct mount_slot *slot) {
+    return slot->ahead != 0 && slot->ahead + MOUNT_BATCHES_AHEAD > mount->batches_ahead;
 }
 
-/* Leaves the call's file and the unread ones after it in call->out. */
-static void choose_files(struct mount_call *call, const struct cached_names *names) {
+static bool is_unread(const struct mount *mount, const struct mount_slot *slot) {
+    return is_small(&slot->inode) && !seems_paged(mount, slot) && !is_ahead(mount, slot);
+}
+
+/* Chooses the first unread files from this one on, and assigns them to the next batch. Returns the size of `out`. */
+static size_t choose_files(struct mount *mount, const struct cached_names *names, uint64_t inode,
+                           uint8_t out[CHOSEN_BYTES_MAX]) {
     const size_t count = names_count(names);
     uint64_t bytes = 0;
-    size_t first = 0;
-    while (first < count && names_at(names, first)->inode != call->in.inode) {
+    size_t first = 0, size = 0;
+    while (first < count && names_at(names, first)->inode != inode) {
         first++;
     }
-    for (size_t i = 0; i < count && bytes < AHEAD_BYTES_MAX && call->out.size < FS_CONTENTS_MAX * sizeof(uint64_t);
-         i++) {
-        struct mount_slot *slot = slot_find(call->mount, names_at(names, (first + i) % count)->inode);
-        uint8_t number[sizeof(uint64_t)];
-        if (slot && is_unread(call->mount, slot)) {
-            put_u64(number, slot->inode.number);
-            buf_append(&call->out, number, sizeof(number));
+    for (size_t i = 0; i < count && bytes < AHEAD_BYTES_MAX && size < CHOSEN_BYTES_MAX; i++) {
+        struct mount_slot *slot = slot_find(mount, names_at(names, (first + i) % count)->inode);
+        if (slot && is_unread(mount, slot)) {
+            put_u64(out + size, slot->inode.number);
+            size += sizeof(uint64_t);
             bytes += slot->inode.size;
-            slot->ahead = call->done;
+            slot->ahead = mount->batches_ahead + 1;
         }
+    }
+    return size;
+}
+
+/* If the request fails, each of its files is opened singly. */
+static void begin_batch(struct mount *mount, const struct cached_names *names, uint64_t inode) {
+    uint8_t chosen[CHOSEN_BYTES_MAX];
+    const size_t size = choose_files(mount, names, inode, chosen);
+    if (size == 0) {
+        return;
+    }
+    mount->batches_ahead++;
+    struct ahead_batch *batch = &mount->ahead[mount->batches_ahead % MOUNT_BATCHES_AHEAD];
+    if (batch->is_loading) {
+        mount_wake(mount);
+    }
+    client_op_free(batch->request);
+    const struct fs_request request = {.op = FS_CONTENTS, .name = {chosen, size}};
+    *batch = (struct ahead_batch){.request = mount_request(mount, &mount->op, &request)};
+    batch->is_loading = batch->request && batch->request->status == CLIENT_PENDING;
+}
+
+void small_files_step(struct mount *mount) {
+    for (struct ahead_batch *batch = mount->ahead; batch < mount->ahead + MOUNT_BATCHES_AHEAD; batch++) {
+        const struct fs_response *response = NULL;
+        if (!batch->is_loading || batch->request->status == CLIENT_PENDING) {
+            continue;
+        }
+        batch->is_loading = false;
+        if (mount_take_response(mount, batch->request, &response) == 0 && response->refusal == FS_OK) {
+            batch->contents = response->data;
+        }
+        mount_wake(mount);
     }
 }
 
-/* Returns false if the open should fetch only its own file. `done` keeps the number of the batch. */
-static bool begin_batch(struct mount_call *call) {
-    const struct mount_slot *slot = slot_current(call->mount, call->in.inode);
-    if (!slot || !is_unread(call->mount, slot) || (call->in.flags & SHOAL_FS_WRITES)) {
-        return false;
-    }
-    struct cached_names *names = names_current(call->mount, slot->directory, NULL);
-    if (!names) {
-        return false;
-    }
+/* A program that has used one batch well is likely to read the next directory too. */
+static void open_missed(struct mount *mount, struct cached_names *names, uint64_t inode) {
     names->opens++;
-    if (names->opens <= SINGLE_OPENS) {
-        return false;
+    if (names->opens > SINGLE_OPENS || mount->opens_ahead >= STREAK_OPENS) {
+        begin_batch(mount, names, inode);
     }
-    call->done = ++call->mount->batches_ahead;
-    choose_files(call, names);
-    return true;
+    mount->opens_ahead = 0;
 }
 
-static void batch_failed(const struct mount_call *call) {
-    for (size_t at = 0; at < call->out.size; at += sizeof(uint64_t)) {
-        struct mount_slot *slot = slot_find(call->mount, get_u64(call->out.bytes + at));
-        if (slot) {
-            slot->ahead = 0;
-        }
+/* The next batch loads while the program reads this one. More at a time would delay the polls on a slow link. */
+static void open_hit(struct mount *mount, const struct cached_names *names, const struct mount_slot *slot) {
+    struct ahead_batch *batch = &mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD];
+    mount->opens_ahead++;
+    batch->opens++;
+    if (batch->opens == SINGLE_OPENS) {
+        begin_batch(mount, names, slot->inode.number);
     }
 }
 
 bool call_read_ahead(struct mount_call *call) {
-    if (!call->is_requesting && !begin_batch(call)) {
+    struct mount *mount = call->mount;
+    const struct mount_slot *slot = slot_current(mount, call->in.inode);
+    if (!slot || (call->in.flags & SHOAL_FS_WRITES)) {
         return true;
     }
-    if (!call_try(call, &(const struct fs_request){.op = FS_CONTENTS, .name = fs_bytes_of(&call->out)})) {
-        return false;
+    struct cached_names *names = names_current(mount, slot->directory, NULL);
+    if (names && is_unread(mount, slot)) {
+        open_missed(mount, names, call->in.inode);
     }
-    if (call->response) {
-        struct buf *batch = &call->mount->ahead[call->done % MOUNT_BATCHES_AHEAD];
-        buf_release(batch);
-        buf_init(batch, FS_DATA_MAX + FS_ROW_BYTES_MAX);
-        buf_append(batch, call->response->data.bytes, call->response->data.size);
-    } else {
-        batch_failed(call);
+    if (!is_ahead(mount, slot)) {
+        return true;
     }
-    return true;
+    call->waits = mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD].is_loading;
+    if (names && !call->waits && !seems_paged(mount, slot)) {
+        open_hit(mount, names, slot);
+    }
+    return !call->waits;
 }

@@ -1,6 +1,6 @@
 /*
- * A preloaded library that stops a mount at the worst moment. If the file $STOP_REPLY exists, it removes the file and stops
- * the process just before it writes a reply that lets the kernel cache attributes.
+ * A preloaded library that stops a mount at the worst moment. If the file $STOP_REPLY exists, it removes the file and
+ * stops the process just before it writes a reply that lets the kernel cache attributes.
  */
 #include <linux/fuse.h>
 #include <signal.h>
