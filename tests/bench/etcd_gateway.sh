@@ -53,7 +53,7 @@ start_shoal() {
         background "gateway$n" "$shoal" etcd -d "$dir/$n" --space bench --listen 127.0.0.1:0
         echo $! >"$dir/gateway$n.pid"
         retry grep -qs '^ready:' "$dir/gateway$n.log"
-        sed -n 's/^ready: //p' "$dir/gateway$n.log" >"$dir/shoal$n.address"
+        sed -n 's/^ready:.* //p' "$dir/gateway$n.log" >"$dir/shoal$n.address"
     done
 }
 
