@@ -56,9 +56,6 @@ func method(request proto.Message) (name, path string, response proto.Message) {
 
 // walk visits a message and all messages in it.
 func walk(root proto.Message, visit func(proto.Message)) {
-	if root == nil {
-		return
-	}
 	protorange.Options{Stable: true}.Range(root.ProtoReflect(), func(path protopath.Values) error {
 		if m, ok := path.Index(-1).Value.Interface().(protoreflect.Message); ok {
 			visit(m.Interface())
@@ -239,10 +236,11 @@ func (p *pair) learn(request, want, got proto.Message) {
 func (p *pair) send(request proto.Message, byJSON bool) bool {
 	want, wantStatus := p.etcd.call(request, byJSON)
 	got, gotStatus := p.gateway.call(p.toGateway(request), byJSON)
-	p.outcomes[cmp.Or(wantStatus.Message(), "ok")]++
-	// The text of gRPC's own limit has the size of the message, which depends on the revisions in it.
-	sameText := wantStatus.Message() == gotStatus.Message() || strings.HasPrefix(wantStatus.Message(), "grpc:")
-	if wantStatus.Code() != gotStatus.Code() || !sameText {
+	// gRPC's own limit ends its text with the size of the message, which depends on the revisions in it.
+	wantText, _, _ := strings.Cut(wantStatus.Message(), " (")
+	gotText, _, _ := strings.Cut(gotStatus.Message(), " (")
+	p.outcomes[cmp.Or(wantText, "ok")]++
+	if wantStatus.Code() != gotStatus.Code() || wantText != gotText {
 		p.Errorf("request: %s (JSON: %v)\netcd:    %v\ngateway: %v", show(request), byJSON, wantStatus.Err(), gotStatus.Err())
 	}
 	if _, reads := request.(*pb.RangeRequest); !reads && (wantStatus.Code() == codes.OK) != (gotStatus.Code() == codes.OK) {
@@ -274,7 +272,9 @@ func TestDifferential(t *testing.T) {
 		}
 		p.withWatches(func() {
 			for range 50 {
-				p.send(p.request(), p.oneIn(8))
+				if request := p.request(); !nearSizeLimit(request) {
+					p.send(request, p.oneIn(8))
+				}
 			}
 		})
 		p.send(everything, false)

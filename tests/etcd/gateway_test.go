@@ -18,7 +18,8 @@ import (
 
 var (
 	node      = flag.String("node", "", "the data directory of a running node")
-	emptyNode = flag.String("empty-node", "", "the same, in another and empty swarm")
+	nodePID   = flag.Int("node-pid", 0, "its process")
+	emptyNode = flag.String("empty-node", "", "the data directory of a node in another, empty swarm")
 )
 
 // gateway is a process of $SHOAL that serves a space with the name of its test.
@@ -46,7 +47,7 @@ func startGateway(t *testing.T, node string) *gateway {
 			t.Errorf("the gateway ended with %v", g.process.ProcessState)
 		}
 	})
-	g.address = strings.TrimSpace(strings.TrimPrefix(must(output.ReadString('\n')), "ready: http://"))
+	_, g.address, _ = strings.Cut(strings.TrimSpace(must(output.ReadString('\n'))), "http://")
 	g.Client = connect(t, g.address)
 	return g
 }
@@ -58,14 +59,14 @@ func (g *gateway) spaceSize() int {
 	return space.Size
 }
 
-// figure reads a number from a file of the process in /proc.
-func (g *gateway) figure(file, name string) int {
-	text := must(os.ReadFile(fmt.Sprintf("/proc/%d/%s", g.process.Process.Pid, file)))
+// figure reads a number from a file of a process in /proc.
+func figure(pid int, file, name string) int {
+	text := must(os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file)))
 	return must(strconv.Atoi(string(regexp.MustCompile(name + `:\s*(\d+)`).FindSubmatch(text)[1])))
 }
 
 func (g *gateway) checkMemory(t *testing.T) {
-	peak := g.figure("status", "VmHWM") * 1024
+	peak := figure(g.process.Process.Pid, "status", "VmHWM") * 1024
 	t.Logf("the gateway's memory peaked at %d MB", peak/1e6)
 	if peak >= 100e6 && os.Getenv("SANITIZE") == "" {
 		t.Error("that is not under 100 MB")

@@ -21,7 +21,10 @@ func TestRefusals(t *testing.T) {
 	s, key := server{g.address, dial(t, g.address)}, []byte("k")
 	g.fill(t, "d", 4097)
 	txn := func(comparisons, puts int) *pb.TxnRequest {
-		r := &pb.TxnRequest{Compare: slices.Repeat([]*pb.Compare{{Key: key}}, comparisons)}
+		r := &pb.TxnRequest{}
+		for i := range comparisons {
+			r.Compare = append(r.Compare, &pb.Compare{Key: fmt.Append(nil, "absent", i)})
+		}
 		for i := range puts {
 			r.Success = append(r.Success, operation(&pb.PutRequest{Key: fmt.Append(nil, i)}))
 		}
@@ -38,8 +41,10 @@ func TestRefusals(t *testing.T) {
 		{codes.InvalidArgument, put("a", 1000), put("a", textKeyMax)},
 		{codes.InvalidArgument, put("\xff", textKeyMax), put("\xff", binaryKeyMax)},
 		{codes.InvalidArgument, txn(64, 65), txn(64, 64)},
+		{codes.InvalidArgument, &pb.TxnRequest{Success: []*pb.RequestOp{
+			operation(&pb.DeleteRangeRequest{Key: key, RangeEnd: []byte{0}}), operation(put("k", 1))}}, put("k", 1)},
 		{codes.OutOfRange, &pb.LeaseGrantRequest{TTL: daySeconds + 1}, &pb.LeaseGrantRequest{TTL: daySeconds}},
-		{codes.InvalidArgument, &pb.DeleteRangeRequest{Key: []byte("d"), RangeEnd: []byte("e")},
+		{codes.ResourceExhausted, &pb.DeleteRangeRequest{Key: []byte("d"), RangeEnd: []byte("e")},
 			&pb.DeleteRangeRequest{Key: []byte("d000001"), RangeEnd: []byte("e"), PrevKv: true}},
 	} {
 		before, _ := g.contents(t)
@@ -54,12 +59,12 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestPaging lists keys as Kubernetes does, and counts the bytes that the gateway reads for each.
+// TestPaging lists keys as Kubernetes does, and counts the bytes that the node sends for each.
 func TestPaging(t *testing.T) {
 	g := startGateway(t, *node)
 	bytesPerKey := func(prefix string, count int) int {
 		g.fill(t, prefix, count)
-		start, before := time.Now(), g.figure("io", "rchar")
+		start, before := time.Now(), figure(*nodePID, "io", "wchar")
 		for seen, from, revision := 0, prefix, int64(0); seen < count; {
 			page := must(g.Get(t.Context(), from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)),
 				clientv3.WithLimit(500), clientv3.WithRev(revision)))
@@ -77,9 +82,9 @@ func TestPaging(t *testing.T) {
 				must(g.Put(t.Context(), prefix+"later", ""))
 			}
 		}
-		read := (g.figure("io", "rchar") - before) / count
-		t.Logf("%d keys: %v and %d bytes read for each", count, time.Since(start)/time.Duration(count), read)
-		return read
+		sent := (figure(*nodePID, "io", "wchar") - before) / count
+		t.Logf("%d keys: %v and %d bytes for each", count, time.Since(start)/time.Duration(count), sent)
+		return sent
 	}
 	if few, many := bytesPerKey("few/", 10_000), bytesPerKey("many/", 100_000); few < 100 || many > few*3/2 {
 		t.Error("the bytes for each key should include its value, and not grow with the number of keys")

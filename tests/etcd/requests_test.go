@@ -196,8 +196,27 @@ func operation(request proto.Message) *pb.RequestOp {
 	return &pb.RequestOp{}
 }
 
+// changeTwice finds the overlaps of a put and a delete that only the gateway refuses. etcd overlooks a delete without an
+// upper end, and a delete in a nested transaction that follows the one with the put.
+func changeTwice(earlier, later *pb.RequestOp) (found bool) {
+	check := func(a, b proto.Message, anyDelete bool) {
+		put, _ := a.(*pb.PutRequest)
+		del, _ := b.(*pb.DeleteRangeRequest)
+		key, from, end := string(put.GetKey()), string(del.GetKey()), string(del.GetRangeEnd())
+		if put != nil && del != nil && key >= from {
+			found = found || end == "\x00" || anyDelete && (key < end || key == from)
+		}
+	}
+	walk(earlier, func(a proto.Message) {
+		walk(later, func(b proto.Message) {
+			check(a, b, earlier.GetRequestTxn() != nil && later.GetRequestTxn() != nil)
+			check(b, a, false)
+		})
+	})
+	return found
+}
+
 func (g *generator) branch(depth int) (operations []*pb.RequestOp) {
-	deletes := false
 	for range g.IntN(5 - depth) {
 		var request proto.Message
 		switch n := g.IntN(100); {
@@ -210,16 +229,10 @@ func (g *generator) branch(depth int) (operations []*pb.RequestOp) {
 		case n < 99:
 			request = g.txn(depth + 1)
 		}
-		// etcd crashes if a put keeps the value or the lease of a key that its transaction has deleted.
-		walk(request, func(m proto.Message) {
-			switch r := m.(type) {
-			case *pb.DeleteRangeRequest:
-				deletes = true
-			case *pb.PutRequest:
-				r.IgnoreValue, r.IgnoreLease = r.IgnoreValue && !deletes, r.IgnoreLease && !deletes
-			}
-		})
-		operations = append(operations, operation(request))
+		next := operation(request)
+		if !slices.ContainsFunc(operations, func(earlier *pb.RequestOp) bool { return changeTwice(earlier, next) }) {
+			operations = append(operations, next)
+		}
 	}
 	return operations
 }
@@ -254,6 +267,13 @@ func (g *generator) request() proto.Message {
 		return &pb.LeaseKeepAliveRequest{ID: g.lease()}
 	}
 	return &pb.LeaseLeasesRequest{}
+}
+
+// nearSizeLimit finds the requests for which a few bytes decide: etcd counts its own envelope, and ids differ in length.
+func nearSizeLimit(request proto.Message) bool {
+	near := func(limit int) bool { return max(proto.Size(request)-limit, limit-proto.Size(request)) < 128 }
+	_, isTxn := request.(*pb.TxnRequest)
+	return isTxn && (near(requestSizeMax) || near(2<<20))
 }
 
 func (g *generator) watch() *pb.WatchCreateRequest {

@@ -116,7 +116,9 @@ func (p *pair) withWatches(requests func()) {
 			continue
 		}
 		want := etcd.create(request)
-		p.compare(request, want, gateway.create(translated))
+		if p.compare(request, want, gateway.create(translated)); p.Failed() {
+			p.FailNow() // The ids differ from here on.
+		}
 		if request.WatchId = want.WatchId; !want.Canceled {
 			watches = append(watches, [2]*pb.WatchCreateRequest{request, translated})
 		}
