@@ -14,7 +14,20 @@ static bool is_url(const char *text) {
     }
     const char *host = strstr(text, "://") + strlen("://");
     const size_t size = strspn(host, URL_CHARACTERS);
-    return size > 0 && size <= HOST_AND_PORT_MAX && host[size] == '\0';
+    return size > 0 && size <= HOST_AND_PORT_MAX && (host[size] == '\0' || strcmp(host + size, "/") == 0);
+}
+
+/* The gateway's hidden keys would disturb these spaces, and its clients must not reach the secrets in some. */
+static bool is_own_space(const char *name) {
+    static const char *const prefixes[] = {"barrier/",       "counter/", "elect/",       "jobs/",
+                                           "known-service/", "lock/",    "queue/",       "s3-system/",
+                                           "semaphore/",     "service/", "shoal-restore"};
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static int read_options(struct cli_args *args, struct etcd_gateway_options *options) {
@@ -23,6 +36,9 @@ static int read_options(struct cli_args *args, struct etcd_gateway_options *opti
     }
     if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
+    }
+    if (is_own_space(options->space)) {
+        return cli_refuse(args, "--space names one of Shoal's own spaces; choose another name, such as k8s");
     }
     if (!options->cert_path != !options->key_path) {
         return cli_refuse(args, "TLS needs both --cert and --key");

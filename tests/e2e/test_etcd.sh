@@ -51,6 +51,7 @@ space_is_below() { # BYTES
 found 1 --arcs 4
 refused 1 'client-ca' 'another address needs certificates' shoal 1 etcd --listen 0.0.0.0:0
 refused 2 'needs --cert' 'an authority needs TLS' shoal 1 etcd --client-ca ca.pem
+refused 2 'own spaces' 'the space of the access keys is refused' shoal 1 etcd --space s3-system/config
 refused 2 'not a URL' 'a URL is no address' shoal 1 etcd --listen http://127.0.0.1:2379
 gateway 1
 
@@ -115,6 +116,8 @@ ok 'the gateway outlasts its node'
 stop_node etcd
 [ "$status" -eq 0 ] || fail "the gateway ended with status $status"
 
+[ "$(shoal 1 space stat k8s --json | jq .leases)" -eq 0 ] || fail 'the stopped gateway is still a member'
+
 expect 0 'the space is backed up' shoal 1 backup "$work/backup"
 stop_node 1
 found 2 --arcs 4
@@ -133,3 +136,16 @@ expect 0 'the node is rescued' shoal 4 rescue --from "$work/3" --yes
 start 4
 gateway 4
 history_is_compacted 'the history before a rescue counts as compacted'
+stop_node etcd
+stop_node 4
+
+found 5 --arcs 1 --capacity 48MiB
+gateway 5
+printf '{"key": "aG90", "value": "%s"}' "$(printf '%s' "$large" | head -c 40000)" >"$work/put.json"
+put_is() { # PATTERN: of the responses to many puts of one key
+    curl -s --data-binary "@$work/put.json" "$url/v3/kv/put?[1-50]" | grep -q "$1"
+}
+wait_for 120 'the history fills the disk' put_is 'space exceeded'
+wait_for 60 'the gateway frees that space by itself' put_is revision
+grep -q 'a disk is full; compacting' "$work/etcd.log" || fail 'the compaction is not logged'
+ok 'a disk that is full of history accepts writes again'

@@ -122,15 +122,32 @@ static void an_error_has_its_status_and_stays_json(void **state) {
         ERROR(5, "\\\"\\u000a\\ufffd\xc3\xa9"));
 }
 
+static void expect_stream(const char *body, int status, const char *response) {
+    (void)expect(request(client_open(), "POST /v3/stream", "", body), status, response);
+}
+
 static void a_stream_has_a_chunk_for_each_line(void **state) {
-    struct client *c = client_open();
     (void)state;
-    (void)expect(request(c, "POST /v3/stream", "", "{\"ID\":1}{\"ID\":\"2\"}\n"), 200,
-                 "16\r\n{\"result\":{\"ID\":\"1\"}}\n\r\n16\r\n{\"result\":{\"ID\":\"2\"}}\n\r\n0\r\n\r\n");
-    (void)expect(request(c, "POST /v3/stream", "", ""), 200, "0\r\n\r\n");
-    (void)expect(request(c, "POST /v3/stream", "", "{\"ID\":-1}"), 503, "6F\r\n" NO_LEADER "\r\n0\r\n\r\n");
-    (void)expect(request(c, "POST /v3/stream", "", "{} {\"ID\":-1}"), 200,
-                 "E\r\n{\"result\":{}}\n\r\n6F\r\n" NO_LEADER "\r\n0\r\n\r\n");
+    expect_stream("{\"ID\":1}{\"ID\":\"2\"}\n", 200,
+                  "16\r\n{\"result\":{\"ID\":\"1\"}}\n\r\n16\r\n{\"result\":{\"ID\":\"2\"}}\n\r\n0\r\n\r\n");
+    expect_stream("", 200, "");
+    expect_stream("{\"ID\":-1}", 503, NO_LEADER);
+    expect_stream("{} {\"ID\":-1}", 200, "E\r\n{\"result\":{}}\n\r\n6F\r\n" NO_LEADER "\r\n0\r\n\r\n");
+}
+
+static void a_long_line_is_one_chunk(void **state) {
+    struct client *c = request(client_open(), "POST /v3/stream", "", "{\"ID\":-2}");
+    Pb__KeyValue kv = PB__KEY_VALUE__INIT;
+    (void)state;
+    UNTIL(f.received == 1);
+    kv.value = (ProtobufCBinaryData){3 * MIB / 4, f.zeros};
+    grpc_send(f.held, &kv.base);
+    grpc_end(f.held, GRPC_OK, NULL);
+    UNTIL(whole_body(c));
+    char *line;
+    const size_t size = strtoul(strstr(whole_body(c), "\n\r\n") + 3, &line, 16); /* after the echo of the request */
+    assert_true(size > MIB);
+    assert_string_equal(line + strlen("\r\n") + size, "\r\n0\r\n\r\n");
 }
 
 static void an_idle_stream_lasts_until_its_client_leaves(void **state) {
@@ -239,6 +256,7 @@ int main(void) {
         TEST(a_wrong_value_is_refused_with_its_field),
         TEST(an_error_has_its_status_and_stays_json),
         TEST(a_stream_has_a_chunk_for_each_line),
+        TEST(a_long_line_is_one_chunk),
         TEST(an_idle_stream_lasts_until_its_client_leaves),
         TEST(a_slow_reader_fills_only_its_own_call),
         TEST(a_client_may_close_its_direction_first),

@@ -45,7 +45,8 @@ void etcd_timer_close(uv_timer_t *timer) {
 
 static void stop_check_due(uv_timer_t *timer) {
     const struct etcd_process *process = timer->data;
-    if (process->gateway.request_count == 0 || uv_now(timer->loop) >= process->stop_at_ms) {
+    const bool has_left = etcd_membership_leave(process->gateway.membership);
+    if ((has_left && process->gateway.request_count == 0) || uv_now(timer->loop) >= process->stop_at_ms) {
         uv_stop(timer->loop);
     }
 }
@@ -102,7 +103,8 @@ static void set_identity(struct etcd_process *process, const struct shoal_digest
     if (!url) {
         url = http_arena_printf(&process->arena, "%s://%s", scheme_of(process->options), address);
     }
-    gateway->member = http_arena_printf(&process->arena, "%.*s %s", (int)strcspn(host, " "), host, url);
+    const int url_size = (int)strlen(url) - (url[strlen(url) - 1] == '/'); /* Clients append their paths. */
+    gateway->member = http_arena_printf(&process->arena, "%.*s %.*s", (int)strcspn(host, " "), host, url_size, url);
     gateway->cluster_id = id_from(swarm, sizeof(*swarm), gateway->space);
     gateway->member_id = id_from(swarm, sizeof(*swarm), gateway->member);
 }

@@ -103,13 +103,16 @@ void etcd_health_note_failure(struct etcd_gateway *gateway, int status);
  * after the first attempt to register, whatever its result. */
 #define ETCD_MEMBER_PREFIX ETCD_HIDDEN "member/"
 struct etcd_membership *etcd_membership_open(struct etcd_gateway *gateway, etcd_step *settled);
+/* Starts to revoke the registration, and returns whether that has ended, with any result. Call it until it has. */
+bool etcd_membership_leave(struct etcd_membership *membership);
 void etcd_membership_close(struct etcd_membership *membership);
 
 /* sweeper.c */
 struct etcd_sweeper *etcd_sweeper_open(struct etcd_gateway *gateway);
 void etcd_sweeper_close(struct etcd_sweeper *sweeper);
 void etcd_sweeper_note_upload(struct etcd_sweeper *sweeper, size_t bytes);
-void etcd_sweeper_note_full(struct etcd_sweeper *sweeper);
+/* A write was refused for the space's quota, or for a full disk. */
+void etcd_sweeper_note_full(struct etcd_sweeper *sweeper, bool is_disk);
 
 /* watch.c. All streams must have ended before the close. */
 struct etcd_watches *etcd_watches_open(struct etcd_gateway *gateway);

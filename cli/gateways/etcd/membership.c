@@ -9,6 +9,7 @@
 
 #define MEMBER_TTL_MS 30000
 #define INTERVAL_MS 5000
+#define LEAVE_TIMEOUT_MS 1000
 #define NEW_SPACE_QUOTA_BYTES ((uint64_t)64 << 20) /* of a space that a write has created */
 #define QUOTA_BYTES ((uint64_t)2 << 30)            /* etcd's default */
 #define HISTORY_BYTES ((uint64_t)512 << 20)
@@ -20,6 +21,7 @@ struct etcd_membership {
     int status;
     struct etcd_commit commit;
     enum etcd_error logged;
+    bool is_leaving;
     etcd_step *settled; /* is called after the first attempt, and then NULL */
 };
 
@@ -132,6 +134,33 @@ struct etcd_membership *etcd_membership_open(struct etcd_gateway *gateway, etcd_
     etcd_timer_init(gateway, &membership->timer, membership);
     (void)uv_timer_start(&membership->timer, attempt_due, 0, 0);
     return membership;
+}
+
+static void member_left(void *task) {
+    etcd_task_release(task);
+}
+
+static void leaving_failed(struct etcd_task *task, enum etcd_error error, const char *cause) {
+    (void)error, (void)cause; /* The lease expires by itself. */
+    member_left(task);
+}
+
+bool etcd_membership_leave(struct etcd_membership *membership) {
+    struct etcd_task *task = &membership->task;
+    if (membership->is_leaving) {
+        return !task->op;
+    }
+    membership->is_leaving = true;
+    (void)uv_timer_stop(&membership->timer);
+    etcd_task_release(task);
+    if (membership->lease == 0) {
+        return true;
+    }
+    task->failed = leaving_failed;
+    task->timeout_ms = LEAVE_TIMEOUT_MS;
+    const struct shoal_step revoke = {.kind = SHOAL_STEP_REVOKE, .number = membership->lease};
+    etcd_commit(task, &revoke, 1, &membership->commit, member_left, task);
+    return false;
 }
 
 void etcd_membership_close(struct etcd_membership *membership) {

@@ -1,21 +1,29 @@
 /* Removes the parts that no key refers to. Every gateway does so, without coordination: it lists the values, then the
- * writers, and then reads each value's key. In this order, a value without a writer and a label is garbage for good. */
+ * writers, and then reads each value's key. In this order, a value without a writer and a label is garbage for good.
+ *
+ * A delete only moves a value into the history. So when a disk is full, a sweep first drops the older half of that
+ * (I21). */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/gateways/etcd/internal.h"
 #include "cli/gateways/etcd/parts_internal.h"
+#include "cli/term/command.h"
 
 #define INTERVAL_MS 10000
-#define FULL_DELAY_MS 500                       /* after a write that the space has refused */
-#define INTERVAL_MS_PER_VALUE 20                /* so that a gateway checks at most 50 values a second on average */
-#define UPLOAD_BYTES_MAX ((uint64_t)32 << 20)   /* through this gateway, after which it sweeps at once */
-#define UPLOAD_BYTES_PER_VALUE ((uint64_t)8192) /* raises that limit */
+#define FULL_DELAY_MS 500                        /* after a write that the space has refused */
+#define INTERVAL_MS_PER_VALUE 20                 /* so that a gateway checks at most 50 values a second on average */
+#define KEPT_HISTORY_BYTES ((uint64_t)256 << 10) /* even on a full disk */
+#define UPLOAD_BYTES_MAX ((uint64_t)32 << 20)    /* through this gateway, after which it sweeps at once */
+#define UPLOAD_BYTES_PER_VALUE ((uint64_t)8192)  /* raises that limit */
 
 struct etcd_sweeper {
     struct etcd_task task;
     uv_timer_t timer;
     bool is_running;
+    bool drops_history; /* in the next sweep */
+    int status;
     uint64_t uploaded_bytes; /* since the last sweep began */
     size_t value_count;      /* that the last sweep has kept */
     struct etcd_read values, writers, owner;
@@ -103,12 +111,44 @@ static void values_listed(void *ctx) {
     etcd_read(&sweeper->task, &sweeper->writers, check_next, sweeper);
 }
 
-static void sweep_due(uv_timer_t *timer) {
-    struct etcd_sweeper *sweeper = timer->data;
-    sweeper->is_running = true;
-    sweeper->uploaded_bytes = 0;
+static void list_values(void *ctx) {
+    struct etcd_sweeper *sweeper = ctx;
     sweeper->values = (struct etcd_read){.span = etcd_span_under(&sweeper->task.arena, ETCD_VALUE_PREFIX)};
     etcd_read(&sweeper->task, &sweeper->values, values_listed, sweeper);
+}
+
+static void space_ready(void *ctx) {
+    struct etcd_sweeper *sweeper = ctx;
+    const struct etcd_gateway *gateway = sweeper->task.gateway;
+    const struct shoal_space *space;
+    const int rc = shoal_space_next(sweeper->task.op, &space);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc != 0 || space->history_bytes <= KEPT_HISTORY_BYTES) {
+        etcd_task_drop_op(&sweeper->task);
+        list_values(sweeper);
+        return;
+    }
+    const uint64_t oldest = MAX(space->oldest_revision, space->incarnation);
+    const uint64_t middle = space->revision - (space->revision - oldest) / 2;
+    cli_error("etcd: a disk is full; compacting space %s to revision %" PRIu64, gateway->space, middle);
+    etcd_task_drop_op(&sweeper->task);
+    struct shoal_op *op = shoal_space_compact(gateway->shoal, gateway->space, middle);
+    etcd_await(&sweeper->task, op, SHOAL_ERR_STALE, &sweeper->status, list_values, sweeper);
+}
+
+static void sweep_due(uv_timer_t *timer) {
+    struct etcd_sweeper *sweeper = timer->data;
+    const struct etcd_gateway *gateway = sweeper->task.gateway;
+    sweeper->is_running = true;
+    sweeper->uploaded_bytes = 0;
+    if (!sweeper->drops_history) {
+        list_values(sweeper);
+        return;
+    }
+    sweeper->drops_history = false;
+    etcd_task_follow(&sweeper->task, shoal_space_stat(gateway->shoal, gateway->space), space_ready, sweeper);
 }
 
 void etcd_sweeper_note_upload(struct etcd_sweeper *sweeper, size_t bytes) {
@@ -116,7 +156,8 @@ void etcd_sweeper_note_upload(struct etcd_sweeper *sweeper, size_t bytes) {
     schedule(sweeper);
 }
 
-void etcd_sweeper_note_full(struct etcd_sweeper *sweeper) {
+void etcd_sweeper_note_full(struct etcd_sweeper *sweeper, bool is_disk) {
+    sweeper->drops_history |= is_disk;
     if (!sweeper->is_running && uv_timer_get_due_in(&sweeper->timer) > FULL_DELAY_MS) {
         (void)uv_timer_start(&sweeper->timer, sweep_due, FULL_DELAY_MS, 0);
     }

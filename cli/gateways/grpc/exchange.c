@@ -212,6 +212,11 @@ size_t grpc_exchange_output_size(const struct grpc_exchange *x) {
     return x->output_backlog.bytes - x->output_at;
 }
 
+size_t grpc_exchange_response_size(const struct grpc_exchange *x) {
+    CHECK(!STAILQ_EMPTY(&x->output));
+    return STAILQ_FIRST(&x->output)->size;
+}
+
 size_t grpc_exchange_output(struct grpc_exchange *x, uint8_t *out, size_t size) {
     const struct grpc_chunk *chunk = STAILQ_FIRST(&x->output);
     if (!chunk) {

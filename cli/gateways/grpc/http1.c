@@ -16,6 +16,7 @@
 struct grpc_json_call {
     struct grpc_exchange exchange;
     struct http_request *request;
+    struct grpc_json_stream *stream; /* or NULL */
 };
 
 struct grpc_http_status {
@@ -85,14 +86,21 @@ static void write_error(const struct grpc_exchange *x, struct buf *out) {
 
 /* A stream's status waits for its first line, so that an early failure has its own status. */
 static void respond(struct grpc_exchange *x) {
-    struct http_request *request = request_of(x);
-    if (request->status != 0) {
-        http_resume(request);
+    struct grpc_json_call *call = CONTAINER(x, struct grpc_json_call, exchange);
+    struct http_request *request = call->request;
+    if (call->stream) {
+        grpc_json_stream_resume(call->stream);
+        return;
+    }
+    if (grpc_exchange_streams(x) && x->phase != GRPC_ENDED) {
+        call->stream = grpc_json_stream_open(x, request);
+        if (!call->stream) {
+            http_abort(request);
+        }
         return;
     }
     http_add_header(request, "Content-Type", "application/json");
-    http_respond_stream(request, status_of(x->code).number,
-                        grpc_exchange_streams(x) ? HTTP_SIZE_UNKNOWN : grpc_exchange_output_size(x));
+    http_respond_stream(request, status_of(x->code).number, grpc_exchange_output_size(x));
 }
 
 static void call_ended(struct grpc_exchange *x) {
@@ -245,22 +253,22 @@ static void body_ended(struct http_request *request) {
     grpc_exchange_input_ended(x);
 }
 
-/* Each line gets a chunk of its own, because some clients parse a chunk as one object. */
 static ssize_t output_wanted(struct http_request *request, uint8_t *out, size_t size) {
-    struct grpc_exchange *x = request->data;
-    size = grpc_exchange_output(x, out, size);
-    if (size == 0 && x->phase == GRPC_ENDED) {
-        return HTTP_STREAM_END;
-    }
-    return (ssize_t)size;
+    size = grpc_exchange_output(request->data, out, size);
+    return size > 0 ? (ssize_t)size : -1;
 }
 
 static void request_finished(struct http_request *request) {
     struct grpc_exchange *x = request->data;
-    if (x) {
-        grpc_exchange_release(x);
-        free(CONTAINER(x, struct grpc_json_call, exchange));
+    if (!x) {
+        return;
     }
+    struct grpc_json_call *call = CONTAINER(x, struct grpc_json_call, exchange);
+    grpc_exchange_release(x);
+    if (call->stream) {
+        grpc_json_stream_close(call->stream);
+    }
+    free(call);
 }
 
 const struct http_handlers grpc_http1_handlers = {.head = head_arrived,

@@ -171,9 +171,16 @@ void grpc_exchange_input_ended(struct grpc_exchange *x);
 /* Removes up to `size` bytes of one response from the queue, and returns their number. */
 size_t grpc_exchange_output(struct grpc_exchange *x, uint8_t *out, size_t size);
 size_t grpc_exchange_output_size(const struct grpc_exchange *x);
+size_t grpc_exchange_response_size(const struct grpc_exchange *x); /* of the first one, which must exist */
 /* Queues bytes regardless of the limits. `chunk` comes from grpc_chunk_begin, and is empty afterwards. */
 void grpc_exchange_queue(struct grpc_exchange *x, struct buf *chunk);
 void grpc_chunk_begin(struct buf *out);
+
+/* json_stream.c. It responds with the status 200 and the exchange's output. Returns NULL without memory or a
+ * descriptor. */
+struct grpc_json_stream *grpc_json_stream_open(struct grpc_exchange *x, struct http_request *request);
+void grpc_json_stream_resume(struct grpc_json_stream *stream); /* There is more output, or the call has ended. */
+void grpc_json_stream_close(struct grpc_json_stream *stream);
 /* Ends and cancels it, unless it has ended. */
 void grpc_exchange_fail(struct grpc_exchange *x, enum grpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

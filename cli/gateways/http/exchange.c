@@ -126,6 +126,12 @@ void http_respond_stream(struct http_request *request, unsigned status, uint64_t
     exchange_of(request)->streaming = size > 0;
 }
 
+int http_request_socket(struct http_request *request) {
+    const struct http_exchange *x = exchange_of(request);
+    CHECK(x->phase == AFTER_BODY && request->status == 0 && !x->connection->certificate);
+    return x->connection->fd;
+}
+
 /* The shutdown also reaches a connection that is waiting for its socket. */
 void http_abort(struct http_request *request) {
     struct http_exchange *x = exchange_of(request);

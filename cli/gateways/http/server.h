@@ -99,6 +99,9 @@ void http_add_header(struct http_request *request, const char *name, const char 
 void http_respond(struct http_request *request, unsigned status, void *bytes, size_t size);
 /* Takes `size` bytes from the handler `fill`, unless the method or the status forbids a body. Admits the request. */
 void http_respond_stream(struct http_request *request, unsigned status, uint64_t size);
+/* For an application that writes its response itself, without TLS, and then calls http_abort. The body must have ended.
+ */
+int http_request_socket(struct http_request *request);
 /* Closes the connection. */
 void http_abort(struct http_request *request);
 
