@@ -14,7 +14,7 @@
 
 #include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
-#include "node/daemon/battery.h"
+#include "node/system/power.h"
 #include "node/daemon/datadir.h"
 #include "node/daemon/descriptors.h"
 #include "cli/term/format.h"
@@ -105,7 +105,7 @@ static void host_on_settled(void *ctx, const struct member *own) {
         }
     }
     const bool is_founder = own->node == 1;
-    if (!h->settled && !is_founder && own->role == MEMBER_STEADY && battery_is_present()) {
+    if (!h->settled && !is_founder && own->role == MEMBER_STEADY && sys_has_battery()) {
         log_event_as(&h->log, LOG_TOLERANCE, LOG_INFO, NULL, BATTERY_ADVICE);
     }
     const bool must_save = !h->settled || own->allowed != h->allowed;

@@ -12,7 +12,7 @@
 #include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
-#include "node/daemon/battery.h"
+#include "node/system/power.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/setup_system.h"
 #include "cli/local/system_node.h"
@@ -257,7 +257,7 @@ static bool confirm(const struct setup *s) {
         const char *remedy = reading.swarm->tolerance_remedy;
         printf("For now, the swarm %s%s%s.\n", reading.swarm->tolerance, remedy[0] != '\0' ? "; " : "", remedy);
     }
-    if (s->given.joining && strcmp(reading.node->role, "steady") == 0 && battery_is_present()) {
+    if (s->given.joining && strcmp(reading.node->role, "steady") == 0 && sys_has_battery()) {
         puts("Note: " BATTERY_ADVICE ".");
     }
     ok = true;

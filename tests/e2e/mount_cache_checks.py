@@ -70,6 +70,11 @@ def make_file(top: Path, name: str) -> None:
     (top / name / "file").write_text("old")
 
 
+def uncached(a: Path, _b: Path) -> None:
+    (a / "file").touch()
+    assert not any(is_cached(a / "file") for _ in range(50))
+
+
 def names(a: Path, b: Path) -> None:
     make_file(a, "replaced")
     (a / "new").write_text("the new one")

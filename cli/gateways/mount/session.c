@@ -20,6 +20,7 @@
 #include "cli/term/command.h"
 #include "cli/term/interrupt.h"
 #include "node/system/libc.h"
+#include "node/system/power.h"
 
 #define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
@@ -239,6 +240,8 @@ static void drop_attributes(void *context, uint64_t inode) {
 int session_run(const struct mount_params *params) {
     struct fuse_adapter adapter = {.params = params, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
+    /* The kernel's timeouts stand still during a suspend, so a grant could outlast its lease. */
+    const bool grants = !sys_may_suspend();
 
     sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
@@ -247,7 +250,7 @@ int session_run(const struct mount_params *params) {
                                SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
                                              .caches = true, .is_flat = params->is_flat, .uid = getuid(),
                                              .gid = getgid(), .directory = params->subdirectory,
-                                             .drop_attributes = drop_attributes, .context = &adapter));
+                                             .drop_attributes = grants ? drop_attributes : NULL, .context = &adapter));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }
