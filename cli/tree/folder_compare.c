@@ -57,6 +57,15 @@ static int find_plain_digest(struct tree_file *file, struct shoal_digest *out) {
     return exit_code;
 }
 
+/* Whether the source may have been written after it was copied. A program can set a modification time back, but not
+ * the time of storing. A partial pass lists only paths that have changed. */
+static bool may_have_changed(const struct transfer *t, const struct tree_entry *from, const struct tree_entry *to) {
+    if (t->is_partial || t->options->plan.checksum || from->is_marked) {
+        return true;
+    }
+    return from->is_revised || from->stored_ms >= to->stored_ms;
+}
+
 /* A file that is composed, was written in a mount or has server-side encryption has another digest than its copy. A
  * file that cannot be read counts as changed. */
 static bool same_content(struct tree_file *from, struct tree_file *to) {
@@ -76,7 +85,7 @@ static bool same_content(struct tree_file *from, struct tree_file *to) {
     if (etag.size > 0 && same_bytes(etag, etag_of(&to->system))) {
         return true;
     }
-    if (from->metadata.mode != 0 && !from->side->transfer->options->plan.checksum) {
+    if (from->metadata.mode != 0 && !may_have_changed(from->side->transfer, from->entry, to->entry)) {
         return true; /* by size and time */
     }
     if (find_plain_digest(from, &of_from) != CLI_DONE || find_plain_digest(to, &of_to) != CLI_DONE) {
@@ -142,11 +151,10 @@ static bool may_be_equal(const struct tree_entry *from, const struct tree_entry 
 /* A listing has no user metadata and no tags. They cannot have changed in a version that is older than its copy, unless
  * it was updated in place. */
 static bool listings_show_equal(const struct transfer *t, const struct tree_entry *from, const struct tree_entry *to) {
-    if (t->is_partial || t->options->plan.checksum || from->has_record || to->has_record) {
+    if (may_have_changed(t, from, to) || from->has_record || to->has_record) {
         return false;
     }
-    if (from->is_revised || to->is_revised || from->stored_ms >= to->stored_ms ||
-        from->metadata.mode != to->metadata.mode) {
+    if (to->is_revised || from->metadata.mode != to->metadata.mode) {
         return false;
     }
     return ((from->metadata.flags ^ to->metadata.flags) & ~METADATA_ACL_FLAGS) == 0 &&

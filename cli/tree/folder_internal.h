@@ -15,6 +15,9 @@ int folder_refresh(const struct tree_side *side, struct tree_entry *entry, bool 
 int folder_examine(struct transfer *t);
 int folder_apply(struct transfer *t);
 
+/* folder_pair.c: fails a pass over ciphertext if a bucket has been replaced since tree_pair_folders. */
+int folder_check_pair(const struct transfer *t);
+
 /* folder_compare.c: sets `is_equal` in a source that is no directory. */
 int folder_compare(struct transfer *t);
 /* Compares the headers and tags of S3. */

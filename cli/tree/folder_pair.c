@@ -100,6 +100,30 @@ static int pair_buckets(const struct tree_options *options, struct paired_bucket
     return CLI_DONE;
 }
 
+static int find_key_id(const struct tree_side *side, struct shoal_key_id *out, bool *ret_is_encrypted) {
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    return bucket_keys_find_id(side->shoal, folder_bucket(side->tree->root, bucket), out, ret_is_encrypted);
+}
+
+int folder_check_pair(const struct transfer *t) {
+    const struct cli_args *source = t->source_side.tree->swarm;
+    struct shoal_key_id from, to;
+    bool is_encrypted;
+    if (!t->pass || !source || !source->ciphertext) {
+        return CLI_DONE;
+    }
+
+    TRY(find_key_id(&t->source_side, &from, &is_encrypted));
+    TRY(find_key_id(&t->target_side, &to, &is_encrypted));
+    if (is_encrypted && memcmp(&from, &to, sizeof(to)) == 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s: %s and its copy %s are no longer encrypted with the same key, because a bucket was removed; start "
+              "this command again",
+              t->options->command, t->from, t->to);
+    return CLI_FAILED;
+}
+
 int tree_pair_folders(const struct tree_options *options, struct tree *source, struct tree *target) {
     struct paired_bucket from = {.tree = source}, to = {.tree = target};
     const int exit_code = pair_buckets(options, &from, &to);

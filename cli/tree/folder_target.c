@@ -353,6 +353,7 @@ int folder_examine(struct transfer *t) {
     if (is_cp_or_mv(t)) {
         return folder_try_rename(t);
     }
+    TRY(folder_check_pair(t));
     plan->stages = false;
     if (plan->delete_extra && changes_a_type(t)) {
         TRY(folder_find_layout(t->target_side.tree, &plan->stages));

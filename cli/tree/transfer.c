@@ -150,15 +150,19 @@ static const char *state_text(const struct tree_entry *entry) {
     }
 }
 
-static const char *obstacle_text(const struct transfer *t, const struct tree_entry *obstacle) {
+static const char *obstacle_text(const struct transfer *t, const struct plan_action *action) {
+    const struct tree_entry *obstacle = action->obstacle;
     if (obstacle->state == ENTRY_NODE) {
         return "the data directory of a Shoal node: nothing is restored there; use --exclude, or another destination";
     }
     if (obstacle->state != ENTRY_PRESENT && obstacle->state != ENTRY_NOT_WALKED) {
         return state_text(obstacle);
     }
-    if (obstacle->counterpart) {
+    if (obstacle->counterpart == action->entry) {
         return "differs from the backup, and was not replaced; use --overwrite, or another directory";
+    }
+    if (obstacle->counterpart) {
+        return "the source has a file and a folder of this name, but a file system can hold only one: rename the other";
     }
     if (t->options->plan.direction != PLAN_STORE && !t->source_side.tree->swarm) {
         return "a file or link and a directory have this name: move it away";
@@ -186,7 +190,7 @@ static void report_problem(struct transfer *t, const struct plan_action *action)
                              "the source has no files for this mount point; mount its disk, exclude it, or use "
                              "--allow-empty to delete its files");
     } else if (action->obstacle) {
-        (void)transfer_error(t, local_root, action->entry->path, obstacle_text(t, action->obstacle));
+        (void)transfer_error(t, local_root, action->entry->path, obstacle_text(t, action));
     } else if (action->entry->name) {
         (void)transfer_error(t, "", action->entry->name, state_text(action->entry));
     } else {

@@ -64,6 +64,8 @@ write_twin 3
 arrives_everywhere 4
 write_twin 4
 arrives_everywhere 1 --checksum
+write_twin 5
+arrives_everywhere 1
 
 mkdir -p top/disk && echo beside >top/beside && mount --bind "$m/docs" top/disk || fail "cannot mount"
 expect 0 "a tree with a disk" shoal 1 sync top top

@@ -143,6 +143,32 @@ rm -r own/thing && echo file >own/thing
 syncs "its directory becomes a file" '.stored == 1 and .removed == 1' -s part --delete own disk/own
 holds disk/own/thing file -s far
 
+store both/name/below 1
+syncs "a folder" '.copied == 1' --delete --to-swarm far both disk/both
+store both/name 2
+refused 1 'a file and a folder of this name' "and a file of its name" "$SHOAL" sync --delete --to-swarm far both disk/both
+
+# --- other content of the same size and time, where digests cannot be compared ---
+
+store_twin() { # TEXT NAME
+    echo "$1" >twin && touch -d @1000000000 twin && "$SHOAL" put twin "$2" >/dev/null || fail "cannot store $2"
+}
+
+"$SHOAL" sse-key add sse.keys first >/dev/null 2>&1 || fail "cannot create a key"
+"$SHOAL" bucket create guarded sse=required >/dev/null || fail "cannot create a bucket"
+export SHOAL_S3_SSE_KEYS_FILE="$work/sse.keys"
+store_twin 2 twins/live/file
+syncs "into server-side encryption" '.copied == 1' --folders twins guarded
+syncs "equal content stays" '.unchanged == 1' --folders twins guarded
+store_twin 3 twins/live/file
+syncs "a file that was stored after its copy" '.copied == 1' --folders twins guarded
+holds guarded/live/file 3
+store_twin 4 twins/live/file
+store_twin 5 guarded/live/file
+expect 0 "a pass over a folder that has changed" pass twins/ guarded/ live
+holds guarded/live/file 4
+unset SHOAL_S3_SSE_KEYS_FILE
+
 # --- --update ---
 
 mkdir first second && echo new >first/note && echo old >second/note && touch -d '1 hour ago' second/note
@@ -197,6 +223,12 @@ expect 0 "they follow" keyless sync --json --delete --to-swarm far private priva
 jq -e '.copied == 1 and .removed == 1 and .unchanged == 1' stdout >/dev/null || fail "$(cat stdout)"
 expect 0 "the key opens the copy" "$SHOAL" get -s far -r private/docs opened
 diff -r secret opened && [ "$(stat -c %a opened/blank opened/empty | xargs)" = '700 700' ] || fail "the copy differs"
+
+shoal 2 bucket create hidden --encrypt >/dev/null 2>&1 || fail "cannot create a bucket"
+store hidden/file 1 -s far
+refused 1 'same key' "a pass over ciphertext whose target was removed" \
+    env FROM_SWARM=far KEEP_ENCRYPTED=1 AFTER_LIST="'$SHOAL' bucket rm hidden" "$TOOLS/tree_pass" 1 hidden/ hidden/ ''
+! "$SHOAL" bucket ls | grep -q hidden || fail "a plain bucket has the ciphertext"
 
 expect 0 "a backup" "$SHOAL" backup backup
 expect 0 "its plain names" "$SHOAL" restore --list backup 'private/docs/lo*'

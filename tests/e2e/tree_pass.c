@@ -2,8 +2,8 @@
  * starts with a slash is a directory, and a path that starts with '=' is shallow. It prints the listed source entries,
  * and then the paths that have failed.
  *
- * $FROM_SWARM and $UPDATE stand for those options of sync. The shell commands $AFTER_LIST and $AFTER_OPEN run once,
- * when the source has been listed and when its first file has been opened. */
+ * $FROM_SWARM and $UPDATE stand for those options of sync, and $KEEP_ENCRYPTED omits --decrypt. The shell commands
+ * $AFTER_LIST and $AFTER_OPEN run once, when the source has been listed and when its first file has been opened. */
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,7 +69,8 @@ int main(int argc, char **argv) {
     struct cli_args login = {.command = &command_sync, .swarm = getenv("FROM_SWARM"), .remote = true};
     struct tree source = tree_named(login.swarm ? &login : &args, argv[2]), target = tree_named(&args, argv[3]);
     tree_options_init(&options, &args, target.swarm ? PLAN_STORE : PLAN_RESTORE);
-    options.plan.skip_unchanged = options.plan.delete_extra = options.decrypts = true;
+    options.plan.skip_unchanged = options.plan.delete_extra = true;
+    options.decrypts = getenv("KEEP_ENCRYPTED") == NULL;
     options.plan.keeps_newer = getenv("UPDATE") != NULL;
     if (source.swarm && target.swarm) {
         options.plan.direction = PLAN_COPY;
