@@ -1,0 +1,56 @@
+"""Measures memory, descriptors and CPU time while the load is stopped, and compares two such measurements."""
+
+import dataclasses
+import os
+
+import meter
+from processes import Failure, daemons, report
+
+SAMPLES = 8
+SIZES = 1 << 10, 300 << 10
+MEMORY, DESCRIPTORS, CPU = "memory, KiB", "descriptors", "CPU per operation, ms"
+# A figure may reach FACTOR * first + SLACK. The first repair fills buffers and opens further chunk files, once.
+LIMITS = {MEMORY: (1.25, 16 << 10), DESCRIPTORS: (1, 16), CPU: (2, 1)}
+
+
+@dataclasses.dataclass(frozen=True)
+class Subject:
+    figure: str
+    name: str
+    pid: int = 0  # A process that was restarted is another subject.
+
+
+def cpu_ms(writer, pids):
+    """The CPU time of all nodes and services for a write and its read."""
+    before = meter.cpu_seconds(pids)
+    for size in SIZES:
+        writer.write("probe", writer.content(size))
+        writer.read("probe")
+    return 1000 * (meter.cpu_seconds(pids) - before) / len(SIZES)
+
+
+def measure(writers):
+    """The swarm is healthy, so no operation may fail."""
+    pids = [daemon.process.pid for daemon in daemons]
+    meter.settle(pids)
+    # Background work can only add to a sample. The routes take turns, so that it does not hit all samples of one.
+    samples = [{writer.name: cpu_ms(writer, pids) for writer in writers} for _ in range(SAMPLES)]
+    figures = {Subject(CPU, name): min(sample[name] for sample in samples) for name in samples[0]}
+    meter.settle(pids)
+    for daemon, pid in zip(daemons, pids, strict=True):
+        figures[Subject(MEMORY, daemon.name, pid)] = meter.field(pid, "status", "RssAnon")
+        figures[Subject(DESCRIPTORS, daemon.name, pid)] = len(os.listdir(f"/proc/{pid}/fd"))
+    return figures
+
+
+def compare(first, last):
+    grown = []
+    for figure, (factor, slack) in LIMITS.items():
+        cells = []
+        for subject in (subject for subject in first if subject.figure == figure and subject in last):
+            cells.append(f"{subject.name} {round(first[subject], 1)} to {round(last[subject], 1)}")
+            if last[subject] > factor * first[subject] + slack:
+                grown.append(f"{figure}: {cells[-1]}")
+        report(f"{figure}: {', '.join(cells)}")
+    if grown:
+        raise Failure(f"growth of {'; '.join(grown)}")
