@@ -131,7 +131,7 @@ static struct call *open_with(struct client *c, const char *method, const char *
     const nghttp2_nv fields[] = {field(":method", "POST"),
                                  field(":scheme", "http"),
                                  field(":path", method),
-                                 field(":authority", "test"),
+                                 field(":authority", "#initially=[test:1]"), /* as from etcd's client 3.5.0 */
                                  field("content-type", "application/grpc"),
                                  field(name, value)};
     struct call *call = malloc(sizeof(*call));

@@ -152,7 +152,7 @@ static bool has_full_queue(const struct grpc_exchange *x) {
 }
 
 static bool is_full(struct grpc_exchange *x) {
-    if (x->server->output.bytes > GRPC_OUTPUT_BYTES_MAX) {
+    if (x->server->output.bytes > GRPC_OUTPUT_BYTES_MAX || x->server->turn_bytes > GRPC_TURN_BYTES_MAX) {
         x->server->was_full = true;
         return true;
     }
@@ -181,6 +181,7 @@ void grpc_exchange_queue(struct grpc_exchange *x, struct buf *chunk) {
     struct grpc_chunk *queued = (struct grpc_chunk *)(void *)bytes;
     queued->size = size - sizeof(*queued);
     STAILQ_INSERT_TAIL(&x->output, queued, link);
+    x->server->turn_bytes += queued->size;
     note_output(x, x->output_backlog.bytes + queued->size);
 }
 
@@ -372,7 +373,7 @@ static void run(struct grpc_exchange *x) {
 
 void grpc_exchanges_run(struct grpc_server *s) {
     struct grpc_exchange *x;
-    if (s->was_full && s->output.bytes <= GRPC_OUTPUT_BYTES_MAX) {
+    if (s->was_full && s->output.bytes <= GRPC_OUTPUT_BYTES_MAX && s->turn_bytes <= GRPC_TURN_BYTES_MAX) {
         s->was_full = false;
         LIST_FOREACH(x, &s->exchanges, link) {
             if (x->phase == GRPC_SERVED && x->wants_writable) {

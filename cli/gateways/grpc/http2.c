@@ -22,6 +22,7 @@
     X(option_del)                                        \
     X(option_set_no_auto_window_update)                  \
     X(option_set_no_closed_streams)                      \
+    X(option_set_no_http_messaging)                      \
     X(session_callbacks_new)                             \
     X(session_callbacks_del)                             \
     X(session_callbacks_set_on_begin_headers_callback)   \
@@ -270,7 +271,7 @@ static bool is_grpc_type(const char *type) {
            http_starts_with(type, CONTENT_TYPE ";");
 }
 
-/* The library has checked and terminated both texts. */
+/* The library has terminated both texts, but not checked them. */
 static int header_arrived(nghttp2_session *h2, const nghttp2_frame *frame, const uint8_t *name_bytes, size_t name_size,
                           const uint8_t *value_bytes, size_t value_size, uint8_t flags, void *ctx) {
     const char *name = (const char *)name_bytes, *value = (const char *)value_bytes;
@@ -459,6 +460,8 @@ static void configure(const struct grpc_http2 *h, void *library) {
     h->session_callbacks_set_send_data_callback(h->callbacks, data_due);
     h->option_set_no_auto_window_update(h->option, 1);
     h->option_set_no_closed_streams(h->option, 1);
+    /* Version 3.5.0 of etcd's Go client sends an authority such as "#initially=[...]", which HTTP forbids. */
+    h->option_set_no_http_messaging(h->option, 1);
 
     /* A library without this function has no such limit. */
     void (*limit_resets)(nghttp2_option *, uint64_t burst, uint64_t rate) =

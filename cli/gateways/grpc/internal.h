@@ -144,6 +144,7 @@ struct grpc_server {
 
     struct grpc_budget input, output;
     size_t held_bytes; /* of requests that the application is working on */
+    size_t turn_bytes; /* queued since the last flush */
     bool was_full;     /* grpc_is_full has returned true because of the sum */
     uint64_t received_bytes, sent_bytes;
 

@@ -21,6 +21,9 @@
 /* Of all queued responses. Above it, every call is full, only small responses are queued, and connections close if
  * they have not taken a whole response for GRPC_STALL_MS. */
 #define GRPC_OUTPUT_BYTES_MAX ((size_t)384 << 20)
+/* Of the responses that one turn of the loop queues. Above it, every call is full until the sockets have had their
+ * turn. */
+#define GRPC_TURN_BYTES_MAX ((size_t)16 << 20)
 #define GRPC_SMALL_RESPONSE_SIZE 4096
 #define GRPC_STALL_MS 1000
 

@@ -27,6 +27,7 @@ static void work_pending(uv_idle_t *idle) {
     struct grpc_server *s = idle->data;
     grpc_exchanges_run(s);
     grpc_connections_flush(s);
+    s->turn_bytes = 0;
     const bool has_space_again = s->was_full && s->output.bytes <= GRPC_OUTPUT_BYTES_MAX;
     if (s->ready_count == 0 && s->dirty_count == 0 && !has_space_again) {
         (void)uv_idle_stop(idle);
