@@ -463,7 +463,8 @@ bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_conn
                                      .apart = peer->distant,
                                      .heard = peer->alive,
                                      .one_way = reach_one_way(peer),
-                                     .silent_ms = UINT64_MAX};
+                                     .silent_ms = UINT64_MAX,
+                                     .fresh_ms = UINT64_MAX};
     if (link) {
         out->open = link->state == LINK_OPEN;
         out->dialling = !out->open;
@@ -472,6 +473,9 @@ bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_conn
     }
     if (peer->liveness.contact_ms != 0) {
         out->silent_ms = clock_now_ms(p->params.clock) - peer->liveness.contact_ms;
+    }
+    if (peer->liveness.fresh_ms != 0) {
+        out->fresh_ms = clock_now_ms(p->params.clock) - peer->liveness.fresh_ms;
     }
     return true;
 }

@@ -208,6 +208,7 @@ struct peer {
     struct {
         struct timer timer;
         uint64_t contact_ms; /* time of the last ping or batch of Raft messages; 0: never */
+        uint64_t fresh_ms;   /* the same, without those of a backlog after a stall */
         uint64_t deaf_ms;    /* since when its pings have listed this node as unreachable, or 0 */
         uint32_t late_ms;    /* largest recent delay of its pings, by its own clock */
         bool stayed;         /* the last suspicion was only a timeout: no broken session and no restart */
@@ -343,6 +344,7 @@ struct peers {
     uint64_t needs;             /* generation of the set of needed peers; see peers_need_none */
     uint64_t used_ms;           /* time of the last traffic other than pings, or other activity (peers_note_activity) */
     uint32_t pause_ms;          /* the current ping interval */
+    uint64_t resumed_ms;        /* end of this node's last long stall, or 0 */
     struct peer_ping last_ping; /* the last ping sent */
     struct {
         bool observed;       /* the observers' reports apply to distant peers */
@@ -387,6 +389,7 @@ struct link *peer_open_link(const struct peer *peer, enum lane lane);
 const struct member *peers_member(const struct peers *p, uint32_t node);
 uint64_t peer_timeout_ms(const struct peer *peer); /* the liveness timeout */
 uint32_t peer_extra_ms(const struct peer *peer);   /* the part of that timeout that is due to recent delays */
+bool peers_is_overdue(const struct peers *p);      /* whether a long stall has delayed the next round of pings */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
 void peers_ping_now(struct peers *p);      /* on an idle node, starts the next round of pings at once */
 void peers_note_activity(struct peers *p); /* notes activity, which restores the fast ping interval */

@@ -10,6 +10,8 @@
 #define LATE_LEAST_MS 50 /* a ping with at most this delay counts as on time */
 #define LATE_PINGS 32    /* a recorded delay decays to about a third after this many pings */
 #define LATE_FACTOR 3
+#define LONG_STALL_MS 1000 /* a shorter stall is within the precision of ages and clocks */
+#define BACKLOG_MS 2000    /* time to read the messages that arrived during a stall */
 
 struct peer *peer_find(const struct peers *p, uint32_t node) {
     struct peer *peer;
@@ -94,9 +96,21 @@ void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
     }
 }
 
+bool peers_is_overdue(const struct peers *p) {
+    return p->pinged_ms != 0 && clock_now_ms(p->params.clock) >= p->pinged_ms + p->pause_ms + LONG_STALL_MS;
+}
+
+/* After a long stall, the first messages may be as old as the stall. They can be read before the late timer fires. */
+static bool reads_backlog(const struct peers *p) {
+    return peers_is_overdue(p) || (p->resumed_ms != 0 && clock_now_ms(p->params.clock) < p->resumed_ms + BACKLOG_MS);
+}
+
 void peer_note_contact(struct peer *peer) {
     peer->presumed = false;
     peer->liveness.contact_ms = clock_now_ms(peer->peers->params.clock);
+    if (!reads_backlog(peer->peers)) {
+        peer->liveness.fresh_ms = peer->liveness.contact_ms;
+    }
 }
 
 static void advance_round(struct peers *p) {
@@ -163,8 +177,12 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
         peer_note_pause(&peer->liveness.late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
     }
 
+    /* A ping that has waited makes the peer's clock seem to be behind. */
+    const int64_t clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->liveness.contact_ms;
+    if (peer->ping.wall_ms == 0 || clock_ms > peer->clock_ms || !reads_backlog(p)) {
+        peer->clock_ms = clock_ms;
+    }
     peer->ping = *ping;
-    peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->liveness.contact_ms;
     if (!peer->alive) {
         peer->alive = true;
         peers_note_activity(p);

@@ -98,6 +98,9 @@ static void ping_fire(struct timer *timer) {
     uint64_t now = clock_now_ms(p->params.clock);
     uint32_t usual_ms = p->pause_ms;
 
+    if (peers_is_overdue(p)) {
+        p->resumed_ms = now;
+    }
     observers_apply(p);
     bool majority = address_majority(p);
     bool idle = now >= p->used_ms + PEERS_IDLE_MS && majority;

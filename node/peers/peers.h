@@ -186,6 +186,7 @@ struct peers_connection {
     bool heard;
     bool one_way;       /* its last ping showed that it does not receive those of this node */
     uint64_t silent_ms; /* time since its last ping or Raft message; UINT64_MAX: never */
+    uint64_t fresh_ms;  /* the same, without messages that may have waited while this node was stalled */
 };
 bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_connection *out); /* false: unknown node */
 /*

@@ -123,6 +123,21 @@ void scenario_stale_lagging(struct script *s) {
     fixture_end(d);
 }
 
+/* The node resumes alone, and finds the pings from the start of its pause in its sockets. */
+void scenario_stale_paused(struct script *s) {
+    struct sim_fixture *d = with_file(s, (struct fixture_options){.nodes = 3});
+    const uint32_t leader = fixture_leader(d, 1), paused = fixture_other(d, leader, 0);
+    fixture_run_for(d, SHORT_MS);
+    fixture_pause_one(d, paused, LONG_MS + SHORT_MS);
+    fixture_run_for(d, SHORT_MS - 1000);
+    script_require(s, fixture_put(d, leader, NAME, NEW_SIZE) == 0, "the others replace the file");
+    fixture_crash(d, leader, SIM_CRASH_PROCESS);
+    fixture_crash(d, fixture_other(d, leader, paused), SIM_CRASH_PROCESS);
+    fixture_run_for(d, LONG_MS + SHORT_MS);
+    expect_old_file(d, paused, LONG_MS, 2 * LONG_MS);
+    fixture_end(d);
+}
+
 void scenario_outage_errors(struct script *s) {
     struct sim_fixture *d = with_file(s, (struct fixture_options){.nodes = 2});
     fixture_run_for(d, LONG_MS);

@@ -205,6 +205,7 @@
     X(stale_files, "stale-files", "stale reads of files and their age, at an isolated and a restarted node")           \
     X(stale_elsewhere, "stale-elsewhere", "a node without state reads from the last replica, or fails")                \
     X(stale_lagging, "stale-lagging", "contact with the leader does not make a lagging replica's state young")         \
+    X(stale_paused, "stale-paused", "pings that waited during a pause do not make a state young")                      \
     X(outage_errors, "outage-errors", "reads outlast a restart, and fail quickly in a long outage")                    \
     X(tolerance, "tolerance", "I22, swarms of several shapes survive the losses that their status allows")             \
     X(tolerance_repairing, "tolerance-repairing", "I22, a swarm with a witness cannot spare a node during a repair")   \

@@ -13,7 +13,7 @@ static uint64_t idle_ms(const struct groups *g, uint32_t node) {
     if (!peers_connection_to(g->params.peers, node, &connection)) {
         return UINT64_MAX;
     }
-    return connection.silent_ms;
+    return connection.fresh_ms;
 }
 
 static bool majority_within(const struct groups *g, const struct raft_config *config, uint64_t age_ms) {
@@ -57,7 +57,7 @@ static bool leader_was_quiet(const struct replica *r) {
         return false;
     }
     const uint64_t quiet_ms = clock_now_ms(g->params.clock) - (uint64_t)r->time.message_s * 1000;
-    return quiet_ms >= QUIET_MS && quiet_ms - QUIET_MS >= leader.silent_ms;
+    return quiet_ms >= QUIET_MS && quiet_ms - QUIET_MS >= leader.fresh_ms;
 }
 
 static bool has_applied_all(const struct replica *r) {
