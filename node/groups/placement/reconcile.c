@@ -505,6 +505,34 @@ static const struct raft_replica *moving_learner(const struct replica *r, const 
     return NULL;
 }
 
+static bool is_full(const struct groups *g, uint32_t node) {
+    if (node == g->self) {
+        return groups_disk_state(g) == DISK_FULL;
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    return ping && ping->disk == DISK_FULL;
+}
+
+/* A joint configuration cannot be undone. If full disks keep the voters that stay from storing a chunk on a majority,
+ * it would refuse every put and might never end, even after the drain is cancelled. */
+static bool drain_lacks_space(const struct replica *r, const struct raft_config *config,
+                              const struct raft_replica *leaving) {
+    uint32_t staying = 0, full = 0;
+    if (groups_member_state(r->groups, leaving->node) != MEMBER_DRAINING || replica_is_given_up(r, leaving)) {
+        return false;
+    }
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if (row == leaving || !(row->flags & RAFT_VOTER)) {
+            continue;
+        }
+        staying++;
+        if (is_full(r->groups, row->node)) {
+            full++;
+        }
+    }
+    return 2 * full >= staying;
+}
+
 static enum replica_progress step_voters(struct replica *r, const struct raft_status *status, bool may_start) {
     const struct raft_config *config = raft_config(r->raft);
     const struct goal goal = goal_of(r);
@@ -540,7 +568,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
 
     const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
-        if (!shard_guard_may_drop(r, extra)) {
+        if (!shard_guard_may_drop(r, extra) || drain_lacks_space(r, config, extra)) {
             return WAITING;
         }
         return begin_removal(r, config, extra->id, may_start);
