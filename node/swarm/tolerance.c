@@ -8,6 +8,7 @@
 #include "node/swarm/nat_internal.h"
 
 #define TOLERANT_VOTERS 3 /* the smallest number whose quorum survives the loss of one */
+#define UNREACHABLE_REMEDY "node %" PRIu32 " is unreachable: start it first"
 
 struct tolerance {
     int spare;                   /* negative: some group already lacks a working quorum */
@@ -279,7 +280,7 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
     } else if (faults.full != 0) {
         phrase_add(text, "node %" PRIu32 " has a full disk: free some space on it, or add a node", faults.full);
     } else if (faults.unreachable != 0) {
-        phrase_add(text, "node %" PRIu32 " is unreachable: start it first", faults.unreachable);
+        phrase_add(text, UNREACHABLE_REMEDY, faults.unreachable);
     } else if (about.kind != DOMAIN_NODE) {
         phrase_add(text, "stop its nodes one at a time, or spread the swarm evenly over at least three %s",
                    about.kind == DOMAIN_HOST ? "hosts" : "zones");
@@ -324,8 +325,11 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     if (t.spare > 0) {
         return;
     }
+    const uint32_t unreachable = roster_faults(r, (struct member_domain){0}).unreachable;
     if (has_spare_replicas) {
         phrase_add(remedy, "some nodes depend on one relay: open the port of a second node to all others");
+    } else if (t.spare < 0 && unreachable != 0) {
+        phrase_add(remedy, UNREACHABLE_REMEDY, unreachable);
     } else {
         tolerance_remedy(r, (struct member_domain){0}, remedy);
     }

@@ -56,6 +56,7 @@ restores() { # WHEN
     shoal 2 ls --stale / | grep -qx posix/ || fail "ls --stale of the buckets, $1"
 }
 restores alone
+shoal 2 status | grep -q 'node 1 is unreachable: start it first' || fail "the tolerance has the wrong remedy"
 stop_node 2
 start 2
 restores "after a restart"
