@@ -122,7 +122,11 @@ static void stream_free(struct etcd_stream *stream) {
     free(stream);
 }
 
+/* A client gives up its watchers after "no leader", so only one that has requested that error gets it. */
 void etcd_stream_end(struct etcd_stream *stream, enum etcd_error error, const char *cause) {
+    if (error == ETCD_NO_LEADER && !stream->call->has_flag) {
+        error = ETCD_TIMEOUT;
+    }
     end_call(stream->call, error, cause);
     stream_free(stream);
 }
