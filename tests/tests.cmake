@@ -190,7 +190,7 @@ set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce 
 set(long_tests e2e_slow_part_time
   test_sim_members test_sim_swarm e2e_large_file e2e_slow_failover e2e_slow_package e2e_slow_python
     e2e_slow_minio e2e_slow_s3 e2e_slow_web_pages
-    e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_patroni)
+    e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni)
 set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
 set_property(TEST ${long_tests} e2e_s3 e2e_web e2e_manual PROPERTY COST 200)
 

@@ -85,7 +85,10 @@ fault() {
         ip -n "$net-hub" link set "to-$n" master bridge0
         ;;
     kill_all)
+        # The gateways get new requests and the end of their nodes at the same moment.
+        signal STOP "$(pid_of g1)" "$(pid_of g2)" "$(pid_of g3)"
         kill_nodes 1 2 3
+        signal CONT "$(pid_of g1)" "$(pid_of g2)" "$(pid_of g3)"
         for n in 1 2 3; do launch $n; done
         await 1 2 3
         ;;

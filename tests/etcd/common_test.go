@@ -37,6 +37,7 @@ func must[T any](value T, err error) T {
 // dial returns a connection without etcd's client library, which would refuse or retry some requests.
 func dial(t *testing.T, address string) *grpc.ClientConn {
 	conn := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithAuthority("#initially=["+address+"]"), // Release 3.5.0 of the library sends this invalid one.
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithStaticStreamWindowSize(1<<16), grpc.WithStaticConnWindowSize(1<<20))) // An unread stream stalls soon.
 	t.Cleanup(func() { conn.Close() })

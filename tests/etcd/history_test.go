@@ -18,7 +18,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
 )
 
 const (
@@ -164,7 +166,9 @@ func follow(t *testing.T, ctx context.Context, complete int64, clients ...*clien
 				client.RequestProgress(ctx)
 			}
 		}()
+		var ended error
 		for r := range responses {
+			ended = r.Err()
 			if r.CompactRevision != 0 || len(r.Events) > 0 && r.Events[0].Kv.ModRevision <= complete {
 				t.Errorf("a watch was complete up to %d, and then received %.300v", complete, fmt.Sprint(r))
 				cancel()
@@ -181,11 +185,27 @@ func follow(t *testing.T, ctx context.Context, complete int64, clients ...*clien
 				changes = append(changes, change{string(e.Kv.Key), stateOf(e.PrevKv), stateOf(e.Kv), complete})
 			}
 		}
+		// The library resumes a watch after any fault. Only one that requires a leader may end, and only for that reason.
+		requiresLeader, _ := metadata.FromOutgoingContext(ctx)
+		if ctx.Err() == nil && (ended != rpctypes.ErrNoLeader || requiresLeader == nil) {
+			t.Errorf("a watch ended after revision %d: %v", complete, ended)
+		}
 		cancel()
 		time.Sleep(10 * time.Millisecond)
 	}
 	t.Errorf("a watch has not come further than revision %d", complete)
 	return changes
+}
+
+// createWatches has a creation under way at most moments, so that faults meet one. The library must be able to retry it.
+func createWatches(t *testing.T, stop context.Context, client *clientv3.Client) {
+	for ; stop.Err() == nil; time.Sleep(2 * time.Millisecond) {
+		ctx, cancel := context.WithCancel(stop)
+		if r := <-client.Watch(ctx, lastKey, clientv3.WithCreatedNotify()); !r.Created && stop.Err() == nil {
+			t.Errorf("a watch was not created: %v", r.Err())
+		}
+		cancel()
+	}
 }
 
 // settle finds out from the changes which unanswered requests were applied, and drops the others.
@@ -258,6 +278,7 @@ func TestHistory(t *testing.T) {
 	steps, watched := make([][]*step, 3*len(clients)), make([][]change, len(clients)+2)
 	for i, client := range clients {
 		watchers.Go(func() { watched[i+2] = follow(t, ctx, origin, client) })
+		watchers.Go(func() { createWatches(t, stop, connect(t, gateways()[i])) })
 	}
 	watchers.Go(func() { watched[0] = follow(t, ctx, origin, clients...) })
 	watchers.Go(func() { watched[1] = follow(t, clientv3.WithRequireLeader(ctx), origin, connect(t, gateways()...)) })

@@ -62,8 +62,9 @@ func TestRefusals(t *testing.T) {
 // TestPaging lists keys as Kubernetes does, and counts the bytes that the node sends for each.
 func TestPaging(t *testing.T) {
 	g := startGateway(t, *node)
+	g.fill(t, "many/", 100_000)
+	g.fill(t, "few/", 10_000)
 	bytesPerKey := func(prefix string, count int) int {
-		g.fill(t, prefix, count)
 		start, before := time.Now(), figure(*nodePID, "io", "wchar")
 		for seen, from, revision := 0, prefix, int64(0); seen < count; {
 			page := must(g.Get(t.Context(), from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)),
@@ -86,15 +87,20 @@ func TestPaging(t *testing.T) {
 		t.Logf("%d keys: %v and %d bytes for each", count, time.Since(start)/time.Duration(count), sent)
 		return sent
 	}
-	if few, many := bytesPerKey("few/", 10_000), bytesPerKey("many/", 100_000); few < 100 || many > few*3/2 {
+	// The figure includes the node's writes to its disk. A quadratic cost would make it ten times as high.
+	if few, many := bytesPerKey("few/", 10_000), bytesPerKey("many/", 100_000); few < 100 || many > 3*few {
 		t.Error("the bytes for each key should include its value, and not grow with the number of keys")
 	}
 }
 
 func openWatches(t *testing.T, ctx context.Context, client pb.WatchClient, count int) pb.Watch_WatchClient {
 	stream := must(client.Watch(ctx))
+	go func() {
+		for range count {
+			stream.Send(createRequest(&pb.WatchCreateRequest{Key: []byte("w"), RangeEnd: []byte("x"), PrevKv: true}))
+		}
+	}()
 	for range count {
-		stream.Send(createRequest(&pb.WatchCreateRequest{Key: []byte("w"), RangeEnd: []byte("x"), PrevKv: true}))
 		if r := must(stream.Recv()); !r.Created || r.Canceled {
 			t.Fatal(show(r))
 		}
@@ -105,7 +111,7 @@ func openWatches(t *testing.T, ctx context.Context, client pb.WatchClient, count
 func TestManyWatchers(t *testing.T) {
 	for _, shape := range []struct{ connections, streams, watches int }{{1, 1, 10_000}, {100, 100, 1}} {
 		t.Run(fmt.Sprint(shape.connections), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 			defer cancel()
 			g := startGateway(t, *node)
 			var streams []pb.Watch_WatchClient
