@@ -4,6 +4,7 @@ import argparse
 import os
 import random
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -25,7 +26,6 @@ from swarm import LAYOUTS, Swarm  # noqa: E402
 
 OLD_RELEASE = "aa2a776a"  # 0.4.0
 ARCHIVE_FILES = 24
-RETRIED_CHUNKS = 3  # for each fault: a mount or a remote client retries an interrupted write without an error
 
 
 class Soak:
@@ -104,8 +104,9 @@ class Soak:
         self.services.stop()
         audit.check_backup(self.swarm, writers, contents)
         audit.check_scrub(self.swarm)
+        # A mount or a remote client retries an interrupted write without an error, so each fault may leave a chunk too.
         failed_chunks = sum(writer.failed_chunks for writer in writers)
-        audit.check_space_returns(self.swarm, failed_chunks + RETRIED_CHUNKS * self.fault_count)
+        audit.check_space_returns(self.swarm, failed_chunks + self.fault_count)
         for machine in self.swarm.machines:
             machine.node.stop()
         audit.check_logs()
@@ -195,7 +196,13 @@ def main():
     print(f"seed {args.seed}, in {work}", flush=True)
     # The end of these namespaces removes every process, mount and link.
     unshare = ["unshare", "--mount", "--net", "--pid", "--mount-proc", "--kill-child"]
-    if subprocess.call([*unshare, sys.executable, *sys.argv, "--seed", str(args.seed), "--work", work]) != 0:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # An exception makes the call kill its child.
+    try:
+        status = subprocess.call([*unshare, sys.executable, *sys.argv, "--seed", str(args.seed), "--work", work])
+    except KeyboardInterrupt:
+        print(f"interrupted; the logs and the ledger are in {work}/logs")
+        return 1
+    if status != 0:
         print(f"FAIL: repeat the faults with --seed {args.seed}; the logs and the ledger are in {work}/logs")
         return 1
     shutil.rmtree(work)
