@@ -22,7 +22,8 @@
 #include "simnet/world/sim.h"
 
 #define HOSTS 2
-#define LEADER 2 /* the host that sends the requests */
+#define SOLE_VOTER_WAIT_MS 5000 /* No member confirms the founder here, so it leads only after this time. */
+#define LEADER 2                /* the host that sends the requests */
 #define BITS 0
 #define ARC 1 /* the only group that is not the root */
 #define RESPONSES_MAX 8
@@ -62,6 +63,7 @@ struct group_host {
 };
 
 struct fixture {
+    bool is_founded;
     struct sim *sim;
     struct members *members;
     uint8_t swarm[32];
@@ -464,9 +466,10 @@ static inline struct fixture *world(void **state, bool founder) {
     assert_int_equal(store_begin(sim_host_store(sim_host(f->sim, 1), DISK_LOG), true, &t), 0);
     assert_int_equal(founder ? groups_create_logs(t, BITS, 1) : 0, 0);
     assert_int_equal(store_commit(t), 0);
+    f->is_founded = founder;
     sim_host_start(sim_host(f->sim, 1));
     sim_host_start(sim_host(f->sim, LEADER));
-    run_ms(f, 1500);
+    run_ms(f, 1500 + (founder ? SOLE_VOTER_WAIT_MS : 0));
     assert_true(f->hosts[1].started);
     assert_true(peers_alive(f->hosts[LEADER].peers, 1));
     return f;
@@ -602,7 +605,7 @@ static inline void root_piece(struct fixture *f, uint64_t from, uint64_t to, str
 static inline void restart(struct fixture *f) {
     sim_host_crash(sim_host(f->sim, 1), SIM_CRASH_PROCESS);
     sim_host_start(sim_host(f->sim, 1));
-    run_ms(f, 3000);
+    run_ms(f, 3000 + (f->is_founded ? SOLE_VOTER_WAIT_MS : 0));
     assert_true(f->hosts[1].started);
     assert_true(peers_alive(f->hosts[LEADER].peers, 1));
 }

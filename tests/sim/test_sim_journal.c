@@ -76,6 +76,7 @@ static void hold_many(struct fixture *f, const uint8_t *bytes) {
         run_ms(f, 1);
     }
     assert_true(fed->here && fed->status == 0);
+    sim_disk_hang_one(sim_host(f->sim, 1), DISK_META, sim_now_us(f->sim) + 2000 * SIM_MS); /* until all are fed */
     for (uint64_t i = 0; i < HELD; i++) {
         struct raft_entry *e = raft_entry_new(11 + i, 3, RAFT_ENTRY_COMMAND, bytes, LARGE);
         feed_root(f, 10 + i, i == 0 ? 2 : 3, e, 10);

@@ -77,6 +77,7 @@ struct txn_planner {
 /* Returns false if the key, or the value that is needed, must be read first. A NULL key is too long to exist. */
 static bool look_up(struct txn_planner *planner, const char *key, bool needs_value, const struct etcd_row **ret_row) {
     struct etcd_facts *facts = planner->facts;
+    CHECK(facts);
     *ret_row = NULL;
     if (!key) {
         return true;
