@@ -100,7 +100,7 @@ static const char *label_text(const struct metrics *m, const struct label *label
     return label->name(m, value);
 }
 
-static void write_row(struct prometheus *writer, const struct metrics *m, const struct metric *row) {
+static void write_row(struct prometheus *writer, const struct metrics *m, const struct metric *row, bool is_brief) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
     const struct label *first = &labels[row->first], *second = &labels[row->second];
     const unsigned count = first->values * second->values;
@@ -117,16 +117,27 @@ static void write_row(struct prometheus *writer, const struct metrics *m, const 
         const char *const label_pairs[] = {first->key, first_text, second->key, second_text, NULL};
         if (row->type == METRIC_DURATION) {
             write_durations(writer, label_pairs, value);
-        } else {
+        } else if (!is_brief || row->second != LABEL_RESULT || *(const uint64_t *)value > 0) {
             prometheus_sample(writer, label_pairs, *(const uint64_t *)value);
         }
     }
 }
 
-void metrics_write(const struct metrics *m, struct buf *out) {
+static void write_rows(const struct metrics *m, bool is_brief, struct buf *out) {
     struct prometheus writer = {.out = out, .lower_case = true};
     for (size_t i = 0; i < ROWS; i++) {
-        write_row(&writer, m, &rows[i]);
+        write_row(&writer, m, &rows[i], is_brief);
+    }
+}
+
+/* The results that have never occurred are half of the text. A node that has served most kinds of request must omit
+ * them. */
+void metrics_write(const struct metrics *m, struct buf *out) {
+    CHECK(out->size == 0);
+    write_rows(m, false, out);
+    if (out->error == ERR_TOO_LARGE) {
+        buf_clear(out);
+        write_rows(m, true, out);
     }
 }
 

@@ -112,6 +112,23 @@ static void the_text_shows_the_counted_values(void **state) {
     free(text);
 }
 
+/* The service has 74 operations. */
+static void the_text_fits_after_every_kind_of_request(void **state) {
+    struct metrics *m = calloc(1, sizeof(*m));
+    (void)state;
+    assert_non_null(m);
+    for (unsigned i = 0; i < 80; i++) {
+        m->operation_names[i] = "space_compact";
+        m->operations[i][0] = m->operations[i][1] = 1000000000;
+        m->operation_duration[i].buckets[0] = 2000000000;
+    }
+    char *text = text_of(m);
+    has_line(text, "shoal_operations_total{operation=\"space_compact\",result=\"invalid\"} 1000000000");
+    has_line(text, "shoal_operations_waiting 0");
+    free(text);
+    free(m);
+}
+
 static void label_values_are_escaped(void **state) {
     static struct metrics m = {.operation_names = {"a\"b\\c\nd"}};
     (void)state;
@@ -170,6 +187,7 @@ int main(void) {
         cmocka_unit_test(a_duration_falls_into_the_first_bucket_that_it_does_not_exceed),
         cmocka_unit_test(counters_add_up_and_of_gauges_the_highest_stays),
         cmocka_unit_test(the_text_shows_the_counted_values),
+        cmocka_unit_test(the_text_fits_after_every_kind_of_request),
         cmocka_unit_test(label_values_are_escaped),
         cmocka_unit_test(the_docs_list_every_row),
     };
