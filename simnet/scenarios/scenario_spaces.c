@@ -85,7 +85,7 @@ void scenario_space_compacted(struct script *s) {
     const uint32_t leader = fixture_leader(d, space_test_group(d, SPACE)), other = fixture_other(d, leader, 0);
     const struct client_message set = {
         .kind = CLIENT_SPACE_SET, .u.space = {.name = space_test_text(SPACE), .trims = true, .history.ms = UINT64_MAX}};
-    char keys[SPACE_STEPS_MAX][8];
+    char keys[SPACE_STEPS_MAX][12];
     struct space_step steps[SPACE_STEPS_MAX];
     uint64_t revision = 0;
     for (int i = 0; i < SPACE_STEPS_MAX; i++) {
