@@ -231,6 +231,9 @@ void scenario_verified_get(struct script *s) {
     }
 
     /* The local copy lacks the piece, so the range comes from the other nodes. */
+    forge_chunk(d, 1, content, SHORT_SIZE);
+    expect_range(d, content, FORGED_AT + CHUNK_PLAIN_MAX / 2, 1, 0, 1);
+    fixture_run_for(d, SETTLE_MS);
     for (uint32_t node = 1; node <= NODES; node++) {
         forge_chunk(d, node, content, node == 1 ? SHORT_SIZE : CHUNK_PLAIN_MAX);
     }
