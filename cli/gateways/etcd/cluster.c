@@ -28,7 +28,7 @@ static Pb__Member *member_new(struct etcd_task *task, uint64_t id, const char *r
     const size_t name_size = strcspn(record, " ");
     const char *url = record + name_size + (record[name_size] == ' ');
     Pb__Member *member = ETCD_NEW(task, Pb__Member);
-    *member = (Pb__Member)PB__MEMBER__INIT;
+    pb__member__init(member);
     member->id = id;
     member->name = http_arena_copy(&task->arena, record, name_size);
     member->n_clienturls = 1;
@@ -79,7 +79,8 @@ static void send_status(const struct cluster_call *call, const struct shoal_spac
     struct etcd_task *task = &call->request->task;
     const struct etcd_rows *members = &call->members.rows;
     char version[] = ETCD_VERSION, no_leader[] = "etcdserver: no leader", *errors[] = {no_leader};
-    Pb__StatusResponse response = PB__STATUS_RESPONSE__INIT;
+    Pb__StatusResponse response;
+    pb__status_response__init(&response);
     response.header = etcd_header_new(task, call->members.summary.latest_revision);
     response.version = version;
     response.raftterm = response.header->raft_term;
