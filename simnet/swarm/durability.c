@@ -77,6 +77,18 @@ static uint32_t replica_count(const struct swarm *w) {
     return count;
 }
 
+/* Whether a fault may have destroyed a shard since the last check. */
+static bool is_hit(struct swarm *w, const struct acked_chunk *chunk, uint32_t voters) {
+    for (uint32_t host = 1; host <= w->count; host++) {
+        if (sim_disk_salvage_hit(sim_host(w->sim, host), &chunk->digest, chunk->checked_us)) {
+            return true;
+        }
+    }
+    /* A group that has dropped a lost voter is short of a shard, also for a write that began after the loss. */
+    const uint64_t lost_us = w->raft_checker->lost_us;
+    return lost_us >= chunk->checked_us || (lost_us > 0 && voters < replica_count(w));
+}
+
 void durability_check_chunk(struct swarm *w, const char *name, struct acked_chunk *chunk) {
     uint32_t group = group_of(w, &chunk->digest);
     const struct raft_config *config = checker_config(w->raft_checker, group);
@@ -93,9 +105,7 @@ void durability_check_chunk(struct swarm *w, const char *name, struct acked_chun
             count_voter(w, group, &config->replicas[i], &chunk->digest, voters / 2 + 1, &c);
         }
     }
-    /* A group that has dropped a lost voter is short of a shard, also for a write that began after the loss. */
-    bool hit =
-        w->raft_checker->lost_us >= chunk->checked_us || (w->raft_checker->lost_us > 0 && c.voters < replica_count(w));
+    const bool hit = is_hit(w, chunk, c.voters);
     chunk->degraded = c.in_doubt || ((chunk->degraded || hit) && !is_redundant(&c));
     chunk->checked_us = sim_now_us(w->sim);
     if (is_redundant(&c) || (!c.has_shards && c.tally.full + c.excused > c.voters / 2)) {

@@ -30,7 +30,8 @@ void durability_init(struct durability_checker *p, struct swarm *w, const struct
 /*
  * Records and checks an acknowledged put (see history_acknowledge). Unless the file may already have been replaced,
  * each chunk needs full copies on a majority of its group's voters, or copies and shards that survive the loss of any
- * minority. After a fault has destroyed a disk, k shards suffice until the repair. A violation calls swarm_fail.
+ * minority. After a fault has destroyed a disk, or the page of this chunk, k shards suffice until the repair. A
+ * violation calls swarm_fail.
  */
 void durability_acknowledged(struct durability_checker *p, uint32_t name, uint64_t content, uint64_t size);
 /* The same check for one chunk of the file with this name. */

@@ -142,6 +142,10 @@ bool sim_disk_page_broken(const struct sim_host *h) {
     return h->page.broken;
 }
 
+bool sim_disk_salvage_hit(const struct sim_host *h, const struct digest *chunk, uint64_t since_us) {
+    return h->salvage.at_us >= since_us && digest_equal(&h->salvage.chunk, chunk);
+}
+
 void sim_page_forget(struct sim_host *h, enum disk_env env) {
     if (env == DISK_CHUNKS) {
         h->page = (struct sim_page){0};
@@ -167,6 +171,7 @@ void sim_page_look(struct sim_host *h) {
     store_report_set(r, "chunks/data.mdb", 0, "this page is another one");
     store_report_lost(r, TABLE_CHUNKS, (struct slice){h->page.chunk.bytes, DIGEST_SIZE}, (struct slice){0});
     r->copied = true;
+    h->salvage = (struct sim_salvage){.chunk = h->page.chunk, .at_us = sim_now_us(h->sim)};
     h->page = (struct sim_page){0};
 }
 

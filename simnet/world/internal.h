@@ -127,6 +127,10 @@ struct sim_host {
         bool suspected; /* A writer has failed on the page. */
         struct digest chunk;
     } page;
+    struct sim_salvage { /* The last repair of a broken page. */
+        struct digest chunk;
+        uint64_t at_us;
+    } salvage;
     uint32_t misread_millionths; /* Probability that a chunk read is misdirected. */
     uint64_t marked_record;      /* See sim_journal_mark. */
 

@@ -221,6 +221,8 @@ void sim_disk_repair(struct sim_host *h);
  */
 void sim_disk_break_page(struct sim_host *h, const struct digest *chunk);
 bool sim_disk_page_broken(const struct sim_host *h);
+/* Returns whether such a repair has cost a piece of this chunk, at or after `since_us`. */
+bool sim_disk_salvage_hit(const struct sim_host *h, const struct digest *chunk, uint64_t since_us);
 /* Erases all stores. The host must be down. */
 void sim_disk_wipe(struct sim_host *h);
 /* sim_disk_holds returns whether the environment exists on disk. sim_disk_make creates all that do not. */
