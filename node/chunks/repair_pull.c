@@ -15,7 +15,8 @@
 #include "node/chunks/repair_internal.h"
 #include "node/groups/placement/slots.h"
 
-#define PULL_LOST 1 /* a status beside the errors */
+#define PULL_LOST 1             /* a status beside the errors */
+#define OUTDATED_FAILURES_MAX 8 /* With the backoff they take about a minute. */
 
 static struct repair_item *pull_item(struct pull *p) {
     CHECK(p->magic == PULL_MAGIC);
@@ -130,9 +131,11 @@ static void shard_kept(void *ctx, int status, bool before) {
     pull_over(ctx, status);
 }
 
-/* Such a replica may have been removed, and its references may be to chunks that were deleted since. */
-static bool lags_configuration(const struct repair *r, uint32_t group) {
-    return groups_route(r->chunks->params.groups, group)->config > repair_config_index(r, group);
+/* A replica that lags the route may have been removed, and its references may be to chunks that were deleted since.
+ * A route is only a hint, so it delays the verdict but cannot prevent it (I10). */
+static bool awaits_removal(const struct repair_item *it) {
+    const struct route *route = groups_route(it->repair->chunks->params.groups, it->group);
+    return route->config > repair_config_index(it->repair, it->group) && it->failures < OUTDATED_FAILURES_MAX;
 }
 
 /* All replicas have responded, and none could supply the chunk. */
@@ -146,7 +149,7 @@ static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
         pull_over(p, ERR_UNAVAILABLE);
         return;
     }
-    if (it->presence != PRESENCE_LOST && lags_configuration(p->repair, it->group)) {
+    if (it->presence != PRESENCE_LOST && awaits_removal(it)) {
         pull_over(p, ERR_UNAVAILABLE);
         return;
     }

@@ -802,6 +802,7 @@ void replica_free(struct replica *r);
 bool replica_is_blank(const struct replica *r);                /* Whether it awaits its first snapshot. */
 int replica_step(struct replica *r, struct raft_event *event); /* Fills in the event's time and randomness. */
 void replica_op_done(struct replica *r);                       /* Ends one disk operation; may free a dead replica. */
+struct route replica_route(const struct replica *r);
 void replica_learn_route(struct replica *r);
 void replica_leads(struct replica *r, bool leading);
 

@@ -66,9 +66,10 @@ void outgoing_announce(struct replica *r) {
     }
 }
 
-/* Leaders announce their groups' routes to all connected peers. */
+/* Leaders announce their groups' routes to all connected peers. The cached route may come from another node, and be
+ * wrong. */
 static void announce(struct routes_writer *writer, const struct replica *r) {
-    routes_writer_add(writer, &(const struct group_route){r->group, *routes_get(r->groups->routes, r->group)});
+    routes_writer_add(writer, &(const struct group_route){r->group, replica_route(r)});
 }
 
 void outgoing_announce_all(struct groups *g, uint32_t node) {

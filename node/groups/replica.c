@@ -125,8 +125,7 @@ void replica_op_done(struct replica *r) {
     }
 }
 
-/* Updates this node's route for the group from the local replica. */
-void replica_learn_route(struct replica *r) {
+struct route replica_route(const struct replica *r) {
     struct raft_status status;
     const struct raft_config *config = raft_config(r->raft);
     struct route route = {.config = config->index};
@@ -138,6 +137,12 @@ void replica_learn_route(struct replica *r) {
             route.nodes[route.count++] = config->replicas[i].node;
         }
     }
+    return route;
+}
+
+/* Updates this node's route for the group from the local replica. */
+void replica_learn_route(struct replica *r) {
+    const struct route route = replica_route(r);
     groups_learn_route(r->groups, r->group, &route, r->groups->self);
 }
 

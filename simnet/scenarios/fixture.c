@@ -469,6 +469,22 @@ void fixture_cut(struct sim_fixture *d, uint32_t a, uint32_t b, bool cut) {
     fixture_block(d, b, a, cut);
 }
 
+void fixture_forge_route(struct sim_fixture *d, uint32_t liar, uint32_t to, uint32_t group) {
+    if (failed(d)) {
+        return;
+    }
+    const struct swarm_node *sender = swarm_node(&d->stage.swarm, liar), *receiver = swarm_node(&d->stage.swarm, to);
+    const struct group_route forged = {group, {.config = UINT32_MAX, .count = 1, .nodes = {sender->number}}};
+    struct routes_writer writer = {.out = peers_control(node_peers(sender->node), receiver->number)};
+    if (writer.out) {
+        routes_writer_add(&writer, &forged);
+        routes_writer_end(&writer);
+    }
+    fixture_run_for(d, 1000);
+    script_require(d->script, failed(d) || groups_route(node_groups(receiver->node), group)->config == UINT32_MAX,
+                   "node %" PRIu32 " accepts a wrong route", to);
+}
+
 void fixture_isolate(struct sim_fixture *d, uint32_t node, bool cut) {
     if (failed(d) || node == 0) {
         return;

@@ -122,6 +122,8 @@ void fixture_start_alone(struct sim_fixture *d, uint32_t node); /* Starts it as 
 void fixture_stop(struct sim_fixture *d, uint32_t node);        /* Stops it gracefully, as a supervisor does. */
 void fixture_block(struct sim_fixture *d, uint32_t from, uint32_t to, bool blocked);
 void fixture_cut(struct sim_fixture *d, uint32_t a, uint32_t b, bool cut); /* In both directions. */
+/* Has `liar` report a configuration that the group never had. Requires that `to` accepts it. */
+void fixture_forge_route(struct sim_fixture *d, uint32_t liar, uint32_t to, uint32_t group);
 void fixture_isolate(struct sim_fixture *d, uint32_t node, bool cut);
 /* Moves the host to the unused address "node<place>". */
 void fixture_readdress(struct sim_fixture *d, uint32_t node, uint32_t place);

@@ -245,6 +245,17 @@ void scenario_lost_then_out(struct script *s) {
     fixture_end(d);
 }
 
+/* The replicas that miss the chunk seem to be outdated, and no change of the group corrects their routes. */
+void scenario_lost_wrong_route(struct script *s) {
+    const struct lost_case l = loss_begin(s, 3, 3);
+    destroy(&l, 2);
+    fixture_forge_route(l.sim_fixture, 3, 1, CODED_GROUP);
+    fixture_forge_route(l.sim_fixture, 3, 2, CODED_GROUP);
+    script_expect(s, request(&l, USER_GET) != 0, "a get of a lost file succeeds");
+    script_expect(s, fixture_run_until(l.sim_fixture, RETRIED_MS, is_reported, &l), "a wrong route hides a loss");
+    fixture_end(l.sim_fixture);
+}
+
 static void fill_disks(const struct lost_case *l, bool full) {
     for (uint32_t node = 1; node <= 3; node++) {
         coded_fill_disk(l->sim_fixture, node, full);

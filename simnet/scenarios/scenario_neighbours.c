@@ -357,6 +357,26 @@ void scenario_neighbours_routes(struct script *s) {
     fixture_end(d);
 }
 
+/* All nodes have a wrong route to the arc. Two of them have no replica, and depend on the leader's announcement. */
+void scenario_route_corrected(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5});
+    fixture_run_for(d, 20000); /* until the leaders are balanced */
+    const uint32_t liar = fixture_leader(d, CODED_GROUP);
+    for (uint32_t host = 1; host <= 5; host++) {
+        if (host != liar) {
+            fixture_forge_route(d, liar, host, CODED_GROUP);
+        }
+    }
+    fixture_crash(d, liar, SIM_CRASH_PROCESS);
+    fixture_run_for(d, REPORTED_MS);
+    fixture_start(d, liar);
+    fixture_run_for(d, REPORTED_MS);
+    for (uint32_t host = 1; host <= 5; host++) {
+        expect_voters_known(d, host, "after an election");
+    }
+    fixture_end(d);
+}
+
 /* ---- lost writes and copies (I9) --------------------------------------------------------------------------------- */
 
 static void put_files(struct sim_fixture *d, uint32_t host) {

@@ -96,6 +96,7 @@
     X(neighbours_clock, "neighbours-clock", "I10, a wrong clock on a node that is connected to a minority")            \
     X(neighbours_sought, "neighbours-sought", "a request to a member that only the root group cannot reach")           \
     X(routes_after_table, "routes-after-table", "leaders announce routes to a node whose member table is outdated")    \
+    X(route_corrected, "route-corrected", "I10, the next leader corrects a wrong route on every node")                 \
     X(neighbours_routes, "neighbours-routes", "I10, the voters of distant groups, and a forged report of them")        \
     X(neighbours_old_copy, "neighbours-old-copy", "I9, an old copy whose neighbours have changed")                     \
     X(neighbours_moved, "neighbours-moved", "I9, a copied directory that needs distant members to confirm it")         \
@@ -529,6 +530,8 @@
     X(lost_only_copy, "lost-only-copy", "I18, the only copy is corrupt when the replica count rises")                  \
     X(lost_unreachable, "lost-unreachable", "I18, a chunk is not lost while a holder of a shard is down or out")       \
     X(lost_then_out, "lost-then-out", "I18, a group with a lost chunk replaces a node that is out")                    \
+    X(lost_wrong_route, "lost-wrong-route",                                                                            \
+      "I10, I18, a wrong route delays the report of a lost chunk, but does not hide it")                               \
     X(lost_full_disks, "lost-full-disks", "I18, replicas with full disks report a lost chunk, and let a node drain")   \
     X(lost_returns, "lost-returns", "I18, a lost chunk returns while the disks are full")                              \
     X(lost_listed, "lost-listed", "I18, every file with a lost chunk is listed once, over several pages")              \

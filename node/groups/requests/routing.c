@@ -3,7 +3,7 @@
  *
  * The reporter must serve the group, according to the placement or the current route. A node may announce only itself
  * as leader. An implausibly high term or configuration index is refused, because it would block all correct updates. A
- * plausible but wrong route is dropped when its reporter contradicts it, or a local replica knows better. */
+ * plausible but wrong route is dropped when its reporter, a local replica or the group's leader contradicts it. */
 #include "node/groups/internal.h"
 
 static bool may_report_route(const struct groups *g, uint32_t group, uint32_t node) {
@@ -41,7 +41,7 @@ void groups_learn_route(struct groups *g, uint32_t group, const struct route *re
         return;
     }
     bool older = reported->term < own->term || reported->config < own->config;
-    if (older && from == g->self && g->routing.from[group] != g->self && leader_is_reachable(g, reported)) {
+    if (older && from == g->self && leader_is_reachable(g, reported)) {
         routes_forget(g->routes, group); /* The local replica's view wins, even with lower numbers. */
     }
     adopt_route(g, group, reported, from);
@@ -74,6 +74,14 @@ void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node) {
     }
 }
 
+/* A leader announces the view of its own replica, so its voters win even with a lower index. */
+static void yield_to_leader(struct groups *g, uint32_t group, const struct route *announced) {
+    const struct route *own = routes_get(g->routes, group);
+    if (announced->term >= own->term && announced->config < own->config) {
+        routes_forget(g->routes, group);
+    }
+}
+
 static void receive_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     if (group >= g->count) {
         return;
@@ -83,6 +91,9 @@ static void receive_route(struct groups *g, uint32_t group, const struct route *
     }
     if (reported->leader == from && !may_report_route(g, group, from)) {
         g->routing.requested = false; /* The local table may be outdated, and the leader does not repeat it. */
+    }
+    if (reported->leader == from && groups_places(g, group, from)) {
+        yield_to_leader(g, group, reported);
     }
     groups_led_elsewhere(g, group, reported->leader);
     groups_learn_route(g, group, reported, from);
