@@ -93,9 +93,12 @@ static void expect_shards(const struct lost_case *l, uint32_t wanted, const char
                   when, shards, wanted);
 }
 
-static void drain(const struct lost_case *l, uint32_t node) {
+static void begin_drain(const struct lost_case *l, uint32_t node) {
     int rc = fixture_member(l->sim_fixture, 1, CLIENT_DRAIN, node, false);
     script_expect(l->sim_fixture->script, rc == 0, "node %" PRIu32 " cannot be drained: %s", node, err_name(rc));
+}
+
+static void await_drain(const struct lost_case *l, uint32_t node) {
     fixture_run_for(l->sim_fixture, DECLARED_MS);
     script_expect(l->sim_fixture->script, swarm_node(&l->sim_fixture->stage.swarm, node)->left, "a drain does not end");
 }
@@ -263,19 +266,47 @@ static void fill_disks(const struct lost_case *l, bool full) {
     fixture_run_for(l->sim_fixture, 2000);
 }
 
-/* Both replicas that stay miss the chunk, and have no space to repair anything. */
+/* Both replicas that stay miss the chunk, and have no space to repair anything. The seed decides which of the four
+ * nodes has no replica. That one has free space, and takes over from the last holder. */
 void scenario_lost_full_disks(struct script *s) {
+    const struct lost_case l = loss_begin(s, 4, 3);
+    struct sim_fixture *d = l.sim_fixture;
+    fixture_join(d, 4, 1);
+    fixture_run_for(d, DECLARED_MS);
+    const uint32_t holder = last_holder(&l);
+    for (uint32_t node = 1; node <= 4 && !s->failed; node++) {
+        const bool has_replica = fixture_info(d, node, CODED_GROUP).here;
+        if (has_replica && node != holder) {
+            corrupt(&l, node);
+            l.file->destroyed = true;
+        }
+        coded_fill_disk(d, node, has_replica);
+    }
+    fixture_run_for(d, 2000);
+
+    script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
+    script_expect(s, fixture_run_until(d, DECLARED_MS, is_reported, &l), "full disks hide the loss");
+    begin_drain(&l, holder);
+    await_drain(&l, holder);
+    expect_shards(&l, 1, "after the drain of the last holder");
+    fill_disks(&l, false);
+    coded_fill_disk(d, 4, false);
+    fixture_end(d);
+}
+
+/* If node 4 has replaced node 1 or 2, the drain needs that node again, and waits for its free space. */
+void scenario_lost_full_return(struct script *s) {
     const struct lost_case l = loss_begin(s, 4, 3);
     struct sim_fixture *d = l.sim_fixture;
     destroy(&l, 2);
     fill_disks(&l, true);
-    script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
-    script_expect(s, fixture_run_until(d, DECLARED_MS, is_reported, &l), "full disks hide the loss");
     fixture_join(d, 4, 1);
-    fixture_run_for(d, 5000);
-    drain(&l, 3);
-    expect_shards(&l, 1, "after the drain of the last holder");
+    fixture_run_for(d, DECLARED_MS);
+    begin_drain(&l, 3);
+    fixture_run_for(d, DECLARED_MS);
     fill_disks(&l, false);
+    await_drain(&l, 3);
+    expect_shards(&l, 1, "after the drain of the last holder");
     fixture_end(d);
 }
 
@@ -304,7 +335,8 @@ void scenario_lost_returns(struct script *s) {
 void scenario_lost_decoding(struct script *s) {
     const struct lost_case l = loss_begin(s, 3, 3);
     destroy(&l, 2);
-    drain(&l, 3);
+    begin_drain(&l, 3);
+    await_drain(&l, 3);
     expect_shards(&l, 1, "after a drain to two nodes");
     coded_await(&l.intact, (struct coded_count){.copies = 2}, "after a drain to two nodes");
     fixture_end(l.sim_fixture);

@@ -533,6 +533,7 @@
     X(lost_wrong_route, "lost-wrong-route",                                                                            \
       "I10, I18, a wrong route delays the report of a lost chunk, but does not hide it")                               \
     X(lost_full_disks, "lost-full-disks", "I18, replicas with full disks report a lost chunk, and let a node drain")   \
+    X(lost_full_return, "lost-full-return", "I21, a drain that waits for a full node ends once that has space")        \
     X(lost_returns, "lost-returns", "I18, a lost chunk returns while the disks are full")                              \
     X(lost_listed, "lost-listed", "I18, every file with a lost chunk is listed once, over several pages")              \
     X(lost_untracked, "lost-untracked", "I18, a group grows with more lost chunks than its replicas can track")        \
