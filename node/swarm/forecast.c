@@ -14,6 +14,7 @@
 struct node_load {
     uint32_t before, after; /* arcs */
     uint32_t learned;       /* further arcs before, in which it has no vote */
+    uint32_t votes;         /* those of the arcs after in which it votes */
 };
 
 static const struct facts no_changes;
@@ -81,6 +82,7 @@ static void count_after(const struct roster *r, const struct placement *placemen
         unsigned count = placement_of(placement, arc, &nodes);
         for (unsigned k = 0; k < count; k++) {
             loads[load_index(nodes[k])].after++;
+            loads[load_index(nodes[k])].votes++;
         }
         for (unsigned k = placement_learners(placement, arc, &nodes); k-- > 0;) {
             loads[load_index(nodes[k])].after++;
@@ -120,6 +122,20 @@ static bool is_full(const struct roster *r, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
+/* A new steady node only adds a holder of the data, so the disks of the others must not prevent that change (I21). */
+static bool makes_another_steady(const struct facts *changes, uint32_t node) {
+    const struct fact *change = changes->count == 1 ? &changes->items[0] : NULL;
+    return change && change->kind == FACT_ROLE && change->value == MEMBER_STEADY && change->node != node;
+}
+
+/* Whether the change needs more of this node's disk. A learner may fall behind when it is full, but a voter may not. */
+static bool is_burdened(const struct facts *changes, uint32_t node, const struct node_load *load, bool decodes) {
+    if (load->after == 0 || makes_another_steady(changes, node)) {
+        return false;
+    }
+    return decodes || load->after > load->before + load->learned || load->votes > load->before;
+}
+
 static void compare_loads(const struct roster *r, const struct facts *changes, const struct node_load *loads,
                           const struct coded_forecast *coded, struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
@@ -131,8 +147,7 @@ static void compare_loads(const struct roster *r, const struct facts *changes, c
         uint64_t needed = multiply_saturating(uncoded + coded->bytes_peak, load->after);
         before += load->before + load->learned;
         after += load->after;
-        const bool grows = load->after > load->before + load->learned || (out->decodes && load->after > 0);
-        if (!grows) {
+        if (!is_burdened(changes, row->node, load, out->decodes)) {
             continue;
         }
         const uint64_t capacity = capacity_after(changes, row);

@@ -142,6 +142,24 @@ void scenario_witness_drain_full(struct script *s) {
     fixture_end(d);
 }
 
+/* The full node would become the only voter. */
+void scenario_witness_role_full(struct script *s) {
+    struct sim_fixture *d = witness_fixture(s, 3);
+    coded_fill_disk(d, 2, true);
+    const struct coded_file f = coded_put(d);
+    expect_holders(&f, NODE(1) | NODE(WITNESS), 10000, "while a data node is full");
+    set_role(d, 1, MEMBER_WITNESS);
+    fixture_run_for(d, 30000);
+    set_role(d, 1, MEMBER_STEADY);
+    fixture_run_for(d, 30000);
+
+    const int rc = fixture_put(d, 1, "later", CODED_FILE_SIZE);
+    script_expect(s, rc == 0, "a put after the change was undone returns %s", err_name(rc));
+    coded_fill_disk(d, 2, false);
+    await_holders(&f, DATA_NODES, "when the data node has space again");
+    fixture_end(d);
+}
+
 void scenario_witness_roles(struct script *s) {
     struct sim_fixture *d = coded_fixture_new(s, 3, 3);
     const struct coded_file f = coded_put_shards(d, 3);

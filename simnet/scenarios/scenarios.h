@@ -542,6 +542,7 @@
     X(witness_stands_in, "witness-stands-in", "I6, a witness holds a chunk only while a data node lacks it")           \
     X(witness_full, "witness-full", "I21, a full witness refuses puts, and still frees its space")                     \
     X(witness_drain_full, "witness-drain-full", "a cancelled drain beside a full data node leaves the swarm writable") \
+    X(witness_role_full, "witness-role-full", "I21, a change of role beside a full data node can be undone")           \
     X(witness_roles, "witness-roles", "nodes with coded chunks become witnesses, and steady again")                    \
     X(witness_rolled_back, "witness-rolled-back", "I9, a data node beside a witness returns from an old copy")         \
     X(witness_rot, "witness-rot", "I8, corrupt copies do not release that of a witness")                               \

@@ -514,11 +514,14 @@ static bool is_full(const struct groups *g, uint32_t node) {
 }
 
 /* A joint configuration cannot be undone. If full disks keep the voters that stay from storing a chunk on a majority,
- * it would refuse every put and might never end, even after the drain is cancelled. */
-static bool drain_lacks_space(const struct replica *r, const struct raft_config *config,
-                              const struct raft_replica *leaving) {
+ * it would refuse every put and might never end, even after the drain or the change of role is undone. A steady
+ * voter that does not drain leaves for a lower replica count, which is a way out of a full swarm. */
+static bool removal_lacks_space(const struct replica *r, const struct raft_config *config,
+                                const struct raft_replica *leaving) {
+    const bool drains = groups_member_state(r->groups, leaving->node) == MEMBER_DRAINING;
+    const bool is_steady = groups_member_role(r->groups, leaving->node) == MEMBER_STEADY;
     uint32_t staying = 0, full = 0;
-    if (groups_member_state(r->groups, leaving->node) != MEMBER_DRAINING || replica_is_given_up(r, leaving)) {
+    if ((is_steady && !drains) || replica_is_given_up(r, leaving)) {
         return false;
     }
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
@@ -568,7 +571,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
 
     const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
-        if (!shard_guard_may_drop(r, extra) || drain_lacks_space(r, config, extra)) {
+        if (!shard_guard_may_drop(r, extra) || removal_lacks_space(r, config, extra)) {
             return WAITING;
         }
         return begin_removal(r, config, extra->id, may_start);
