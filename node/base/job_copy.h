@@ -12,7 +12,7 @@ enum job_copy_kind {
     JOB_COPY_NONE,
     JOB_COPY_INPUT,     /* from/DIGEST/SOURCE */
     JOB_COPY_INPUT_0_4, /* in/DIGEST and the names below it; release 0.4.0 did not record the source */
-    JOB_COPY_OUTPUT     /* below task/TASK/TOKEN/out/; an old version remains after the publication */
+    JOB_COPY_OUTPUT     /* below task/TASK/TOKEN/out/; after the publication, the bucket may keep an old version */
 };
 
 struct job_copy {

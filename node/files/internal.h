@@ -228,6 +228,8 @@ int outbox_new(struct files *f);
 
 /* old_versions.c: expires old versions */
 int old_versions_new(struct files *f);
+/* How to remove a name, unless the client purges it. */
+enum name_removal old_versions_removal(const struct files *f, const struct name *name);
 
 /* upload_sweep.c */
 int upload_sweep_new(struct files *f);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "node/base/container.h"
+#include "node/base/job_copy.h"
 #include "node/files/internal.h"
 
 #define OLD_VERSIONS_GROUPS_MAX 4 /* at once */
@@ -60,6 +61,17 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     out->u.old_versions.last = e->last;
     out->u.old_versions.no_room = groups_free_space_low(f->params.groups);
     return true;
+}
+
+/* A job publishes an output by moving it. A version of the staged name would keep the content after 'rm --now' of the
+ * published file. */
+enum name_removal old_versions_removal(const struct files *f, const struct name *name) {
+    char text[NAME_TEXT_MAX + 1];
+    const size_t size = name_text(name, text);
+    if (groups_free_space_low(f->params.groups) || job_copy_of(text, size).kind == JOB_COPY_OUTPUT) {
+        return REMOVAL_LOW_SPACE;
+    }
+    return REMOVAL_KEEPS;
 }
 
 int old_versions_new(struct files *f) {

@@ -11,13 +11,12 @@ void put_imports(struct files_put *p) {
 
 /* The old name keeps the moved version, so that undo restores that one and not an older one. */
 void put_moves(struct files_put *p, const struct name *from, const struct version *version) {
-    bool scarce = groups_free_space_low(p->files->params.groups);
     p->moves = true;
     p->from = (struct command){.kind = COMMAND_NAME_RM,
                                .u.rm = {.name = *from,
                                         .condition = CONDITION_MATCH,
                                         .match = *version,
-                                        .removal = scarce ? REMOVAL_LOW_SPACE : REMOVAL_KEEPS,
+                                        .removal = old_versions_removal(p->files, from),
                                         .fence = p->params.fence}};
 }
 

@@ -209,11 +209,11 @@ static void change_applied(void *ctx, int status, const struct raft_config *conf
     single_free(s);
 }
 
-static enum name_removal removal_of(const struct files *f, enum files_change change) {
+static enum name_removal removal_of(const struct single_command *s, enum files_change change) {
     if (change == FILES_REMOVE_NOW) {
         return REMOVAL_NOW;
     }
-    return groups_free_space_low(f->params.groups) ? REMOVAL_LOW_SPACE : REMOVAL_KEEPS;
+    return old_versions_removal(s->files, &s->name);
 }
 
 static struct command command_of(const struct single_command *s, const struct files_change_params *params) {
@@ -248,7 +248,7 @@ static struct command command_of(const struct single_command *s, const struct fi
         c.u.rm.as_object = params->as_object;
         c.u.rm.version = params->version;
         c.u.rm.bypass_governance = params->bypass_governance;
-        c.u.rm.removal = removal_of(s->files, params->change);
+        c.u.rm.removal = removal_of(s, params->change);
         break;
     case FILES_RESTORE:
     case FILES_FORGET:

@@ -74,6 +74,10 @@ store disk/staff/ann 99
 start_agent limited -s clerk --address 127.0.0.1
 expect 0 "an agent with prefixes reads the copies, and publishes" as boss job run pay --wait 60s
 [ "$(shoal 1 cat hr/report/all | xargs)" = '100 20' ] || fail "the job has not used its copies"
+expect 0 "an output in a file system" shoal 1 run --out disk/sum -- sh -c 'echo 120 >disk/sum'
+! shoal 1 ls -r --versions jobs/ | grep /out/ || fail "a published output has left a copy"
+shoal 1 bucket set jobs keep=1h >/dev/null || fail "cannot set a retention time"
+expect 0 "a run while the bucket of jobs keeps old versions" as boss job run pay --wait 60s
 staged=$(shoal 1 ls -r --versions "${files}task/" | grep /out/) || fail "the output has no old version"
 refused 1 "job's copy" "the old version of an output" as intern get --version "${staged%% *}" "${staged##* }" fetched
 ! as intern undo "${staged##* }" 2>stderr || fail "a client of the pool restores an output"
