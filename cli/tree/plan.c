@@ -481,3 +481,93 @@ void plan_release(struct tree_plan *plan) {
 bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded) {
     return all_succeeded && plan->failures == 0 && plan->refusal == PLAN_ACCEPTED;
 }
+
+/* ---- deleting for a full destination ----------------------------------------------------------------------------- */
+
+/* A file keeps these when it is moved. */
+struct file_traits {
+    uint64_t size, mtime_ns;
+};
+
+struct refused_files {
+    struct file_traits *traits; /* sorted */
+    size_t count;
+    uint64_t added_bytes, replaced_bytes;
+};
+
+static int compare_traits(const void *left, const void *right) {
+    const struct file_traits *a = left, *b = right;
+    if (a->size != b->size) {
+        return a->size < b->size ? -1 : 1;
+    }
+    return (a->mtime_ns > b->mtime_ns) - (a->mtime_ns < b->mtime_ns);
+}
+
+static struct refused_files find_refused(const struct tree_entries *source) {
+    struct refused_files refused = {.traits = calloc(source->count, sizeof(*refused.traits))};
+    CHECK(refused.traits);
+    for (size_t i = 0; i < source->count; i++) {
+        const struct tree_entry *entry = source->all[i];
+        const bool is_discarded = entry->staged && entry->changes; /* it gets no name without ACTION_SWAP */
+        if (entry->is_directory || !(entry->lacks_space || is_discarded)) {
+            continue;
+        }
+        refused.traits[refused.count++] = (struct file_traits){entry->size, entry->metadata.mtime_ns};
+        refused.added_bytes += entry->size;
+        refused.replaced_bytes += entry->counterpart ? entry->counterpart->size : 0;
+    }
+    qsort(refused.traits, refused.count, sizeof(*refused.traits), compare_traits);
+    return refused;
+}
+
+/* A source without a time, such as an object from S3, may have got one in the destination. */
+static bool may_have_moved(const struct refused_files *refused, const struct tree_entry *entry) {
+    const struct file_traits timed = {entry->size, entry->metadata.mtime_ns}, untimed = {.size = entry->size};
+    return bsearch(&timed, refused->traits, refused->count, sizeof(timed), compare_traits) ||
+           bsearch(&untimed, refused->traits, refused->count, sizeof(untimed), compare_traits);
+}
+
+/* Whether the source has something else at the path of a destination file, or a file in place of a folder above it. */
+static bool is_path_reused(const struct tree_entries *source, const struct tree_entry *entry) {
+    for (const struct tree_entry *above = entry->parent; above; above = above->parent) {
+        if (entries_find(source, above->path, false)) {
+            return true;
+        }
+    }
+    return entries_find(source, entry->path, true) || entries_find(source, entry->path, false);
+}
+
+static bool frees_space_safely(const struct plan_action *action, const struct tree_entries *source,
+                               const struct refused_files *refused) {
+    if (action->kind != ACTION_DELETE || action->entry->is_directory) {
+        return false;
+    }
+    return !may_have_moved(refused, action->entry) && !is_path_reused(source, action->entry);
+}
+
+bool plan_make_space(struct tree_plan *plan, const struct tree_entries *source) {
+    const struct refused_files refused = find_refused(source);
+    uint64_t files = 0, bytes = 0;
+    CHECK(plan_may_delete(plan, true));
+    for (const struct plan_action *action = plan->actions; action < plan->actions + plan->count; action++) {
+        if (frees_space_safely(action, source, &refused)) {
+            files++;
+            bytes += action->entry->size;
+        } else if (action->kind >= ACTION_DELETE) {
+            action->entry->has_failed = true;
+        }
+    }
+    free(refused.traits);
+    if (files == 0 || bytes + refused.replaced_bytes < refused.added_bytes) {
+        return false;
+    }
+
+    size_t kept = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->actions[i].kind < ACTION_DELETE || !plan->actions[i].entry->has_failed) {
+            plan->actions[kept++] = plan->actions[i];
+        }
+    }
+    plan->count = kept;
+    return true;
+}

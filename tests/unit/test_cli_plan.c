@@ -285,7 +285,83 @@ static void plans_lose_nothing_and_converge(void **state) {
     assert_true(one || (refusals[PLAN_EMPTY_SOURCE] > 0 && refusals[PLAN_TOO_MANY] > 0));
 }
 
+/* ---- a full destination ------------------------------------------------------------------------------------------ */
+
+#define CASE_FILES 3
+
+struct case_file {
+    const char *path;
+    uint64_t size, mtime_ns;
+};
+
+/* The destination refuses every file of the source, unless it is staged. */
+struct full_case {
+    const char *what;
+    struct case_file source[CASE_FILES], destination[CASE_FILES];
+    const char *deleted; /* the only path, or NULL */
+    bool stages;
+};
+
+static const struct full_case full_cases[] = {
+    {"an unrelated file of the same size", {{"new", 5, 2}}, {{"d/old", 5, 1}}, .deleted = "d/old"},
+    {"too few bytes", {{"new", 5, 2}, {"other", 1, 3}}, {{"old", 5, 1}}, .deleted = NULL},
+    {"a file that has grown", {{"log", 9, 2}}, {{"log", 7, 1}, {"old", 2, 3}}, .deleted = "old"},
+    {"a moved file", {{"new", 5, 1}}, {{"old", 5, 1}}, .deleted = NULL},
+    {"a moved file without a time", {{"new", 5, 0}}, {{"old", 5, 1}}, .deleted = NULL},
+    {"a moved file beside another", {{"new", 5, 1}}, {{"old", 5, 1}, {"other", 6, 1}}, .deleted = "other"},
+    {"a file that has become a folder", {{"a/b", 1, 2}}, {{"a", 5, 1}}, .deleted = NULL},
+    {"a folder that has become a file", {{"a", 1, 2}}, {{"a/b/c", 5, 1}}, .deleted = NULL},
+    {"a file that has moved to a staged name",
+     {{"a", 5, 1}, {"new", 1, 2}},
+     {{"a/b", 1, 3}, {"moved", 5, 1}, {"other", 6, 4}},
+     .deleted = "other",
+     .stages = true}};
+
+static void list_files(const struct case_file files[CASE_FILES], struct tree_entries *out) {
+    *out = (struct tree_entries){0};
+    for (size_t i = 0; i < CASE_FILES && files[i].path; i++) {
+        struct tree_entry *e = entries_add(out, files[i].path, false);
+        e->size = files[i].size;
+        e->metadata = (struct file_metadata){.mode = S_IFREG | 0644, .mtime_ns = files[i].mtime_ns};
+    }
+    entries_finish(out);
+}
+
+static void check_full_case(const struct full_case *c) {
+    const struct plan_options options = {
+        .skip_unchanged = true, .delete_extra = true, .stages = c->stages, .max_delete = PLAN_NO_LIMIT};
+    struct tree_entries source, destination;
+    struct filter filter = {0};
+    struct tree_plan plan;
+    list_files(c->source, &source);
+    list_files(c->destination, &destination);
+    plan_make(&source, &destination, &filter, &options, &plan);
+    for (size_t i = 0; i < source.count; i++) {
+        source.all[i]->lacks_space = source.all[i]->changes && !source.all[i]->staged;
+    }
+
+    if (plan_make_space(&plan, &source) != (c->deleted != NULL)) {
+        fail_msg("%s: the decision is wrong", c->what);
+    }
+    if (c->deleted) {
+        assert_true(plan.actions[plan.count - 2].kind < ACTION_DELETE);
+        assert_int_equal(plan.actions[plan.count - 1].kind, ACTION_DELETE);
+        assert_string_equal(plan.actions[plan.count - 1].entry->path, c->deleted);
+    }
+    plan_release(&plan);
+    entries_release(&source);
+    entries_release(&destination);
+}
+
+static void a_full_destination_loses_only_files_that_nothing_replaces(void **state) {
+    (void)state;
+    for (size_t i = 0; i < sizeof(full_cases) / sizeof(full_cases[0]); i++) {
+        check_full_case(&full_cases[i]);
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(plans_lose_nothing_and_converge)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(plans_lose_nothing_and_converge),
+                                       cmocka_unit_test(a_full_destination_loses_only_files_that_nothing_replaces)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
