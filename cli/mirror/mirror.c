@@ -139,7 +139,6 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     struct tree_pass pass = {.paths = batch->paths,
                              .path_count = batch->count,
                              .interrupt_fd = interrupt_fd,
-                             .makes_space = true,
                              .listed = path_listed,
                              .check_source = mirror->source->swarm ? mirror_source_check : NULL,
                              .failed = path_failed,

@@ -82,10 +82,6 @@ static struct shoal_change_options condition_of(const struct transfer *t, const 
     return options;
 }
 
-static void note_status(struct tree_entry *entry, int status) {
-    entry->lacks_space = status == SHOAL_ERR_NO_SPACE || status == SHOAL_ERR_FULL;
-}
-
 /* ---- sending content --------------------------------------------------------------------------------------------- */
 
 /* As a copy within a swarm, this drops the S3 owner and ACL, so that no caller gains access. */
@@ -160,7 +156,6 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, struct f
         exit_code = DELTA_UNUSABLE;
     }
 
-    note_status(file.entry, file.upload.status);
     t->already_stored += file.upload.before;
     t->sent += delta ? delta->downloaded : file.upload.sent;
     t->uploaded += file.upload.size;
@@ -214,7 +209,6 @@ static int share_or_send(struct tree_storing *s, struct pool_worker *worker, str
     if (may_share_content(s->transfer, entry)) {
         const int rc = shoal_finish(shoal_copy(worker->shoal, entry->name, name, &options));
         if (rc != SHOAL_ERR_DENIED) { /* otherwise the target may need server-side encryption */
-            note_status(entry, rc);
             return cli_report_last(rc);
         }
     }
@@ -394,13 +388,11 @@ int folder_apply(struct transfer *t) {
     transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, &s);
     CHECK(sem_destroy(&s.buffers) == 0);
 
-    const bool may_delete = transfer_may_delete(t);
-    if (!may_delete || t->failed > 0) {
+    if (!transfer_may_delete(t)) {
         discard_staged(t);
+        return CLI_DONE;
     }
-    if (may_delete) {
-        transfer_run(t, 1 << ACTION_DELETE | 1 << ACTION_VACATE, remove_entry, t);
-        transfer_run(t, 1 << ACTION_SWAP, swap_entry, t);
-    }
+    transfer_run(t, 1 << ACTION_DELETE | 1 << ACTION_VACATE, remove_entry, t);
+    transfer_run(t, 1 << ACTION_SWAP, swap_entry, t);
     return CLI_DONE;
 }

@@ -1,5 +1,5 @@
 /* The planner of sync, put -r, get -r, cp -r and mv -r: a pure function from two listings, a filter and options to a
- * list of actions. It alone decides what is deleted, and whether: see plan_may_delete and plan_make_space. */
+ * list of actions. It alone decides what is deleted, and plan_may_delete alone decides whether. */
 #ifndef SHOAL_PLAN_H
 #define SHOAL_PLAN_H
 
@@ -67,10 +67,6 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
 void plan_release(struct tree_plan *plan);
 /* `all_succeeded`: every action that is not destructive has run without error, and its result is durable. */
 bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded);
-/* For an accepted plan whose only failures are the source entries with `lacks_space`. Returns true if deleting the
- * files that those do not replace frees as many bytes as they add. The plan then has no other destructive actions, and
- * the entries of the dropped ones have `has_failed`. */
-bool plan_make_space(struct tree_plan *plan, const struct tree_entries *source);
 /* Returns true if the planner will compare the digests of two files or links, so the local one has to be computed. */
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options);

@@ -392,32 +392,13 @@ static void postpone_deletions(const struct transfer *t) {
     }
 }
 
-static bool should_make_space(const struct transfer *t) {
-    uint64_t refused = 0;
-    if (!t->pass || !t->pass->makes_space || !plan_may_delete(&t->plan, t->gave_up == CLI_DONE)) {
-        return false;
-    }
-    for (size_t i = 0; i < t->source.count; i++) {
-        refused += t->source.all[i]->lacks_space;
-    }
-    return refused > 0 && refused == t->failed;
-}
-
 bool transfer_may_delete(struct transfer *t) {
     const struct tree_options *options = t->options;
-    const bool is_full = should_make_space(t);
     bool may = plan_may_delete(&t->plan, t->failed == 0 && t->gave_up == CLI_DONE);
-    if (is_full) {
-        may = plan_make_space(&t->plan, &t->source);
-    }
     progress_clear(&t->progress);
     if (t->plan.refusal == PLAN_TOO_MANY) {
         cli_error("%s: nothing is deleted: %" PRIu64 " files in %s are not in the source, and --max-delete is %" PRIu64,
                   options->command, t->plan.deletions, t->to, options->plan.max_delete);
-    } else if (!may && t->plan.deletions > 0 && is_full) {
-        cli_error("%s: nothing is deleted from %s, because that would not free enough space for the files above; "
-                  "remove more files from the source, or add space",
-                  options->command, t->to);
     } else if (!may && t->plan.deletions > 0) {
         cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", options->command,
                   t->to);

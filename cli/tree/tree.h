@@ -42,8 +42,6 @@ struct tree_pass {
     const struct tree_path *paths;
     size_t path_count;
     int interrupt_fd; /* as for cli_connect */
-    bool makes_space; /* If a folder refuses files only because it is full, the pass deletes as plan_make_space allows.
-                       */
     /* Receives, at the end, each path that still differs because of an error; "" is the whole tree. May be NULL. */
     void (*failed)(void *ctx, const char *path);
     /* Unless it is NULL, the pass deletes nothing, and this receives each path that it would have deleted. */
