@@ -168,7 +168,7 @@ if(TARGET shoal)
     else()
       set_tests_properties(${name} PROPERTIES COST 10)
     endif()
-    if(name MATCHES "_(matrix|rolling_upgrade)$")
+    if(name MATCHES "_(matrix|rolling_upgrade|soak)$")
       set_tests_properties(${name} PROPERTIES TIMEOUT ${unsampled_timeout})
     elseif(SHOAL_SANITIZE)
       set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
@@ -192,7 +192,7 @@ set(long_tests e2e_slow_part_time
     e2e_slow_minio e2e_slow_s3 e2e_slow_web_pages
     e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni)
 set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
-set_property(TEST ${long_tests} e2e_s3 e2e_web e2e_manual PROPERTY COST 200)
+set_property(TEST ${long_tests} e2e_s3 e2e_web e2e_manual e2e_slow_soak PROPERTY COST 200)
 
 # Without libFuzzer, a fuzzer is a test that replays its seed inputs. The default build thus shows that each one links.
 if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)

@@ -19,15 +19,7 @@ new=$SHOAL
 old=${OLD_SHOAL:-$TOOLS/shoal-$release}
 if [ ! -x "$old" ]; then
     [ -z "${OLD_SHOAL:-}" ] || fail "OLD_SHOAL is not a program: $old"
-    git -C "$e2e/../.." archive -o "$work/old.tar" "$release" 2>/dev/null || skip "commit $release is not in this checkout"
-    mkdir "$work/old"
-    tar -xf "$work/old.tar" -C "$work/old"
-    (
-        export CCACHE_BASEDIR="$work/old"
-        cd "$work/old" && cmake --preset release -DCMAKE_C_FLAGS_RELEASE='-O1 -w -DNDEBUG' &&
-            cmake --build build/release --target shoal
-    ) >"$work/build.log" 2>&1 || fail "release $release does not build"
-    cp "$work/old/build/release/shoal" "$old"
+    sh "$e2e/build_release.sh" "$release" "$old" || exit
 fi
 case $("$old" --version 2>&1) in
 'shoal 0.4.0'*) protocol=10 refusal='protocol version|store format' ;;

@@ -150,11 +150,8 @@ def run_isolated(args):
 
 
 def old_program(program):
-    """The test of rolling upgrades builds the release from the git history, and keeps it beside the new program."""
     old = program.with_name(f"shoal-{OLD_RELEASE}")
-    if not old.exists():
-        environment = os.environ | {"SHOAL": str(program), "OLD_RELEASE": OLD_RELEASE}
-        subprocess.run(["sh", TESTS / "e2e/test_slow_rolling_upgrade.sh"], env=environment, check=False)
+    subprocess.run(["sh", TESTS / "e2e/build_release.sh", OLD_RELEASE, old], check=False)
     return old
 
 
