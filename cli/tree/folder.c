@@ -8,6 +8,7 @@
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/base/s3_record.h"
 
 #define PATHS_IN_FLIGHT 16
 #define SEARCH_PAGE_SIZE 4 /* of a listing that ends with its first file */
@@ -196,14 +197,25 @@ static struct shoal *handle_of(const struct tree_file *file) {
     return is_shared ? file->side->shoal : file->worker->shoal;
 }
 
-/* An object with server-side encryption stays encrypted, and so needs no key, wherever the target can hold it. */
-static bool travels_raw(const struct tree_file *file) {
+bool folder_copy_keeps_sse(const struct tree_file *file) {
     const struct transfer *t = file->side->transfer;
     const struct tree *target = t->target_side.tree;
-    if (t->options->plan.direction == PLAN_RESTORE || file->is_examined || target->is_sealed) {
+    if (t->options->plan.direction == PLAN_RESTORE || target->is_sealed) {
         return false;
     }
     return !target->is_file_system || !S_ISLNK(file->entry->metadata.mode);
+}
+
+static bool travels_raw(const struct tree_file *file) {
+    return !file->is_examined && folder_copy_keeps_sse(file);
+}
+
+static void find_master_key(struct tree_file *file, const struct shoal_system *system) {
+    struct sse_object object;
+    if (sse_object_decode((struct s3_record_bytes){system->summary, system->summary_size},
+                          (struct s3_record_bytes){system->details, system->details_size}, &object)) {
+        memcpy(file->master_key, object.encryption.master, sizeof(file->master_key));
+    }
 }
 
 static struct shoal_op *start_get(const struct tree_file *file, struct shoal_version version) {
@@ -237,6 +249,7 @@ static int open_file(struct tree_file *file) {
     if (is_raw || !stored->has_sse || !S_ISLNK(stored->attributes.mode)) {
         file->system = stored->system; /* that of a decrypted link would be wrong */
     }
+    find_master_key(file, &stored->system);
     file->has_plain_digest = !stored->composed && !stored->has_sse;
     metadata_decode(&stored->attributes, &file->metadata);
     return CLI_DONE;

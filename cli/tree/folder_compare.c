@@ -112,7 +112,19 @@ static bool same_under_acl(const struct tree_file *from, const struct tree_file 
            same_bytes(pairs_of(from), pairs_of(to));
 }
 
+/* The ETag stays when an object is encrypted in place or gets another master key. Its copy must follow, or it would
+ * remain plain text, or need a key that is about to be retired. */
+static bool lacks_encryption(const struct tree_file *from, const struct tree_file *to) {
+    if (!from->entry->has_sse || !folder_copy_keeps_sse(from)) {
+        return false;
+    }
+    return !to->entry->has_sse || strcmp(from->master_key, to->master_key) != 0;
+}
+
 static bool is_equal(struct tree_file *from, struct tree_file *to) {
+    if (lacks_encryption(from, to)) {
+        return false;
+    }
     if (!same_attributes(&from->attributes, &to->attributes) && !same_under_acl(from, to)) {
         return false;
     }

@@ -8,6 +8,8 @@
 const char *folder_bucket(const char *folder, char out[SHOAL_BUCKET_MAX + 1]);
 bool folder_is_bucket(const char *folder);
 int folder_find_layout(const struct tree *folder, bool *ret_is_fs);
+/* An object with server-side encryption stays encrypted, and so needs no key, wherever the target can hold it. */
+bool folder_copy_keeps_sse(const struct tree_file *file);
 /* Finds whether the source has another version than the entry, and gives that to the entry. */
 int folder_refresh(const struct tree_side *side, struct tree_entry *entry, bool *ret_has_changed);
 

@@ -6,6 +6,7 @@
 #include "cli/tree/scope.h"
 #include "cli/tree/transfer.h"
 #include "cli/tree/upload.h"
+#include "crypto/s3_master_keys.h"
 
 /* An open file, link or directory. Its description belongs to its content, even if it has changed since the listing. */
 struct tree_file {
@@ -19,7 +20,8 @@ struct tree_file {
     struct file_metadata metadata;      /* for a directory as the target */
     struct shoal_attributes attributes; /* this and the next are for a folder */
     struct shoal_system system;
-    bool has_plain_digest; /* the digest of its entry is that of `shoal digest` */
+    bool has_plain_digest;                   /* the digest of its entry is that of `shoal digest` */
+    char master_key[S3_MASTER_NAME_MAX + 1]; /* its name, for a folder's file with SSE-S3 */
 
     /* For the kind's use. tree_file_close releases them. */
     struct shoal_op *op;

@@ -167,6 +167,29 @@ store_twin 4 twins/live/file
 store_twin 5 guarded/live/file
 expect 0 "a pass over a folder that has changed" pass twins/ guarded/ live
 holds guarded/live/file 4
+
+# --- copies follow the server-side encryption of their source ---
+
+mkdir papers && echo text >papers/file && ln -s file papers/link
+syncs "plain files" '.stored == 2' papers papers
+syncs "their copies" '.copied == 2' --to-swarm far papers papers
+"$SHOAL" bucket create shelf layout=fs >/dev/null || fail "cannot create a file system"
+store shelf/file text
+expect 0 "a backup of plain text" "$SHOAL" backup plain-backup
+for bucket in papers shelf; do
+    expect 0 "a default for $bucket" "$SHOAL" bucket set "$bucket" sse=default
+done
+expect 0 "the same files, encrypted" "$SHOAL" put -r papers papers
+syncs "plain copies are replaced" '.copied == 2' --to-swarm far papers papers
+"$SHOAL" sse-key add sse.keys second >/dev/null 2>&1 && "$SHOAL" sse-key use sse.keys second >/dev/null ||
+    fail "cannot change the key"
+expect 0 "old versions would keep the first key" "$SHOAL" rm -r --now guarded/
+expect 0 "a new master key" "$SHOAL" sse-key rewrap sse.keys
+syncs "the copies get it too" '.copied == 2' --to-swarm far papers papers
+syncs "but only once" '.unchanged == 2' --to-swarm far papers papers
+sed -i '/first/d' sse.keys
+holds papers/file text -s far
+
 unset SHOAL_S3_SSE_KEYS_FILE
 
 # --- --update ---
