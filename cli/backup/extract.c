@@ -13,9 +13,7 @@
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
-#include "node/base/s3_record.h"
 
-#define OWN_XATTRS "shoal." /* a mount hides them too */
 #define ACCESS_ACL "system.posix_acl_access"
 
 /* The current version of a name, as its user has stored it. */
@@ -29,39 +27,10 @@ struct saved_file {
 
 /* ---- descriptions ------------------------------------------------------------------------------------------------ */
 
-/* Decodes a struct fs_description (node/machine/fs): {standing, time, digest}, the attributes and the system part. */
-static void decode_object(struct saved_file *file) {
-    const size_t size = file->object.size;
-    struct shoal_attributes put = {0};
-    struct shoal_system system = {0};
-    struct cbor_reader reader;
-    cbor_reader_init(&reader, file->object.value, size);
-    for (int group = 0; group < 2; group++) {
-        (void)cbor_get_array(&reader, size);
-        put.mode = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
-        put.mtime_ns = cbor_get_uint(&reader, UINT64_MAX);
-        put.user = cbor_get_bytes(&reader, size, &put.user_size);
-    }
-
-    (void)cbor_get_array(&reader, size);
-    (void)cbor_get_uint(&reader, UINT64_MAX); /* the flags */
-    system.summary = cbor_get_bytes(&reader, size, &system.summary_size);
-    system.details = cbor_get_bytes(&reader, size, &system.details_size);
-    if (!reader.error) {
-        file->put = put;
-        file->version.system = system;
-    }
-}
-
 /* Completes a file that has its saved version. Returns false if its seal is invalid. */
 static bool interpret(const struct partial_params *params, const char *name, struct saved_file *file) {
     file->put = (struct shoal_attributes){0};
-    for (size_t i = 0; file->version.inode && inode_get_xattr(&file->version, i, &file->object); i++) {
-        if (strcmp(file->object.name, OWN_XATTRS "object") == 0) {
-            decode_object(file);
-            break;
-        }
-    }
+    inode_get_put(&file->version, &file->object, &file->put, &file->version.system);
     file->key = saved_keys_find(params->keys, name);
     return !file->key || version_unseal(file->key, name, &file->version, &file->seal);
 }
@@ -121,7 +90,7 @@ static void describe_inode(const char *name, const struct saved_version *version
     buf_init(&xattrs, SIZE_MAX);
     for (size_t i = 0; inode_get_xattr(version, i, &xattr); i++) {
         uint8_t size[sizeof(uint16_t)];
-        if (strncmp(xattr.name, OWN_XATTRS, strlen(OWN_XATTRS)) == 0) {
+        if (strncmp(xattr.name, INODE_OWN_XATTRS, strlen(INODE_OWN_XATTRS)) == 0) {
             continue;
         }
         put_u16(size, (uint16_t)xattr.size);
@@ -151,10 +120,6 @@ static void describe(const char *name, const struct saved_file *file, struct fil
 }
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
-
-static bool has_sse(const struct saved_version *version) {
-    return s3_record_is_encrypted(version->system.summary, version->system.summary_size);
-}
 
 static int open_file(struct tree_file *file) {
     struct transfer *t = file->side->transfer;
@@ -227,7 +192,7 @@ static int read_file(struct tree_file *file, tree_sink *sink, void *ctx) {
 static const char *find_obstacle(const char *name, const struct saved_version *version, bool to_directory) {
     const uint32_t mode = version->attributes.mode;
     struct saved_xattr xattr;
-    if (version->size > 0 && has_sse(version)) {
+    if (version->size > 0 && version_has_sse(version)) {
         return "an object with server-side encryption";
     }
     if (!to_directory && seal_is_present(version->system.summary, version->system.summary_size, NULL)) {

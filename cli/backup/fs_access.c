@@ -22,6 +22,7 @@
 
 void access_open(struct fs_access *a, struct shoal *shoal, const char *bucket, uint64_t snapshot) {
     a->fs = shoal_fs_open(shoal, bucket, SHOAL_OPTIONS(shoal_fs_options, .snapshot = snapshot));
+    a->shoal = shoal;
     a->bucket = bucket;
     CHECK(a->fs);
     CHECK(sem_init(&a->large_reads, 0, LARGE_READS_MAX) == 0);

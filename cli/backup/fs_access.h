@@ -11,6 +11,7 @@
 #define ACCESS_WORKERS 24
 
 struct fs_access {
+    struct shoal *shoal;
     struct shoal_op *fs;
     const char *bucket;
     sem_t large_reads; /* the digest of a large file needs large buffers */

@@ -12,6 +12,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
+#include "node/base/s3_record.h"
 
 #define NS_PER_MS 1000000
 
@@ -69,6 +70,49 @@ bool inode_get_xattr(const struct saved_version *version, size_t index, struct s
 }
 
 /* No offset in a file exceeds 2^53, so none is a string. */
+/* Decodes a struct fs_description (node/machine/fs): {standing, time, digest}, the attributes and the system part. */
+static void decode_put(const struct saved_xattr *object, struct shoal_attributes *ret_put,
+                       struct shoal_system *ret_system) {
+    const size_t size = object->size;
+    struct shoal_attributes put = {0};
+    struct shoal_system system = {0};
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, object->value, size);
+    for (int group = 0; group < 2; group++) {
+        (void)cbor_get_array(&reader, size);
+        put.mode = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+        put.mtime_ns = cbor_get_uint(&reader, UINT64_MAX);
+        put.user = cbor_get_bytes(&reader, size, &put.user_size);
+    }
+
+    (void)cbor_get_array(&reader, size);
+    (void)cbor_get_uint(&reader, UINT64_MAX); /* the flags */
+    system.summary = cbor_get_bytes(&reader, size, &system.summary_size);
+    system.details = cbor_get_bytes(&reader, size, &system.details_size);
+    if (!reader.error) {
+        *ret_put = put;
+        *ret_system = system;
+    }
+}
+
+void inode_get_put(const struct saved_version *version, struct saved_xattr *space, struct shoal_attributes *ret_put,
+                   struct shoal_system *ret_system) {
+    for (size_t i = 0; version->inode && inode_get_xattr(version, i, space); i++) {
+        if (strcmp(space->name, INODE_OWN_XATTRS "object") == 0) {
+            decode_put(space, ret_put, ret_system);
+            return;
+        }
+    }
+}
+
+bool version_has_sse(const struct saved_version *version) {
+    struct saved_xattr space;
+    struct shoal_attributes put;
+    struct shoal_system system = version->system;
+    inode_get_put(version, &space, &put, &system);
+    return s3_record_is_encrypted(system.summary, system.summary_size);
+}
+
 bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size) {
     json_int_t offset = 0, size = 0;
     const bool valid = json_unpack(json_array_get(extents, index), "[II]", &offset, &size) == 0;

@@ -6,8 +6,9 @@
 #include "cli/backup/entries.h"
 #include "cli/lib/shoal_fs.h"
 
-#define INODE_XATTR_MAX 65536 /* bytes of a value */
-#define INODE_KEY_SIZE 17     /* with its terminator */
+#define INODE_XATTR_MAX 65536     /* bytes of a value */
+#define INODE_OWN_XATTRS "shoal." /* a mount hides them */
+#define INODE_KEY_SIZE 17         /* with its terminator */
 
 /* Sixteen hexadecimal digits, which sort as the numbers do. The caller frees them. */
 char *inode_key(uint64_t number);
@@ -24,8 +25,15 @@ struct saved_xattr {
 };
 bool inode_get_xattr(const struct saved_version *version, size_t index,
                      struct saved_xattr *out); /* false after the last */
+/* Finds the attributes and the system part that a put has left in the inode; they point into `space`. Without them, or
+ * without an inode, the outputs stay unchanged. */
+void inode_get_put(const struct saved_version *version, struct saved_xattr *space, struct shoal_attributes *ret_put,
+                   struct shoal_system *ret_system);
 bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size);
 bool inode_is_valid(const char *name, const struct saved_version *version);
+
+/* Whether any version is an object with server-side encryption. */
+bool version_has_sse(const struct saved_version *version);
 
 /* Passes the content of any version to `sink`, in order and without its holes. */
 typedef int content_sink(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size);

@@ -47,6 +47,9 @@ struct load_sender {
 int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,
                  struct shoal_change_options *options, struct shoal_version *ret_version);
 
+/* load_files.c: refuses a plain version if the name now has an object with server-side encryption. */
+int load_protect_sse(struct shoal *shoal, const char *name, const struct saved_version *version);
+
 struct tree_load {
     const struct cli_args *args;
     struct catalog *catalog; /* without lost versions */

@@ -4,14 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/inodes.h"
 #include "cli/backup/listing.h"
 #include "cli/backup/load.h"
+#include "cli/backup/selection.h"
+#include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/s3_master_keys.h"
+#include "node/base/s3_record.h"
 
 #define ROUNDS_MAX 5
 #define REWINDS_MAX 10
 #define LOAD_WORKERS 96
+#define PLAIN_REMEDY "restore it with --to, and put it with " S3_KEYS_FILE_VARIABLE " set"
 
 struct file_loader {
     const struct load_params *params;
@@ -41,6 +47,35 @@ static int send_content(struct load_sender *sender, struct shoal_op *op, const s
     return shoal_file_info(op, &file);
 }
 
+int load_protect_sse(struct shoal *shoal, const char *name, const struct saved_version *version) {
+    const struct shoal_file *current;
+    if (version_has_sse(version)) {
+        return CLI_DONE;
+    }
+
+    struct shoal_op *op = shoal_stat(shoal, name, NULL);
+    const int status = shoal_file_info(op, &current);
+    int rc = CLI_DONE;
+    if (status == 0 && s3_record_is_encrypted(current->system.summary, current->system.summary_size)) {
+        cli_error("%s is plain text in the snapshot, and would replace an object with server-side encryption; %s", name,
+                  PLAIN_REMEDY);
+        rc = CLI_FAILED;
+    } else if (status != SHOAL_ERR_NOT_FOUND && !status_is_corrupt(status)) {
+        rc = cli_report(op, status);
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
+static bool requires_sse(struct shoal *shoal, const char *name) {
+    char full[FULL_NAME_SIZE];
+    int sse;
+    struct shoal_op *op = shoal_bucket_key_id(shoal, selection_full_name(name, full));
+    const bool is_required = shoal_bucket_sse_result(op, &sse) == 0 && sse == SHOAL_SSE_REQUIRED;
+    shoal_op_free(op);
+    return is_required;
+}
+
 int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,
                  struct shoal_change_options *options, struct shoal_version *ret_version) {
     char fault[BLOCK_FAULT_SIZE] = "";
@@ -62,6 +97,9 @@ int load_content(struct load_sender *sender, struct shoal *shoal, const char *na
         rc = CLI_DONE;
     } else if (status == SHOAL_ERR_PRECONDITION || status >= 0) {
         rc = CLI_PRECONDITION;
+    } else if (status == SHOAL_ERR_DENIED && !version_has_sse(version) && requires_sse(shoal, name)) {
+        cli_error("%s is plain text in the snapshot, and its bucket has sse=required; %s", name, PLAIN_REMEDY);
+        rc = CLI_FAILED;
     } else {
         rc = cli_report(op, status);
     }

@@ -340,6 +340,9 @@ static int restore_name(struct name_job *j) {
                   l->params->is_whole ? "remove it and restore again" : "use --overwrite, or restore it with --to");
         return CLI_FAILED;
     }
+    if (state == NAME_DIFFERS) {
+        TRY(load_protect_sse(l->access.shoal, j->name, &j->version));
+    }
 
     if (state != NAME_SAME && !print_if_dry_run(l, verbs[state], j->name)) {
         char *key = inode_key(j->stat.inode);

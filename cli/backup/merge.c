@@ -162,6 +162,9 @@ static int restore_version(const struct name_merge *m, const struct saved_versio
         m->merger->differing++;
         return CLI_DONE;
     }
+    if (!if_absent) {
+        TRY(load_protect_sse(m->shoal, m->name, version));
+    }
     if (!only_plans(m, if_absent ? "restore" : "overwrite")) {
         TRY(store(m, version,
                   SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,

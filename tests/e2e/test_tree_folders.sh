@@ -190,6 +190,23 @@ syncs "but only once" '.unchanged == 2' --to-swarm far papers papers
 sed -i '/first/d' sse.keys
 holds papers/file text -s far
 
+# --- a restore does not undo that encryption ---
+
+store shelf/file secret
+for bucket in papers shelf; do
+    expect 0 "no default for $bucket" "$SHOAL" bucket set "$bucket" sse=off
+    refused 1 'would replace.*--to' "plain text in $bucket" "$SHOAL" restore --overwrite plain-backup "$bucket/file"
+done
+holds shelf/file secret
+expect 0 "a backup of ciphertext" "$SHOAL" backup plain-backup
+store shelf/file other
+store papers/file other
+expect 0 "it may replace ciphertext" "$SHOAL" restore --overwrite plain-backup shelf/file papers/file
+holds shelf/file secret
+holds papers/file text
+expect 0 "a removal" "$SHOAL" rm papers/file
+expect 0 "a stricter bucket" "$SHOAL" bucket set papers sse=required
+refused 1 'sse=required.*--to' "an earlier plain file" "$SHOAL" restore --snapshot 1 plain-backup papers/file
 unset SHOAL_S3_SSE_KEYS_FILE
 
 # --- --update ---
