@@ -199,6 +199,7 @@ struct shoal_fs_result {
         uint64_t inodes, bytes;
         uint64_t inodes_max, bytes_max; /* the quotas; 0: none */
     } usage;
+    bool is_acl_changed; /* a lookup has found that the ACLs of stat.inode may differ from those that were read */
 };
 
 /* Copies the call's names and data. A call that is freed before its end may leave a handle or a lock behind. */

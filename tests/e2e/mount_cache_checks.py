@@ -4,6 +4,7 @@ Usage: mount_cache_checks.py CHECK DIRECTORY_A DIRECTORY_B
 """
 
 import contextlib
+import errno
 import os
 import signal
 import subprocess
@@ -128,6 +129,30 @@ def removed_acl(a: Path, b: Path) -> None:
     with contextlib.suppress(OSError):
         raise AssertionError(f"an ACL is stale: {os.getxattr(a / 'private/link', 'system.posix_acl_access')!r}")
     os.close(held)
+
+
+def access_acl(path: Path) -> bytes | None:
+    try:
+        return os.getxattr(path, "system.posix_acl_access")
+    except OSError as error:
+        if error.errno != errno.ENODATA:
+            raise
+        return None
+
+
+def acl_by_new_name(a: Path, b: Path) -> None:
+    """Unlike getfacl, a program may read an ACL without a stat, which would make the kernel forget the old one."""
+    for kind, create, add_name in (("file", Path.touch, os.link), ("directory", Path.mkdir, os.rename)):
+        name = kind
+        create(b / name)
+        held = os.open(a / name, os.O_PATH)
+        assert access_acl(a / name) is None
+        for change in ("-mu:1001:r", "-mu:1001:x", "-b"):
+            subprocess.run(["setfacl", change, b / name], check=True)
+            add_name(b / name, b / (kind + change))
+            name = kind + change
+            assert access_acl(a / name) == access_acl(b / name), f"the ACL of {name} is stale"
+        os.close(held)
 
 
 def stopped(a: Path, b: Path) -> None:

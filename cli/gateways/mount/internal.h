@@ -96,6 +96,7 @@ void metrics_close(struct mount_metrics *m);
 
 /* requests.c */
 void adapter_log(struct fuse_adapter *adapter, const char *format, ...) __attribute__((format(printf, 2, 3)));
+shoal_fs_drop adapter_drop_attributes; /* its context is the adapter */
 /* Starts the call. From the template it takes `req`, `reply` and the members that the reply needs. */
 void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call);
 void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle *handle);

@@ -31,6 +31,13 @@ void adapter_log(struct fuse_adapter *adapter, const char *format, ...) {
     }
 }
 
+/* Without a range of pages, this waits for no request. The kernel may not have the inode. */
+void adapter_drop_attributes(void *context, uint64_t inode) {
+    const struct fuse_adapter *adapter = context;
+    const fuse_ino_t id = inode == adapter->params->top ? FUSE_ROOT_ID : inode;
+    (void)adapter->fuse.lowlevel_notify_inval_inode(adapter->session, id, -1, 0);
+}
+
 void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle *handle) {
     request_start(adapter, &(const struct kernel_request){0},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = handle});
@@ -139,6 +146,10 @@ static void call_ended(struct kernel_request *request, int rc, const struct shoa
         }
     }
 
+    if (rc == 0 && result->is_acl_changed && adapter->has_acls) {
+        adapter_drop_attributes(adapter, result->stat.inode);
+    }
+
     request->after = adapter->invalidator.sent;
     if (rc == 0 && request->truncates) {
         cancel_sizes(adapter, &result->stat);
@@ -152,13 +163,16 @@ static void call_ended(struct kernel_request *request, int rc, const struct shoa
     }
 }
 
+static bool reports_change(const struct shoal_fs_result *result, uint64_t inode) {
+    return result->stat.inode == inode && (result->is_changed || result->is_acl_changed);
+}
+
 /* Only the first call that sees a change reports it, and callbacks need not come in that order. */
 static void take_changes_before(const struct kernel_request *request, uint64_t inode) {
     for (struct kernel_request *other = TAILQ_FIRST(&request->adapter->running), *next; other; other = next) {
         const struct shoal_fs_result *result = NULL;
         next = TAILQ_NEXT(other, link);
-        if (other != request && shoal_fs_result(other->op, &result) == 0 && result->is_changed &&
-            result->stat.inode == inode) {
+        if (other != request && shoal_fs_result(other->op, &result) == 0 && reports_change(result, inode)) {
             call_ended(other, 0, result);
         }
     }
@@ -171,7 +185,7 @@ static void call_progressed(struct shoal_op *op, void *ctx) {
         return;
     }
     const int rc = shoal_fs_result(op, &result);
-    if (rc == 0 && S_ISREG(result->stat.mode)) {
+    if (rc == 0 && result->stat.inode != 0) {
         take_changes_before(request, result->stat.inode);
     }
     if (rc != SHOAL_PENDING) {

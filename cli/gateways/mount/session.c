@@ -230,13 +230,6 @@ static int run_mounted(struct fuse_adapter *adapter) {
     return exit_code;
 }
 
-/* Without a range of pages, this waits for no request. The kernel may not have the inode. */
-static void drop_attributes(void *context, uint64_t inode) {
-    const struct fuse_adapter *adapter = context;
-    const fuse_ino_t id = inode == adapter->params->top ? FUSE_ROOT_ID : inode;
-    (void)adapter->fuse.lowlevel_notify_inval_inode(adapter->session, id, -1, 0);
-}
-
 int session_run(const struct mount_params *params) {
     struct fuse_adapter adapter = {.params = params, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
@@ -246,11 +239,11 @@ int session_run(const struct mount_params *params) {
     sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
-    adapter.fs = shoal_fs_open(params->shoal, params->bucket,
-                               SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
-                                             .caches = true, .is_flat = params->is_flat, .uid = getuid(),
-                                             .gid = getgid(), .directory = params->subdirectory,
-                                             .drop_attributes = grants ? drop_attributes : NULL, .context = &adapter));
+    adapter.fs = shoal_fs_open(
+        params->shoal, params->bucket,
+        SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true, .caches = true,
+                      .is_flat = params->is_flat, .uid = getuid(), .gid = getgid(), .directory = params->subdirectory,
+                      .drop_attributes = grants ? adapter_drop_attributes : NULL, .context = &adapter));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }

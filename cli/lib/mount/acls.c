@@ -20,6 +20,20 @@ void acls_release(struct mount *mount) {
     }
 }
 
+bool slot_involves_acls(const struct mount_slot *slot) {
+    return slot->had_acl || (slot->inode.xattr_bytes & FS_ACL_FLAGS);
+}
+
+/* The kernel forgets an inode's ACLs, or their absence, when it checks a known name again, but not at a new name. */
+void call_report_acl_change(struct mount_call *call) {
+    struct mount_slot *slot = slot_find(call->mount, call->result.stat.inode);
+    if (!slot || mount_is_read_only(call->mount) || !slot_involves_acls(slot)) {
+        return;
+    }
+    call->result.is_acl_changed = slot->acl_reported != slot->inode.change + 1;
+    slot->acl_reported = slot->inode.change + 1;
+}
+
 /* The two kinds never share a place. */
 static struct cached_acl **place_of(const struct mount_call *call, uint32_t kind) {
     return &call->mount->acls[(2 * call->in.inode + (kind == FS_DEFAULT_ACL ? 1 : 0)) % MOUNT_ACLS];

@@ -170,13 +170,14 @@ void call_describe(struct mount_call *call, const struct fs_inode *inode) {
     report_change(call, file_find(call->mount, inode->number));
 }
 
-/* The kernel drops the pages of a shorter file by itself, and would ignore its size after an invalidation. */
+/* The kernel drops the pages of a shorter file by itself, and would ignore its size after an invalidation. It also
+ * ignores a result that drops the ACLs, and takes the size from the next one. */
 void call_report_growth(struct mount_call *call) {
     struct mount_file *file = file_find(call->mount, call->result.stat.inode);
-    if (file && call->result.stat.size < file->shown_size) {
-        file->shown_size = call->result.stat.size;
-    } else {
+    if (!file || call->result.stat.size >= file->shown_size) {
         report_change(call, file);
+    } else if (!call->result.is_acl_changed) {
+        file->shown_size = call->result.stat.size;
     }
 }
 

@@ -5,7 +5,6 @@
  * changes the inode of that name, so both kinds of grant belong to the lease on that inode. */
 #include "cli/lib/mount/internal.h"
 #include "crypto/minmax.h"
-#include "node/wire/fs_acl.h"
 
 #define GRANT_MS 50
 #define TICKS_MS 30                                 /* the kernel rounds a timeout up, by two ticks of at most 10 ms */
@@ -122,7 +121,7 @@ void grant_entry(struct mount_call *call, uint64_t directory, struct shoal_fs_en
         return;
     }
     struct mount_slot *slot = slot_find(call->mount, grant->inode);
-    if (slot->had_acl || (slot->inode.xattr_bytes & FS_ACL_FLAGS)) {
+    if (slot_involves_acls(slot)) {
         return;
     }
     if (allow_name(call, grant, directory, entry->name)) {

@@ -23,6 +23,7 @@ struct mount_slot {
     uint64_t page_losses;       /* the mount's count when the file was last closed */
     uint64_t opened;            /* `change` when an open found that the file is not encrypted */
     uint64_t unprivileged;      /* `change` when it had no attribute security.capability */
+    uint64_t acl_reported;      /* 1 + `change` when a lookup last set is_acl_changed, or 0 */
     struct cached_names *names; /* of a directory; may be NULL */
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
@@ -458,6 +459,8 @@ mount_step attach_step, rollback_step; /* long_changes.c */
 /* acls.c */
 mount_step read_acl_or_xattr_step, change_acl_or_xattr_step;
 void acls_release(struct mount *mount);
+bool slot_involves_acls(const struct mount_slot *slot); /* the inode has one, or the caller may have cached one */
+void call_report_acl_change(struct mount_call *call);   /* sets is_acl_changed for the described inode */
 
 /* directories.c: caches the page of FS_READDIR that the call has received. Takes and returns a handle's `names_tick`.
  */

@@ -17,10 +17,11 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
         slot->directory = call->in.inode;
     }
     mount_describe(call->mount, inode, true, &call->result.stat);
-    call_report_growth(call);
     if (call->in.kind == SHOAL_FS_LOOKUP) {
+        call_report_acl_change(call);
         grant_name(call);
     }
+    call_report_growth(call);
     call_finish(call, 0);
 }
 
