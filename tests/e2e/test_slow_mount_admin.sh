@@ -248,5 +248,18 @@ refused 3 'no such snapshot' 'a missing snapshot' shoal 1 snapshot rollback home
 for verb in create 'roll back to'; do
     wait_for 60 "the audit of '$verb'" grep -q "$verb snapshot first of bucket home" "$work/1.log"
 done
+
+mv a/users/alice a/users/former
+LC_ALL=C ls b 2>&1 | grep -q 'Stale file handle' || fail 'a subdirectory that is renamed is not stale'
+echo first | shoal 1 put - home/users/alice/first || fail 'no put'
+[ "$(ls b)" = first ] || fail 'the mount does not find the new directory of its path'
+must rm home/users/alice/first
+echo second | shoal 1 put - home/users/alice/second || fail 'no put'
+[ "$(cat b/second)" = second ] || fail 'the mount stays stale after its directory has vanished with its last key'
+rm -r a/users/alice
+mkdir a/users/alice
+echo third >b/third
+[ "$(ls a/users/alice)" = third ] || fail 'the mount stays in a removed directory'
+ok 'a subdirectory mount follows its path'
 unmount a
 unmount b

@@ -48,6 +48,7 @@ struct kernel_request {
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
     bool with_attributes, truncates;
+    bool checks_top; /* it reads the attributes of a mounted subdirectory */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
@@ -60,6 +61,7 @@ struct fuse_adapter {
     struct libfuse fuse;
     struct fuse_session *session;
     struct shoal_op *fs;
+    uint64_t top; /* the inode that the mounted path was last found to name */
     struct invalidator invalidator;
     struct reply_timer reply_timer;
     struct mount_metrics *metrics; /* NULL unless they are served */
@@ -76,7 +78,7 @@ struct fuse_adapter {
 
 /* The kernel calls the mounted directory FUSE_ROOT_ID. No name leads to it, so replies need no conversion. */
 static inline uint64_t adapter_inode(const struct fuse_adapter *adapter, fuse_ino_t id) {
-    return id == FUSE_ROOT_ID ? adapter->params->top : id;
+    return id == FUSE_ROOT_ID ? adapter->top : id;
 }
 
 /* invalidator.c. The first returns false with errno set. */

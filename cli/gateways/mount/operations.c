@@ -139,7 +139,9 @@ static void on_readdirplus(fuse_req_t req, fuse_ino_t inode, size_t size, off_t 
 
 static void on_getattr(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
     (void)file;
-    CALL(req, reply_attr, .kind = SHOAL_FS_GETATTR, .inode = inode);
+    const bool checks_top = inode == FUSE_ROOT_ID && adapter->params->subdirectory;
+    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_attr, .checks_top = checks_top},
+                  &(struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = inode});
 }
 
 /* Times are limited to the years 1678 to 2262. */

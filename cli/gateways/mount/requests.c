@@ -34,7 +34,7 @@ void adapter_log(struct fuse_adapter *adapter, const char *format, ...) {
 /* Without a range of pages, this waits for no request. The kernel may not have the inode. */
 void adapter_drop_attributes(void *context, uint64_t inode) {
     const struct fuse_adapter *adapter = context;
-    const fuse_ino_t id = inode == adapter->params->top ? FUSE_ROOT_ID : inode;
+    const fuse_ino_t id = inode == adapter->top ? FUSE_ROOT_ID : inode;
     (void)adapter->fuse.lowlevel_notify_inval_inode(adapter->session, id, -1, 0);
 }
 
@@ -44,9 +44,12 @@ void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle
 }
 
 /* A create without O_EXCL must not fail because another machine has just created the file. ESTALE makes the kernel
- * repeat the open, which then finds that file. */
+ * repeat the open, which then finds that file. A mounted subdirectory that is missing is stale too. */
 static int error_of(const struct kernel_request *request, int error) {
     if (request->kind == SHOAL_FS_CREATE && error == EEXIST && !(request->file.flags & O_EXCL)) {
+        return ESTALE;
+    }
+    if (request->kind == SHOAL_FS_ATTACH && error == ENOENT) {
         return ESTALE;
     }
     return error;
@@ -79,12 +82,29 @@ static int take_result(struct kernel_request *request, const struct shoal_fs_res
     return result->error;
 }
 
+/* Another directory may have taken the mounted path, as after a restore. The kernel reads the attributes of its root
+ * for each path that it resolves, so no other request needs this check. */
+static bool has_lost_top(const struct kernel_request *request, int error, const struct shoal_fs_result *result) {
+    if (!request->checks_top || !request->req) {
+        return false;
+    }
+    return error == ESTALE || (error == 0 && result->stat.links == 0);
+}
+
+static void reply_new_top(struct kernel_request *request, const struct shoal_fs_result *result) {
+    request->adapter->top = result->stat.inode;
+    reply_attr(request, result);
+}
+
 static void request_end(struct kernel_request *request) {
     struct fuse_adapter *adapter = request->adapter;
     const struct shoal_fs_result *result = NULL;
     const int error = take_result(request, &result);
     metrics_count(request, error, result);
-    if (request->req && (error != 0 || !request->reply)) {
+    if (has_lost_top(request, error, result)) {
+        request_start(adapter, &(const struct kernel_request){.req = request->req, .reply = reply_new_top},
+                      &(struct shoal_fs_call){.kind = SHOAL_FS_ATTACH});
+    } else if (request->req && (error != 0 || !request->reply)) {
         adapter->fuse.reply_err(request->req, error_of(request, error));
     } else if (request->req) {
         request->reply(request, result);

@@ -231,7 +231,7 @@ static int run_mounted(struct fuse_adapter *adapter) {
 }
 
 int session_run(const struct mount_params *params) {
-    struct fuse_adapter adapter = {.params = params, .usable.bytes = SHOAL_USABLE_UNKNOWN};
+    struct fuse_adapter adapter = {.params = params, .top = params->top, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
     /* The kernel's timeouts stand still during a suspend, so a grant could outlast its lease. */
     const bool grants = !sys_may_suspend();
