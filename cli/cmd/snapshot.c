@@ -10,6 +10,10 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
+
+#define SMALL_WRITES_MAX ((uint64_t)2 << 30) /* the content that a tree keeps in its records, and not in chunks */
+#define RECORDS_PER_FILE_BYTES 512
 
 static void print_snapshots(const struct shoal_fs_result *result, bool json) {
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
@@ -81,6 +85,49 @@ static bool find_kind(const char *verb, uint32_t *ret_kind) {
     return false;
 }
 
+/* Returns SHOAL_USABLE_UNKNOWN if no node reports its free space. */
+static uint64_t least_free_bytes(struct shoal *shoal) {
+    const struct shoal_swarm *swarm = NULL;
+    struct shoal_op *op = shoal_status_get(shoal, true);
+    uint64_t least = SHOAL_USABLE_UNKNOWN;
+    if (shoal_status_result(op, &swarm) == 0) {
+        for (size_t i = 0; i < swarm->node_count; i++) {
+            least = MIN(least, swarm->nodes[i]->usable);
+        }
+    }
+    shoal_op_free(op);
+    return least;
+}
+
+/* A rollback that fills the disks blocks its bucket, and thus the removal of the files that fill them. At worst it
+ * writes all records of the snapshot again. Returns an exit code. */
+static int check_free_space(struct shoal *shoal, const char *bucket, const char *name) {
+    const struct shoal_fs_result *list = NULL;
+    const uint64_t free_bytes = least_free_bytes(shoal);
+    uint64_t needed_bytes = 0;
+    if (free_bytes == SHOAL_USABLE_UNKNOWN) {
+        return CLI_DONE;
+    }
+    TRY(fs_call_or_report(shoal, bucket, NULL, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &list));
+    for (uint64_t i = 0; i < list->number; i++) {
+        const struct shoal_fs_snapshot *snapshot = &list->snapshots[i];
+        if (strcmp(snapshot->name, name) == 0) {
+            needed_bytes = MIN(snapshot->bytes, SMALL_WRITES_MAX) + snapshot->inodes * RECORDS_PER_FILE_BYTES;
+        }
+    }
+    if (needed_bytes <= free_bytes) {
+        return CLI_DONE;
+    }
+
+    char needed[FORMAT_SIZE_MAX], left[FORMAT_SIZE_MAX];
+    format_size(needed_bytes, needed);
+    format_size(free_bytes, left);
+    cli_error("snapshot rollback %s: it may need %s on each replica, and a node has %s free; remove newer files with "
+              "'shoal rm --now', or use --force and risk that the bucket waits for more disk space",
+              bucket, needed, left);
+    return CLI_FAILED;
+}
+
 static int snapshot_run(struct cli_args *args) {
     const struct shoal_fs_result *result = NULL;
     struct shoal *shoal = NULL;
@@ -107,7 +154,14 @@ static int snapshot_run(struct cli_args *args) {
         call.name = args->operands[2];
     }
     TRY(cli_connect(args, NULL, -1, &shoal));
-    int exit_code = fs_call_or_report(shoal, args->operands[1], NULL, call, &result);
+    int exit_code = CLI_DONE;
+    if (call.kind == SHOAL_FS_ROLLBACK && !cli_given(args, "force")) {
+        exit_code = check_free_space(shoal, args->operands[1], call.name);
+    }
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    exit_code = fs_call_or_report(shoal, args->operands[1], NULL, call, &result);
     if (exit_code != CLI_DONE) {
         goto done;
     }
@@ -128,8 +182,10 @@ done:
     return exit_code;
 }
 
-static const struct cli_option options[] = {{"json", 0, NULL, "Print [{name, created, files, size}].", CLI_NO_FIELD},
-                                            {0}};
+static const struct cli_option options[] = {
+    {"json", 0, NULL, "Print [{name, created, files, size}].", CLI_NO_FIELD},
+    {"force", 0, NULL, "Roll back even if a node may lack the free space to finish.", CLI_NO_FIELD},
+    {0}};
 
 const struct cli_command command_snapshot = {
     .name = "snapshot",
@@ -137,7 +193,7 @@ const struct cli_command command_snapshot = {
     .synopsis = "  shoal snapshot [-d DIR] create BUCKET NAME\n"
                 "  shoal snapshot [-d DIR] [--json] ls BUCKET\n"
                 "  shoal snapshot [-d DIR] rm BUCKET NAME\n"
-                "  shoal snapshot [-d DIR] rollback BUCKET NAME\n",
+                "  shoal snapshot [-d DIR] [--force] rollback BUCKET NAME\n",
     .options = options,
     .description =
         "A snapshot keeps a bucket with layout=fs as it is at one moment, with every write that was closed or\n"

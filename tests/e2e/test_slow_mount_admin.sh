@@ -250,7 +250,7 @@ for verb in create 'roll back to'; do
 done
 
 mv a/users/alice a/users/former
-LC_ALL=C ls b 2>&1 | grep -q 'Stale file handle' || fail 'a subdirectory that is renamed is not stale'
+LC_ALL=C stat b/large 2>&1 | grep -q 'Stale file handle' || fail 'a subdirectory that is renamed is not stale'
 echo first | shoal 1 put - home/users/alice/first || fail 'no put'
 [ "$(ls b)" = first ] || fail 'the mount does not find the new directory of its path'
 must rm home/users/alice/first
@@ -261,5 +261,13 @@ mkdir a/users/alice
 echo third >b/third
 [ "$(ls a/users/alice)" = third ] || fail 'the mount stays in a removed directory'
 ok 'a subdirectory mount follows its path'
+
+yes | head -c $((64 << 20)) | must put - home/repetitive
+must snapshot create home third
+must set 1 capacity=64MiB
+has_less_space() { shoal 1 status --json | jq -e ".members[0].usable < $((64 << 20))" >/dev/null; }
+wait_for 60 'the capacity holds' has_less_space
+refused 1 'may need' 'a rollback that may fill the disk does not start' shoal 1 snapshot rollback home third
+expect 0 'unless it is forced' shoal 1 snapshot rollback --force home third
 unmount a
 unmount b
