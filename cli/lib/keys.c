@@ -21,36 +21,19 @@ struct lib_keys {
 };
 const struct lib_family lib_keys_family = {.size = sizeof(struct lib_keys)};
 
-static struct shoal_op *read_keys(struct shoal *s, const char *space, const char *key,
-                                  const struct shoal_read_options *options, bool lists) {
-    struct shoal_read_options given;
-    struct shoal_op *op = lib_begin(s, &lib_keys_family);
-    if (!op) {
-        return NULL;
-    }
-    if (!lib_options(options, &given, sizeof(given))) {
-        return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
-    }
+enum keys_read { READ_KEY, READ_LIST, READ_CHANGES };
 
-    const bool counts = lists && given.count;
-    const struct client_keys_params params = {
+static struct client_keys_params keys_params(const char *space, const char *key, const struct shoal_read_options *given,
+                                             bool lists) {
+    const bool counts = lists && given->count;
+    return (struct client_keys_params){
         .space = space,
-        .limit = lists && !counts ? given.limit : 0,
-        .options = {.value_size_max = (uint32_t)MIN(given.value_size_max, SPACE_VALUE_MAX), .counts = counts},
-        .keys = lib_selection(key, lists, lists ? given.end : NULL),
-        .revision = given.revision,
-        .stale = given.stale,
+        .limit = lists && !counts ? given->limit : 0,
+        .options = {.value_size_max = (uint32_t)MIN(given->value_size_max, SPACE_VALUE_MAX), .counts = counts},
+        .keys = lib_selection(key, lists, lists ? given->end : NULL),
+        .revision = given->revision,
+        .stale = given->stale,
         .missing = lists ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_KEY};
-    return lib_started(op, client_keys(s->core, NULL, &params));
-}
-
-struct shoal_op *shoal_kv_get(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o) {
-    return read_keys(s, space, key, o, false);
-}
-
-struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *key,
-                               const struct shoal_read_options *o) {
-    return read_keys(s, space, key, o, true);
 }
 
 /* An empty key selects all keys. */
@@ -58,8 +41,8 @@ static struct space_keys changed_keys(const char *key, const struct shoal_read_o
     return lib_selection(key, given->prefix || !key || key[0] == '\0', given->end);
 }
 
-struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
-                                  const struct shoal_read_options *options) {
+static struct shoal_op *read_keys(struct shoal *s, const char *space, const char *key,
+                                  const struct shoal_read_options *options, enum keys_read kind) {
     struct shoal_read_options given;
     struct shoal_op *op = lib_begin(s, &lib_keys_family);
     if (!op) {
@@ -67,6 +50,10 @@ struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char
     }
     if (!lib_options(options, &given, sizeof(given))) {
         return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
+    }
+    if (kind != READ_CHANGES) {
+        const struct client_keys_params params = keys_params(space, key, &given, kind == READ_LIST);
+        return lib_started(op, client_keys(s->core, NULL, &params));
     }
     if (given.wait_ms > SHOAL_WAIT_MAX_MS) {
         return lib_refuse(op, ERR_INVALID, "kv: a wait for changes lasts at most %d ms", SHOAL_WAIT_MAX_MS);
@@ -78,6 +65,20 @@ struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char
         .revision = given.revision,
         .options = {.previous = given.previous, .wait_ms = (uint32_t)given.wait_ms}};
     return lib_started(op, client_changes(s->core, NULL, &params));
+}
+
+struct shoal_op *shoal_kv_get(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o) {
+    return read_keys(s, space, key, o, READ_KEY);
+}
+
+struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *key,
+                               const struct shoal_read_options *o) {
+    return read_keys(s, space, key, o, READ_LIST);
+}
+
+struct shoal_op *shoal_kv_changes(struct shoal *s, const char *space, const char *key,
+                                  const struct shoal_read_options *o) {
+    return read_keys(s, space, key, o, READ_CHANGES);
 }
 
 struct shoal_op *shoal_lease_inspect(struct shoal *s, const char *space, uint64_t lease, bool keys) {

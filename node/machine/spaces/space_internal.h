@@ -60,6 +60,8 @@ void space_key_change(const struct digest *id, uint64_t revision, uint32_t numbe
 struct space_text space_key_text(enum space_tag tag, struct slice row);
 
 uint64_t space_cost(struct space_text key, size_t value);
+/* Returns the item as a row of a response, which points into both arguments. */
+struct space_row space_row_of(uint32_t step, struct space_text key, const struct space_item *item);
 
 /* These return ERR_NOT_FOUND, ERR_CORRUPT or a storage error. The outputs point into the transaction. */
 int space_head_get(struct txn *txn, const struct digest *id, struct space_head *out);

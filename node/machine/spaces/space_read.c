@@ -16,13 +16,7 @@
 void space_reading_add(struct space_reading *reading, uint32_t step, struct space_text key,
                        const struct space_item *item) {
     const uint32_t size_max = reading->query->options.value_size_max;
-    struct space_row row = {.step = step,
-                            .key = key,
-                            .value = item->value,
-                            .created = item->created,
-                            .changed = item->changed,
-                            .version = item->version,
-                            .lease = item->lease};
+    struct space_row row = space_row_of(step, key, item);
     if (size_max > 0) {
         row.value.size = MIN(row.value.size, size_max);
     }

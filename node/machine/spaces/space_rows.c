@@ -44,6 +44,16 @@ uint64_t space_cost(struct space_text key, size_t value) {
     return SPACE_ENTRY_BYTES + key.size + value;
 }
 
+struct space_row space_row_of(uint32_t step, struct space_text key, const struct space_item *item) {
+    return (struct space_row){.step = step,
+                              .key = key,
+                              .value = item->value,
+                              .created = item->created,
+                              .changed = item->changed,
+                              .version = item->version,
+                              .lease = item->lease};
+}
+
 /* ---- keys ---- */
 
 static void add(struct row_key *key, const void *bytes, size_t size) {

@@ -105,13 +105,7 @@ static void check_limit(struct transacting *transaction, enum space_limit limit,
 
 static void response_row(struct transacting *transaction, uint32_t index, struct space_text key,
                          const struct space_item *item) {
-    const struct space_row row = {.step = index,
-                                  .key = key,
-                                  .value = item->value,
-                                  .created = item->created,
-                                  .changed = item->changed,
-                                  .version = item->version,
-                                  .lease = item->lease};
+    const struct space_row row = space_row_of(index, key, item);
     space_row_encode(&row, &transaction->rows);
     transaction->row_count++;
 }
