@@ -111,6 +111,13 @@ metrics=$local_metrics
 wait_for 60 "the gateway is healthy again" has_metric 'shoal_dns_healthy 1'
 ok "the last list outlasts a loss of quorum"
 
+shoal 1 client set dns --allow read --prefix db >/dev/null 2>&1 || fail "the client's rights cannot be changed"
+port=$remote_port
+wait_for 90 "a service outside the new prefixes is gone" shows 'status: NXDOMAIN' web.service.shoal A
+shoal 1 client set dns --allow read >/dev/null || fail "the client's rights cannot be restored"
+wait_for 90 "the service returns with the rights" answers 127.0.0.1 web.service.shoal A
+ok "the gateway follows the rights of its login"
+
 shoal 1 client revoke dns >/dev/null || fail "the client cannot be revoked"
 wait_for 90 "the gateway of a revoked client stops" gone "$(pid_of remote)"
 ! wait "$(pid_of remote)" || fail "the gateway of a revoked client reports success"

@@ -45,6 +45,17 @@ static void stop_watch(struct followed_service *s, uint64_t pause_ms) {
     s->service.is_stale = true;
 }
 
+static void service_remove(struct dns_follower *f, struct followed_service *s) {
+    shoal_op_free(s->watch);
+    if (s->is_served) {
+        dns_service_release(&s->service);
+    }
+    CHECK(f->services && f->service_count > 0);
+    HASH_DEL(f->services, s);
+    f->service_count--;
+    free(s);
+}
+
 static void note_state(struct followed_service *s, const struct shoal_watch_event *event) {
     if (event->kind == SHOAL_WATCH_CUT_OFF) {
         s->service.is_stale = true;
@@ -73,7 +84,10 @@ static void watch_ready(struct shoal_op *op, void *ctx) {
                       s->service.name, event->key->key);
         }
     }
-    if (rc != SHOAL_PENDING) {
+    if (rc == SHOAL_ERR_DENIED) {
+        cli_error("dns: service %s is no longer served: %s", s->service.name, shoal_op_error(op));
+        service_remove(s->follower, s);
+    } else if (rc != SHOAL_PENDING) {
         log_outage(s->follower, shoal_op_error(op));
         stop_watch(s, 0);
     }
@@ -100,17 +114,6 @@ static struct followed_service *service_add(struct dns_follower *f, const char *
                   DNS_LABEL_MAX);
     }
     return s;
-}
-
-static void service_remove(struct dns_follower *f, struct followed_service *s) {
-    shoal_op_free(s->watch);
-    if (s->is_served) {
-        dns_service_release(&s->service);
-    }
-    CHECK(f->services && f->service_count > 0);
-    HASH_DEL(f->services, s);
-    f->service_count--;
-    free(s);
 }
 
 /* ---- finding services -------------------------------------------------------------------------------------------- */
