@@ -103,6 +103,16 @@ func TestUnusedParts(t *testing.T) {
 	}
 }
 
+// Replaced values count against the quota until a sweep, so sweeps must keep up with a writer.
+func TestUnusedPartsInSmallSpace(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, *node)
+	must(shoal("space", "-d", *node, "set", g.space, "size=16MiB").Output())
+	for range 40 {
+		must(g.Put(t.Context(), "replaced", mebibyte))
+	}
+}
+
 func TestAbandonedUpload(t *testing.T) {
 	t.Parallel()
 	survivor, attempt := startGateway(t, *node), 0

@@ -15,7 +15,7 @@
 #define FULL_DELAY_MS 500                        /* after a write that the space has refused */
 #define INTERVAL_MS_PER_VALUE 20                 /* so that a gateway checks at most 50 values a second on average */
 #define KEPT_HISTORY_BYTES ((uint64_t)256 << 10) /* even on a full disk */
-#define UPLOAD_BYTES_MAX ((uint64_t)32 << 20)    /* through this gateway, after which it sweeps at once */
+#define UPLOAD_BYTES_MAX ((uint64_t)2 << 20)     /* through this gateway, after which it sweeps at once */
 #define UPLOAD_BYTES_PER_VALUE ((uint64_t)8192)  /* raises that limit */
 
 struct etcd_sweeper {
