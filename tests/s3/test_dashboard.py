@@ -67,6 +67,19 @@ def test_it_shows_the_files_that_an_anonymous_client_gets(web, gateway, s3, fill
     check(True, "no yes no no no")
 
 
+def test_a_file_that_only_its_version_id_reaches_is_not_private(web, gateway, s3, filled) -> None:
+    for key, effect, action, expected in [
+        ("private", "Allow", "s3:GetObjectVersion", "conditional"),
+        ("by-acl", "Deny", "s3:GetObject", "conditional"),
+        ("by-acl", "Deny", "s3:GetObject*", "no"),
+    ]:
+        statement = {"Effect": effect, "Principal": "*", "Action": action, "Resource": f"arn:aws:s3:::{filled}/*"}
+        s3.put_bucket_policy(Bucket=filled, Policy=json.dumps({"Statement": [statement]}))
+        statuses = [gateway.raw("GET", f"/{filled}/{key}{query}", key=None).status for query in ("", "?versionId=null")]
+        assert statuses == [403, 403 if expected == "no" else 200], action
+        assert web(f"/api/public?name={filled}/{key}")[1]["public"] == expected, action
+
+
 def test_a_public_access_block_stops_share_links(web, s3, filled) -> None:
     name = f"{filled}/private"
     link = "/share?" + web("/api/share", {"name": name})[1]["url"].split("?")[1]

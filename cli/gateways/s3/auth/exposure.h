@@ -7,7 +7,7 @@
 
 /* Whether its policy or its own ACL grants anything to everyone, and no other setting disables that. */
 bool s3_bucket_is_exposed(const struct s3_bucket *bucket);
-/* Whether an anonymous client can get the object. `acl` is the object's, or NULL. */
+/* Whether an anonymous client can get the object, if only by its version ID. `acl` is the object's, or NULL. */
 enum s3_certainty s3_object_exposure(const struct s3_bucket *bucket, const char *key, const char *acl);
 
 #endif

@@ -467,9 +467,9 @@ enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct 
 }
 
 enum s3_certainty s3_policy_covers_anonymous_get(const struct s3_policy *policy, enum s3_decision effect,
-                                                 const char *bucket, const char *key) {
+                                                 enum s3_action action, const char *bucket, const char *key) {
     const struct s3_request anonymous = {0};
-    const struct s3_attempt attempt = {.request = &anonymous, .action = S3_GET_OBJECT};
+    const struct s3_attempt attempt = {.request = &anonymous, .action = action};
     char resource[SHOAL_NAME_MAX + 1];
     enum s3_certainty result = S3_IN_NO_CASE;
     (void)snprintf(resource, sizeof(resource), "%s/%s", bucket, key);

@@ -41,9 +41,9 @@ enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct 
 /* Whether it allows anything to callers that it identifies neither by name nor by a narrow range of addresses. */
 bool s3_policy_is_public(const struct s3_policy *policy);
 enum s3_certainty { S3_IN_NO_CASE, S3_IN_SOME_CASES, S3_IN_ALL_CASES };
-/* Whether its statements with this effect apply to an anonymous GetObject. Conditions are not evaluated. */
+/* Whether its statements with this effect apply to this anonymous read. Conditions are not evaluated. */
 enum s3_certainty s3_policy_covers_anonymous_get(const struct s3_policy *policy, enum s3_decision effect,
-                                                 const char *bucket, const char *key);
+                                                 enum s3_action action, const char *bucket, const char *key);
 /* Whether any of its statements is a Deny. */
 bool s3_policy_has_deny(const struct s3_policy *policy);
 /* Whether `test` holds for the part after the bucket in any of its resources. */
