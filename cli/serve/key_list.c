@@ -10,22 +10,30 @@
 #define GRANTS_MAX 100
 #define GRANTS_TEXT_MAX 8192
 
-/* Cuts off the suffix. The rights are those of 'shoal key allow'; 0 is an unknown one. */
-static unsigned take_rights(char *grant) {
-    char *colon = strrchr(grant, ':');
-    if (!colon) {
-        return S3_RIGHT_READ | S3_RIGHT_WRITE;
-    }
-    *colon = '\0';
+/* The rights are those of 'shoal key allow'; 0 is an unknown one. */
+static unsigned rights_named(const char *name) {
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
-        if (strcmp(colon + 1, s3_right_name(right)) == 0) {
+        if (strcmp(name, s3_right_name(right)) == 0) {
             return right == S3_RIGHT_OWNER ? S3_RIGHTS_ALL : right;
         }
     }
     return 0;
 }
 
+/* Cuts off the suffix. */
+static unsigned take_rights(char *grant) {
+    char *colon = strrchr(grant, ':');
+    if (!colon) {
+        return S3_RIGHT_READ | S3_RIGHT_WRITE;
+    }
+    *colon = '\0';
+    return rights_named(colon + 1);
+}
+
 static const char *parse_grant(struct http_arena *arena, char *text, struct s3_key_change *out) {
+    if (rights_named(text) != 0) { /* "wiki:read,write" would create and grant a bucket "write". */
+        return "a bucket takes one right, or none to read and write; end a bucket named like a right with a slash";
+    }
     char *bucket = http_arena_alloc(arena, SHOAL_BUCKET_MAX + 1);
     char why[S3_TARGET_ERROR_SIZE];
     *out = (struct s3_key_change){.allows = true, .rights = take_rights(text), .bucket = bucket};

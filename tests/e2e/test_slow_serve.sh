@@ -83,6 +83,7 @@ bad 'not a bucket name' SHOAL_BUCKETS=photos,Backups
 bad 'line 2: expected three words' SHOAL_KEYS="$(printf '# comment\nwiki a long secret wiki')"
 bad 'declared twice' SHOAL_KEYS='admin long-secret wiki'
 bad 'after a colon' SHOAL_KEYS='wiki long-secret wiki:all'
+bad 'takes one right' SHOAL_KEYS='wiki long-secret wiki:read,write'
 bad 'whole bucket' SHOAL_KEYS='wiki long-secret wiki/a:owner'
 bad 'third word' SHOAL_KEYS='wiki long-secret wiki,'
 bad 'line 1' SHOAL_KEYS='wiki wiki-files Misplaced_Secret'
