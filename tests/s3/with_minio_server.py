@@ -275,6 +275,35 @@ def test_the_copy_of_a_deleted_bucket_is_closed(small):
     small.run("--skip", "pub")
 
 
+def test_a_bucket_that_is_created_again_does_not_inherit_versioning_or_locks(small):
+    s3 = small.old.client()
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    retention = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Years": 1}}}
+    s3.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration=retention)
+    s3.create_bucket(Bucket="versioned")
+    s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
+    small.run()
+    for bucket in ("locked", "versioned"):
+        s3.delete_bucket(Bucket=bucket)
+        s3.create_bucket(Bucket=bucket)
+        s3.put_object(Bucket=bucket, Key="new", Body=b"new")
+    output = small.run_as_planned(status=1)
+    assert "locked: only Shoal's bucket has object lock" in output
+    assert "versioned: only Shoal's bucket has versioning" in output
+
+    for bucket in ("locked", "versioned"):
+        small.swarm.shoal("bucket", "rm", bucket)
+    small.run()
+    for bucket in ("locked", "versioned"):
+        assert contents(s3, bucket) == contents(small.new.client(), bucket)
+
+
+def test_an_incomplete_upload_is_named_once(small):
+    small.old.raw("PUT", "/other")
+    small.old.client().create_multipart_upload(Bucket="pub", Key="unfinished")
+    assert small.run("-n").count("incomplete multipart uploads") == 1
+
+
 def test_hidden_objects_are_reported_or_copied(small):
     def counted():
         usage = json.loads(small.old.raw("GET", "/minio/admin/v3/datausageinfo").body)

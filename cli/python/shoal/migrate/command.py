@@ -163,6 +163,8 @@ class Migration:
 
     def _copy(self, access: Access) -> None:
         is_created = not self.options.dry_run or access.bucket.new_name in self.moved
+        if access.bucket.new_name in self.moved:
+            access.bucket.check_permanent_settings()
         if not BucketCopy(access.bucket, self.state, self.options, self.report).run(is_created=is_created):
             raise MigrationError("the copy is incomplete")
         count, size = self.state.totals("old")

@@ -53,7 +53,7 @@ class Bucket:
         if self._get("replication"):
             self._note("replication")
         if source.s3.list_multipart_uploads(Bucket=name, MaxUploads=1).get("Uploads"):
-            self._note("incomplete multipart uploads")
+            report.note("incomplete multipart uploads")  # MinIO can list those of all buckets here.
 
     def _get(self, setting: str) -> bytes:
         return self.source.get(f"{self.name}?{setting}")
@@ -114,6 +114,14 @@ class Bucket:
         self.target.s3.put_public_access_block(Bucket=self.new_name, PublicAccessBlockConfiguration=block)
         if self._encrypts:
             self.target.s3.put_bucket_encryption(Bucket=self.new_name, ServerSideEncryptionConfiguration=ENCRYPTION)
+
+    def check_permanent_settings(self) -> None:
+        """They cannot be turned off, and outlast a bucket that is created again in MinIO."""
+        has_versions = parse_xml(self.target.get(f"{self.new_name}?versioning")).findtext("Status")
+        has_lock = self.target.get(f"{self.new_name}?object-lock")
+        if (has_versions and not self.has_versions) or (has_lock and not self.has_lock):
+            setting = "object lock" if has_lock else "versioning"
+            raise MigrationError(f"only Shoal's bucket has {setting}, so remove {self.new_name} there to copy it again")
 
     def close(self) -> None:
         """Precedes each change of an object. Copies must not be read early, announced, expired or locked anew."""
