@@ -208,6 +208,14 @@ class TestShoal(Fixtures):
                 assert file.read(10) + file.read() == content[offset:]
         assert received_bytes() - before < MIB // 2
 
+    def test_a_checked_file_cache_follows_a_replaced_file(self, fs, fs_path, tmp_path):
+        options = {"cache_storage": str(tmp_path), "check_files": True}
+        for size in (2 * MIB, 2 * MIB, 3 * MIB, 1000, 0):
+            fs.pipe(fs_path, content := os.urandom(size))
+            for length in (10, size):
+                with fsspec.open(f"filecache::shoal://{fs_path}", filecache=options) as file:
+                    assert file.read(length) == content[:length]
+
     def test_a_reader_outlives_its_version(self, fs, fs_path):
         for size in (1000, 300_000, 3 * MIB):
             fs.pipe(fs_path, content := os.urandom(size))
