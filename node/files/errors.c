@@ -23,7 +23,7 @@ const char *files_remedy(int status) {
         return "a chunk is missing or corrupt, and no intact copy was found; repair the file with 'shoal restore "
                "BACKUP NAME'";
     case ERR_DAMAGED:
-        return "the file's metadata is corrupt on every node; check the log of the node that leads its arc";
+        return "a file's metadata is corrupt on every node; look for 'damage' in the nodes' logs, which name the file";
     case ERR_STALE:
         return "the fencing token is stale: the lock has had a newer holder; acquire the lock again";
     case ERR_IN_USE:

@@ -125,8 +125,9 @@ struct read {
     struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
     uint64_t age_ms;             /* Of the state, for a stale query; otherwise 0. */
     struct buf query, response;
-    struct peers_call *call; /* Set for a peer's query. */
-    groups_cb *cb;           /* Set for a local query. */
+    char corrupt_name[NAME_SHOWN_SIZE]; /* Of the file whose row has failed the query, or empty. */
+    struct peers_call *call;            /* Set for a peer's query. */
+    groups_cb *cb;                      /* Set for a local query. */
     void *ctx;
 };
 

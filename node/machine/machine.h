@@ -124,6 +124,8 @@ int machine_query(struct txn *txn, const struct machine_arc *arc, const uint8_t 
  * that, to convert the group's time to the wall clock. */
 int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
+/* Writes the name of the file in whose row the transaction has last found corruption, or else "". */
+void machine_show_corrupt_name(const struct txn *txn, char out[NAME_SHOWN_SIZE]);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have
  * committed, so the current data would not be a linearizable response. */
 int machine_query_waits(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size);

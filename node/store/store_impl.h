@@ -40,6 +40,11 @@ struct txn {
     struct slice lent_key;
     struct slice lent_value;
     struct txn_destination destination; /* of the `get` in progress */
+    struct {
+        enum txn_table table;
+        size_t key_size; /* 0 if there is none */
+        uint8_t key[TXN_KEY_MAX];
+    } corrupt; /* see txn_corrupt_key() */
 };
 
 struct store_ops {

@@ -131,6 +131,19 @@ int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct
     return txn_result(t, t->ops->put(t, table, key, value, sum));
 }
 
+/* ---- corrupt rows ------------------------------------------------------------------------------------------------ */
+
+static void note_corrupt(struct txn *t, enum txn_table table, struct slice key) {
+    CHECK(key_valid(key));
+    t->corrupt.table = table;
+    t->corrupt.key_size = key.size;
+    memcpy(t->corrupt.key, key.bytes, key.size);
+}
+
+struct slice txn_corrupt_key(const struct txn *t, enum txn_table table) {
+    return (struct slice){t->corrupt.key, t->corrupt.table == table ? t->corrupt.key_size : 0};
+}
+
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
 int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct txn_destination to,
@@ -143,8 +156,17 @@ int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct t
     if (!ret_value) {
         return txn_get_stored_into(t, table, key, to, NULL);
     }
-    TRY(txn_get_stored_into(t, table, key, to, &stored));
-    TRY(verify(table, key, stored, &value));
+    int rc = txn_get_stored_into(t, table, key, to, &stored);
+    if (rc == 0) {
+        rc = verify(table, key, stored, &value);
+    }
+    if (rc == ERR_DAMAGED) {
+        note_corrupt(t, table, key);
+    }
+    if (rc != 0) {
+        return rc;
+    }
+
     t->lent_value = value;
     *ret_value = value;
     return 0;
@@ -229,6 +251,9 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
     }
     if (rc == ERR_DAMAGED && is_beyond_bound(t, found)) {
         return ERR_NOT_FOUND;
+    }
+    if (rc == ERR_DAMAGED) {
+        note_corrupt(t, table, found);
     }
 
     t->lent_key = found;

@@ -102,6 +102,9 @@ void txn_bound_scans(struct txn *t, uint64_t last);
  * with the first byte of the last item. The head is verified, and the rest is not read.
  */
 void txn_prefer_heads(struct txn *t, bool prefers);
+/* Returns the key of the last corrupt row that a read has found, if it is in `table`, and otherwise an empty slice. The
+ * corruption may be in that key, so use it only for messages. */
+struct slice txn_corrupt_key(const struct txn *t, enum txn_table table);
 /*
  * Deletes at most `max` rows, corrupt or not, with keys from `first` to `last` inclusive or starting with `last`. If
  * *ret_deleted < max, none are left.

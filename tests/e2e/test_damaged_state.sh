@@ -117,3 +117,16 @@ start 4
 must_be_same 4 docs/01 "$work/file01"
 refused 3 'no such file' "what was removed is gone" "$SHOAL" get -d "$work/4" docs/02 "$work/wrong"
 refused 1 'corrupt' "and what is damaged stays so" "$SHOAL" get -d "$work/4" docs/03 "$work/wrong"
+
+# A listing verifies the whole row of a tiny file, and so fails. Only the log can then supply the name.
+echo the-needle-of-13. >"$work/file13"
+put 4 "$work/file13" tiny/folder/13 || fail "cannot store a tiny file"
+put 4 "$work/file05" tiny/other || fail "cannot store another file"
+stop_node 4
+damage 4 13
+start 4
+refused 1 'corrupt.*logs' "a listing fails at a corrupt row" "$SHOAL" ls -d "$work/4" -r tiny/
+grep -q 'the metadata of tiny/folder/13 is corrupt' "$work/4.log" || fail "the log does not name the file"
+expect 0 "that file can be removed" "$SHOAL" rm -d "$work/4" tiny/folder/13
+expect 0 "then the listing succeeds" "$SHOAL" ls -d "$work/4" -r tiny/
+grep -qx tiny/other "$work/stdout" || fail "it lists: $(cat "$work/stdout")"

@@ -131,7 +131,12 @@ static int query_run(struct txn *txn, struct disk_op *op) {
     if (read->call && !is_stale) {
         TRY(machine_query_waits(txn, &read->arc, read->query.bytes, read->query.size));
     }
-    TRY(machine_query_at(txn, &read->arc, read->applied, read->query.bytes, read->query.size, &read->response));
+    const int rc =
+        machine_query_at(txn, &read->arc, read->applied, read->query.bytes, read->query.size, &read->response);
+    if (rc != 0) {
+        machine_show_corrupt_name(txn, read->corrupt_name);
+        return rc;
+    }
     if (is_stale) {
         uint8_t age[sizeof(read->age_ms)];
         put_u64(age, read->age_ms);
@@ -147,6 +152,16 @@ static bool replica_still_exists(const struct read *read) {
     return r && r->id == read->replica;
 }
 
+/* The response cannot carry the name: a listing also verifies the row after its prefix, which the client may have no
+ * right to see. */
+static void log_corrupt_name(const struct read *read) {
+    if (read->corrupt_name[0] != '\0') {
+        log_event(read->groups->params.log, LOG_CORRUPTION, NULL,
+                  "the metadata of %s is corrupt on every node; restore that file, put it again, or remove it",
+                  read->corrupt_name);
+    }
+}
+
 /* Returns the status for a finished query. Once any reader has found corruption, the replica serves nothing, including
  * queries that were already running and succeeded. */
 static int query_status(const struct read *read, int status) {
@@ -156,6 +171,7 @@ static int query_status(const struct read *read, int status) {
     }
     if (state_is_corruption(status)) {
         if (!rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while serving a query")) {
+            log_corrupt_name(read);
             return ERR_DAMAGED; /* No other replica is intact. */
         }
     }

@@ -117,6 +117,26 @@ uint8_t row_key_region(struct slice key) {
     return key.bytes[POSITION_SIZE] & (REGION_UPLOADS | REGION_PARTS);
 }
 
+void machine_show_corrupt_name(const struct txn *txn, char out[NAME_SHOWN_SIZE]) {
+    const struct slice row = txn_corrupt_key(txn, TABLE_NAMES);
+    const size_t bucket_at = POSITION_SIZE + 1;
+    char text[TXN_KEY_MAX];
+    out[0] = '\0';
+    if (row.size <= bucket_at || row_key_region(row) != REGION_FILES) {
+        return;
+    }
+    const size_t bucket_size = row.bytes[POSITION_SIZE];
+    const size_t key_at = bucket_at + bucket_size;
+    if (row.size <= key_at) {
+        return;
+    }
+
+    memcpy(text, row.bytes + bucket_at, bucket_size);
+    text[bucket_size] = '/';
+    memcpy(text + bucket_size + 1, row.bytes + key_at, row.size - key_at);
+    name_show(text, row.size - POSITION_SIZE, out);
+}
+
 void row_key_uploads(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out) {
     row_key_bucket(bucket, bucket_size, partition, out);
     out->bytes[POSITION_SIZE] |= REGION_UPLOADS;
