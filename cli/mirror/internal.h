@@ -30,8 +30,8 @@ struct mirror {
     atomic_bool is_halted; /* the source may have lost files, so no further pass runs */
     struct mirror_source_id source_id;
     struct mirror_disk *disks;
-    bool has_succeeded; /* some pass has */
-    bool had_key;       /* for the source, at the start */
+    bool has_succeeded;                  /* some pass has */
+    bool had_source_key, had_target_key; /* at the start */
 
     pthread_mutex_t mutex; /* guards the rest */
     struct dirty_paths dirty;

@@ -113,9 +113,27 @@ static bool may_decrypt(const struct mirror *mirror) {
     return source->swarm && mirror->target->swarm && !source->swarm->ciphertext && bucket_keys_may_have(source->root);
 }
 
-static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
-    if (!mirror->had_key && may_decrypt(mirror)) { /* tree_pair_folders has not allowed a copy in plain text. */
+static bool may_encrypt(const struct mirror *mirror) {
+    const struct tree *target = mirror->target;
+    return target->swarm && !target->swarm->ciphertext && bucket_keys_may_have(target->root);
+}
+
+/* A copy in plain text is allowed or refused once, at the start; see tree_pair_folders. */
+static bool keys_are_unchanged(const struct mirror *mirror) {
+    if (!mirror->had_source_key && may_decrypt(mirror)) {
         cli_error("sync: %s has become encrypted; start this command again", mirror->source->root);
+        return false;
+    }
+    if (mirror->had_target_key && !may_encrypt(mirror)) {
+        cli_error("sync: the key for %s is gone, so its files could become plain text; start this command again",
+                  mirror->target->root);
+        return false;
+    }
+    return true;
+}
+
+static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
+    if (!keys_are_unchanged(mirror)) {
         mirror->exit_code = CLI_FAILED;
         return CLI_FAILED;
     }
@@ -227,7 +245,8 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
         return CLI_FAILED;
     }
 
-    mirror.had_key = may_decrypt(&mirror);
+    mirror.had_source_key = may_decrypt(&mirror);
+    mirror.had_target_key = may_encrypt(&mirror);
     interrupt_open(&interrupt);
     dirty_init(&mirror.dirty, options->rescan_ms ? options->rescan_ms : RESCAN_DEFAULT_MS, sys_boot_ms());
     if (!options->metrics_listen || mirror_metrics_open(&mirror, options->metrics_listen)) {

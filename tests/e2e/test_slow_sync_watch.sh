@@ -114,6 +114,17 @@ stop blind opened
 [ "$(cat blind.log opened.log | grep -c 'whole tree')" -eq 2 ] || fail 'a change has cost a whole comparison'
 ok 'an encrypted bucket travels without its key'
 
+shoal 2 bucket create --encrypt retired >/dev/null 2>&1 || fail 'no encrypted target'
+mirror retired -d 1 --to-swarm far vault/ retired/
+logs retired 'whole tree'
+shoal 2 rm -r --now retired/ >/dev/null || fail 'rm'
+shoal 2 bucket rm retired >/dev/null || fail 'bucket rm'
+shoal 2 bucket key forget retired >/dev/null 2>&1 || fail 'key forget'
+store vault/third
+logs retired 'key for retired/ is gone'
+wait "$(pid_of retired)"
+expect 3 'a removed encrypted target does not return as plain text' shoal 2 stat retired/third
+
 background first "$SHOAL" elect -d 1 --ttl 60s mirror -- "$SHOAL" sync -d 1 --watch --back elected few/
 logs first 'whole tree'
 background second "$SHOAL" elect -d 1 --ttl 60s mirror -- "$SHOAL" sync -d 1 --watch --rescan 1s --back elected few/
