@@ -59,23 +59,31 @@ static bool can_copy_ciphertext(const struct tree_options *options, const struct
            !options->plan.keeps_newer;
 }
 
+static int refuse_plain_copy(const struct tree_options *options, const struct paired_bucket *from,
+                             const struct paired_bucket *to) {
+    cli_error("%s: bucket %s is encrypted, but its copy in %s would be plain text: copy the whole bucket into a new "
+              "one without patterns and --update, choose an encrypted target, or use --decrypt",
+              options->command, from->name, to->tree->root);
+    return CLI_FAILED;
+}
+
 static int create_with_key(const struct tree_options *options, const struct paired_bucket *from,
                            struct paired_bucket *to) {
     bool exists;
     TRY(find_record(to, &exists));
     if (exists || !can_copy_ciphertext(options, from->tree, to->tree)) {
-        cli_error(
-            "%s: bucket %s is encrypted, but its copy in %s would be plain text: copy the whole bucket into a new "
-            "one without patterns and --update, choose an encrypted target, or use --decrypt",
-            options->command, from->name, to->tree->root);
-        return CLI_FAILED;
+        return refuse_plain_copy(options, from, to);
     }
     to->key_id = from->key_id;
     if (options->dry_run) {
         return CLI_DONE;
     }
-    return cli_finish(
+    const int rc = shoal_finish(
         shoal_bucket_create(to->shoal, to->name, SHOAL_OPTIONS(shoal_bucket_options, .key_id = to->key_id)));
+    if (rc == SHOAL_ERR_EXISTS) { /* It has files, but no record. */
+        return refuse_plain_copy(options, from, to);
+    }
+    return cli_report_last(rc);
 }
 
 static int pair_buckets(const struct tree_options *options, struct paired_bucket *from, struct paired_bucket *to) {

@@ -254,6 +254,7 @@ mkdir -p secret/empty && : >secret/blank && echo text >secret/letter && random_f
 syncs "encrypted files" '.stored == 3' secret private/docs
 refused 1 'plain text' "no plain copy by accident" "$SHOAL" sync --folders private/docs plain
 refused 1 'plain text' "nor in an existing bucket" "$SHOAL" sync --to-swarm far private disk
+refused 1 'plain text' "nor in one that a put has created" "$SHOAL" sync --to-swarm far private odd
 expect 0 "a dry run" keyless sync -n --to-swarm far private private
 ! shoal 2 bucket ls | grep -q private || fail "it has created the bucket"
 expect 0 "a copy without the key" keyless sync --to-swarm far private private
