@@ -99,8 +99,8 @@ static uint64_t least_free_bytes(struct shoal *shoal) {
     return least;
 }
 
-/* A rollback that fills the disks blocks its bucket, and thus the removal of the files that fill them. At worst it
- * writes all records of the snapshot again. Returns an exit code. */
+/* A rollback that fills the disks blocks its bucket, unless the newer content frees enough space. At worst it writes
+ * all records of the snapshot again. Returns an exit code. */
 static int check_free_space(struct shoal *shoal, const char *bucket, const char *name) {
     const struct shoal_fs_result *list = NULL;
     const uint64_t free_bytes = least_free_bytes(shoal);

@@ -593,6 +593,57 @@ void scenario_mount_rollback(struct script *s) {
     fixture_end(d);
 }
 
+/* Creates a file with the content that belongs to its number, and returns its inode. */
+static uint64_t store_file(struct mounted *m, uint32_t number, size_t size) {
+    char name[16];
+    uint8_t *content = fixture_alloc(m->d, size);
+    content_fill(number, 0, content, size);
+    (void)snprintf(name, sizeof(name), "%" PRIu32, number);
+    const struct shoal_fs_result r = call(m, on_name(SHOAL_FS_CREATE, name));
+    m->handle = r.handle;
+    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .data = content, .data_size = size});
+    const int error = call(m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE}).error;
+    script_require(m->d->script, r.error == 0 && error == 0, "a file is stored");
+    m->handle = NULL;
+    return r.stat.inode;
+}
+
+/* These disks refuse a new rollback at 3 MiB of free space, and its steps at 1 MiB. */
+void scenario_mount_full_rollback(struct script *s) {
+    enum { SMALL_FILES = 150, SMALL_SIZE = 30000, LARGE_FILES = 8, FREE_BYTES = 4 << 20 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .small_disks = NODES});
+    struct mounted m = mount_through(d, 1, true);
+    uint64_t small[SMALL_FILES], large = 0;
+    d->stage.swarm.low_on_disk = true;
+    change_bucket(&m, BUCKET, BUCKET_CREATE);
+    for (uint32_t i = 0; i < SMALL_FILES; i++) {
+        small[i] = store_file(&m, i, SMALL_SIZE);
+    }
+    (void)call(&m, on_name(SHOAL_FS_SNAPSHOT, "small"));
+    for (uint32_t i = 0; i < SMALL_FILES; i++) {
+        (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = small[i], .parts = SHOAL_FS_SIZE});
+    }
+    for (uint32_t i = 0; i < LARGE_FILES; i++) {
+        large = store_file(&m, SMALL_FILES + i, FS_BLOCK);
+    }
+    fixture_run_for(d, FS_ORPHAN_MS);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        sim_disk_fill(fixture_host(d, node), FREE_BYTES);
+    }
+
+    script_expect(s, call(&m, on_name(SHOAL_FS_ROLLBACK, "small")).error == 0, "a rollback fails on full disks");
+    struct shoal_fs_result r = call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = small[0]});
+    script_expect(s, r.error == 0 && r.stat.size == SMALL_SIZE, "newer files keep a rollback from ending");
+    r = call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = large});
+    script_expect(s, r.error == ESTALE, "a file outlasts its blocks");
+    for (uint32_t node = 1; node <= NODES; node++) {
+        sim_disk_fill(fixture_host(d, node), SIM_DISK_EMPTY);
+    }
+    sim_driver_free(m.driver);
+    fixture_end(d);
+}
+
 void scenario_mount_reclaim(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);

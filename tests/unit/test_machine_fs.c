@@ -574,7 +574,10 @@ static void roll_back(struct run *r, uint8_t name) {
     struct model *m = &r->model;
     struct fs_usage usage;
     (void)tree_ok(&r->world, (struct fs_request){FS_ROLLBACK, .name = {&name, 1}});
-    (void)tree_repeat(&r->world, (struct fs_request){.op = FS_ROLLBACK_STEP});
+    do {
+        (void)tree_ok(&r->world, (struct fs_request){FS_REAP, .flags = below(r, 2) ? FS_LOW_SPACE : 0});
+        check_rows(&r->world, TABLE_FS_IN_HARD);
+    } while (tree_ok(&r->world, (struct fs_request){.op = FS_ROLLBACK_STEP}).more);
     delete_the_orphans(r);
     m->tree = m->snapshots[name - '0'];
     EACH(i, m->tree.inodes) {

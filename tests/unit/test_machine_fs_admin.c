@@ -255,6 +255,49 @@ static void a_rollback_restores_a_file_that_is_partly_deleted(void **state) {
     assert_int_equal(tree_rows(w, FS_TAG_ORPHAN), 0);
 }
 
+static void write_chunk(struct world *w, uint64_t inode, uint64_t index, uint32_t chunk) {
+    const struct fs_extent extent = {index, .chunk = chunk_numbered(chunk, FS_BLOCK), .revision = FS_ANY_REVISION};
+    struct buf data;
+    buf_init(&data, FS_DATA_MAX);
+    schema_encode(&fs_extent_schema, &extent, &data);
+    (void)tree_ok(w, (struct fs_request){FS_WRITE, .inode = inode, .data = fs_bytes_of(&data)});
+    buf_release(&data);
+}
+
+static size_t holds_after(struct world *w, struct fs_request request) {
+    while (tree_ok(w, request).number == 0) {
+    }
+    return tree_rows(w, FS_TAG_HOLD);
+}
+
+static void full_disks_shed_only_the_blocks_that_a_rollback_discards(void **state) {
+    struct world *w = *state;
+    const uint64_t grown = make(w, FS_ROOT, "grown", FS_FILE);
+    write_chunk(w, grown, 0, 1);
+    (void)tree_ok(w, on(FS_SNAPSHOT, 0, "s"));
+    write_chunk(w, make(w, FS_ROOT, "kept", FS_FILE), 0, 2);
+    (void)tree_ok(w, on(FS_SNAPSHOT, 0, "later"));
+    const uint64_t removed = make(w, FS_ROOT, "removed", FS_FILE);
+    write_chunk(w, removed, 0, 3);
+    (void)tree_ok(w, on(FS_REMOVE, FS_ROOT, "removed"));
+    for (uint32_t i = 0; i < MANY; i++) {
+        write_chunk(w, grown, i, 4 + i);
+    }
+
+    (void)tree_ok(w, on(FS_ROLLBACK, 0, "s"));
+    assert_true(tree_ok(w, step).more);
+    assert_true(holds_after(w, (struct fs_request){.op = FS_REAP}) > MANY - FS_PAGE_MAX);
+    assert_int_equal(holds_after(w, reap), 2);
+    (void)tree_ok(w, on(FS_SNAPSHOT_REMOVE, 0, "later"));
+    assert_int_equal(holds_after(w, reap), 1);
+
+    (void)tree_repeat(w, step);
+    assert_int_equal(find(w, FS_ROOT, "grown").stored, FS_BLOCK);
+    assert_int_equal(tree_rows(w, FS_TAG_BLOCK), 1);
+    assert_int_equal(tree_run(w, on(FS_GETATTR, removed, "")).refusal, FS_NO_INODE);
+    assert_int_equal(tree_rows(w, FS_TAG_OLD) + tree_rows(w, FS_TAG_SHEDDING), 0);
+}
+
 static void a_rollback_makes_mirrors_list_again(void **state) {
     struct world *w = *state;
     struct change_note note;
@@ -276,6 +319,7 @@ int main(void) {
                                        TREE_TEST(an_open_file_outlives_its_directory_in_a_scope),
                                        TREE_TEST(the_index_includes_the_changes_between_its_steps),
                                        TREE_TEST(a_rollback_makes_mirrors_list_again),
+                                       TREE_TEST(full_disks_shed_only_the_blocks_that_a_rollback_discards),
                                        TREE_TEST(a_long_rollback_is_never_seen_in_part),
                                        TREE_TEST(a_rollback_restores_a_file_that_is_partly_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -52,6 +52,9 @@ struct client_op *mount_request(struct mount *mount, struct client_op *parent, c
     }
     if (request->op == FS_REMOVE) {
         mount->space_due_ms = mount_now_ms(mount) + FREED_MS;
+    } else if (request->op == FS_ROLLBACK_STEP) {
+        params.effect = CLIENT_EFFECT_IDEMPOTENT;
+        params.space_due_ms = mount_now_ms(mount) + FREED_MS; /* The leader sheds the newer blocks. */
     } else {
         params.space_due_ms = mount->space_due_ms;
     }

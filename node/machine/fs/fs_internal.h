@@ -21,6 +21,7 @@ enum fs_tag {
     FS_TAG_PAST = 'p',
     FS_TAG_HOLD = 'r',
     FS_TAG_SNAPSHOT = 's',
+    FS_TAG_SHEDDING = 't',
     FS_TAG_OLD = 'u',
     FS_TAG_ROLLBACK = 'v',
     FS_TAG_SWEEP = 'w',
@@ -198,7 +199,7 @@ fs_handler fs_keep, fs_reap;                                                    
 fs_handler fs_path_read, fs_path_change;                                                /* paths.c */
 fs_handler fs_set_acl;                                                                  /* acls.c */
 fs_handler fs_index;                                                                    /* backlinks.c */
-fs_handler fs_rollback, fs_rollback_step;                                               /* rollback.c */
+fs_handler fs_rollback, fs_rollback_step, fs_rollback_shed;                             /* rollback.c */
 
 static inline bool fs_is_rolling_back(const struct fs_tree *tree) {
     return tree->head.rollback_epoch != 0;
@@ -276,6 +277,8 @@ int fs_orphan_add(struct fs_tree *tree, struct fs_inode *inode, uint64_t directo
 /* These two write an orphan that undo cannot restore, and that therefore lasts only FS_ORPHAN_MS. */
 int fs_orphan_create(struct fs_tree *tree, uint32_t mode, struct fs_inode *out);
 int fs_orphan_discard(struct fs_tree *tree, struct fs_inode *inode);
+/* Deletes an orphan's inode at once. FS_REAP deletes its other rows later. */
+int fs_orphan_delete(struct fs_tree *tree, struct fs_inode *inode);
 bool fs_orphan_is_discarded(const struct fs_inode *inode);
 int fs_orphan_get(const struct fs_tree *tree, const struct fs_inode *inode, struct fs_orphan *out);
 /* Finds the directory `levels` above the orphan's last link, even if it was moved or removed. ERR_NOT_FOUND. */

@@ -231,6 +231,11 @@ static int delete_inode(struct fs_tree *tree, uint64_t number) {
     return fs_row_delete(tree, &key);
 }
 
+int fs_orphan_delete(struct fs_tree *tree, struct fs_inode *inode) {
+    TRY(fs_orphan_discard(tree, inode));
+    return delete_inode(tree, inode->number);
+}
+
 /* Deletes one block or extended attribute of a deleted inode. ERR_NOT_FOUND if none is left. */
 static int delete_part(struct fs_tree *tree, uint64_t number) {
     struct row_key at;
@@ -263,11 +268,19 @@ static int reap_part(struct fs_tree *tree, const struct row_key *key, uint64_t n
     return delete_part(tree, number);
 }
 
+/* Frees the space that a rollback may need, and then requests its steps. Orphans stay, because it may adopt them. */
+static int reap_in_rollback(struct fs_tree *tree) {
+    TRY(fs_sweep(tree));
+    if (!tree->response.more && (tree->request->flags & FS_LOW_SPACE)) {
+        TRY(fs_rollback_shed(tree));
+    }
+    tree->response = (struct fs_response){.more = true, .number = !tree->response.more};
+    return 0;
+}
+
 int fs_reap(struct fs_tree *tree) {
     if (fs_is_rolling_back(tree)) {
-        TRY(fs_sweep(tree)); /* It may free the space that the rollback needs. */
-        tree->response = (struct fs_response){.more = true, .number = !tree->response.more};
-        return 0;
+        return reap_in_rollback(tree);
     }
     for (uint32_t rows = 0; rows < FS_PAGE_MAX; rows++) {
         struct row_key key;

@@ -5,7 +5,10 @@
  *
  *   inode ──▶ blocks ──▶ entries ──▶ attributes ──▶ write the inode ──▶ next inode
  *
- * The writes are ordinary changes, so all snapshots stay as they are, and repeating any of them does no harm. */
+ * The writes are ordinary changes, so all snapshots stay as they are, and repeating any of them does no harm.
+ *
+ * The walk needs free space, and no client can remove files meanwhile. On full disks, a second cursor therefore sheds
+ * the blocks that the walk would replace or leave to an orphan (I21). */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
@@ -111,21 +114,29 @@ static int restore_xattr(struct rollback *r, const struct slice *wanted) {
     return apply_put_row(r->tree->context, TABLE_FS_IN_HARD, &r->at);
 }
 
+/* Both values point into the transaction. */
+static int compare_row(struct rollback *r, struct slice *ret_old, struct slice *ret_present, bool *ret_equal) {
+    TRY(row_get(&r->snapshot, &r->at, ret_old));
+    TRY(row_get(r->tree, &r->at, ret_present));
+    r->cost += (ret_old->size + ret_present->size) / BYTES_PER_COST;
+    *ret_equal = !ret_old->bytes == !ret_present->bytes && slice_equal(*ret_old, *ret_present);
+    return 0;
+}
+
 static int restore_row(struct rollback *r) {
     struct buf *copy = &r->tree->data;
     struct slice old, present;
-    TRY(row_get(&r->snapshot, &r->at, &old));
+    bool is_equal;
+    TRY(compare_row(r, &old, &present, &is_equal));
+    if (is_equal) {
+        return 0;
+    }
+
     buf_clear(copy);
     buf_append(copy, old.bytes, old.size);
     TRY(copy->error);
     const struct slice value = {copy->bytes, copy->size};
     const struct slice *wanted = old.bytes ? &value : NULL;
-
-    TRY(row_get(r->tree, &r->at, &present));
-    r->cost += (value.size + present.size) / BYTES_PER_COST;
-    if (!wanted == !present.bytes && slice_equal(value, present)) {
-        return 0;
-    }
     r->cost += WRITE_COST;
     switch (tag_of(r)) {
     case FS_TAG_BLOCK:
@@ -270,6 +281,7 @@ static int walk(struct fs_tree *tree) {
         if (rc == ERR_NOT_FOUND || number >= tree->head.next_inode) {
             tree->head.rollback_epoch = 0;
             tree->head.rolled_back_ms = tree->context->stamp_ms;
+            TRY(fs_cursor_delete(tree, FS_TAG_SHEDDING));
             return fs_cursor_delete(tree, FS_TAG_ROLLBACK);
         }
         if (rc != 0) {
@@ -279,6 +291,65 @@ static int walk(struct fs_tree *tree) {
     tree->response.more = true;
     return fs_cursor_put(tree, FS_TAG_ROLLBACK, &r.at);
 }
+
+/* ---- shedding ---- */
+
+/* The walk will not refill a file that the snapshot lacks, so no client may read it once a block is gone. */
+static int shed_inode(struct rollback *r) {
+    struct fs_inode wanted, present;
+    TRY(inode_get(&r->snapshot, number_of(r), &wanted));
+    TRY(inode_get(r->tree, number_of(r), &present));
+    if (wanted.links > 0 || present.number == 0) {
+        return 0;
+    }
+    r->cost += WRITE_COST;
+    if (present.links > 0) {
+        TRY(remove_inode(r->tree, &present));
+    }
+    return fs_orphan_delete(r->tree, &present);
+}
+
+/* Deleting a block that a snapshot keeps would only add rows. */
+static int shed_block(struct rollback *r) {
+    struct slice row, old, present;
+    bool is_equal;
+    TRY(txn_get(r->tree->txn, TABLE_FS_IN_HARD, row_key_slice(&r->at), &row));
+    if (row.size < FS_EPOCH_SIZE || get_u64(row.bytes) <= r->tree->head.newest_snapshot) {
+        return 0;
+    }
+    TRY(compare_row(r, &old, &present, &is_equal));
+    if (is_equal) {
+        return 0;
+    }
+    r->cost += WRITE_COST;
+    TRY(shed_inode(r));
+    return restore_block(r, NULL);
+}
+
+/* The cursor stays after the last block, so a rollback that waits for space does not read them all again. */
+int fs_rollback_shed(struct fs_tree *tree) {
+    const struct fs_request past = {.snapshot = tree->head.rollback_epoch};
+    struct rollback r = {.tree = tree, .snapshot = {.txn = tree->txn, .base = tree->base, .request = &past}};
+    CHECK(fs_is_rolling_back(tree));
+    TRY(ignore_not_found(fs_cursor_get(tree, FS_TAG_SHEDDING, &r.at)));
+    if (tag_of(&r) != FS_TAG_BLOCK) {
+        fs_key(tree, FS_TAG_BLOCK, &r.at);
+    }
+    for (; r.cost < COST_MAX; r.cost++) {
+        const int rc = fs_plain_seek(tree, tree->base.size + 1, &r.at, NULL);
+        TRY(apply_ignore_corruption(tree->context, ignore_not_found(rc)));
+        if (rc != 0 || r.at.size != inode_prefix_size(&r) + sizeof(uint64_t)) {
+            break;
+        }
+        TRY(apply_ignore_corruption(tree->context, shed_block(&r))); /* The walk reports it. */
+        buf_clear(&tree->context->row);
+        fs_key_add(&r.at, "", 1);
+    }
+    tree->response.more = r.cost >= COST_MAX;
+    return fs_cursor_put(tree, FS_TAG_SHEDDING, &r.at);
+}
+
+/* ---- requests ---- */
 
 int fs_rollback_step(struct fs_tree *tree) {
     if (fs_is_rolling_back(tree)) {
