@@ -565,6 +565,14 @@ static void tls_serves_versions_from_1_2(void **state) {
     identity_free(authority);
 }
 
+static void reload_authority(struct identity authority) {
+    f.log[0] = '\0';
+    save_certificate(f.ca, authority);
+    while (!strstr(f.log, "reloaded the certificate")) {
+        (void)uv_run(&f.loop, UV_RUN_ONCE);
+    }
+}
+
 static void clients_need_a_certificate_of_the_current_authority(void **state) {
     const struct identity authority = identity_new(NULL, NULL), successor = identity_new(NULL, NULL);
     struct identity client = identity_new(&authority, GNUTLS_KP_TLS_WWW_CLIENT);
@@ -579,13 +587,14 @@ static void clients_need_a_certificate_of_the_current_authority(void **state) {
     expect_refusal(&server, "NORMAL");
     expect_refusal(&stranger, "NORMAL");
 
-    save_certificate(f.ca, successor);
-    while (!strstr(f.log, "reloaded the certificate")) {
-        (void)uv_run(&f.loop, UV_RUN_ONCE);
-    }
+    reload_authority(authority);
+    skip_ms(1000); /* The server verifies its clients again. */
+    expect_service(c);
+
+    reload_authority(successor);
     expect_service(speak_http2(client_open_tls(&stranger, "NORMAL", 1)));
     expect_refusal(&client, "NORMAL");
-    expect_service(c);
+    UNTIL(c->is_closed);
     identity_free(authority), identity_free(successor);
     identity_free(client), identity_free(server), identity_free(stranger);
 }

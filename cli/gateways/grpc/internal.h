@@ -206,6 +206,8 @@ void grpc_tls_free(struct grpc_tls *tls); /* NULL is fine */
 bool grpc_tls_open(struct grpc_connection *c);
 bool grpc_tls_input(struct grpc_connection *c, const uint8_t *bytes, size_t size);
 bool grpc_tls_output(struct grpc_connection *c, const uint8_t *bytes, size_t size);
+/* Verifies the client's certificate again if the authorities were reloaded. It accepts a connection without TLS. */
+bool grpc_tls_is_trusted(struct grpc_connection *c);
 void grpc_tls_close(struct grpc_connection *c);
 
 /* http2.c */

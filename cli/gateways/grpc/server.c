@@ -57,7 +57,7 @@ static void sweep_due(uv_timer_t *timer) {
     struct grpc_connection *c, *next;
     grpc_exchanges_expire(s);
     LIST_FOREACH_SAFE(c, &s->connections, link, next) {
-        if (uv_now(s->loop) >= c->closes_at_ms) {
+        if (uv_now(s->loop) >= c->closes_at_ms || !grpc_tls_is_trusted(c)) {
             grpc_connection_close(c);
         } else {
             review(c, is_crowded ? GRPC_CROWDED_IDLE_MS : GRPC_IDLE_MS);

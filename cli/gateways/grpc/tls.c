@@ -21,6 +21,7 @@
     X(alpn_set_protocols)             \
     X(certificate_server_set_request) \
     X(session_set_verify_cert2)       \
+    X(certificate_verify_peers)       \
     X(transport_set_ptr)              \
     X(transport_set_pull_function)    \
     X(transport_set_push_function)    \
@@ -43,7 +44,8 @@ struct grpc_tls {
 
 struct grpc_tls_session {
     gnutls_session_t session;
-    struct http_certificate *certificate;
+    struct http_certificate *certificate; /* of the handshake */
+    struct http_certificate *reloaded;    /* whose authorities have verified the client since, or NULL */
     bool is_established;
     const uint8_t *input; /* during grpc_tls_input */
     size_t input_size;
@@ -191,6 +193,26 @@ bool grpc_tls_output(struct grpc_connection *c, const uint8_t *bytes, size_t siz
     return true;
 }
 
+bool grpc_tls_is_trusted(struct grpc_connection *c) {
+    struct grpc_tls_session *t = c->tls;
+    if (!t || !t->is_established || !c->server->options.client_ca_path) {
+        return true;
+    }
+    struct http_certificate *current = http_listener_certificate(c->server->listener);
+    if (current == t->certificate || current == t->reloaded) {
+        return true;
+    }
+    if (!http_certificate_attach(current, t->session)) {
+        return false;
+    }
+    http_certificate_unref(t->reloaded);
+    t->reloaded = http_certificate_ref(current);
+
+    struct grpc_tls *tls = c->server->tls;
+    unsigned faults = 0;
+    return tls->certificate_verify_peers(t->session, &tls->client_purpose, 1, &faults) == 0 && faults == 0;
+}
+
 void grpc_tls_close(struct grpc_connection *c) {
     struct grpc_tls_session *t = c->tls;
     if (!t) {
@@ -201,6 +223,7 @@ void grpc_tls_close(struct grpc_connection *c) {
     }
     c->server->tls->deinit(t->session);
     http_certificate_unref(t->certificate);
+    http_certificate_unref(t->reloaded);
     free(t);
     c->tls = NULL;
 }
