@@ -80,6 +80,22 @@ def test_a_file_that_only_its_version_id_reaches_is_not_private(web, gateway, s3
         assert web(f"/api/public?name={filled}/{key}")[1]["public"] == expected, action
 
 
+def test_a_file_with_a_public_old_version_is_not_private(web, gateway, s3, bucket) -> None:
+    def put(count: int) -> str:
+        for _ in range(count):
+            s3.put_object(Bucket=bucket, Key="a")
+        return web(f"/api/public?name={bucket}/a")[1]["public"]
+
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object(Bucket=bucket, Key="ab", ACL="public-read")
+    assert put(2) == "no"
+    version = s3.put_object(Bucket=bucket, Key="a", ACL="public-read")["VersionId"]
+    s3.delete_object(Bucket=bucket, Key="a")
+    assert put(2) == "conditional"
+    assert gateway.raw("GET", f"/{bucket}/a?versionId={version}", key=None).status == 200
+    assert put(100) == "unknown"
+
+
 def test_a_public_access_block_stops_share_links(web, s3, filled) -> None:
     name = f"{filled}/private"
     link = "/share?" + web("/api/share", {"name": name})[1]["url"].split("?")[1]

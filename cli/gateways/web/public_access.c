@@ -65,25 +65,90 @@ bool web_bucket_allows_sharing(const struct s3_bucket *bucket) {
 
 /* ---- the route -------------------------------------------------------------------------------------------------- */
 
+#define VERSIONS_MAX 100 /* Each takes a request, because a listing has no ACLs. */
+
 struct web_public_file {
-    const char *key;
+    const char *name, *key;
     struct s3_object object;
     bool is_decoded;
+    struct shoal_version old_versions[VERSIONS_MAX]; /* that remain to be examined */
+    size_t old_count;
+    bool is_incomplete; /* a version cannot be examined */
 };
 
-/* A gateway of a later release may understand a setting that this one cannot read, so the result is unknown then. */
-static void send_exposure(struct web_request *r) {
-    static const char *const names[] = {
-        [S3_IN_NO_CASE] = "no", [S3_IN_SOME_CASES] = "conditional", [S3_IN_ALL_CASES] = "yes"};
+static void send_exposure(struct web_request *r, const char *exposure) {
+    WEB_SEND(r, json_text("public", exposure), json_bool("sharing", web_bucket_allows_sharing(r->bucket)));
+}
+
+static void old_version_found(struct web_request *r);
+
+static void examine_next_version(struct web_request *r) {
+    struct web_public_file *f = r->state;
+    if (f->old_count == 0) {
+        send_exposure(r, f->is_incomplete ? "unknown" : "no");
+        return;
+    }
+    web_follow(r, shoal_head(r->shoal, f->name, &f->old_versions[--f->old_count]), old_version_found);
+}
+
+static void old_version_found(struct web_request *r) {
+    struct web_public_file *f = r->state;
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(r->op, &file);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        examine_next_version(r);
+        return;
+    }
+    if (!web_has_result(r, rc)) {
+        return;
+    }
+    if (s3_object_decode(&r->arena, file, &f->object) != 0) {
+        f->is_incomplete = true;
+    } else if (s3_object_exposure(r->bucket, f->key, f->object.acl) != S3_IN_NO_CASE) {
+        send_exposure(r, "conditional");
+        return;
+    }
+    examine_next_version(r);
+}
+
+/* The name is listed as a prefix, so longer names follow its versions. */
+static void old_versions_arrived(struct web_request *r) {
+    struct web_public_file *f = r->state;
+    const struct shoal_file *file;
+    int rc;
+    while ((rc = shoal_file_next(r->op, &file)) == 0 && strcmp(file->name, f->name) == 0) {
+        if (f->old_count == VERSIONS_MAX) {
+            f->is_incomplete = true;
+            break;
+        }
+        if (file->is_old && !file->is_marker) {
+            f->old_versions[f->old_count++] = file->version;
+        }
+    }
+    if (web_has_result(r, rc)) {
+        examine_next_version(r);
+    }
+}
+
+/* A gateway of a later release may understand a setting that this one cannot read, so the result is unknown then. An
+ * old version keeps its own ACL. */
+static void examine_current_version(struct web_request *r) {
     const struct web_public_file *f = r->state;
-    const char *exposure = "unknown";
     if (!web_has_result(r, r->bucket_status)) {
         return;
     }
-    if (f->is_decoded && !r->bucket->unreadable) {
-        exposure = names[s3_object_exposure(r->bucket, f->key, f->object.acl)];
+    if (!f->is_decoded || r->bucket->unreadable) {
+        send_exposure(r, "unknown");
+        return;
     }
-    WEB_SEND(r, json_text("public", exposure), json_bool("sharing", web_bucket_allows_sharing(r->bucket)));
+    const enum s3_certainty exposure = s3_object_exposure(r->bucket, f->key, f->object.acl);
+    if (exposure != S3_IN_NO_CASE) {
+        send_exposure(r, exposure == S3_IN_ALL_CASES ? "yes" : "conditional");
+        return;
+    }
+    const struct shoal_list_options *options =
+        SHOAL_OPTIONS(shoal_list_options, .old_versions = true, .as_object = true, .page_size = VERSIONS_MAX + 2);
+    web_follow(r, shoal_list(r->shoal, f->name, options), old_versions_arrived);
 }
 
 static void file_found(struct web_request *r) {
@@ -91,9 +156,10 @@ static void file_found(struct web_request *r) {
     const int rc = shoal_file_info(r->op, &file);
     if (web_has_result(r, rc)) {
         struct web_public_file *f = web_new_state(r, sizeof(*f));
+        f->name = http_arena_printf(&r->arena, "%s", file->name);
         f->key = http_arena_printf(&r->arena, "%s", file->key);
         f->is_decoded = s3_object_decode(&r->arena, file, &f->object) == 0;
-        web_load_bucket_of(r, file->name, send_exposure);
+        web_load_bucket_of(r, f->name, examine_current_version);
     }
 }
 

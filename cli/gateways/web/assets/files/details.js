@@ -14,7 +14,7 @@ import { share } from './shares.js';
 
 const EXPOSURES = {
     no: () => 'Private',
-    conditional: () => [badge('public', 'warn'), ' Under the conditions of the bucket policy'],
+    conditional: () => [badge('public', 'warn'), ' Under the conditions of the bucket policy, or by a version ID'],
     yes: () => [badge('public', 'warn'), ' Anyone who reaches an S3 gateway can read it'],
     unknown: () => 'Unknown',
 };
