@@ -49,12 +49,17 @@ static int save_space(struct shoal *shoal, const struct shoal_space *space, stru
         catalog_init(&keys, out->files.archive);
         struct shoal_op *op = shoal_kv_list(shoal, space->name, "", NULL);
         status = read_keys(op, space, &keys, &leased);
-        const bool retries = status == SHOAL_ERR_STALE && attempt < SPACE_ATTEMPTS_MAX;
         if (status == 0) {
             catalog_move(out, &keys);
             *leased_keys += leased;
-        } else if (status != SHOAL_ERR_NOT_FOUND && !retries) {
-            rc = cli_report(op, status);
+        } else if (status == SHOAL_ERR_STALE && attempt == SPACE_ATTEMPTS_MAX) {
+            cli_error("backup: space %s was compacted during each of %d attempts to read it; let its clients compact "
+                      "less often, or keep more history with 'shoal space set', and run the backup again",
+                      space->name, attempt);
+            rc = cli_exit_of(status);
+        } else if (status != SHOAL_ERR_STALE && status != SHOAL_ERR_NOT_FOUND) {
+            cli_error("backup: space %s: %s", space->name, shoal_op_error(op));
+            rc = cli_exit_of(status);
         }
         catalog_clear(&keys);
         shoal_op_free(op);

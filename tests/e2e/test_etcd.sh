@@ -139,6 +139,26 @@ history_is_compacted 'the history before a rescue counts as compacted'
 stop_node etcd
 stop_node 4
 
+found 6 --arcs 1
+gateway 6
+for n in 1 2 3 4; do # The space then takes many pages.
+    check "large value $n is stored" '.header.revision' /kv/put "{\"key\": \"$n\", \"value\": \"$large\"}"
+done
+shoal 6 space set k8s history-changes=1 >/dev/null
+curl -s -Z --parallel-max 4 -d '{"key": "aG90"}' "$url/v3/kv/put?[1-10000000]" >/dev/null 2>&1 &
+writer=$!
+pids="$pids $writer"
+backup_fails() {
+    rm -rf "$work/busy"
+    ! shoal 6 backup "$work/busy" >/dev/null 2>"$work/stderr"
+}
+wait_for 120 'compactions outpace a backup' backup_fails
+grep -q "space k8s was compacted .* 'shoal space set'" "$work/stderr" || fail "the backup's error: $(cat "$work/stderr")"
+ok 'a backup that compactions outpace names the space and a remedy'
+signal KILL "$writer"
+stop_node etcd
+stop_node 6
+
 found 5 --arcs 1 --capacity 48MiB
 gateway 5
 printf '{"key": "aG90", "value": "%s"}' "$(printf '%s' "$large" | head -c 40000)" >"$work/put.json"
@@ -147,5 +167,5 @@ put_is() { # PATTERN: of the responses to many puts of one key
 }
 wait_for 120 'the history fills the disk' put_is 'space exceeded'
 wait_for 60 'the gateway frees that space by itself' put_is revision
-grep -q 'a disk is full; compacting' "$work/etcd.log" || fail 'the compaction is not logged'
+wait_for 60 'the compaction is logged' grep -q 'a disk is full; compacting' "$work/etcd.log"
 ok 'a disk that is full of history accepts writes again'
