@@ -272,7 +272,7 @@ def test_the_copy_of_a_deleted_bucket_is_closed(small):
     assert small.public_status("/web/a") == 200
     assert "MinIO no longer has it" in small.run(*options, status=1)
     assert (small.public_status("/web/a"), small.new.raw("GET", "/web/a").status) == (403, 200)
-    small.run("--skip", "pub")
+    assert "warning: web is skipped, so it keeps its earlier rights" in small.run("--skip", "pub")
 
 
 def test_a_bucket_that_is_created_again_does_not_inherit_versioning_or_locks(small):

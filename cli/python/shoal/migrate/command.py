@@ -107,7 +107,9 @@ class Migration:
             self._create(buckets, callers[0].name)
         owner = callers[0].name
         for new, old in self.moved.items():
-            if old not in found and old not in self.options.skip:
+            if old in self.options.skip:
+                self.report.line(f"warning: {new} is skipped, so it keeps its earlier rights and public access")
+            elif old not in found:
                 self._close(new, owner, f"{old}: MinIO no longer has it, so remove {new} in Shoal or add --skip {old}")
 
         accesses = [Access(bucket, callers[1:], self.options.jobs, self.report) for bucket in buckets]
