@@ -8,6 +8,7 @@ import re
 import secrets
 import stat
 import subprocess
+from unittest import mock
 
 import boto3
 import fsspec
@@ -54,6 +55,15 @@ class TestShoal(Fixtures):
                 file.write("2")
             assert not fs.exists(fs_path)
         assert fs.cat(f"{fs_path}/*") == {f"{fs_path}/a": b"", f"{fs_path}/b": b"2"}
+
+    def test_a_failed_write_discards_its_transaction(self, fs, fs_path):
+        with pytest.raises(shoal.InvalidError, match="not stored"), fs.transaction:
+            fs.pipe(f"{fs_path}/whole", b"1")
+            with pytest.raises(TypeError):
+                fs.open(f"{fs_path}/failed", "wb").write("text")
+        assert not fs.exists(fs_path)
+        fs.pipe(fs_path, b"later")
+        assert fs.cat(fs_path) == b"later"
 
     @pytest.mark.filterwarnings("ignore:.*closed during a KeyError")
     def test_a_file_is_stored_whole_or_not_at_all(self, fs, fs_path):
@@ -208,13 +218,35 @@ class TestShoal(Fixtures):
                 assert file.read(10) + file.read() == content[offset:]
         assert received_bytes() - before < MIB // 2
 
-    def test_a_checked_file_cache_follows_a_replaced_file(self, fs, fs_path, tmp_path):
-        options = {"cache_storage": str(tmp_path), "check_files": True}
-        for size in (2 * MIB, 2 * MIB, 3 * MIB, 1000, 0):
+    @pytest.mark.parametrize(("cache", "checks"), [("filecache", True), ("blockcache", True), ("blockcache", False)])
+    def test_a_cache_follows_a_replaced_file(self, fs, fs_path, cache, checks, tmp_path):
+        options = {cache: {"cache_storage": str(tmp_path), "check_files": checks}}
+        for size in (2 * MIB, 2 * MIB, 3 * MIB, 1000, 0, 2 * MIB):
             fs.pipe(fs_path, content := os.urandom(size))
             for length in (10, size):
-                with fsspec.open(f"filecache::shoal://{fs_path}", filecache=options) as file:
+                with fsspec.open(f"{cache}::shoal://{fs_path}", **options) as file:
                     assert file.read(length) == content[:length]
+
+    def test_readers_of_two_versions_share_a_block_cache(self, fs, fs_path, tmp_path):
+        cached = fsspec.filesystem("blockcache", fs=fs, cache_storage=str(tmp_path))
+        readers = []
+        for _ in range(2):
+            fs.pipe(fs_path, content := os.urandom(3 * MIB))
+            readers.append((cached.open(fs_path), content))
+        for file, content in readers * 2:
+            file.seek(0)
+            assert (file.size, file.read()) == (len(content), content)
+        for file, _ in readers:
+            file.close()
+
+    def test_a_block_whose_fetch_has_failed_is_not_cached(self, fs, fs_path, tmp_path):
+        fs.pipe(fs_path, content := os.urandom(3 * MIB))
+        cached = fsspec.filesystem("blockcache", fs=fs, cache_storage=str(tmp_path))
+        with cached.open(fs_path) as file:
+            file.seek(MIB)
+            with mock.patch("shoal._download.next_piece", side_effect=TimeoutError), pytest.raises(TimeoutError):
+                file.read(10)
+            assert file.read() == content[MIB:]
 
     def test_a_reader_outlives_its_version(self, fs, fs_path):
         for size in (1000, 300_000, 3 * MIB):

@@ -2,7 +2,6 @@
 
 import ctypes
 import io
-import math
 from contextlib import suppress
 from typing import Any
 
@@ -17,57 +16,16 @@ DISCARD_TIMEOUT = 1  # seconds; the swarm also removes an abandoned upload by it
 BLOCK_SIZE = 1024 * 1024  # of a block cache
 
 
-class _CachedDownload(Download):
-    """Reads through the block cache of fsspec, once it has one."""
-
-    cache: Any = None
-
-    def _read(self, limit: int) -> memoryview:
-        if self.cache is None:
-            return super()._read(limit)
-        self._check()
-        part = self.cache._fetch(self._position, min(self._position + limit, self.info.size))
-        # fsspec counts an empty block after the end, and would then take a cache that lacks one block for complete.
-        self.cache.blocks.discard(math.ceil(self.info.size / self.cache.blocksize))
-        self._position += len(part)
-        return memoryview(part)
-
-    def fetch(self, start: int, end: int) -> bytes:
-        """Reads past the cache, and keeps the position."""
-        cache, position = self.cache, self._position
-        self.cache, self._position = None, start
-        try:
-            return self.read_until(end)
-        finally:
-            self.cache, self._position = cache, position
-
-
 class ReadFile(Reader):
-    """It has the attributes that users of fsspec and its block cache expect. A pickled copy reads the same version."""
+    """It has the attributes that users of fsspec expect. A pickled copy reads the same version."""
+
+    download_type = Download
 
     def __init__(self, fs: Any, path: str, version: str | None, position: int = 0, raw: bool = False) -> None:
-        self._download = _CachedDownload(fs.client._handle, path, version, length=BUFFER_SIZE, raw=raw)
+        self._download = self.download_type(fs.client._handle, path, version, length=BUFFER_SIZE, raw=raw)
         super().__init__(self._download)
         self.fs, self.path, self.size, self.blocksize = fs, path, self.info.size, BLOCK_SIZE
-        self._fetch_range = self._download.fetch
         self.seek(position)
-
-    @property
-    def cache(self) -> Any:
-        return self._download.cache
-
-    @cache.setter
-    def cache(self, cache: Any) -> None:
-        cache.multi_fetcher = None  # it would read the current version
-        self._download.cache = cache
-
-    @property
-    def closed(self) -> bool:
-        return super().closed
-
-    @closed.setter
-    def closed(self, _: bool) -> None:
-        """The block cache sets it after close()."""
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
         return ReadFile, (self.fs, self.path, self.info.version, self.tell(), self._download._raw)
@@ -151,8 +109,14 @@ class StagedFile(WriteFile):
         if was_open and self.info is None:
             self.discard()
 
-    def commit(self) -> None:
+    def prepare(self) -> None:
+        """Ends the upload of the part, or raises an error."""
         self._store(finish_wrappers=True)
+        if self.info is None:
+            raise InvalidError(f"{self.name} was not stored, because writing it failed")
+
+    def commit(self) -> None:
+        self.prepare()
         if not self._autocommit:
             self._complete()
 
@@ -173,8 +137,7 @@ class StagedFile(WriteFile):
             return op.take("shoal_file_info", _abi.File, append)
 
     def _complete(self) -> None:
-        if self.info is None:
-            raise InvalidError(f"{self.name} was not stored, because writing it failed")
+        assert self.info
         try:
             with reporting_existence(self._must_be_absent):
                 self._begin_completion(self.info.size).finish()

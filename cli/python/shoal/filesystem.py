@@ -14,6 +14,7 @@ from typing import Any
 import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from . import _convert
+from ._block_cache import BlockCachedFile
 from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
 from .client import Client, connect
 from .errors import DeniedError, ExistsError, InvalidError, NotFoundError
@@ -66,6 +67,18 @@ def _folders_of(pairs: list[tuple[str, str]], top: str) -> list[tuple[str, str]]
     return sorted(folders)
 
 
+class _Transaction(fsspec.transaction.Transaction):  # type: ignore[misc]
+    def complete(self, commit: bool = True) -> None:
+        """No file appears unless the content of all has arrived."""
+        try:
+            for file in self.files if commit else ():
+                file.prepare()
+        except BaseException:
+            super().complete(commit=False)
+            raise
+        super().complete(commit)
+
+
 class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     """The root lists the buckets. A folder exists while it holds a file, or after mkdir(). Nothing is cached.
 
@@ -73,6 +86,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     """
 
     protocol = "shoal"
+    transaction_type = _Transaction
 
     def __init__(
         self,
@@ -217,6 +231,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> Any:
         """The base class opens a text file by calling this method for a binary one."""
+        options.pop("cache_type", None)  # so only the block cache, which calls _open() itself, passes one
         codec = fsspec.core.get_compression(self._strip_protocol(path), compression)
         if codec is None or "r" in mode or "b" not in mode:
             return super().open(path, mode, block_size, cache_options, codec, **options)
@@ -235,11 +250,12 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         version: str | None = None,
         block_size: int | None = None,
         raw: bool = False,
+        cache_type: str | None = None,
         **_: Any,
     ) -> ReadFile | WriteFile:
         name, handle = self._file_name(path), self.client._handle
         if mode == "rb":
-            file = ReadFile(self, name, version, raw=raw)
+            file: ReadFile = (BlockCachedFile if cache_type == "none" else ReadFile)(self, name, version, raw=raw)
             file.blocksize = block_size or file.blocksize
             return file
         if mode not in ("wb", "xb", "ab"):
