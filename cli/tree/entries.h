@@ -28,7 +28,7 @@ struct tree_entry {
     bool is_unlisted;     /* destination: the rights of this client hide its name, so the source may have it */
     bool has_other_files; /* source: the filter takes a file below it, which the listing may not show */
     bool has_failed;      /* it still differs after the run */
-    bool is_marked;       /* a pass has named it, so an equal size and time prove nothing */
+    bool is_marked;       /* a pass has named it or a directory above it, so an equal size and time prove nothing */
     bool has_digest;
     struct file_metadata metadata;
     uint64_t size;

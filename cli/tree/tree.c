@@ -1,7 +1,9 @@
 /* The steps of every run: list both sides, examine them, plan, apply, and report. */
 #include "cli/tree/tree.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "cli/term/name_args.h"
 #include "cli/tree/kind.h"
@@ -113,6 +115,35 @@ static int find_other_files(struct transfer *t, const struct tree_scope *scope) 
     return CLI_DONE;
 }
 
+/* The name of a stored directory ends with a slash, but its path does not. */
+static struct tree_entry *find_directory(const struct tree_entries *entries, const char *name) {
+    char path[SHOAL_FILE_KEY_MAX + 1];
+    size_t size = strlen(name);
+    if (size > 0 && name[size - 1] == '/') {
+        size--;
+    }
+    (void)snprintf(path, sizeof(path), "%.*s", (int)size, name);
+    return entries_find(entries, path, true);
+}
+
+/* A named directory may have replaced another one, so its files count as named. The root is left out, because a pass
+ * also names it when the changes are unknown. */
+static void mark_named_paths(struct transfer *t, const struct tree_scope *scope) {
+    for (size_t i = 0; t->pass && t->pass->paths && i < t->pass->path_count; i++) {
+        struct tree_entry *directory = find_directory(&t->source, t->pass->paths[i].path);
+        if (directory && directory->parent && !t->pass->paths[i].is_shallow) {
+            directory->is_marked = true;
+        }
+    }
+    for (size_t i = 0; i < t->source.count; i++) {
+        struct tree_entry *entry = t->source.all[i];
+        const bool is_named_file = !entry->is_directory && entries_find(&scope->paths, entry->path, true);
+        if (is_named_file || (entry->parent && entry->parent->is_marked)) {
+            entry->is_marked = true;
+        }
+    }
+}
+
 static int run(struct transfer *t, struct tree_scope *scope) {
     const struct tree_kind_ops *target = t->target_side.tree->kind;
     TRY(begin_side(&t->source_side));
@@ -122,9 +153,7 @@ static int run(struct transfer *t, struct tree_scope *scope) {
     if (t->is_partial) {
         TRY(find_other_files(t, scope));
     }
-    for (size_t i = 0; i < t->source.count; i++) {
-        t->source.all[i]->is_marked = entries_find(&scope->paths, t->source.all[i]->path, true) != NULL;
-    }
+    mark_named_paths(t, scope);
     for (size_t i = 0; t->pass && t->pass->listed && i < t->source.count; i++) {
         t->pass->listed(t->pass->ctx, t->source.all[i]);
     }

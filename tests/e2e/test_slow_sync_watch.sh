@@ -49,6 +49,16 @@ echo two >twin
 touch -r in/kept twin
 mv twin in/twin
 converges 'and another of the same size and time in its place' in out
+mkdir -p in/site/deep site/deep
+echo old >in/site/deep/page
+echo new >site/deep/page
+touch -r in/kept in/site/deep/page site/deep/page
+converges 'a new directory' in out
+signal STOP "$(pid_of up)"
+mv in/site in/site.old
+mv site in/site
+signal CONT "$(pid_of up)"
+converges 'and another in its place, with equal sizes and times' in out
 
 signal STOP "$(pid_of up)"
 yes 'in/open in/twin' | head -n 9000 | xargs touch -c

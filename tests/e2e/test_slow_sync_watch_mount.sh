@@ -31,6 +31,16 @@ echo second >>top/disk/file
 converges 'a write in place reaches both names of a file' top/disk out
 chmod 600 top/disk/file
 converges 'so does its mode' top/disk out
+mkdir top/disk/site top/disk/next
+echo old >top/disk/site/page
+echo new >top/disk/next/page
+touch -r top/beside top/disk/site/page top/disk/next/page
+converges 'two directories' top/disk out
+signal STOP "$(pid_of down)"
+mv top/disk/site top/disk/previous
+mv top/disk/next top/disk/site
+signal CONT "$(pid_of down)"
+converges 'one replaces the other, with equal sizes and times' top/disk out
 [ "$(grep -c 'whole tree' down.log)" -eq 1 ] || fail 'a change has cost a whole comparison'
 churn top/disk 1
 converges 'random changes through a mount arrive' top/disk out
