@@ -68,8 +68,8 @@ void chunks_removed(struct chunks *c, uint32_t group);
 /* Whether the local replica has all chunks that were referenced at `index`, apart from the lost ones. A witness
  * needs none as a learner. In a joint configuration, this call makes it fetch them all (WITNESS.md). */
 bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index);
-/* Whether the local replica, or with GROUPS_ROOT any local replica, misses chunks. Lost chunks and those of
- * unacknowledged writes do not count. */
+/* Whether the local replica, or with GROUPS_ROOT any local replica, misses chunks. Lost chunks do not count.
+ * Those of unacknowledged writes count while they wait for a pull; for one replica, only if that takes long. */
 bool chunks_are_missing(const struct chunks *c, uint32_t group);
 /* Serves a peer's request. Returns false if `op` does not concern chunks. */
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);

@@ -20,7 +20,8 @@
 #include "node/chunks/repair_internal.h"
 #include "node/chunks/swap_internal.h"
 
-#define REPAIR_GRACES 16 /* maximum grace periods for a chunk that may be in transit */
+#define REPAIR_GRACES 16       /* maximum grace periods for a chunk that may be in transit */
+#define REPAIR_BEHIND_MS 10000 /* A shorter wait for a pull is normal during a burst of writes. */
 
 void repair_work(struct repair *r) {
     CHECK(r->magic == REPAIR_MAGIC);
@@ -260,12 +261,41 @@ void chunks_measure(struct chunks *c) {
     c->params.metrics->chunks_lost = r->lost_count;
 }
 
+/* A chunk that no replica could supply is lost, or belongs to a failed put. */
+static bool awaits_pull(const struct repair_item *it) {
+    return it->state == ITEM_MISSING && it->supply != SUPPLY_NOWHERE && it->presence != PRESENCE_LOST;
+}
+
+static bool queue_has_waited(const struct repair *r, uint64_t ms) {
+    const struct repair_item *first = TAILQ_FIRST(&r->missing);
+    return first && awaits_pull(first) && clock_now_ms(r->chunks->params.clock) >= first->queued_ms + ms;
+}
+
+static bool has_queued_chunk(const struct repair_group *g) {
+    const struct repair_item *it;
+    TAILQ_FOREACH(it, &g->items, group_link) {
+        if (awaits_pull(it)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only an audit or a pull learns that a chunk was acknowledged, and only once its reference is no longer pending. By
+ * the counts alone, a node that has fallen behind would pass for complete, so the queue counts too (I22). */
 bool chunks_are_missing(const struct chunks *c, uint32_t group) {
     const struct repair *r = c->repair;
     if (group == GROUPS_ROOT) {
-        return r->missing_count > 0;
+        return r->missing_count > 0 || queue_has_waited(r, 0);
     }
-    return group < r->group_count && (r->groups[group].missing > 0 || r->groups[group].unverified);
+    if (group >= r->group_count) {
+        return false;
+    }
+    const struct repair_group *g = &r->groups[group];
+    if (g->missing > 0 || g->unverified) {
+        return true;
+    }
+    return queue_has_waited(r, REPAIR_BEHIND_MS) && has_queued_chunk(g);
 }
 
 int repair_new(struct chunks *c) {

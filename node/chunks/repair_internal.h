@@ -62,9 +62,10 @@ struct repair_item {
     enum item_presence presence;
     enum item_pending pending;
     uint32_t backoff_ms;
-    bool acknowledged; /* it has a confirmed reference, so its write was acknowledged */
-    bool distrusted;   /* it may have been stored here before the chunk store was recreated */
-    bool counted;      /* in the counts of missing chunks */
+    bool acknowledged;  /* it has a confirmed reference, so its write was acknowledged */
+    bool distrusted;    /* it may have been stored here before the chunk store was recreated */
+    bool counted;       /* in the counts of missing chunks */
+    uint64_t queued_ms; /* MISSING: since when it has waited for a pull */
 
     /* repair_check.c */
     uint32_t graces;                               /* remaining grace periods */

@@ -169,6 +169,7 @@ void repair_item_missing(struct repair_item *it) {
     }
     repair_item_recount(it); /* A failed pull may have found that the chunk was acknowledged. */
     repair_item_enter(it, ITEM_MISSING);
+    it->queued_ms = clock_now_ms(it->repair->chunks->params.clock);
     TAILQ_INSERT_TAIL(&it->repair->missing, it, link);
 }
 

@@ -12,6 +12,7 @@
 #define SOON_MS 15000
 #define FILES 6
 #define FILE_BYTES 140000 /* One chunk, large enough to be coded. */
+#define SLOW_BYTES 65536  /* A second's worth of the lowest bandwidth limit. */
 #define ALL_STORES (1u << DISK_LOG | 1u << DISK_META | 1u << DISK_CHUNKS)
 
 static int set_role(struct sim_fixture *d, uint32_t node, enum member_role role) {
@@ -111,6 +112,30 @@ void scenario_part_time_learner(struct script *s) {
     get_files(d, 2, "old");
     get_files(d, 2, "new");
     fixture_abandon(d);
+}
+
+static uint32_t count_healthy_arcs(struct sim_fixture *d) {
+    return fixture_exchange(d, 1, &(const struct client_message){.kind = CLIENT_STATUS}).u.status_reply.arcs_healthy;
+}
+
+/* The references are still pending, and the laptop learns of them from the log, so no audit counts its chunks. */
+void scenario_part_time_behind(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = 2, .bits = 1, .part_time = HOST(2), .settle_ms = 100 * SOON_MS, .unique = true});
+    struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = SLOW_BYTES};
+    fixture_exchange(d, 2, &limit);
+    fixture_isolate(d, 2, true);
+    script_require(s, fixture_put(d, 1, "large", 200 * SLOW_BYTES) == 0, "a file is stored");
+    fixture_isolate(d, 2, false);
+    fixture_run_for(d, 4 * SOON_MS);
+    const size_t held = fixture_rows(d, 2, DISK_CHUNKS, TABLE_CHUNKS);
+    script_require(s, held > 0 && held < fixture_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS), "the laptop is fetching");
+    script_expect(s, count_healthy_arcs(d) < 2, "the status counts copies that the laptop lacks");
+
+    limit.u.bandwidth.background = 0;
+    fixture_exchange(d, 2, &limit);
+    fixture_end(d);
 }
 
 /* Copies a server with a laptop, lets the other hosts join, and starts the server from that copy. */

@@ -263,6 +263,7 @@
     X(part_time_learner, "part-time-learner", "a laptop keeps a full copy of a single server, which never needs it")   \
     X(sole_voter_old_copy, "sole-voter-old-copy", "I9, a single server is rolled back after it has gained voters")     \
     X(sole_voter_undecided, "sole-voter-undecided", "I9, the same, but the other voter cannot lead without it")        \
+    X(part_time_behind, "part-time-behind", "I22, a laptop that still fetches recent files is not healthy")            \
     X(part_time_order, "part-time-order", "a laptop gets no vote before the second server has one")                    \
     X(part_time_repair, "part-time-repair", "the repair of a lost server does not wait for a laptop")                  \
     X(role_changes, "role-changes", "three nodes go through combinations of roles with coded files")                   \

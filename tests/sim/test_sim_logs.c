@@ -1,5 +1,6 @@
 /* The logs of a swarm: each event is logged once, by the nodes that observe it. */
 #include "crypto/identity.h"
+#include "node/base/pace.h"
 #include "tests/sim/swarm_use.h"
 
 #define NODES 3
@@ -171,6 +172,22 @@ static void a_finished_repair_is_logged(void **state) {
     end_story(s);
 }
 
+/* The references are still pending, and seconds pass between two pulls. */
+static void a_slow_repair_is_not_logged_as_finished_early(void **state) {
+    (void)state;
+    const bool first_part[NODES + 1] = {[2] = true};
+    struct story *s = begin(7);
+    groups_pace(node_groups(swarm_node(&s->swarm, 2)->node))->limit.rate = 20000;
+    sim_partition(s->swarm.sim, first_part);
+    run_ms(&s->swarm, 10000);
+    put_files(s, 5);
+    sim_heal(s->swarm.sim);
+    run_ms(&s->swarm, 90000);
+    expect_logged(s, 2, "has all its chunks; fetched 5 chunks", 1);
+    expect_logged(s, 2, "has all its chunks", 1);
+    end_story(s);
+}
+
 static void a_slow_disk_is_logged(void **state) {
     (void)state;
     struct story *s = begin(6);
@@ -192,6 +209,7 @@ int main(void) {
         cmocka_unit_test(honest_moves_are_no_claims),
         cmocka_unit_test(a_crash_and_a_start_are_logged),
         cmocka_unit_test(a_finished_repair_is_logged),
+        cmocka_unit_test(a_slow_repair_is_not_logged_as_finished_early),
         cmocka_unit_test(a_slow_disk_is_logged),
     };
     return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
