@@ -69,7 +69,6 @@ bool inode_get_xattr(const struct saved_version *version, size_t index, struct s
     return valid;
 }
 
-/* No offset in a file exceeds 2^53, so none is a string. */
 /* Decodes a struct fs_description (node/machine/fs): {standing, time, digest}, the attributes and the system part. */
 static void decode_put(const struct saved_xattr *object, struct shoal_attributes *ret_put,
                        struct shoal_system *ret_system) {
@@ -113,6 +112,7 @@ bool version_has_sse(const struct saved_version *version) {
     return s3_record_is_encrypted(system.summary, system.summary_size);
 }
 
+/* No offset in a file exceeds 2^53, so none is a string. */
 bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size) {
     json_int_t offset = 0, size = 0;
     const bool valid = json_unpack(json_array_get(extents, index), "[II]", &offset, &size) == 0;
