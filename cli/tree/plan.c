@@ -350,6 +350,14 @@ static bool note_newer(struct planner *p, struct tree_entry *entry) {
     return false;
 }
 
+/* An equal file that only lacks its hard link may be replaced. An interrupted restore leaves such files. */
+static bool must_keep_existing(const struct planner *p, const struct tree_entry *entry) {
+    if (!p->options->keep_existing || !entry->counterpart || entry->is_directory) {
+        return false;
+    }
+    return !is_unchanged(p, entry);
+}
+
 static void find_changes(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
         struct tree_entry *entry = p->source->all[i];
@@ -363,7 +371,7 @@ static void find_changes(struct planner *p) {
         } else {
             unchanged = is_unchanged(p, entry);
         }
-        if (p->options->keep_existing && !unchanged && entry->counterpart && !entry->is_directory) {
+        if (!unchanged && must_keep_existing(p, entry)) {
             emit(p, ACTION_FAIL, entry, entry->counterpart);
             entry->blocked = true;
             continue;

@@ -14,7 +14,7 @@ struct plan_options {
     enum plan_direction direction;
     bool skip_unchanged;
     bool checksum;      /* compare digests instead of times */
-    bool keep_existing; /* a file that would be replaced is an obstacle */
+    bool keep_existing; /* a file that differs from its source is an obstacle */
     bool keeps_newer;   /* a file stays if it was modified later than its source */
     bool stages;        /* the destination is a folder that cannot hold a file and a directory of one name */
     bool has_acls;      /* the destination is a file system, and has entries with METADATA_UNDER_ACL */

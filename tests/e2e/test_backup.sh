@@ -117,6 +117,17 @@ refused 1 'differs from the backup' "a newer local file" "$SHOAL" restore --to "
 expect 0 "is replaced with --overwrite" "$SHOAL" restore --overwrite --to "$out" "$b" docs/numbers
 cmp "$work/numbers" "$out/docs/numbers" || fail "it differs"
 
+# A full disk can leave only the second name of a hard link.
+rm "$out/trees/t/hard"
+expect 0 "a restore resumes beside the other name of a hard link" "$SHOAL" restore --to "$out" "$b" trees/t
+[ "$(stat -c %h "$out/trees/t/hard")" = 2 ] || fail "the names are not linked"
+rm "$out/trees/t/hard"
+tr -c '' x <"$work/tree/hard" >"$work/edited"
+cp "$work/edited" "$out/trees/t/sub/file"
+touch -r "$work/tree/hard" "$out/trees/t/sub/file"
+refused 1 'sub/file: differs' "unless that has other content" "$SHOAL" restore --to "$out" "$b" trees/t
+cmp "$work/edited" "$out/trees/t/sub/file" || fail "it was replaced"
+
 must shoal 1 bucket set docs files=100
 must put_text 1 docs/history newer
 must shoal 1 rm docs/numbers
