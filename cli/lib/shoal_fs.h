@@ -119,7 +119,8 @@ enum shoal_fs_flag {
     SHOAL_FS_RAW = 128,
     SHOAL_FS_DURABLE = 256,
     SHOAL_FS_NO_INHERITANCE = 512, /* a new inode ignores the default ACL of its directory */
-    SHOAL_FS_CACHE_ENTRIES = 1024  /* the caller would cache the names and attributes of a listing */
+    SHOAL_FS_CACHE_ENTRIES = 1024, /* the caller would cache the names and attributes of a listing */
+    SHOAL_FS_UNMOVED = 2048        /* a lookup fails once with ESTALE if the thread may still use the file's old name */
 };
 
 enum shoal_fs_part {

@@ -296,6 +296,28 @@ def crossing_renames(a, b, rounds):
         assert (b / f"{turn}/y/x" if turn in first else b / f"{turn}/x/y").is_dir()
 
 
+def claim_mail(top, _number, barrier, rounds):
+    claimed = []
+    for turn in range(rounds):
+        barrier.wait()
+        for name in sorted(os.listdir(top / f"{turn}/new")):
+            with contextlib.suppress(FileNotFoundError):
+                os.rename(top / f"{turn}/new/{name}", top / f"{turn}/cur/{name}:2,")
+                claimed.append((turn, int(name)))
+    return claimed
+
+
+def maildir(a, b, rounds):
+    """Both readers give a message the same new name."""
+    messages = [(turn, number) for turn in range(rounds // 3) for number in range(12)]
+    for turn, number in messages:
+        (a / f"{turn}/cur").mkdir(parents=True, exist_ok=True)
+        (a / f"{turn}/new").mkdir(exist_ok=True)
+        (a / f"{turn}/new/{number}").touch()
+    first, second = on_both(claim_mail, a, b, rounds // 3)
+    assert sorted(first + second) == messages, f"both have claimed {set(first) & set(second)}"
+
+
 def locks(a, b, _rounds):
     (a / "file").write_text("before")
     with open(a / "file", "r+") as holder, open(b / "file", "r+") as waiter:

@@ -38,7 +38,7 @@ mount_at a 1 home
 mount_at b 2 home
 
 for check in names content shortened lengthened fresh_reads exclusive_creation sqlite crossing_renames \
-    fresh_names other_routes followers read_ahead locks appends reopened_lock buffered_stat upgrades lost_lock; do
+    maildir fresh_names other_routes followers read_ahead locks appends reopened_lock buffered_stat upgrades lost_lock; do
     MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
     ok "$check"
 done

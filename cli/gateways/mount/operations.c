@@ -53,7 +53,7 @@ static void on_init(void *ctx, struct fuse_conn_info *conn) {
 /* ---- names ---- */
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
-    CALL(req, reply_entry, .kind = SHOAL_FS_LOOKUP, .inode = parent, .name = name);
+    CALL(req, reply_entry, .kind = SHOAL_FS_LOOKUP, .flags = SHOAL_FS_UNMOVED, .inode = parent, .name = name);
 }
 
 static struct shoal_fs_stat of_caller(fuse_req_t req, mode_t mode, dev_t device) {

@@ -160,6 +160,15 @@ uint64_t grants_recalled_ms(const struct mount *mount) {
     return is_paused(mount) ? names_until_ms(mount) : 0;
 }
 
+bool grant_expired_since(const struct mount *mount, uint64_t number, uint64_t since_ms) {
+    const uint64_t expired_ms = grants_recalled_ms(mount);
+    if (since_ms >= expired_ms || expired_ms > mount_now_ms(mount)) {
+        return false;
+    }
+    const struct grant *grant = place_of(mount, number);
+    return grant->inode == number && since_ms < grant->name_until_ms;
+}
+
 void grants_confirm(struct mount *mount, uint32_t thread) {
     const uint64_t now = mount_now_ms(mount);
     for (size_t i = 0; i < MOUNT_THREADS && now < mount->grants.until_ms; i++) {

@@ -14,6 +14,7 @@
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
 #define MOUNT_THREADS 16
+#define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
 
 /* What the mount remembers of an inode, which is also the most that the caller may have cached. */
@@ -54,6 +55,14 @@ struct grant {
 struct granted_thread {
     uint32_t thread;
     uint64_t until_ms;
+};
+
+/* The file that a thread has found with its last call. */
+struct last_lookup {
+    uint32_t thread;
+    uint64_t inode; /* 0: none */
+    uint64_t directory;
+    char name[FS_NAME_MAX + 1];
 };
 
 struct cached_name {
@@ -254,6 +263,7 @@ struct mount {
         uint64_t paused_until_ms;    /* no name is granted until then */
         uint32_t changes;            /* the calls that block grants */
     } grants;
+    struct last_lookup last_lookups[MOUNT_LAST_LOOKUPS]; /* by thread */
     struct {
         struct client_op *request;
         bool is_change, has_orphans;
@@ -279,7 +289,8 @@ struct mount_call {
     int dropped_error;  /* of writes to its file that were dropped while it ran */
     uint64_t batch;     /* that it waits for; 0: none yet */
     uint64_t done;      /* bytes, or a count of its own */
-    uint64_t resume_ms;
+    uint64_t started_ms, resume_ms;
+    uint64_t preceding_inode; /* that its thread has just found under another name */
 
     struct client_op *request;
     bool is_requesting;
@@ -353,6 +364,12 @@ void lease_drop(struct mount *mount, uint64_t number); /* also FS_ALL_INODES */
 void leases_abandon(struct mount *mount, uint64_t holder);
 mount_step uncache_step;
 
+/* ---- moved_names.c ---- */
+
+void moved_names_begin(struct mount_call *call); /* at each call */
+/* Returns false if the lookup that has found this inode must fail with ESTALE. */
+bool moved_names_check(struct mount_call *call, const struct fs_inode *inode);
+
 /* ---- grants.c ---- */
 
 /* These may set `valid_ms` and `name_valid_ms`: in the result of SHOAL_FS_GETATTR or SHOAL_FS_LOOKUP, or in an entry.
@@ -364,6 +381,8 @@ void grants_confirm(struct mount *mount, uint32_t thread); /* at each call */
 void grants_recall(struct mount *mount, uint64_t number);  /* also FS_ALL_INODES */
 /* The caller has nothing that was recalled from this time on. A later call may bring it forward. */
 uint64_t grants_recalled_ms(const struct mount *mount);
+/* Whether a recalled name of the inode was valid at `since_ms`, and has expired now. */
+bool grant_expired_since(const struct mount *mount, uint64_t number, uint64_t since_ms);
 /* Before a change of this mount, which the leader does not recall. Nothing is granted until the call ends. */
 void call_recall_grants(struct mount_call *call);
 bool call_awaits_grants(struct mount_call *call); /* if it returns true, the call runs again later */

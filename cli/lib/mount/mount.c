@@ -347,6 +347,7 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
         leases_want(m);
         grants_confirm(m, call->thread);
         call_take(c, call);
+        moved_names_begin(c);
         if (needs(call, NEEDS_RECALL) || (call->flags & SHOAL_FS_WRITES)) {
             call_recall_grants(c);
         }

@@ -12,6 +12,11 @@ static void name_added(struct mount_call *call, const char *name) {
 }
 
 static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
+    if (call->in.kind == SHOAL_FS_LOOKUP && !moved_names_check(call, inode)) {
+        call_finish(call, ESTALE);
+        return;
+    }
+
     struct mount_slot *slot = slot_find(call->mount, inode->number);
     if (slot) {
         slot->directory = call->in.inode;
