@@ -16,6 +16,7 @@ import pandas
 import polars
 import pyarrow
 import pyarrow.dataset
+import pyarrow.fs
 import pyarrow.parquet
 import pytest
 import shoal
@@ -55,6 +56,16 @@ class TestShoal(Fixtures):
                 file.write("2")
             assert not fs.exists(fs_path)
         assert fs.cat(f"{fs_path}/*") == {f"{fs_path}/a": b"", f"{fs_path}/b": b"2"}
+
+    def test_a_nested_transaction_is_refused(self, fs, fs_path):
+        with pytest.raises(shoal.InvalidError, match="nested"), fs.transaction:
+            fs.pipe(f"{fs_path}/outer", b"1")
+            with fs.transaction:
+                fs.pipe(f"{fs_path}/inner", b"2")
+        assert not fs.exists(fs_path)
+        with fs.transaction:
+            fs.pipe(fs_path, b"later")
+        assert fs.cat(fs_path) == b"later"
 
     def test_a_failed_write_discards_its_transaction(self, fs, fs_path):
         with pytest.raises(shoal.InvalidError, match="not stored"), fs.transaction:
@@ -108,6 +119,22 @@ class TestShoal(Fixtures):
         with pytest.raises(shoal.InvalidError, match="several sources"):
             fs.mv(list(files), f"{fs_path}/e/")
         assert fs.cat(fs.find(fs_path)) == files
+
+    @pytest.mark.parametrize("folder", ["run[1]", "run?", "run*"])
+    def test_a_stored_name_is_no_pattern(self, fs, fs_path, folder, tmp_path):
+        own, others = f"{fs_path}/{folder}", {f"{fs_path}/run1/a": b"other", f"{fs_path}/run1/b": b"other"}
+        fs.pipe({f"{own}/a": b"own", f"{own}/d/c": b"own", **others})
+        assert fs.cat(f"{own}/a") == b"own"
+        for change, target in ((fs.mv, f"{fs_path}/new"), (fs.cp, f"{fs_path}/new"), (fs.get, f"{tmp_path}/new")):
+            with pytest.raises(shoal.InvalidError, match="both a name and a pattern"):
+                change(f"{own}/a", target)
+        fs.mv([f"{own}/a"], [f"{own}/moved"])
+        with pytest.raises(FileNotFoundError):  # zarr removes chunks that may not exist
+            fs.rm(f"{own}/b")
+        pyarrow.fs.PyFileSystem(pyarrow.fs.FSSpecHandler(fs)).delete_dir_contents(own)
+        assert fs.cat(fs.find(fs_path)) == others
+        fs.rm(f"{own}/a")  # the folder is gone, so this is a pattern
+        assert fs.find(fs_path) == [f"{fs_path}/run1/b"]
 
     @pytest.mark.parametrize("key", ["../outside", "a/../b", "./b", "a//b"])
     def test_get_refuses_unsafe_names(self, fs, fs_path, tmp_path, key):

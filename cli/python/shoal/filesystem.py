@@ -68,8 +68,18 @@ def _folders_of(pairs: list[tuple[str, str]], top: str) -> list[tuple[str, str]]
 
 
 class _Transaction(fsspec.transaction.Transaction):  # type: ignore[misc]
+    _is_entered = False
+
+    def __enter__(self) -> Any:
+        """The base class would drop the files of the outer block, and store its later ones at once."""
+        if self._is_entered:
+            raise InvalidError("transactions cannot be nested; write the files in the outer one")
+        self._is_entered = True
+        return super().__enter__()
+
     def complete(self, commit: bool = True) -> None:
         """No file appears unless the content of all has arrived."""
+        self._is_entered = False
         try:
             for file in self.files if commit else ():
                 file.prepare()
@@ -219,6 +229,41 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         names = sorted(key for key, entry in found.items() if withdirs or entry["type"] == "file")
         return {key: found[key] for key in names} if detail else names
 
+    # Patterns
+
+    def _only_resembles_pattern(self, name: str) -> bool:
+        """True if the part up to the last special character is a file or folder. pyarrow and zarr escape no names."""
+        if not fsspec.core.has_magic(name):
+            return False
+        while not fsspec.core.has_magic(posixpath.basename(name)):
+            name = posixpath.dirname(name)
+        with suppress(InvalidError, DeniedError):
+            return "/" in name and self.exists(name)
+        return False
+
+    def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
+        paths = self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path))
+        found: set[str] = set()
+        others = []
+        for name in paths:
+            if self._only_resembles_pattern(name):
+                found.update(self.find(name, maxdepth, withdirs=True) if recursive else [name])
+            else:
+                others.append(name)
+        with suppress(FileNotFoundError):
+            found.update(super().expand_path(others, recursive, maxdepth, **options))
+        if not found:
+            raise FileNotFoundError(paths)
+        return sorted(found)
+
+    def _refuse_ambiguous_source(self, path: Any) -> None:
+        """The base class would choose the targets of a copy as for a pattern."""
+        if not isinstance(path, str):
+            return
+        name = self._strip_protocol(path)
+        if self._only_resembles_pattern(name) and self.glob(name) != [name]:
+            raise InvalidError(f"{name} is both a name and a pattern; give a list of files and a list of their targets")
+
     # Content
 
     def open(
@@ -321,6 +366,10 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             callback.set_size(os.path.getsize(lpath))
             callback.absolute_update(self.client.upload(lpath, self._file_name(rpath), if_absent=mode == "create").size)
 
+    def get(self, rpath: Any, lpath: Any, *arguments: Any, **options: Any) -> None:
+        self._refuse_ambiguous_source(rpath)
+        super().get(rpath, lpath, *arguments, **options)
+
     def get_file(self, rpath: str, lpath: Any, callback: Any = fsspec.callbacks.NoOpCallback(), **options: Any) -> None:
         """The local file keeps its old content unless the whole download succeeds."""
         if isinstance(lpath, str | os.PathLike):
@@ -345,6 +394,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         **options: Any,
     ) -> None:
         """Checks all pairs first, because the base class would overwrite a source that it has yet to copy."""
+        self._refuse_ambiguous_source(path1)
         pairs: list[tuple[str, str]] = []
         super().copy(path1, path2, recursive=recursive, maxdepth=maxdepth, planned=pairs)
         _refuse_overlap(pairs, moves="moved_folders" in options)
