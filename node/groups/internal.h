@@ -346,7 +346,6 @@ struct outgoing {
     struct buf frames;
     struct raft_batch batch;
     bool open;
-    bool queued; /* It is in the list of those with frames. */
     struct outgoing *next_queued;
     UT_hash_handle hh;
 };

@@ -16,8 +16,25 @@ static struct outgoing *outgoing_to(struct groups *g, uint32_t node) {
         o->node = node;
         buf_init(&o->frames, OUTGOING_MAX);
         HASH_ADD(hh, g->outgoing.by_node, node, sizeof(o->node), o);
+        o->next_queued = g->outgoing.queued;
+        g->outgoing.queued = o;
     }
     return o;
+}
+
+/* Returns NULL if no peer has frames. The caller frees the entry, so a burst or a former member keeps no memory. */
+static struct outgoing *outgoing_take(struct groups *g) {
+    struct outgoing *o = g->outgoing.queued;
+    if (o) {
+        g->outgoing.queued = o->next_queued;
+        HASH_DEL(g->outgoing.by_node, o);
+    }
+    return o;
+}
+
+static void outgoing_free(struct outgoing *o) {
+    buf_release(&o->frames);
+    free(o);
 }
 
 void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *message) {
@@ -35,11 +52,6 @@ void outgoing_message(struct groups *g, uint32_t group, const struct raft_messag
     if (!o || o->frames.size > OUTGOING_MAX - FRAME_MAX) {
         peers_break(g->params.peers, message->to_node);
         return;
-    }
-    if (!o->queued) {
-        o->queued = true;
-        o->next_queued = g->outgoing.queued;
-        g->outgoing.queued = o;
     }
 
     /* If the open frame is full, the second attempt starts a new one. */
@@ -120,27 +132,21 @@ static void send_frames(struct groups *g, const struct outgoing *o) {
 
 void outgoing_flush(struct groups *g) {
     announce_flush(g);
-    while (g->outgoing.queued) {
-        struct outgoing *o = g->outgoing.queued;
-        g->outgoing.queued = o->next_queued;
-        o->queued = false;
+    for (struct outgoing *o = outgoing_take(g); o; o = outgoing_take(g)) {
         if (o->open) {
             peer_raft_end(&o->batch);
-            o->open = false;
         }
         if (o->frames.size > 0) {
             send_frames(g, o);
         }
-        buf_clear(&o->frames);
+        outgoing_free(o);
     }
+    CHECK(!g->outgoing.by_node);
 }
 
 void outgoing_release(struct groups *g) {
-    struct outgoing *o, *next;
-    HASH_ITER(hh, g->outgoing.by_node, o, next) {
-        HASH_DEL(g->outgoing.by_node, o);
-        buf_release(&o->frames);
-        free(o);
+    for (struct outgoing *o = outgoing_take(g); o; o = outgoing_take(g)) {
+        outgoing_free(o);
     }
 }
 
