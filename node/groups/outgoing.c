@@ -27,6 +27,7 @@ static struct outgoing *outgoing_take(struct groups *g) {
     struct outgoing *o = g->outgoing.queued;
     if (o) {
         g->outgoing.queued = o->next_queued;
+        CHECK(g->outgoing.by_node);
         HASH_DEL(g->outgoing.by_node, o);
     }
     return o;
