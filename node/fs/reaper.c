@@ -12,7 +12,9 @@
 struct reaped_tree {
     struct leader_task_item item; /* the first member */
     struct name name;
-    bool is_done, rolls_back;
+    bool is_done;
+    bool has_rollback; /* a response has shown one */
+    bool rolls_back;   /* the next command is a step of it */
 };
 
 static bool has_feature(void *ctx, uint32_t group) {
@@ -48,9 +50,17 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     return 0;
 }
 
+/* One full node that the quorum needs, such as a witness, stops a rollback although the swarm has space. */
+static bool lacks_space(const struct groups *groups, const struct reaped_tree *tree) {
+    if (tree->has_rollback && groups_only_purges_fit(groups, tree->item.page->group)) {
+        return true;
+    }
+    return groups_free_space_low(groups);
+}
+
 static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     const struct reaped_tree *tree = (struct reaped_tree *)item;
-    const bool is_low = groups_free_space_low(((const struct fs *)ctx)->params.groups);
+    const bool is_low = lacks_space(((const struct fs *)ctx)->params.groups, tree);
     *group = item->page->group;
     out->kind = COMMAND_FS;
     out->u.fs.name = tree->name;
@@ -64,13 +74,15 @@ static void tree_reaped(void *ctx, struct leader_task_item *item, const struct c
     struct fs_response response;
     (void)ctx;
     if (tree->rolls_back) {
-        tree->rolls_back = result->live;
+        tree->rolls_back = tree->has_rollback = result->live;
         return;
     }
     tree->is_done = !result->live;
     if (result->live &&
         schema_decode(&fs_response_schema, result->response.bytes, result->response.size, &response) == 0) {
-        tree->rolls_back = response.number != 0;
+        /* The first request for steps is followed by another FS_REAP, which can shed. */
+        tree->rolls_back = tree->has_rollback && response.number != 0;
+        tree->has_rollback |= response.number != 0;
     }
 }
 

@@ -162,6 +162,8 @@ bool groups_disk_stuck(const struct groups *g);
 enum disk_state groups_disk_state(const struct groups *g);
 /* Returns whether local free space is low, or several peers report a full disk. */
 bool groups_free_space_low(const struct groups *g);
+/* Returns whether this node leads the group, and its disk or its quorum has space only for commands that free some. */
+bool groups_only_purges_fit(const struct groups *g, uint32_t group);
 
 /* Completes a proposal or query. It is called exactly once, never from inside the call, and never after groups_free.
  *

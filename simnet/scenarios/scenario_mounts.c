@@ -608,11 +608,14 @@ static uint64_t store_file(struct mounted *m, uint32_t number, size_t size) {
     return r.stat.inode;
 }
 
-/* These disks refuse a new rollback at 3 MiB of free space, and its steps at 1 MiB. */
-void scenario_mount_full_rollback(struct script *s) {
-    enum { SMALL_FILES = 150, SMALL_SIZE = 30000, LARGE_FILES = 8, FREE_BYTES = 4 << 20 };
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .small_disks = NODES});
+/* These disks refuse a new rollback at 3 MiB of free space, and its steps at 1 MiB. With a witness, a server is
+ * down, and the leader accepts the rollback before it learns that the witness is full. */
+static void roll_back_on_full_disks(struct script *s, bool has_witness) {
+    enum { SMALL_FILES = 150, SMALL_SIZE = 30000, LARGE_FILES = 8 };
+    enum { FREE_BYTES = 4 << 20, WITNESS_FREE_BYTES = 900 << 10 };
+    const struct fixture_options options = {
+        .nodes = NODES, .bits = 1, .small_disks = NODES, .witnesses = has_witness ? 1 << NODES : 0};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
     struct mounted m = mount_through(d, 1, true);
     uint64_t small[SMALL_FILES], large = 0;
     d->stage.swarm.low_on_disk = true;
@@ -624,12 +627,15 @@ void scenario_mount_full_rollback(struct script *s) {
     for (uint32_t i = 0; i < SMALL_FILES; i++) {
         (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = small[i], .parts = SHOAL_FS_SIZE});
     }
+    if (has_witness) {
+        fixture_crash(d, 2, SIM_CRASH_POWER);
+    }
     for (uint32_t i = 0; i < LARGE_FILES; i++) {
         large = store_file(&m, SMALL_FILES + i, FS_BLOCK);
     }
     fixture_run_for(d, FS_ORPHAN_MS);
-    for (uint32_t node = 1; node <= NODES; node++) {
-        sim_disk_fill(fixture_host(d, node), FREE_BYTES);
+    for (uint32_t node = has_witness ? NODES : 1; node <= NODES; node++) {
+        sim_disk_fill(fixture_host(d, node), has_witness ? WITNESS_FREE_BYTES : FREE_BYTES);
     }
 
     script_expect(s, call(&m, on_name(SHOAL_FS_ROLLBACK, "small")).error == 0, "a rollback fails on full disks");
@@ -639,9 +645,18 @@ void scenario_mount_full_rollback(struct script *s) {
     script_expect(s, r.error == ESTALE, "a file outlasts its blocks");
     for (uint32_t node = 1; node <= NODES; node++) {
         sim_disk_fill(fixture_host(d, node), SIM_DISK_EMPTY);
+        fixture_start(d, node);
     }
     sim_driver_free(m.driver);
     fixture_end(d);
+}
+
+void scenario_mount_full_rollback(struct script *s) {
+    roll_back_on_full_disks(s, false);
+}
+
+void scenario_mount_full_witness(struct script *s) {
+    roll_back_on_full_disks(s, true);
 }
 
 void scenario_mount_reclaim(struct script *s) {

@@ -448,6 +448,7 @@
     X(client_rollbacks, "client-rollbacks", "rollbacks under mounts of a subdirectory with a default ACL")             \
     X(mount_rollback, "mount-rollback", "a rollback of a locked file, whose client ends after the first step")         \
     X(mount_full_rollback, "mount-full-rollback", "I21, a rollback needs the space of the files that it discards")     \
+    X(mount_full_witness, "mount-full-witness", "I21, a rollback fills the witness while a server is down")            \
     X(mount_busy_inode, "mount-busy-inode", "a mount reads an inode that another one changes often")                   \
     X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
     X(mount_recall, "mount-recall", "changes of names that a running, a stopped and an ended mount have cached")       \

@@ -82,6 +82,18 @@ static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_leve
     return full > 0 && 2 * accepting <= voters;
 }
 
+bool groups_only_purges_fit(const struct groups *g, uint32_t group) {
+    const struct replica *r = g->replicas[group];
+    const enum disk_level level = refusal_level(COMMAND_KEEPS_BYTES, true);
+    if (!replica_is_leader(r)) {
+        return false;
+    }
+    if (admission_level_of(g, g->self) >= level) {
+        return true;
+    }
+    return quorum_is_full(r, RAFT_VOTER, level) || quorum_is_full(r, RAFT_VOTER_OLD, level);
+}
+
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size) {
     const struct groups *g = r->groups;
     const struct disk *disk = g->params.disk;
