@@ -298,6 +298,27 @@ static void full_disks_shed_only_the_blocks_that_a_rollback_discards(void **stat
     assert_int_equal(tree_rows(w, FS_TAG_OLD) + tree_rows(w, FS_TAG_SHEDDING), 0);
 }
 
+static void shedding_spares_a_removed_file_under_a_retention_time(void **state) {
+    struct world *w = *state;
+    struct bucket_settings settings = BUCKET_SETTINGS_DEFAULT;
+    settings.changed_ms = w->stamp_ms + 1;
+    settings.lasts_ms *= 24;
+    const struct command retain = bucket_of(TREE, settings);
+    assert_int_equal(world_apply(w, &retain).status, 0);
+    (void)tree_ok(w, on(FS_SNAPSHOT, 0, "s"));
+    const uint64_t removed = make(w, FS_ROOT, "removed", FS_FILE), newer = make(w, FS_ROOT, "newer", FS_FILE);
+    write_chunk(w, removed, 0, 1);
+    (void)tree_ok(w, on(FS_REMOVE, FS_ROOT, "removed"));
+    for (uint32_t i = 0; i < MANY; i++) {
+        write_chunk(w, newer, i, 2 + i);
+    }
+
+    (void)tree_ok(w, on(FS_ROLLBACK, 0, "s"));
+    assert_int_equal(holds_after(w, reap), 1);
+    (void)tree_repeat(w, step);
+    assert_int_equal(tree_ok(w, on(FS_GETATTR, removed, "")).inode.stored, FS_BLOCK);
+}
+
 static void a_rollback_makes_mirrors_list_again(void **state) {
     struct world *w = *state;
     struct change_note note;
@@ -320,6 +341,7 @@ int main(void) {
                                        TREE_TEST(the_index_includes_the_changes_between_its_steps),
                                        TREE_TEST(a_rollback_makes_mirrors_list_again),
                                        TREE_TEST(full_disks_shed_only_the_blocks_that_a_rollback_discards),
+                                       TREE_TEST(shedding_spares_a_removed_file_under_a_retention_time),
                                        TREE_TEST(a_long_rollback_is_never_seen_in_part),
                                        TREE_TEST(a_rollback_restores_a_file_that_is_partly_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);

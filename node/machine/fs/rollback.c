@@ -11,6 +11,7 @@
  * the blocks that the walk would replace or leave to an orphan (I21). */
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/machine/files/old_versions_internal.h"
 #include "node/machine/fs/fs_internal.h"
 
 /* Reading a row costs 1. A command writes about FS_PAGE_MAX rows, or compares 1 MiB. */
@@ -294,12 +295,21 @@ static int walk(struct fs_tree *tree) {
 
 /* ---- shedding ---- */
 
+/* A retention that the user has set holds on full disks too, for a file that was removed before the rollback. */
+static bool is_retained(const struct fs_tree *tree, const struct fs_inode *inode) {
+    const struct bucket_settings *settings = &tree->partition.value.settings;
+    return inode->links == 0 && !fs_orphan_is_discarded(inode) && settings->versions > 0 &&
+           undo_is_configured(settings);
+}
+
 /* The walk will not refill a file that the snapshot lacks, so no client may read it once a block is gone. */
-static int shed_inode(struct rollback *r) {
+static int shed_inode(struct rollback *r, bool *ret_stays) {
     struct fs_inode wanted, present;
     TRY(inode_get(&r->snapshot, number_of(r), &wanted));
     TRY(inode_get(r->tree, number_of(r), &present));
-    if (wanted.links > 0 || present.number == 0) {
+    const bool is_newer = wanted.links == 0 && present.number != 0;
+    *ret_stays = is_newer && is_retained(r->tree, &present);
+    if (!is_newer || *ret_stays) {
         return 0;
     }
     r->cost += WRITE_COST;
@@ -312,7 +322,7 @@ static int shed_inode(struct rollback *r) {
 /* Deleting a block that a snapshot keeps would only add rows. */
 static int shed_block(struct rollback *r) {
     struct slice row, old, present;
-    bool is_equal;
+    bool is_equal, stays;
     TRY(txn_get(r->tree->txn, TABLE_FS_IN_HARD, row_key_slice(&r->at), &row));
     if (row.size < FS_EPOCH_SIZE || get_u64(row.bytes) <= r->tree->head.newest_snapshot) {
         return 0;
@@ -321,8 +331,11 @@ static int shed_block(struct rollback *r) {
     if (is_equal) {
         return 0;
     }
+    TRY(shed_inode(r, &stays));
+    if (stays) {
+        return 0;
+    }
     r->cost += WRITE_COST;
-    TRY(shed_inode(r));
     return restore_block(r, NULL);
 }
 
