@@ -52,6 +52,9 @@ int load_protect_sse(struct shoal *shoal, const char *name, const struct saved_v
     if (version_has_sse(version)) {
         return CLI_DONE;
     }
+    if (shoal_check_name(name, strlen(name), NULL) != 0) {
+        return CLI_DONE; /* The path is too long for the name of an object. */
+    }
 
     struct shoal_op *op = shoal_stat(shoal, name, NULL);
     const int status = shoal_file_info(op, &current);

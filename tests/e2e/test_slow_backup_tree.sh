@@ -132,3 +132,14 @@ expect 0 "a full backup takes the file from the previous one" shoal 1 backup --f
 expect 0 "the pruned backup is intact" "$SHOAL" backup --verify "$b"
 expect 0 "and has the file" "$SHOAL" restore --to out "$b" home/moved/doomed
 cmp doomed out/home/moved/doomed || fail "it differs"
+
+# Only a mount can reach a path that is longer than a name.
+deep=$(printf '%0250d/' 1 2 3 4 5)
+attach 1
+must mkdir -p "$m/deep/$deep"
+echo old >"$m/deep/${deep}file"
+must shoal 1 backup "$b"
+echo newer >"$m/deep/${deep}file"
+expect 0 "an overwrite of a file with a long path" shoal 1 restore --overwrite "$b" home/deep
+[ "$(cat "$m/deep/${deep}file")" = old ] || fail "it keeps the newer content"
+detach
