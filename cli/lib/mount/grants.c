@@ -94,6 +94,7 @@ static bool allow_name(struct mount_call *call, struct grant *grant, uint64_t di
         return false;
     }
     grant->name_until_ms = mount->grants.until_ms = now + LONGEST_MS;
+    grant->name_hash = name_hash(directory, name);
     return true;
 }
 
@@ -160,13 +161,14 @@ uint64_t grants_recalled_ms(const struct mount *mount) {
     return is_paused(mount) ? names_until_ms(mount) : 0;
 }
 
-bool grant_expired_since(const struct mount *mount, uint64_t number, uint64_t since_ms) {
-    const uint64_t expired_ms = grants_recalled_ms(mount);
-    if (since_ms >= expired_ms || expired_ms > mount_now_ms(mount)) {
+bool grant_expired_during(const struct mount_call *call, uint64_t number) {
+    const uint64_t expired_ms = grants_recalled_ms(call->mount);
+    if (call->started_ms >= expired_ms || expired_ms > mount_now_ms(call->mount)) {
         return false;
     }
-    const struct grant *grant = place_of(mount, number);
-    return grant->inode == number && since_ms < grant->name_until_ms;
+    const struct grant *grant = place_of(call->mount, number);
+    return grant->inode == number && call->started_ms < grant->name_until_ms &&
+           grant->name_hash != name_hash(call->in.inode, call->in.name);
 }
 
 void grants_confirm(struct mount *mount, uint32_t thread) {

@@ -47,6 +47,7 @@ struct grant {
     uint64_t attributes_until_ms, name_until_ms;
     uint64_t dropped_until_ms; /* a drop of its attributes may make the caller ignore a result until then */
     uint64_t busy_until_ms;
+    uint64_t name_hash; /* of the last granted name, with its directory */
     uint64_t counted_until_ms;
     uint32_t lookups; /* in the period that ends then */
 };
@@ -61,8 +62,7 @@ struct granted_thread {
 struct last_lookup {
     uint32_t thread;
     uint64_t inode; /* 0: none */
-    uint64_t directory;
-    char name[FS_NAME_MAX + 1];
+    uint64_t name_hash;
 };
 
 struct cached_name {
@@ -263,7 +263,10 @@ struct mount {
         uint64_t paused_until_ms;    /* no name is granted until then */
         uint32_t changes;            /* the calls that block grants */
     } grants;
-    struct last_lookup last_lookups[MOUNT_LAST_LOOKUPS]; /* by thread */
+    struct {
+        struct last_lookup ring[MOUNT_LAST_LOOKUPS];
+        uint32_t next;
+    } lookups;
     struct {
         struct client_op *request;
         bool is_change, has_orphans;
@@ -366,6 +369,7 @@ mount_step uncache_step;
 
 /* ---- moved_names.c ---- */
 
+uint64_t name_hash(uint64_t directory, const char *name);
 void moved_names_begin(struct mount_call *call); /* at each call */
 /* Returns false if the lookup that has found this inode must fail with ESTALE. */
 bool moved_names_check(struct mount_call *call, const struct fs_inode *inode);
@@ -381,8 +385,9 @@ void grants_confirm(struct mount *mount, uint32_t thread); /* at each call */
 void grants_recall(struct mount *mount, uint64_t number);  /* also FS_ALL_INODES */
 /* The caller has nothing that was recalled from this time on. A later call may bring it forward. */
 uint64_t grants_recalled_ms(const struct mount *mount);
-/* Whether a recalled name of the inode was valid at `since_ms`, and has expired now. */
-bool grant_expired_since(const struct mount *mount, uint64_t number, uint64_t since_ms);
+/* Whether another name of the inode was granted when the lookup started, and has been recalled and has expired since.
+ */
+bool grant_expired_during(const struct mount_call *call, uint64_t number);
 /* Before a change of this mount, which the leader does not recall. Nothing is granted until the call ends. */
 void call_recall_grants(struct mount_call *call);
 bool call_awaits_grants(struct mount_call *call); /* if it returns true, the call runs again later */

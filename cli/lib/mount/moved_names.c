@@ -4,44 +4,51 @@
  * both names lead to one file, and rename(2) succeeds without a request. The second lookup must therefore fail with
  * ESTALE. The kernel then repeats the system call, and finds that the source is gone.
  *
- * A lookup does not show its purpose, so other system calls are repeated too. The kernel repeats a call only once, and
- * neither rule below can apply to the repetition. */
+ * A lookup does not show its purpose, so other system calls are repeated too. The kernel repeats a call only once. A
+ * second failure needs another such rename during the repetition. */
 #include <string.h>
+#include <uthash.h>
 
 #include "cli/lib/mount/internal.h"
 
-static struct last_lookup *last_of(struct mount *mount, uint32_t thread) {
-    return &mount->last_lookups[thread % MOUNT_LAST_LOOKUPS];
+uint64_t name_hash(uint64_t directory, const char *name) {
+    unsigned hash;
+    HASH_VALUE(name, strlen(name), hash);
+    return directory << 32 | hash;
 }
 
-/* Calls of unknown threads share a record, and only their lookups replace it. */
+/* Unknown threads count as one, whose record only a lookup ends. */
 void moved_names_begin(struct mount_call *call) {
-    struct last_lookup *last = last_of(call->mount, call->in.thread);
     const bool is_lookup = call->in.kind == SHOAL_FS_LOOKUP;
     call->started_ms = mount_now_ms(call->mount);
-    if (last->thread != call->in.thread || (call->in.thread == 0 && !is_lookup)) {
+    if (call->in.thread == 0 && !is_lookup) {
         return;
     }
-    if (is_lookup && (last->directory != call->in.inode || strcmp(last->name, call->in.name) != 0)) {
-        call->preceding_inode = last->inode;
+    for (size_t i = 0; i < MOUNT_LAST_LOOKUPS; i++) {
+        struct last_lookup *last = &call->mount->lookups.ring[i];
+        if (last->inode == 0 || last->thread != call->in.thread) {
+            continue;
+        }
+        if (is_lookup && last->name_hash != name_hash(call->in.inode, call->in.name)) {
+            call->preceding_inode = last->inode;
+        }
+        last->inode = 0;
     }
-    last->inode = 0;
 }
 
-/* The kernel refuses a second name for a directory by itself. */
+/* The kernel refuses a second name for a directory by itself. With further links, both names may be valid. */
 bool moved_names_check(struct mount_call *call, const struct fs_inode *inode) {
-    if (!(call->in.flags & SHOAL_FS_UNMOVED) || (inode->mode & FS_TYPE) == FS_DIRECTORY) {
+    if (!(call->in.flags & SHOAL_FS_UNMOVED) || (inode->mode & FS_TYPE) == FS_DIRECTORY || inode->links != 1) {
         return true;
     }
-    if (inode->number == call->preceding_inode && inode->links == 1) {
+    if (inode->number == call->preceding_inode) {
         return false;
     }
-    if (grant_expired_since(call->mount, inode->number, call->started_ms)) {
+    if (grant_expired_during(call, inode->number)) {
         return false; /* The kernel may have taken the source from its cache. */
     }
 
-    struct last_lookup *last = last_of(call->mount, call->in.thread);
-    *last = (struct last_lookup){.thread = call->in.thread, .inode = inode->number, .directory = call->in.inode};
-    memcpy(last->name, call->in.name, strlen(call->in.name) + 1);
+    struct last_lookup *last = &call->mount->lookups.ring[call->mount->lookups.next++ % MOUNT_LAST_LOOKUPS];
+    *last = (struct last_lookup){call->in.thread, inode->number, name_hash(call->in.inode, call->in.name)};
     return true;
 }
