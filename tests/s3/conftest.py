@@ -38,12 +38,13 @@ def own_swarm():
 
 @pytest.fixture(scope="session")
 def gateway(swarm):
-    return swarm.start_gateway()
+    """The clients do not retry, so they would fail on a pooled connection that times out just as they reuse it."""
+    return swarm.start_gateway("--timeout", "1h")
 
 
 @pytest.fixture(scope="session")
 def tls_gateway(swarm):
-    return swarm.start_gateway(tls=True)
+    return swarm.start_gateway("--timeout", "1h", tls=True)
 
 
 @pytest.fixture(scope="session")
