@@ -191,6 +191,22 @@ void scenario_part_time_order(struct script *s) {
     fixture_end(d);
 }
 
+/* The server misses its own removal. When it returns, the only voter needs the laptop as a second source. */
+void scenario_part_time_confirms(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 1, .part_time = HOST(4), .out_after_ms = GRACE_MS});
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, GRACE_MS + 2 * SOON_MS);
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 2, true) == 0, "a server cannot be drained");
+    fixture_run_for(d, 2 * SOON_MS);
+    const struct raft_config config = fixture_info(d, 1, GROUPS_ROOT + 1).config;
+    const struct raft_replica *laptop = raft_config_find_node(&config, 4);
+    script_require(s, config.count == 2 && laptop && laptop->flags == RAFT_LEARNER, "one voter and a learner are left");
+    fixture_start(d, 3);
+    fixture_wait_healthy(d);
+    fixture_end(d);
+}
+
 void scenario_part_time_repair(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 5, .bits = 4, .part_time = HOST(5), .out_after_ms = 10 * GRACE_MS});

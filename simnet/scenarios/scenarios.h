@@ -265,6 +265,7 @@
     X(sole_voter_undecided, "sole-voter-undecided", "I9, the same, but the other voter cannot lead without it")        \
     X(part_time_behind, "part-time-behind", "I22, a laptop that still fetches recent files is not healthy")            \
     X(part_time_order, "part-time-order", "a laptop gets no vote before the second server has one")                    \
+    X(part_time_confirms, "part-time-confirms", "I10, a laptop confirms a removal that a sole voter reports")          \
     X(part_time_repair, "part-time-repair", "the repair of a lost server does not wait for a laptop")                  \
     X(role_changes, "role-changes", "three nodes go through combinations of roles with coded files")                   \
     X(role_keeps_copies, "role-keeps-copies", "a timeout never reduces two servers and a witness to one voter")        \

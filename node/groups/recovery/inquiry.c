@@ -10,7 +10,7 @@
  * If at most one member lies, two nodes that agree include an honest one. The required evidence is:
  * - For a removal: a majority of the last configuration that included the replica, not counting the replica itself as a
  *   confirmation. If those voters have left: a majority of a newer configuration, and at least two nodes, which all
- *   report that same configuration.
+ *   report that same configuration. Beside a sole voter, the second is a learner, such as a part-time node.
  * - For a term far above the local one: two nodes that have reached such a term.
  * - For a replica that is in no local configuration: another node's configuration that includes it.
  *
@@ -175,15 +175,15 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
             continue;
         }
         const uint32_t majority = queried->voters / 2 + 1;
-        uint32_t confirmed = 0;
+        uint32_t confirmed = 0, voters = 0;
         for (uint32_t k = 0; k < q->count; k++) {
             const struct queried_node *other = &q->nodes[k];
-            if (other->gone && other->votes && other->index == queried->index &&
-                digest_equal(&other->config, &queried->config)) {
+            if (other->gone && other->index == queried->index && digest_equal(&other->config, &queried->config)) {
                 confirmed++;
+                voters += other->votes;
             }
         }
-        if (confirmed >= majority && confirmed >= MIN(members, INQUIRY_CONFIRMATIONS)) {
+        if (voters >= majority && confirmed >= MIN(members, INQUIRY_CONFIRMATIONS)) {
             return true;
         }
     }
