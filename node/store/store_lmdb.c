@@ -27,6 +27,7 @@
 #include "node/store/map_read_internal.h"
 #include "node/store/open_retry_internal.h"
 #include "node/store/store_lmdb_internal.h"
+#include "node/system/libc.h"
 
 #define RESTED_SLICES 4                     /* of the background check after a clean close */
 #define UNPIN_MIN ((uint64_t)256 << 10)     /* less spare space is not worth a commit */
@@ -623,12 +624,25 @@ int store_lmdb_create(const struct store_options *options) {
     return sync_parent(options->path);
 }
 
+/* LMDB allocates 3 MiB of page lists for a writer, and uses little of them. In the heap of a running node, all of that
+ * would be resident. */
+static int open_attached_writer(struct lmdb_store *s, const struct store_options *options) {
+    void *held = sys_heap_bypass_begin();
+    int rc = lmdb_env_open(options->path, options->map_size, MDB_NORDAHEAD, &s->env);
+    sys_heap_bypass_end(held);
+    if (rc != 0) {
+        return rc;
+    }
+    s->holes.kind = holes_kind(s->env);
+    return 0;
+}
+
 static int attach_environment(struct lmdb_store *s, const struct store_options *options) {
-    const unsigned flags = options->read_only ? MDB_RDONLY | MDB_NOLOCK : 0;
     (void)snprintf(s->path, sizeof(s->path), "%s", options->path);
-    TRY(lmdb_env_open(options->path, options->map_size, MDB_NORDAHEAD | flags, &s->env));
-    if (!options->read_only) {
-        s->holes.kind = holes_kind(s->env);
+    if (options->read_only) {
+        TRY(lmdb_env_open(options->path, options->map_size, MDB_NORDAHEAD | MDB_RDONLY | MDB_NOLOCK, &s->env));
+    } else {
+        TRY(open_attached_writer(s, options));
     }
     TRY(lmdb_env_error(mdb_env_set_assert(s->env, on_assertion)));
     s->map = map_base(s->env);

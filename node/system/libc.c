@@ -2,6 +2,7 @@
 #include "node/system/libc.h"
 
 #include <malloc.h>
+#include <stdlib.h>
 #include <string.h>
 
 const char *sys_base_name(const char *path) {
@@ -12,6 +13,7 @@ const char *sys_base_name(const char *path) {
 #ifdef __GLIBC__
 
 #define HEAP_BLOCK_MAX (4 << 20) /* above the largest frame; larger buffers get a mapping of their own */
+#define BYPASS_BLOCK (1 << 20)
 
 const char *sys_error_text(int error, char *buffer, size_t size) {
     return strerror_r(error, buffer, size);
@@ -40,6 +42,30 @@ size_t sys_heap_free_bytes(void) {
 
 void sys_heap_trim(void) {
     (void)malloc_trim(0);
+}
+
+/* glibc prefers a free block to a new mapping, whatever the threshold. So this holds all such blocks, in a list. */
+void *sys_heap_bypass_begin(void) {
+    void *held = NULL;
+    (void)mallopt(M_MMAP_THRESHOLD, BYPASS_BLOCK);
+    for (size_t count = sys_heap_free_bytes() / BYPASS_BLOCK; count > 0; count--) {
+        void **block = malloc(BYPASS_BLOCK);
+        if (!block) {
+            break;
+        }
+        *block = held;
+        held = block;
+    }
+    return held;
+}
+
+void sys_heap_bypass_end(void *held) {
+    while (held) {
+        void **block = held;
+        held = *block;
+        free(block);
+    }
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
 }
 
 #else
@@ -71,6 +97,14 @@ size_t sys_heap_free_bytes(void) {
 }
 
 void sys_heap_trim(void) {
+}
+
+void *sys_heap_bypass_begin(void) {
+    return NULL;
+}
+
+void sys_heap_bypass_end(void *held) {
+    (void)held;
 }
 
 #endif

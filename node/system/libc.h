@@ -38,5 +38,10 @@ void sys_heap_limit_arenas(int count);
 size_t sys_heap_free_bytes(void);
 /* Returns the free pages to the kernel. */
 void sys_heap_trim(void);
+/* Between these calls, a block of 1 MiB or more gets a mapping of its own, unless another thread frees such a block
+ * meanwhile. Its pages then cost no memory until they are used, whereas calloc touches all of a reused block. Pass the
+ * result of the first call to the second. */
+void *sys_heap_bypass_begin(void);
+void sys_heap_bypass_end(void *held);
 
 #endif

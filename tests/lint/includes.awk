@@ -128,6 +128,7 @@ BEGIN {
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
+    except("node/store/store_lmdb.c", "node/system/libc.h") # the allocator; no system call
     except("crypto/libcrypto.c", "dlfcn.h")
     except("crypto/libcrypto.h", "openssl/evp.h openssl/md5.h openssl/sha.h")
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call
