@@ -173,6 +173,7 @@ for name in $names; do
     unpack "$out/$name.tar.xz"
     rows "$out" >"$out/$name.rows" || fail "cannot read the rows of $name"
     local_rows >"$out/$name.local" || fail "cannot read the LOCAL rows of $name"
+    ! grep DIFFERS "$out/$name.rows" "$out/$name.local" || fail "read_rows does not reproduce these tables"
 done
 grep -q 'unapplied [1-9]' "$out/killed.rows" || fail "the killed nodes had applied every entry: run this again"
 ok "the fixtures are in $out"

@@ -19,9 +19,10 @@
 #include "crypto/identity.h"
 #include "dht/ring.h"
 #include "node/chunks/scrub_internal.h"
-#include "node/groups/groups.h"
+#include "node/groups/internal.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
+#include "node/groups/storage/stopped.h"
 #include "node/runtime/internal.h"
 #include "node/machine/machine.h"
 #include "node/store/chunks.h"
@@ -34,8 +35,6 @@
 #define ENTRIES_MAX 4096
 #define KINDS_MAX 64
 #define KIND_SIZE 32
-#define STAMP_BYTES 16
-#define STAMP_GUESSED (UINT64_C(1) << 63)
 
 #define TABLE_NAME(id, name) name,
 static const char *const table_names[] = {TXN_TABLES(TABLE_NAME)};
@@ -99,6 +98,13 @@ static bool same_table(struct txn *a, struct txn *b, enum txn_table table) {
     return memcmp(&x, &y, sizeof(x)) == 0;
 }
 
+static const char *client_row_kind(struct slice key) {
+    if (key.size == 8) {
+        return "jumps";
+    }
+    return key.size == 16 ? "client" : "result";
+}
+
 /* Names the kind of a row as the table in node/machine/README.md tells them apart. */
 static void kind_of(enum txn_table table, struct slice key, struct slice value, char out[KIND_SIZE]) {
     out[0] = '\0';
@@ -115,7 +121,7 @@ static void kind_of(enum txn_table table, struct slice key, struct slice value, 
     } else if (table == TABLE_TXNS) {
         snprintf(out, KIND_SIZE, " %c", key.bytes[8]);
     } else if (table == TABLE_CLIENTS) {
-        snprintf(out, KIND_SIZE, " %s", key.size == 16 ? "client" : "result");
+        snprintf(out, KIND_SIZE, " %s", client_row_kind(key));
     } else if (table == TABLE_LEASES) {
         snprintf(out, KIND_SIZE, " %s", key.size == DIGEST_SIZE + 8 ? "lease" : "key");
     }
@@ -200,32 +206,30 @@ static int load_entry(void *ctx, const struct journal_run *run, struct raft_entr
     return 0;
 }
 
+/* Applies one entry at a time, in order to see each state. */
 static void replay(struct stopped_node *n, uint32_t group, uint64_t first, uint64_t last) {
     struct machine_arc arc = {.root = group == GROUPS_ROOT};
-    struct machine_effects effects = {0};
-    struct buf results;
-    buf_init(&results, 64u << 20);
+    struct groups_row row = {0};
     if (!arc.root) {
         ring_arc_range(group - 1, ARC_BITS, &arc.first, &arc.last);
     }
     for (uint64_t index = first; index <= last; index++) {
-        const struct raft_entry *e = n->groups[group].entries[index];
+        struct raft_entry *e = n->groups[group].entries[index];
         require(e != NULL, "the journal has a gap");
-        if (e->kind != RAFT_ENTRY_COMMAND || e->size < STAMP_BYTES) {
+        if (e->kind != RAFT_ENTRY_COMMAND) {
             continue;
         }
-        uint64_t wall = get_u64(e->data + 8);
-        const struct machine_time at = {.stamp_ms = get_u64(e->data), .wall_ms = wall & ~STAMP_GUESSED};
-        int rc = wall & STAMP_GUESSED ? machine_restamp(n->copy, &arc, at.stamp_ms, false) : 0;
-        if (rc == 0 && e->size > STAMP_BYTES) {
-            rc = machine_apply(n->copy, &arc, at, (struct machine_place){.index = e->index, .term = e->term},
-                               e->data + STAMP_BYTES, e->size - STAMP_BYTES, &results, &effects);
-        }
-        require(rc == 0, "an entry cannot be applied");
+        row.applied.index = index - 1;
+        row.last = index;
+        row.unapplied = &e;
+        require(groups_replay(n->copy, &arc, &row) == 0, "an entry cannot be applied");
         note_state(n);
+
+        struct machine_time at;
+        (void)stamp_read(e, &at);
+        row.applied.stamp_ms = at.stamp_ms;
+        row.applied.wall_ms = at.wall_ms;
     }
-    machine_effects_release(&effects);
-    buf_release(&results);
 }
 
 /* Returns whether the journal holds the group's log from its beginning. */
