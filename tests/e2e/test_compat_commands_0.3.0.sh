@@ -5,23 +5,8 @@
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh"
 . "$e2e/jobs_lib.sh"
-cd "$work" || exit 1
-export SHOAL_DATA="$work/1" XDG_CONFIG_HOME="$work/config"
-mkdir json
-
-exits() { # CODE ARGUMENT...
-    local wanted=$1
-    shift
-    run "$SHOAL" "$@" </dev/null
-    [ "$status" -eq "$wanted" ] || fail "shoal $*: exit status $status, not $wanted: $(cat stderr)"
-}
-
-pin() { # LABEL ARGUMENT...: the command succeeds, and its JSON is checked at the end
-    local label=$1
-    shift
-    exits 0 "$@"
-    mv stdout "json/$label"
-}
+release=0.3.0
+. "$e2e/../compat/commands_lib.sh"
 
 route() { # METHOD PATH [BODY] [STATUS]: likewise for a route of the dashboard
     local out code
@@ -34,24 +19,6 @@ route() { # METHOD PATH [BODY] [STATUS]: likewise for a route of the dashboard
 route_shows() { # PATH JQ-CONDITION
     route GET "$1"
     jq -e "$2" "json/GET$(echo "$1" | tr / .)" >/dev/null
-}
-
-serve() { # COMMAND READY-PATTERN: leaves its address in $url
-    "$SHOAL" "$1" --listen 127.0.0.1:0 >"$1.out" 2>"$1.log" &
-    pids="$pids $!" servers="${servers:-} $!"
-    wait_for 60 "shoal $1 prints its ready: line" grep -qxE "$2http://127\.0\.0\.1:[0-9]+" "$1.out"
-    url=$(sed 's/.* //' "$1.out")
-}
-
-# compare FILE: standard input has at least the lines of that file of the set. The JSON type null matches any type.
-compare() {
-    local pinned=$e2e/../compat/0.3.0/$1
-    sort -u >present
-    [ -z "${RECORD:-}" ] || cp present "$pinned"
-    [ -s present ] && [ -s "$pinned" ] && awk '
-        NR == FNR { has[$0]; has[$1 " " $2]; next }
-        !($0 in has || ($1 " " $2 " null") in has || ($3 == "null" && ($1 " " $2) in has)) { print; missing = 1 }
-        END { exit missing }' present "$pinned"
 }
 
 swarm 2 --arcs 4 --replicas 2
@@ -107,9 +74,9 @@ exits 3 job show missing
 pin agent-ls agent ls --json
 ok "jobs"
 
-serve s3 'ready: S3 gateway at '
+serve s3 'ready: S3 gateway at http://'
 s3=$url
-serve web 'ready: '
+serve web 'ready: http://'
 web=$url
 exits 0 web login --url "$web"
 grep -q "^$web/login?" stdout || fail "the login link has changed: $(cat stdout)"
@@ -149,7 +116,7 @@ wait_for 60 "the agent writes its metrics" test -s worker/shoal_agent.prom
 
 pin client-revoke client revoke --json reader
 pin agent-drain agent drain --json worker
-(cd json && jq -r -f "$e2e/../compat/json_fields.jq" -- *) | compare json.txt || fail "these JSON fields are missing, or have other types"
+compare_json
 ok "the metric names and the JSON fields are unchanged"
 
 # shellcheck disable=SC2086 # a list
