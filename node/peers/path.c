@@ -136,6 +136,18 @@ static int dial_direct(struct peer *peer, enum lane lane, struct link **ret_link
     return 0;
 }
 
+/* A refused incarnation does not replace the session of its predecessor, whose end may have gone unnoticed. That
+ * session does not show that the peer can still dial this node. */
+static bool will_call_back(const struct peer *peer) {
+    if (is_open(peer->out[LANE_CONTROL], PATH_CALLBACK)) {
+        return true;
+    }
+    if (!peer->alive && peers_lost_writes(peer->peers, peer->node)) {
+        return false;
+    }
+    return is_open(peer->in[LANE_CONTROL], PATH_DIRECT);
+}
+
 int path_dial(struct peer *peer, enum lane lane, struct link **ret_link) {
     const struct link *control = peer->out[LANE_CONTROL];
     if (is_open(control, PATH_RELAYED)) {
@@ -145,8 +157,7 @@ int path_dial(struct peer *peer, enum lane lane, struct link **ret_link) {
         return dial_direct(peer, lane, ret_link);
     }
 
-    bool will_call = is_open(control, PATH_CALLBACK) || is_open(peer->in[LANE_CONTROL], PATH_DIRECT);
-    if (will_call) {
+    if (will_call_back(peer)) {
         return ERR_UNREACHABLE;
     }
     struct peer *relay = choose_relay(peer);

@@ -112,6 +112,31 @@ void scenario_relay_old_copy(struct script *s) {
     fixture_end(d);
 }
 
+/* Node 2 does not notice that the direct session from node 3 has ended, and refuses the one that would replace it. */
+void scenario_relay_moved_copy(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
+    const uint32_t own_router = sim_host_router(fixture_host(d, 3));
+    struct sim_copy *copy = fixture_copy(d, 3);
+    sim_host_set_router(fixture_host(d, 3), sim_host_router(fixture_host(d, 2)));
+    expect_path(d, 3, 2, PATH_DIRECT, PROBED_MS);
+    expect_transfer(d, 3, 2, "after the copy");
+
+    script_log(s, "node 3 leaves the LAN of node 2, and returns as an old copy");
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    sim_host_set_router(fixture_host(d, 3), own_router);
+    fixture_run_for(d, 2000);
+    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
+    fixture_start(d, 3);
+    sim_copy_free(copy);
+    script_require(s, fixture_run_until(d, SOON_MS, second_refuses_third, &d->stage.swarm),
+                   "node 2 refuses the old copy");
+    fixture_hang(d, 3, 2 * SOON_MS);
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, way_of(d, 2, 3).open, "node 2 waits for a call from a node that has left its LAN");
+    fixture_end(d);
+}
+
 static bool second_refuses_first(const void *ctx) {
     const struct swarm *w = ctx;
     return peers_lost_writes(node_peers(w->nodes[1].node), w->nodes[0].number);

@@ -297,6 +297,7 @@
     X(old_snapshot, "old-snapshot", "I9, a node is rolled back to a snapshot that was taken while it ran")             \
     X(relay_star, "relay-star", "one reachable node and four behind NAT")                                              \
     X(relay_old_copy, "relay-old-copy", "I9, a node that has lost writes recovers through a relay")                    \
+    X(relay_moved_copy, "relay-moved-copy", "I9, a node that has lost writes has also left the LAN of a peer")         \
     X(relay_loses_writes, "relay-loses-writes", "I9, the only relay loses journal records, then is rolled back")       \
     X(relay_version_lost, "relay-version-lost", "I12, a node behind NAT loses writes and the active protocol version") \
     X(relay_drained, "relay-drained", "a drained node can dial only one member, and needs two removal notices")        \
