@@ -269,6 +269,7 @@ static void apply_ran(struct disk_op *op) {
         (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while applying an entry");
     }
     liveness_watch_end(r->groups, WATCH_STATE);
+    state_views_review(r->groups);
     release_results(batch);
 }
 

@@ -56,6 +56,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     TAILQ_INIT(&g->outgoing.announce);
     TAILQ_INIT(&g->requests);
     TAILQ_INIT(&g->calls.list);
+    LIST_INIT(&g->views);
     TAILQ_INIT(&g->compare.running);
     TAILQ_INIT(&g->snapshots.running);
     TAILQ_INIT(&g->snapshots.waiting);

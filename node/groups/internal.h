@@ -398,6 +398,16 @@ struct group_call;
 struct comparison;
 struct inquiry;
 struct missing_report;
+
+/* A view of the whole state that may be closed between two reads (state_view.c). */
+struct state_view {
+    LIST_ENTRY(state_view) link;
+    struct groups *groups;
+    struct disk_view *disk_view; /* NULL while it is closed. */
+    uint64_t free_bytes;         /* Of the local file system, when it was opened. */
+    bool is_reading;
+};
+
 /* A transfer to a replica that is behind the retained log: the backlog, or a snapshot and then the backlog. */
 struct snapshot_out {
     TAILQ_ENTRY(snapshot_out) link;
@@ -407,7 +417,7 @@ struct snapshot_out {
     uint64_t from, to; /* Replica ids. */
     uint32_t node;
     struct machine_arc arc;
-    struct disk_view *view; /* NULL unless a snapshot is being sent. */
+    struct state_view view; /* Closed unless a snapshot is being sent. */
     struct machine_cursor cursor;
     struct applied_row row;
     struct buf piece;
@@ -418,7 +428,6 @@ struct snapshot_out {
     uint64_t index;      /* The receiver needs only the entries after this index; 0 until it is known. */
     uint64_t piece_last; /* Last entry in the piece of the backlog; 0 if that is empty. */
     uint64_t resume_ms;  /* End of the current pause. */
-    uint64_t free_bytes; /* Of the local file system, when the view was opened. */
     uint64_t commit;     /* The group's commit index when the transfer began. */
     unsigned fullness;   /* The receiver's, when the transfer began. */
     bool snapshot_sent;
@@ -567,6 +576,9 @@ struct groups {
         uint64_t staging_bytes; /* Of the received pieces that are not durable yet. */
         uint32_t borrower;      /* The group whose snapshot was the last to use the disk's reserve. */
     } snapshots;
+
+    /* state_view.c */
+    LIST_HEAD(, state_view) views; /* The open ones. */
 
     /* compare.c */
     struct {
@@ -784,6 +796,19 @@ void read_submit(struct read *read); /* Submits the query to the disk. */
 void read_indexed(struct replica *r, const struct raft_read *read);
 void read_fail(struct replica *r, struct read *read, int status);
 void read_ready(struct replica *r); /* Submits the queries that the state has reached; fails them if it is corrupt. */
+
+/* state_view.c */
+bool state_view_open(struct groups *g, struct state_view *v); /* False if too many views are open. */
+void state_view_close(struct state_view *v);                  /* It may be closed already. */
+/* The operation's `done` must call state_view_read_ended. */
+void state_view_read(struct state_view *v, struct disk_op *op);
+void state_view_read_ended(struct state_view *v);
+/* Whether it costs so much space that its reader should not pause. */
+bool state_view_is_urgent(const struct state_view *v);
+/* Closes the view if it costs too much space, and returns whether it is still open. Call this before a further read. */
+bool state_view_review(struct state_view *v);
+/* The same for all views. Call this after each write of the state, because a reader may be waiting for a peer. */
+void state_views_review(struct groups *g);
 
 /* state_job.c */
 bool state_is_corruption(int status); /* Whether a read's status means corruption. */

@@ -447,3 +447,15 @@ void scenario_snapshot_slow_link(struct script *s) {
     narrow_links_to(d, 4, 0);
     end_with_space(d);
 }
+
+/* The sender gets no acknowledgement, so only its own writes can close the view. */
+void scenario_snapshot_hung_receiver(struct script *s) {
+    struct sim_fixture *d = with_slow_join(s, 9 * MIB, 0, LINK_BYTES_PER_MS);
+    fixture_hang(d, 4, SOON_MS);
+    for (uint32_t i = 0; i < 3 * MANY_FILES / MISSED; i++) {
+        change_files(d, USER_PUT, ARC + 1, 0, MISSED);
+        fixture_run_for(d, 200);
+    }
+    narrow_links_to(d, 4, 0);
+    end_with_space(d);
+}

@@ -380,6 +380,7 @@
     X(refused_snapshot, "refused-snapshot", "a snapshot that does not fit is resent rarely")                           \
     X(snapshot_limited, "snapshot-limited", "a bandwidth limit must not let a snapshot fill its sender's disk")        \
     X(snapshot_slow_link, "snapshot-slow-link", "a slow link must not let a snapshot fill its sender's disk")          \
+    X(snapshot_hung_receiver, "snapshot-hung-receiver", "I21, the same while its receiver does not respond")           \
     X(snapshot_pinned, "snapshot-pinned", "an installation that a foreign reader stalls continues when that ends")     \
     X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
     X(snapshot_broken, "snapshot-broken", "no row of a broken transfer gets into the next snapshot")                   \

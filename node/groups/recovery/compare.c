@@ -38,7 +38,7 @@ struct comparison {
     uint32_t group, generation;
     uint64_t replica, index;
     struct machine_arc arc;
-    struct disk_view *view; /* NULL while the state is being made durable. */
+    struct state_view view; /* Closed while the state is being made durable. */
     struct machine_cursor cursor;
     struct digest sum;
     struct timer pause;
@@ -82,9 +82,7 @@ static void comparison_finish(struct comparison *c, int status) {
     TAILQ_REMOVE(&g->compare.running, c, link);
     g->compare.running_count--;
     timer_stop(g->params.timers, &c->pause);
-    if (c->view) {
-        disk_view_close(c->view);
-    }
+    state_view_close(&c->view);
 
     bool same_state = r && r->generation == c->generation;
     cache_digest(g, c->group, c->replica, c->index, same_state ? status : ERR_STALE, &c->sum);
@@ -104,6 +102,7 @@ static int slice_run(struct txn *txn, struct disk_op *op) {
 static void slice_done(struct disk_op *op, int status) {
     struct comparison *c = comparison_of(op);
     struct groups *g = c->groups;
+    state_view_read_ended(&c->view);
     if (g->stopped) {
         return;
     }
@@ -116,7 +115,11 @@ static void slice_done(struct disk_op *op, int status) {
 
 static void pause_fire(struct timer *timer) {
     struct comparison *c = CONTAINER(timer, struct comparison, pause);
-    disk_view_read(c->view, &c->op);
+    if (!state_view_review(&c->view)) {
+        comparison_finish(c, ERR_BUSY);
+        return;
+    }
+    state_view_read(&c->view, &c->op);
 }
 
 /* Applying was paused during the sync, so a view opened now shows the state at c->index. */
@@ -131,21 +134,19 @@ static void durable_done(struct disk_op *op, int status) {
     struct replica *r = replica_of(c);
     bool same_state = r && r->generation == c->generation;
     CHECK(!same_state || r->applied == c->index);
-    if (same_state) {
-        c->view = disk_view_open(g->params.disk, DISK_META);
-    }
+    const bool has_view = same_state && state_view_open(g, &c->view);
     if (r) {
         if (r->apply == APPLY_PAUSED) {
             replica_set_apply(r, APPLY_IDLE);
         }
         defer_apply(r);
     }
-    if (!c->view) {
+    if (!has_view) {
         comparison_finish(c, ERR_BUSY);
         return;
     }
     c->op = (struct disk_op){.run = slice_run, .done = slice_done};
-    disk_view_read(c->view, &c->op);
+    state_view_read(&c->view, &c->op);
 }
 
 /* Writes nothing. The operation only serves to make the lazily written state durable. */

@@ -15,9 +15,6 @@
 #define REFUSALS_MAX 5      /* Times that the pause after a refusal doubles. */
 #define REFUSALS_BUSY 2     /* The same while the state or the free space changes. */
 #define PAUSE_CHECK_MS 1000 /* A paused snapshot checks the local disk this often. */
-/* A view pins the pages that any group frees. These are fractions of the free space at its opening. */
-#define HURRY_SHARE 8 /* Once this much is gone, the snapshot is no longer throttled. */
-#define ABORT_SHARE 2 /* Once this much is gone and space is low, the snapshot is abandoned. */
 
 static uint64_t now_of(const struct snapshot_out *s) {
     return clock_now_ms(s->groups->params.clock);
@@ -47,16 +44,9 @@ static struct raft_progress receiver_of(const struct snapshot_out *s, const stru
     return (struct raft_progress){0};
 }
 
-static void close_view(struct snapshot_out *s) {
-    if (s->view) {
-        disk_view_close(s->view);
-        s->view = NULL;
-    }
-}
-
 /* Lets the next queued transfer start. */
 static void release_slot(struct snapshot_out *s) {
-    close_view(s);
+    state_view_close(&s->view);
     if (s->counted) {
         s->groups->snapshots.sending--;
         s->counted = false;
@@ -274,26 +264,16 @@ static void snapshot_again_fire(struct timer *timer) {
     snapshot_send(CONTAINER(timer, struct snapshot_out, again));
 }
 
-static uint64_t local_free_bytes(const struct snapshot_out *s) {
-    struct metrics metrics = {0};
-    disk_measure(s->groups->params.disk, &metrics);
-    return metrics.disk_free_bytes;
-}
-
-static bool has_lost_space(const struct snapshot_out *s, uint64_t share) {
-    return local_free_bytes(s) < s->free_bytes - s->free_bytes / share;
-}
-
 static void snapshot_next_fire(struct timer *timer);
 
 /* Reads the next piece after the pacing delay, without checking the budget again. Every transfer has paid for its
  * pieces, so none waits longer than another. */
 static void snapshot_next(struct snapshot_out *s) {
     s->acked_ms = now_of(s);
-    if (has_lost_space(s, ABORT_SHARE) && disk_space_low(s->groups->params.disk)) {
+    if (!state_view_review(&s->view)) {
         give_up_later(s);
-    } else if (s->acked_ms >= s->resume_ms || has_lost_space(s, HURRY_SHARE)) {
-        disk_view_read(s->view, &s->op);
+    } else if (s->acked_ms >= s->resume_ms || state_view_is_urgent(&s->view)) {
+        state_view_read(&s->view, &s->op);
     } else {
         const uint64_t left_ms = s->resume_ms - s->acked_ms;
         resume_in(s, MIN(left_ms, PAUSE_CHECK_MS), snapshot_next_fire);
@@ -309,7 +289,7 @@ static void snapshot_next_fire(struct timer *timer) {
 static void snapshot_ends(struct snapshot_out *s, const struct replica *r) {
     s->groups->params.metrics->snapshots_sent++;
     s->snapshot_sent = true;
-    close_view(s);
+    state_view_close(&s->view);
 
     const bool must_continue = r && (r->base > s->index || s->number >= GROUPS_STEP_PIECES);
     if (must_continue && groups_has_feature(s->groups, FEATURE_BACKLOG)) {
@@ -413,6 +393,7 @@ static int snapshot_run(struct txn *txn, struct disk_op *op) {
 
 static void snapshot_read(struct disk_op *op, int status) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
+    state_view_read_ended(&s->view);
     if (s->groups->stopped) {
         return;
     }
@@ -436,17 +417,15 @@ static void snapshot_begin(struct snapshot_out *s) {
         return;
     }
 
-    s->view = disk_view_open(s->groups->params.disk, DISK_META);
-    if (!s->view) {
+    if (!state_view_open(s->groups, &s->view)) {
         finish(s, false);
         return;
     }
 
     s->index = r->saved; /* The view is at least as new. */
-    s->free_bytes = local_free_bytes(s);
     s->acked_ms = now_of(s);
     s->op = (struct disk_op){.run = snapshot_run, .done = snapshot_read};
-    disk_view_read(s->view, &s->op);
+    state_view_read(&s->view, &s->op);
 }
 
 /* ---- the queue --------------------------------------------------------------------------------------------------- */
@@ -456,7 +435,7 @@ uint64_t snapshot_send_keeps(const struct replica *r) {
     const struct snapshot_out *s;
     TAILQ_FOREACH(s, &r->groups->snapshots.running, link) {
         bool is_own = s->group == r->group && s->from == r->id && !s->overtaken;
-        if (is_own && s->view && s->index != 0) {
+        if (is_own && s->view.disk_view && s->index != 0) {
             index = MIN(index, s->index);
         }
     }

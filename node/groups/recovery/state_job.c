@@ -90,6 +90,7 @@ static void step_ran(struct disk_op *op) {
     const bool is_superseded = job->groups->disks[job->group].job != job;
     s->continued = job->left != MACHINE_DONE && !job->groups->stopped && !is_superseded;
     if (s->continued) {
+        state_views_review(job->groups);
         step_begin(job);
     }
 }
