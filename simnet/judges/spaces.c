@@ -8,10 +8,20 @@
 
 #include "crypto/check.h"
 
+struct transition {
+    uint64_t revision;
+    struct judged_item before[JUDGED_KEYS], after[JUDGED_KEYS];
+};
+
+struct match {
+    struct transition made; /* Its revision is 0 while the operation has none. */
+    uint64_t visited_for;   /* The revision whose search has last tried this operation. */
+};
+
 struct judging {
     const struct judged_space *s;
     struct judged_item now[JUDGED_KEYS];
-    bool *used; /* Per operation: it has been matched to a revision. */
+    struct match *matches; /* One for each operation. */
     char *message;
     size_t message_size;
 };
@@ -170,35 +180,48 @@ static bool check_op(struct judging *j, const struct judged_op *op) {
 
 /* ---- checking the history ---------------------------------------------------------------------------------------- */
 
-/*
- * Finds the operation that produced this revision, and replays it. This is the write whose response names the revision,
- * or else an unused operation of unknown outcome that has the same effect.
- */
-static bool explain(struct judging *j, uint64_t revision, const struct judged_item *after) {
-    const struct judged_space *s = j->s;
+static bool produces(const struct judged_op *op, const struct transition *t) {
     struct judged_item played[JUDGED_KEYS];
-    size_t found = s->op_count;
-    for (size_t i = 0; i < s->op_count && found == s->op_count; i++) {
-        if (s->ops[i].return_us != JUDGED_NEVER && s->ops[i].changes > 0 && s->ops[i].revision == revision) {
-            found = i;
+    return play(t->before, op, t->revision, holds(t->before, op), played) && all_same(played, t->after);
+}
+
+/*
+ * Matches a transition to an operation of unknown outcome. Several of those can have the same effect, so an earlier
+ * transition may have to move to another one (an augmenting path). Each operation still explains only one.
+ */
+static bool match_unknown(struct judging *j, const struct transition *t, uint64_t searched) {
+    for (size_t i = 0; i < j->s->op_count; i++) {
+        const struct judged_op *op = &j->s->ops[i];
+        struct match *m = &j->matches[i];
+        if (op->return_us != JUDGED_NEVER || m->visited_for == searched || !produces(op, t)) {
+            continue;
+        }
+        m->visited_for = searched;
+        if (m->made.revision == 0 || match_unknown(j, &m->made, searched)) {
+            m->made = *t;
+            return true;
         }
     }
-    for (size_t i = 0; i < s->op_count && found == s->op_count; i++) {
-        const struct judged_op *op = &s->ops[i];
-        if (op->return_us == JUDGED_NEVER && !j->used[i] && play(j->now, op, revision, holds(j->now, op), played) &&
-            all_same(played, after)) {
-            found = i;
+    return false;
+}
+
+/* Finds the operation that produced this revision: the write whose response names it, or one of unknown outcome. */
+static bool explain(struct judging *j, uint64_t revision, const struct judged_item *after) {
+    struct transition t = {.revision = revision};
+    memcpy(t.before, j->now, sizeof(t.before));
+    memcpy(t.after, after, sizeof(t.after));
+    for (size_t i = 0; i < j->s->op_count; i++) {
+        const struct judged_op *op = &j->s->ops[i];
+        if (op->return_us == JUDGED_NEVER || op->changes == 0 || op->revision != revision) {
+            continue;
         }
+        if (!produces(op, &t)) {
+            return wrong(j, "revision %" PRIu64 " differs from its request", revision);
+        }
+        j->matches[i].made = t;
+        return check_op(j, op);
     }
-    if (found == s->op_count) {
-        return wrong(j, "no request explains revision %" PRIu64, revision);
-    }
-    const struct judged_op *op = &s->ops[found];
-    j->used[found] = true;
-    if (!play(j->now, op, revision, holds(j->now, op), played) || !all_same(played, after)) {
-        return wrong(j, "revision %" PRIu64 " differs from its request", revision);
-    }
-    return op->return_us == JUDGED_NEVER || check_op(j, op);
+    return match_unknown(j, &t, revision) || wrong(j, "no request explains revision %" PRIu64, revision);
 }
 
 /* Checks the operations that changed nothing against the state at their revision. */
@@ -279,7 +302,7 @@ static bool check_history(struct judging *j) {
     }
     for (size_t i = 0; i < s->op_count; i++) {
         if (s->ops[i].return_us != JUDGED_NEVER &&
-            (s->ops[i].revision > revision || (s->ops[i].changes > 0 && !j->used[i]))) {
+            (s->ops[i].revision > revision || (s->ops[i].changes > 0 && j->matches[i].made.revision == 0))) {
             return wrong(j, "revision %" PRIu64 " was returned, but no watch delivered it", s->ops[i].revision);
         }
     }
@@ -287,11 +310,13 @@ static bool check_history(struct judging *j) {
 }
 
 bool space_history_check(const struct judged_space *s, char *message, size_t message_size) {
-    struct judging j = {
-        .s = s, .used = calloc(s->op_count + 1, sizeof(bool)), .message = message, .message_size = message_size};
-    CHECK(j.used && message_size > 0);
+    struct judging j = {.s = s,
+                        .matches = calloc(s->op_count + 1, sizeof(struct match)),
+                        .message = message,
+                        .message_size = message_size};
+    CHECK(j.matches && message_size > 0);
     message[0] = '\0';
     bool good = check_history(&j) && check_time(&j);
-    free(j.used);
+    free(j.matches);
     return good;
 }
