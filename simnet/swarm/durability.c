@@ -162,15 +162,20 @@ void durability_check_all(struct durability_checker *p) {
     }
 }
 
+/* A new witness can be promoted before the first sample of its role. */
+static bool is_recent_witness(struct swarm *w, uint32_t host) {
+    const uint64_t witness_us = swarm_node(w, host)->witness_us;
+    return copies_is_witness(w, host) || (witness_us != 0 && witness_us + DURABILITY_OLD_US >= sim_now_us(w->sim));
+}
+
 /* Checks that a learner that becomes a voter has all chunks that were stored well before. */
 static void promoted(void *ctx, uint32_t group, uint32_t node) {
     const struct durability_checker *p = ctx;
     uint32_t host = copies_host(p->swarm, node);
-    const uint64_t witness_us = host != 0 ? swarm_node(p->swarm, host)->witness_us : 0;
-    if (witness_us != 0 && witness_us + DURABILITY_OLD_US >= sim_now_us(p->swarm->sim)) {
+    if (host == 0 || is_recent_witness(p->swarm, host)) {
         return; /* A witness is promoted without chunks. */
     }
-    for (uint32_t name = 0; name < p->history->name_count && host != 0; name++) {
+    for (uint32_t name = 0; name < p->history->name_count; name++) {
         const struct acked_put *acked_put = &p->list[name];
         bool old = acked_put->since_us + DURABILITY_OLD_US < sim_now_us(p->swarm->sim);
         for (uint32_t i = 0; i < acked_put->count && old && history_is_current(p->history, name); i++) {
