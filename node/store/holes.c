@@ -195,7 +195,7 @@ static bool end_pass(struct holes *h, uint64_t left_bytes, bool all) {
     return false;
 }
 
-bool holes_punch(MDB_env *env, struct holes *h, uint64_t spare_bytes, uint64_t most) {
+bool holes_punch(MDB_env *env, struct holes *h, uint64_t spare_bytes, uint64_t wanted_bytes) {
     MDB_txn *txn;
     MDB_cursor *cursor;
     MDB_stat stat;
@@ -212,7 +212,7 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t spare_bytes, uint64_t m
         return false;
     }
 
-    size_t oldest = oldest_seen(env, txn), pages = most / stat.ms_psize + 1;
+    size_t oldest = oldest_seen(env, txn), pages = wanted_bytes / stat.ms_psize + 1;
     uint64_t before = holes_allocated(env);
     bool all = oldest + 1 == mdb_txn_id(txn); /* no reader holds back free pages */
     bool more = mdb_cursor_open(txn, FREE_LIST, &cursor) == 0;

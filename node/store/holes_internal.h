@@ -30,10 +30,10 @@ struct holes {
 /* The bytes that the file occupies on disk. */
 uint64_t holes_allocated(MDB_env *env);
 /*
- * Punches holes into about `most` of the `spare_bytes`. Only the writer thread may call this, and only while no
+ * Punches holes into about `wanted_bytes` of the `spare_bytes`. Only the writer thread may call this, and only while no
  * transaction has written uncommitted pages to the file. Returns true if the pass over the list is not finished.
  */
-bool holes_punch(MDB_env *env, struct holes *h, uint64_t spare_bytes, uint64_t most);
+bool holes_punch(MDB_env *env, struct holes *h, uint64_t spare_bytes, uint64_t wanted_bytes);
 /* Whether a long reader keeps the pages that recent commits have freed. */
 bool holes_are_pinned(MDB_env *env);
 /* Makes the file system release the blocks under earlier holes, where punching alone does not. The same rules apply. */
