@@ -18,6 +18,7 @@
 #include "node/groups/storage/backlog_rows_internal.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
+#include "node/groups/recovery/state_view_internal.h"
 
 #define STAMP_SIZE 16          /* Size of the struct machine_time that precedes each command in the log. */
 #define GROUPS_ATTEMPT_MS 3000 /* Timeout of one attempt of a request. */
@@ -398,16 +399,6 @@ struct group_call;
 struct comparison;
 struct inquiry;
 struct missing_report;
-
-/* A view of the whole state that may be closed between two reads (state_view.c). */
-struct state_view {
-    LIST_ENTRY(state_view) link;
-    struct groups *groups;
-    struct disk_view *disk_view; /* NULL while it is closed. */
-    uint64_t free_bytes;         /* Of the local file system, when it was opened. */
-    bool is_reading;
-};
-
 /* A transfer to a replica that is behind the retained log: the backlog, or a snapshot and then the backlog. */
 struct snapshot_out {
     TAILQ_ENTRY(snapshot_out) link;
@@ -796,19 +787,6 @@ void read_submit(struct read *read); /* Submits the query to the disk. */
 void read_indexed(struct replica *r, const struct raft_read *read);
 void read_fail(struct replica *r, struct read *read, int status);
 void read_ready(struct replica *r); /* Submits the queries that the state has reached; fails them if it is corrupt. */
-
-/* state_view.c */
-bool state_view_open(struct groups *g, struct state_view *v); /* False if too many views are open. */
-void state_view_close(struct state_view *v);                  /* It may be closed already. */
-/* The operation's `done` must call state_view_read_ended. */
-void state_view_read(struct state_view *v, struct disk_op *op);
-void state_view_read_ended(struct state_view *v);
-/* Whether it costs so much space that its reader should not pause. */
-bool state_view_is_urgent(const struct state_view *v);
-/* Closes the view if it costs too much space, and returns whether it is still open. Call this before a further read. */
-bool state_view_review(struct state_view *v);
-/* The same for all views. Call this after each write of the state, because a reader may be waiting for a peer. */
-void state_views_review(struct groups *g);
 
 /* state_job.c */
 bool state_is_corruption(int status); /* Whether a read's status means corruption. */
