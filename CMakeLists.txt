@@ -53,7 +53,8 @@ if(SHOAL_SANITIZE)
 endif()
 # Exploit mitigations, checked by tests/lint/hardening.sh. Sanitizer builds have their own checks and omit them.
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
-  target_link_options(shoal_options INTERFACE -pie -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack)
+  target_link_options(shoal_options INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie>
+    -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   include(CheckCCompilerFlag)
