@@ -86,6 +86,15 @@ static bool second_refuses_third(const void *ctx) {
     return peers_lost_writes(node_peers(w->nodes[1].node), w->nodes[2].number);
 }
 
+/* Frees the copy. */
+static void start_third_as_old_copy(struct sim_fixture *d, struct sim_copy *copy) {
+    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
+    fixture_start(d, 3);
+    sim_copy_free(copy);
+    script_require(d->script, fixture_run_until(d, SOON_MS, second_refuses_third, &d->stage.swarm),
+                   "node 2 refuses the old copy");
+}
+
 /* The old copy of node 3 is refused, and needs responses from more members than the relay. A hung disk keeps it in that
  * state. */
 void scenario_relay_old_copy(struct script *s) {
@@ -101,11 +110,7 @@ void scenario_relay_old_copy(struct script *s) {
     fixture_run_for(d, SOON_MS);
     fixture_crash(d, 3, SIM_CRASH_POWER);
     fixture_run_for(d, 10000);
-    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
-    fixture_start(d, 3);
-    sim_copy_free(copy);
-    script_require(s, fixture_run_until(d, SOON_MS, second_refuses_third, &d->stage.swarm),
-                   "node 2 refuses the old copy");
+    start_third_as_old_copy(d, copy);
     fixture_hang(d, 3, SOON_MS);
     fixture_run_for(d, FAILOVER_MS);
     script_expect(s, way_of(d, 2, 3).open, "node 2 cannot respond to a node that has lost writes");
@@ -126,11 +131,7 @@ void scenario_relay_moved_copy(struct script *s) {
     fixture_crash(d, 3, SIM_CRASH_POWER);
     sim_host_set_router(fixture_host(d, 3), own_router);
     fixture_run_for(d, 2000);
-    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
-    fixture_start(d, 3);
-    sim_copy_free(copy);
-    script_require(s, fixture_run_until(d, SOON_MS, second_refuses_third, &d->stage.swarm),
-                   "node 2 refuses the old copy");
+    start_third_as_old_copy(d, copy);
     fixture_hang(d, 3, 2 * SOON_MS);
     fixture_run_for(d, SOON_MS);
     script_expect(s, way_of(d, 2, 3).open, "node 2 waits for a call from a node that has left its LAN");
