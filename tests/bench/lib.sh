@@ -76,19 +76,6 @@ await_leaders() {
     done
 }
 
-# Starts an S3 gateway on node 1. Sets $gateway to its process, $port, and a key for all buckets in the AWS_ variables.
-start_gateway() {
-    "$shoal" key new bench -d "$dir/1" --create-buckets --json >"$dir/key"
-    "$shoal" key allow bench -d "$dir/1" '*' >/dev/null
-    AWS_ACCESS_KEY_ID=$(jq -r .access_key "$dir/key")
-    AWS_SECRET_ACCESS_KEY=$(jq -r .secret_key "$dir/key")
-    export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
-    background gateway "$shoal" s3 -d "$dir/1" --listen 127.0.0.1:0
-    gateway=$!
-    retry grep -qs '^ready:' "$dir/gateway.log"
-    port=$(sed -n 's/^ready:.*://p' "$dir/gateway.log")
-}
-
 stop_all() {
     for pid in $pids; do
         kill "$pid" 2>/dev/null || true

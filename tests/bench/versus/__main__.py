@@ -1,12 +1,14 @@
 """Measures Shoal beside its peers on this machine, and prints the medians and the project's targets as Markdown.
 
     cmake --build build/release --target shoal bench_s3 hang_disk
-    micromamba create -y -p build/peers -c conda-forge minio-server etcd    # optional: garage seaweedfs
-    apt-get install golang-go golang-etcd-server-dev iproute2               # for etcd's client
-    python3 -B tests/bench/versus --peers build/peers/bin
+    apt-get install fuse3 git golang-go golang-etcd-server-dev iproute2 python3-matplotlib
+    micromamba create -y -p build/peers -c conda-forge minio-server garage seaweedfs
+    go -C tests/etcd build -o "$PWD/build/peers/bin/etcd" go.etcd.io/etcd/server/v3    # needs the Go of its go.mod
+    go -C tests/etcd build -o "$PWD/build/release/etcd_bench" ./bench
+    /usr/bin/python3 -B tests/bench/versus --peers build/peers/bin
 
 The systems take turns, each from empty directories, and the order is reversed in every round. They run in a network
-namespace that has only the loopback interface. That and the cold caches need root. The full scale needs 60 GiB of disk.
+namespace that has only the loopback interface. That, the mounts and the cold caches need root. The full scale needs 60 GiB of disk.
 Each table is printed after its last round, so an interrupted run can be completed with --cases.
 """
 
@@ -23,14 +25,17 @@ import tempfile
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
+import manual
 import meter
 import report
-from cases import CASES, Plan
+from cases import CASES
 from systems import ALIAS, SYSTEMS, Failure
+from workload import Plan
 
 TOP = Path(__file__).resolve().parents[3]
-CLONE_NEWNET = 0x40000000
+CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
 BASELINE_CASES = ("writes", "backup")
+DEFAULT_SYSTEMS = "shoal,coded,encrypted,minio,garage,seaweedfs,etcd"
 
 
 def absolute(text: str) -> Path:
@@ -43,7 +48,7 @@ def parse_options() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("--cases", default=",".join(CASES), help=f"run only some of: {', '.join(CASES)}")
-    add("--systems", default="shoal,coded,minio,etcd", help=f"choose from {', '.join(SYSTEMS)} (default %(default)s)")
+    add("--systems", default=DEFAULT_SYSTEMS, help=f"choose from {', '.join(SYSTEMS)} (default %(default)s)")
     add("--rounds", type=int, default=5, help="take the median of this many turns (default 5)")
     add("--scale", type=float, default=1, help="multiply the amounts of data, such as the large file's 1 GiB")
     add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
@@ -51,7 +56,7 @@ def parse_options() -> argparse.Namespace:
     add("--baseline", type=absolute, help="use this program for old and old-coded; adds old to writes and backup")
     add("--peers", type=absolute, help="find the peers' programs in this directory instead of PATH")
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
-    add("--write-manual", action="store_true", help="replace the tables of cli/manual/performance.md")
+    add("--write-manual", action="store_true", help="replace the tables and the chart of cli/manual/performance.md")
     options = parser.parse_args()
 
     def choose(text: str, known: Collection[str]) -> list[str]:
@@ -98,8 +103,9 @@ def find_program(options: argparse.Namespace, name: str) -> Path:
 
 
 def isolate() -> None:
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
         raise Failure(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}; run as root")
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     subprocess.run(["ip", "address", "add", ALIAS, "dev", "lo"], check=True)
 
@@ -131,9 +137,9 @@ def main() -> None:
     turns = list(list_turns(options))
     for name, _ in turns:
         find_program(options, name)
-    for tool in ("bench_s3", "libhang_disk.so"):
+    for tool in ("bench_s3", "libhang_disk.so", *(["etcd_bench"] if "gateway" in options.cases else [])):
         if not (options.build / tool).exists():
-            raise Failure(f"{options.build / tool} does not exist; build the targets bench_s3 and hang_disk")
+            raise Failure(f"{options.build / tool} does not exist; see --help")
     file_system = subprocess.check_output(["df", "--output=fstype", options.dir], text=True).split()[-1]
     if file_system in ("tmpfs", "ramfs"):
         raise Failure(f"{options.dir} is in memory, where nothing is durable; choose a disk with --dir")
@@ -141,8 +147,8 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
     flags = f"--rounds {options.rounds} --scale {options.scale:g} --seconds {options.seconds}"
-    conditions = f"Medians of `versus {flags}`, on {len(os.sched_getaffinity(0))} cores and {file_system}:"
-    print(conditions + "\n")
+    machine = manual.describe_machine(file_system)
+    print(f"Medians of `versus {flags}`. {machine}\n")
 
     samples: report.Samples = {}
     last_turns = {case: index for index, (_, cases) in enumerate(turns, 1) for case in cases}
@@ -159,7 +165,11 @@ def main() -> None:
     if failures:
         raise Failure(f"{failures} of {len(turns)} turns failed, so the tables are incomplete")
     if options.write_manual:
-        report.write_manual(TOP / "cli/manual/performance.md", samples, conditions)
+        versions = {
+            name: f"{SYSTEMS[name].title.split(',')[0]} {manual.version(find_program(options, name))}"
+            for name, _ in turns
+        }
+        manual.write(TOP / "cli/manual/performance.md", samples, flags, versions, machine)
 
 
 if __name__ == "__main__":

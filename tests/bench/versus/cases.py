@@ -4,54 +4,19 @@ import concurrent.futures
 import dataclasses
 import functools
 import json
-import os
 import subprocess
 import time
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Callable
 from typing import Any
 
 import meter
+import mounts
 from systems import Failure, Setup, Shoal, System
+from workload import GIB, KIB, MIB, Plan, Rows, random_file, timed, transfer
 
-KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 UNLIMITED = 10**9  # seconds or requests
+IDLE_S = 10
 MIXED_MEAN_SIZE = 1_090_000  # of 'bench_s3 churn'
-Rows = Iterator[tuple[str, float]]
-
-
-@dataclasses.dataclass(frozen=True)
-class Plan:
-    scale: float
-    seconds: int
-    rounds: int
-
-    def scaled(self, amount: int, least: int = 1) -> int:
-        return max(round(amount * self.scale), least)
-
-
-def random_file(system: System, plan: Plan) -> tuple[Path, float]:
-    """Returns new content, which no system can deduplicate, and its size in GiB."""
-    path = system.folder / "file"
-    with path.open("wb", buffering=0) as file:
-        for _ in range(plan.scaled(GIB // MIB)):
-            file.write(os.urandom(MIB))
-        os.fsync(file.fileno())
-    return path, path.stat().st_size / GIB
-
-
-def timed(work: Callable[[], object]) -> float:
-    began = time.monotonic()
-    work()
-    return time.monotonic() - began
-
-
-def transfer(system: System, row: str, gib: float, work: Callable[[], object]) -> Rows:
-    with meter.measure(system.pids) as cost:
-        seconds = timed(work)
-    yield f"{row}, s/GiB", seconds / gib
-    yield f"{row}, CPU s/GiB", cost.cpu_s / gib
-    yield f"{row}, busiest thread s/GiB", cost.busiest_thread_s / gib
 
 
 def requests(system: System, row: str, *arguments: object) -> tuple[int, dict[str, float]]:
@@ -154,8 +119,32 @@ def recipes(system: System, plan: Plan) -> Rows:
             yield f"{row}, errors", result["errors"]
 
 
+def gateway(system: System, plan: Plan) -> Rows:
+    """etcd's own client uses 1,000 keys with values of 256 bytes. The end of the case kills a server."""
+    endpoints = system.serve_etcd()
+
+    def client(*arguments: object) -> str:
+        return system.run(system.build / "etcd_bench", *arguments, *endpoints)
+
+    client("-duration=2s", "put")  # warms up, and writes the keys
+    for workload, row in ("get", "Linearizable read"), ("put", "Put"):
+        with meter.measure(system.pids) as cost:
+            count, per_second, p99_ms, _ = map(float, client(f"-duration={plan.seconds}s", workload).split())
+        yield f"{row}s/s", per_second
+        yield f"{row}, p99 in ms", p99_ms
+        yield f"{row}, CPU µs", cost.cpu_s * 1e6 / count
+
+    leader = system.leader()
+    del endpoints[leader - 1]
+    yield "From `kill -9` of the leader to a write, ms", float(client(f"-kill={system.pids[leader - 1]}", "resume"))
+
+
 def idle(system: Shoal, plan: Plan) -> Rows:
     time.sleep(plan.scaled(70))  # Nodes close unused connections after a minute.
+    before = [meter.cpu_seconds([pid]) for pid in system.node_pids]
+    time.sleep(IDLE_S)
+    spent = (meter.cpu_seconds([pid]) - cpu_s for pid, cpu_s in zip(system.node_pids, before, strict=True))
+    yield "CPU, % of a core", max(spent) * 100 / IDLE_S
     yield "Resident MB", max(meter.field(pid, "status", "VmRSS") for pid in system.node_pids) * KIB / 1e6
 
 
@@ -256,13 +245,16 @@ CASES = {
     "idle": Case("A node of an empty swarm", idle, COPIES, SMALL),
     "writes": Case("4 KiB writes, 64 clients", writes, (*COPIES, "etcd"), SMALL),
     "recipes": Case("Coordination", recipes, (*COPIES, "etcd"), SMALL),
+    "gateway": Case("etcd's API, 64 clients", gateway, ("shoal", "etcd"), Setup("gateway", arcs=1)),
     "objects": Case("Objects through S3", objects, STORES, SMALL),
     "large": Case("S3, four streams", large, STORES, LARGE),
     "single": Case("S3, one stream", functools.partial(stream, streams=1), STORES, LARGE),
-    "native": Case("`shoal put` and `get`", native, SHOALS, LARGE),
+    "native": Case("`shoal put` and `get`", native, (*SHOALS, "encrypted"), LARGE),
     "tls": Case(
         "S3 with TLS, four streams", functools.partial(stream, streams=4), (*SHOALS, "minio"), Setup("tls", tls=True)
     ),
+    "mount": Case("A mount", mounts.local, (*COPIES, "seaweedfs"), Setup("mount")),
+    "distant": Case("A mount 30 ms away", mounts.distant, COPIES, Setup("distant", nodes=1, trip_ms=30)),
     "depth": Case("One node with a slow disk", depth, COPIES, Setup("depth", nodes=1, can_hang_disk=True)),
     "listing": Case("Listing files of 30 kB", listing, COPIES, Setup("listing", nodes=1)),
     "backup": Case("Backup of files of 100 bytes", backup, COPIES, Setup("backup", nodes=1)),

@@ -2,9 +2,7 @@
 
 import dataclasses
 import operator
-import re
 import statistics
-from pathlib import Path
 
 from cases import CASES
 from systems import SYSTEMS
@@ -87,9 +85,11 @@ def markdown(head: list[str], rows: list[list[str]]) -> str:
     return "".join(lines)
 
 
-def case_table(samples: Samples, case: str) -> str:
+def case_table(samples: Samples, case: str, omitted: tuple[str, ...] = ()) -> str:
+    """Leaves out the rows whose titles contain an `omitted` phrase."""
     systems = [name for name in CASES[case].systems if any(name in row for row in samples[case].values())]
-    rows = [[row, *(number(median(samples, case, row, name)) for name in systems)] for row in samples[case]]
+    titles = [row for row in samples[case] if not any(phrase in row.lower() for phrase in omitted)]
+    rows = [[row, *(number(median(samples, case, row, name)) for name in systems)] for row in titles]
     return markdown([CASES[case].title, *(SYSTEMS[name].title for name in systems)], rows)
 
 
@@ -115,15 +115,3 @@ def target_row(samples: Samples, group: str, target: Target) -> list[str]:
 def target_table(samples: Samples) -> str:
     rows = [target_row(samples, group, target) for group, targets in TARGETS.items() for target in targets]
     return markdown(["Target", "Of", "Result", "Bound", "Verdict"], rows)
-
-
-def write_manual(page: Path, samples: Samples, conditions: str) -> None:
-    """Replaces each block '<!-- versus: CASE... -->' to '<!-- end -->' of which a case has been measured."""
-
-    def replace(block: re.Match[str]) -> str:
-        tables = [case_table(samples, case) for case in block[1].split() if case in samples]
-        if not tables:
-            return block[0]
-        return "\n".join([f"<!-- versus: {block[1]} -->", conditions + "\n", *tables, "<!-- end -->"])
-
-    page.write_text(re.sub(r"<!-- versus: ([a-z ]+) -->.*?<!-- end -->", replace, page.read_text(), flags=re.DOTALL))

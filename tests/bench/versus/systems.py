@@ -7,6 +7,7 @@ import os
 import secrets
 import ssl
 import subprocess
+import sys
 import time
 import urllib.request
 from collections.abc import Callable
@@ -14,9 +15,11 @@ from pathlib import Path
 from typing import Any
 
 S3_PORT = 19001
+NODE_PORT, LINK_PORT = 7440, 7441
 ALIAS = "192.0.2.1"  # of the loopback interface; in a container, MinIO refuses peers at 127.0.0.1
 START_LIMIT_S = 120
 NODES = (1, 2, 3)
+ETCD_ENDPOINTS = tuple(f"127.0.0.1:2379{n}" for n in NODES)
 
 
 class Failure(Exception):
@@ -29,6 +32,8 @@ class Setup:
 
     name: str
     nodes: int = 3
+    arcs: int = 0  # 0: the default
+    trip_ms: int = 0  # of the link through which a login reaches the only node
     tls: bool = False
     can_hang_disk: bool = False
 
@@ -51,6 +56,8 @@ class System:
         self.program, self.build, self.folder, self.setup = program, build, folder, setup
         self.data = folder / "data"
         self.data.mkdir()
+        self.mount_point = folder / "mount"
+        self.mount_point.mkdir()
         self.servers: list[subprocess.Popen[bytes]] = []
         self.env = {"PATH": os.environ["PATH"], "HOME": str(folder), "AWS_EC2_METADATA_DISABLED": "true"}
         self.use_key("GK" + secrets.token_hex(12), secrets.token_hex(32))  # the format that Garage requires
@@ -78,8 +85,11 @@ class System:
 
     def spawn(self, *arguments: object, **env: str) -> Path:
         """Starts a server, and returns its log."""
+        return self.spawn_program(self.program, *arguments, **env)
+
+    def spawn_program(self, *command: object, **env: str) -> Path:
         log = self.folder / f"{len(self.servers) + 1}.log"
-        words = list(map(str, [self.program, *arguments]))
+        words = list(map(str, command))
         with log.open("w") as out:
             server = subprocess.Popen(words, env=self.env | env, cwd=self.folder, stdout=out, stderr=out)
         self.servers.append(server)
@@ -89,6 +99,12 @@ class System:
         for server in self.servers:
             server.kill()
             server.wait()
+        subprocess.run(["umount", "--lazy", self.mount_point], stderr=subprocess.DEVNULL)
+
+    def spawn_mount(self, *arguments: object) -> Path:
+        self.spawn(*arguments)
+        wait_for("the mount", self.mount_point.is_mount)
+        return self.mount_point
 
     def s3(self, *arguments: object) -> Any:
         return json.loads(self.run(self.build / "bench_s3", S3_PORT, *arguments))
@@ -104,9 +120,22 @@ class System:
         """Runs a workload of 'shoal bench' through the system's own protocol."""
         raise NotImplementedError
 
+    def mount(self) -> Path:
+        """Mounts an empty file system, with the default caches."""
+        raise NotImplementedError
+
+    def serve_etcd(self) -> list[str]:
+        """Returns the address at which each server offers etcd's API."""
+        raise NotImplementedError
+
+    def leader(self) -> int:
+        """Returns the server, from 1, that leads the keys of that API."""
+        raise NotImplementedError
+
 
 class Shoal(System):
     bucket_settings: tuple[str, ...] = ()
+    link_log: Path | None = None
 
     def command(self, *arguments: object, stdout: int = subprocess.PIPE) -> str:
         return self.run(self.program, "-d", self.data / "1", *arguments, stdout=stdout)
@@ -122,16 +151,20 @@ class Shoal(System):
             return False
         status = json.loads(output)
         leaders = [member["leaders"] for member in status["members"]]
-        return bool(status["arcs"]["healthy"] == status["arcs"]["total"] and min(leaders) > max(leaders) / 2)
+        is_even = self.setup.arcs == 1 or min(leaders) > max(leaders) / 2
+        return bool(status["arcs"]["healthy"] == status["arcs"]["total"] and is_even)
 
     def start(self) -> None:
         env = {}
         if self.setup.can_hang_disk:
             env = {"LD_PRELOAD": str(self.build / "libhang_disk.so"), "HANG_DISK": str(self.folder / "hang")}
-        self.command("init")
+        address = ["--listen", "127.0.0.1:0"]
+        if self.setup.trip_ms:
+            address = ["--listen", f"127.0.0.1:{NODE_PORT}", "--advertise", f"127.0.0.1:{LINK_PORT}"]
+        self.command("init", *(["--arcs", self.setup.arcs] if self.setup.arcs else []))
         for n in NODES[: self.setup.nodes]:
             join = ["--join", self.command("invite").strip()] if n > 1 else []
-            self.serve("node", "-d", self.data / str(n), "--listen", "127.0.0.1:0", *join, **env)
+            self.serve("node", "-d", self.data / str(n), *address, *join, **env)
         wait_for("a balanced swarm", self.is_balanced)
 
         key = json.loads(self.command("key", "new", "bench", "--json"))
@@ -139,6 +172,40 @@ class Shoal(System):
         self.use_key(key["access_key"], key["secret_key"])
         tls = ["--cert", self.certificate, "--key", self.private_key] if self.setup.tls else []
         self.serve("s3", "-d", self.data / "1", "--listen", f"127.0.0.1:{S3_PORT}", *tls)
+
+    def mount(self) -> Path:
+        self.command("bucket", "create", "files", "layout=fs", "versions=0")
+        return self.spawn_mount("mount", "-f", "-d", self.data / "1", "files", self.mount_point)
+
+    def mount_remotely(self, kbit_s: int = 0) -> None:
+        """Replaces the mount by that of a login, with empty caches. 0 is an unlimited rate."""
+        self.run("umount", self.mount_point)
+        self.servers.pop().wait()
+        rate = self.folder / "rate"
+        rate.write_text(str(kbit_s))
+        if not self.link_log:
+            link = Path(__file__).with_name("slow_link.py")
+            log = self.spawn_program(sys.executable, "-B", link, LINK_PORT, NODE_PORT, self.setup.trip_ms, rate)
+            wait_for("the link", lambda: "ready" in log.read_text())
+            self.link_log = log
+            ticket = self.command("invite", "--client", "--prefix", "files/")
+            self.run(self.program, "login", "--as", "bench", stdin=ticket)
+        self.spawn_mount("mount", "-f", "-s", "bench", "files", self.mount_point)
+
+    def link_received_bytes(self) -> int:
+        assert self.link_log
+        return sum(int(word) for word in self.link_log.read_text().split() if word.isdigit())
+
+    def serve_etcd(self) -> list[str]:
+        for n, endpoint in zip(NODES, ETCD_ENDPOINTS, strict=True):
+            self.serve("etcd", "-d", self.data / str(n), "--space", "bench", "--listen", endpoint)
+        return list(ETCD_ENDPOINTS)
+
+    def leader(self) -> int:
+        """With only one arc, the leader of any file is that of the space."""
+        assert self.setup.arcs == 1
+        self.command("put", "-", "probe")
+        return int(json.loads(self.command("stat", "--json", "probe"))["leader"])
 
     @property
     def node_pids(self) -> list[int]:
@@ -159,6 +226,10 @@ class CodedShoal(Shoal):
 
 class CompressedShoal(Shoal):
     bucket_settings = ("compress=zstd",)
+
+
+class EncryptedShoal(Shoal):
+    bucket_settings = ("--encrypt",)
 
 
 class Minio(System):
@@ -254,6 +325,14 @@ class Seaweed(System):
         options = f"-ip.bind=127.0.0.1 -port={S3_PORT} -port.iceberg=0 -filer=127.0.0.1:19320 -config=s3.json"
         self.spawn("s3", *options.split())
 
+        # A new master waits several seconds for more volume servers. Until then, concurrent puts fail.
+        self.create_bucket("ready")
+        wait_for("concurrent puts", lambda: self.s3("put", "ready", 64, 1, 640, 4096))
+
+    def mount(self) -> Path:
+        filer = "-filer=127.0.0.1:19320"
+        return self.spawn_mount("mount", filer, f"-dir={self.mount_point}", f"-cacheDir={self.folder}")
+
 
 class Etcd(System):
     # Few connections make large batches, and the leader saves a hop. The first run tries each way, and keeps the best.
@@ -261,8 +340,13 @@ class Etcd(System):
     best_way: tuple[int, bool] | None = None
 
     def client(self, *arguments: object) -> str:
-        endpoints = ",".join(f"127.0.0.1:2379{n}" for n in NODES)
-        return self.run(self.build / "etcd_client", "--endpoints", endpoints, *arguments)
+        return self.run(self.build / "etcd_client", "--endpoints", ",".join(self.serve_etcd()), *arguments)
+
+    def serve_etcd(self) -> list[str]:
+        return list(ETCD_ENDPOINTS)
+
+    def leader(self) -> int:
+        return int(self.run(self.build / "etcd_bench", "leader", *ETCD_ENDPOINTS))
 
     def start(self) -> None:
         # With modules off, Go uses only Debian's golang-etcd-server-dev.
@@ -302,6 +386,7 @@ SYSTEMS = {
     "coded": Contender("Shoal, coded", CodedShoal, "shoal"),
     "etcd": Contender("etcd", Etcd, "etcd"),
     "zstd": Contender("Shoal, compressed", CompressedShoal, "shoal"),
+    "encrypted": Contender("Shoal, encrypted", EncryptedShoal, "shoal"),
     "old": Contender("Baseline", Shoal, "baseline"),
     "old-coded": Contender("Baseline, coded", CodedShoal, "baseline"),
     "garage": Contender("Garage", Garage, "garage"),

@@ -1,4 +1,4 @@
-// Bench is the client of tests/bench/etcd_gateway.sh. It uses etcd's own library.
+// Bench is the client of the case "gateway" of tests/bench/versus. It uses etcd's own library.
 //
 //	bench [FLAG...] put|get ENDPOINT...     prints operations, operations per second, p99 in ms, and its own CPU µs each
 //	bench leader ENDPOINT...                prints the position, from 1, of the member that leads
