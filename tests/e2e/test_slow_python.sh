@@ -20,9 +20,11 @@ cp -R "$top/CMakeLists.txt" "$top/cli" "$top/crypto" "$top/dht" "$top/node" clon
 python3 -m venv installer || fail "creating a virtual environment"
 # The patchelf of Debian 12 is too old for auditwheel.
 expect 0 "pip installs auditwheel" installer/bin/pip install --no-compile auditwheel patchelf
-# Without optimization, the library compiles several times faster.
+# Without optimization, the library compiles several times faster. Debian's CMake is older than 4, so pip installs
+# the newest, as it does for a user who has none.
 expect 0 "pip builds a wheel from a git URL" installer/bin/pip wheel --no-deps -w built \
-    --config-settings cmake.build-type=None "git+file://$work/clone#subdirectory=cli/python"
+    --config-settings cmake.build-type=None --config-settings 'cmake.version=>=4' \
+    "git+file://$work/clone#subdirectory=cli/python"
 expect 0 "auditwheel adds the libraries" env PATH="$work/installer/bin:$PATH" auditwheel repair -w repaired built/shoal-*.whl
 
 install_into() { # ENVIRONMENT ARGUMENT...
