@@ -3,7 +3,8 @@
     cmake --build build/release --target shoal bench_s3 hang_disk
     apt-get install fuse3 git golang-go golang-etcd-server-dev iproute2 python3-matplotlib
     micromamba create -y -p build/peers -c conda-forge minio-server garage seaweedfs
-    go -C tests/etcd build -o "$PWD/build/peers/bin/etcd" go.etcd.io/etcd/server/v3    # needs the Go of its go.mod
+    # These two need the release of Go that tests/etcd/go.mod names, such as conda-forge's. Debian's is too old.
+    go -C tests/etcd build -o "$PWD/build/peers/bin/etcd" go.etcd.io/etcd/server/v3
     go -C tests/etcd build -o "$PWD/build/release/etcd_bench" ./bench
     /usr/bin/python3 -B tests/bench/versus --peers build/peers/bin
 
@@ -33,6 +34,7 @@ from systems import ALIAS, SYSTEMS, Failure
 from workload import Plan
 
 TOP = Path(__file__).resolve().parents[3]
+PAGE = TOP / "cli/manual/performance.md"
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
 BASELINE_CASES = ("writes", "backup")
 DEFAULT_SYSTEMS = "shoal,coded,encrypted,minio,garage,seaweedfs,etcd"
@@ -69,6 +71,8 @@ def parse_options() -> argparse.Namespace:
     options.cases, options.systems = choose(options.cases, CASES), choose(options.systems, SYSTEMS)
     if not all(0 < value < math.inf for value in (options.rounds, options.scale, options.seconds)):
         parser.error("--rounds, --scale and --seconds must be positive")
+    if options.write_manual and (options.baseline or options.systems != choose(DEFAULT_SYSTEMS, SYSTEMS)):
+        parser.error("--write-manual needs the default systems, and no baseline")
     if not any(list_turns(options)):
         parser.error("none of these cases applies to these systems")
     return options
@@ -143,11 +147,13 @@ def main() -> None:
     file_system = subprocess.check_output(["df", "--output=fstype", options.dir], text=True).split()[-1]
     if file_system in ("tmpfs", "ramfs"):
         raise Failure(f"{options.dir} is in memory, where nothing is durable; choose a disk with --dir")
+    machine = manual.describe_machine(file_system)
+    if options.write_manual:
+        manual.check(PAGE, options.cases, machine)
     isolate()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
     flags = f"--rounds {options.rounds} --scale {options.scale:g} --seconds {options.seconds}"
-    machine = manual.describe_machine(file_system)
     print(f"Medians of `versus {flags}`. {machine}\n")
 
     samples: report.Samples = {}
@@ -169,7 +175,7 @@ def main() -> None:
             name: f"{SYSTEMS[name].title.split(',')[0]} {manual.version(find_program(options, name))}"
             for name, _ in turns
         }
-        manual.write(TOP / "cli/manual/performance.md", samples, flags, versions, machine)
+        manual.write(PAGE, samples, flags, versions, machine)
 
 
 if __name__ == "__main__":

@@ -1,14 +1,15 @@
 """Writes the tables of the manual's page on performance, and draws its chart from them."""
 
+import importlib.util
 import os
 import platform
 import re
 import subprocess
 from pathlib import Path
 
-import matplotlib.pyplot as plot
 import report
 from cases import CASES
+from systems import Failure
 
 DETAILS = "busiest thread", "dirtied"  # rows that only the targets and a developer need
 BLOCK = re.compile(r"<!-- versus: ([a-z ]+) -->.*?<!-- end -->", re.DOTALL)
@@ -21,7 +22,7 @@ BARS = (
     ("etcd's API: reads", "gateway", "Linearizable reads/s", "Shoal"),
     ("etcd's API: puts", "gateway", "Puts/s", "Shoal"),
     ("etcd's API: puts, p99", "gateway", "Put, p99 in ms", "Shoal"),
-    ("Failover", "gateway", "From `kill -9` of the leader to a write, ms", "Shoal"),
+    ("Failover after kill -9", "gateway", "From `kill -9` of the leader to a write, ms", "Shoal"),
     ("S3: 4 KiB puts", "objects", "4 KiB puts/s", "Shoal"),
     ("S3: 4 KiB gets", "objects", "4 KiB gets/s", "Shoal"),
     ("S3: large put", "large", "Put, s/GiB", "Shoal"),
@@ -65,6 +66,8 @@ def read_row(text: str, case: str, row: str) -> dict[str, float]:
 
 def draw_chart(text: str, path: Path) -> None:
     """Each bar compares Shoal with the best peer of its row."""
+    import matplotlib.pyplot as plot  # Only --write-manual needs it.
+
     labels, ratios = [], []
     for label, case, row, column in BARS:
         figures = read_row(text, case, row)
@@ -87,6 +90,22 @@ def draw_chart(text: str, path: Path) -> None:
     axes.set_xlabel("Shoal's speed, divided by that of the best peer")
     axes.invert_yaxis()
     figure.savefig(path, metadata={"Date": None, "Creator": None})
+
+
+def check(page: Path, cases: list[str], machine: str) -> None:
+    """Refuses, before anything is measured, a run whose figures could not be written or would be mislabelled."""
+    if not importlib.util.find_spec("matplotlib"):
+        raise Failure("--write-manual needs matplotlib; see --help")
+    text = page.read_text()
+    blocks = [set(names.split()) for names in BLOCK.findall(text) if names != "machine"]
+    for block in blocks:
+        if block.intersection(cases) and not block.issubset(cases):
+            raise Failure(f"--write-manual needs these cases together: {', '.join(sorted(block))}")
+    replaced = [block for block in blocks if block.issubset(cases)]
+    if not replaced:
+        raise Failure("the manual has no table for these cases")
+    if machine not in text and replaced != blocks:
+        raise Failure("the manual's other tables are of another machine; measure all of them")
 
 
 def write(page: Path, samples: report.Samples, flags: str, versions: dict[str, str], machine: str) -> None:

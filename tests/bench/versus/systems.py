@@ -302,7 +302,7 @@ class Garage(System):
 
 
 class Seaweed(System):
-    """Three copies. The filer is one process, and does not sync its names."""
+    """Three copies of data. The filer is one process. Release 4.18 syncs nothing, although it is told to."""
 
     def start(self) -> None:
         def serve(options: str, folder_option: str) -> None:
@@ -346,7 +346,10 @@ class Etcd(System):
         return list(ETCD_ENDPOINTS)
 
     def leader(self) -> int:
-        return int(self.run(self.build / "etcd_bench", "leader", *ETCD_ENDPOINTS))
+        member = int(self.run(self.build / "etcd_bench", "leader", *ETCD_ENDPOINTS))
+        if member not in NODES:
+            raise Failure("etcd has no leader")
+        return member
 
     def start(self) -> None:
         # With modules off, Go uses only Debian's golang-etcd-server-dev.
