@@ -1,7 +1,11 @@
 """Measures memory, descriptors and CPU time while the load is stopped, and compares two such measurements."""
 
+import contextlib
 import dataclasses
 import os
+import re
+from collections import Counter
+from pathlib import Path
 
 import meter
 from processes import Failure, daemons, report
@@ -9,8 +13,11 @@ from processes import Failure, daemons, report
 SAMPLES = 8
 SIZES = 1 << 10, 300 << 10
 MEMORY, DESCRIPTORS, CPU = "memory, KiB", "descriptors", "CPU per operation, ms"
-# A figure may reach FACTOR * first + SLACK. The first repair fills buffers and opens further chunk files, once.
-LIMITS = {MEMORY: (1.25, 16 << 10), DESCRIPTORS: (1, 16), CPU: (2, 1)}
+# A figure may reach FACTOR * first + SLACK. The first repair fills buffers, once.
+LIMITS = {MEMORY: (1.25, 16 << 10), DESCRIPTORS: (1, 8), CPU: (2, 1)}
+# A node keeps its chunk files and journal segments open, and their number follows the stored data. LMDB opens a data
+# file twice. Only further descriptors of such a file count, and those of a deleted one.
+STORE_FILES = {r"/chunks/\w+/data\.mdb$": 2, r"/chunks/\w+/lock\.mdb$": 1, r"/log/wal-\d+$": 1}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -29,6 +36,21 @@ def cpu_ms(writer, pids):
     return 1000 * (meter.cpu_seconds(pids) - before) / len(SIZES)
 
 
+def count_descriptors(name, pid):
+    targets = Counter()
+    for link in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # It has just been closed.
+            targets[re.sub(r"\[\d+\]", "", os.readlink(link))] += 1
+    with open("logs/descriptors", "a") as log:
+        log.write(f"{name}, process {pid}:\n")
+        log.writelines(f"  {count} {target}\n" for target, count in sorted(targets.items()))
+
+    def expected(target):
+        return sum(count for pattern, count in STORE_FILES.items() if re.search(pattern, target))
+
+    return sum(max(count - expected(target), 0) for target, count in targets.items())
+
+
 def measure(writers):
     """The swarm is healthy, so no operation may fail."""
     pids = [daemon.process.pid for daemon in daemons]
@@ -39,7 +61,7 @@ def measure(writers):
     meter.settle(pids)
     for daemon, pid in zip(daemons, pids, strict=True):
         figures[Subject(MEMORY, daemon.name, pid)] = meter.field(pid, "status", "RssAnon")
-        figures[Subject(DESCRIPTORS, daemon.name, pid)] = len(os.listdir(f"/proc/{pid}/fd"))
+        figures[Subject(DESCRIPTORS, daemon.name, pid)] = count_descriptors(daemon.name, pid)
     return figures
 
 
