@@ -302,7 +302,7 @@ class Garage(System):
 
 
 class Seaweed(System):
-    """Three copies of data. The filer is one process. Release 4.18 syncs nothing, although it is told to."""
+    """Three copies of data. The filer is one process. Release 4.18 ignores the fsync option."""
 
     def start(self) -> None:
         def serve(options: str, folder_option: str) -> None:
