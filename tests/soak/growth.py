@@ -12,12 +12,15 @@ from processes import Failure, daemons, report
 
 SAMPLES = 8
 SIZES = 1 << 10, 300 << 10
-MEMORY, DESCRIPTORS, CPU = "memory, KiB", "descriptors", "CPU per operation, ms"
-# A figure may reach FACTOR * first + SLACK. The first repair fills buffers, once.
-LIMITS = {MEMORY: (1.25, 16 << 10), DESCRIPTORS: (1, 8), CPU: (2, 1)}
-# A node keeps its chunk files and journal segments open, and their number follows the stored data. LMDB opens a data
-# file twice. Only further descriptors of such a file count, and those of a deleted one.
-STORE_FILES = {r"/chunks/\w+/data\.mdb$": 2, r"/chunks/\w+/lock\.mdb$": 1, r"/log/wal-\d+$": 1}
+MEMORY, CPU = "memory, KiB", "CPU per operation, ms"
+STORE_FILES, DESCRIPTORS = "open store files", "other descriptors"
+# A figure may reach FACTOR * first + SLACK. The first repair fills buffers, once. A node starts about 30 chunk files in
+# an hour, so one that never deletes them exceeds the limit.
+LIMITS = {MEMORY: (1.25, 16 << 10), STORE_FILES: (1, 16), DESCRIPTORS: (1, 8), CPU: (2, 1)}
+# A node keeps its chunk files and journal segments open. LMDB needs two descriptors for a data file, and one for its
+# lock file. Any further ones, and those of a deleted file, count as other descriptors.
+STORE_FILE = r"/chunks/\w+/data\.mdb$|/log/wal-\d+$"
+STORE_DESCRIPTORS = {r"/chunks/\w+/data\.mdb$": 2, r"/chunks/\w+/lock\.mdb$": 1, r"/log/wal-\d+$": 1}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -36,7 +39,8 @@ def cpu_ms(writer, pids):
     return 1000 * (meter.cpu_seconds(pids) - before) / len(SIZES)
 
 
-def count_descriptors(name, pid):
+def open_files(name, pid):
+    """Returns the number of descriptors for each path, or for each kind of file that has no path."""
     targets = Counter()
     for link in Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):  # It has just been closed.
@@ -44,9 +48,12 @@ def count_descriptors(name, pid):
     with open("logs/descriptors", "a") as log:
         log.write(f"{name}, process {pid}:\n")
         log.writelines(f"  {count} {target}\n" for target, count in sorted(targets.items()))
+    return targets
 
+
+def count_other_descriptors(targets):
     def expected(target):
-        return sum(count for pattern, count in STORE_FILES.items() if re.search(pattern, target))
+        return sum(count for pattern, count in STORE_DESCRIPTORS.items() if re.search(pattern, target))
 
     return sum(max(count - expected(target), 0) for target, count in targets.items())
 
@@ -61,7 +68,9 @@ def measure(writers):
     meter.settle(pids)
     for daemon, pid in zip(daemons, pids, strict=True):
         figures[Subject(MEMORY, daemon.name, pid)] = meter.field(pid, "status", "RssAnon")
-        figures[Subject(DESCRIPTORS, daemon.name, pid)] = count_descriptors(daemon.name, pid)
+        targets = open_files(daemon.name, pid)
+        figures[Subject(STORE_FILES, daemon.name, pid)] = sum(1 for target in targets if re.search(STORE_FILE, target))
+        figures[Subject(DESCRIPTORS, daemon.name, pid)] = count_other_descriptors(targets)
     return figures
 
 
