@@ -1,6 +1,7 @@
 /* Removes the files and the records that a job no longer needs, and moves the files of an output directory. */
 #include <stdio.h>
 
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "cli/jobs/scheduler/txn_internal.h"
@@ -175,4 +176,9 @@ struct client_op *jobs_erase(struct client_op *parent, const struct jobs_pool *p
     }
     jobs_replace(&e->op, &e->request, jobs_txn_send(&txn, &e->op, e->space.text));
     return &e->op;
+}
+
+uint64_t jobs_erase_revision(const struct client_op *op) {
+    CHECK(op->status == 0);
+    return client_txn_response(((const struct jobs_erase *)op)->request, NULL)->revision;
 }

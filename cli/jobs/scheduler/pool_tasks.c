@@ -191,6 +191,9 @@ static void remove_history(struct jobs_agent *a) {
             }
         }
     }
+    if (a->erasure.op && a->erasure.op->status == 0) {
+        a->erasure.revision = jobs_erase_revision(a->erasure.op);
+    }
     if (!jobs_slot_is_free(a, &a->erasure)) {
         return;
     }
@@ -202,7 +205,6 @@ static void remove_history(struct jobs_agent *a) {
     }
 
     if (has_turn(a, oldest)) {
-        a->erasure.revision = a->pool.revision + 1;
         jobs_replace(&a->op, &a->erasure.op, jobs_erase(&a->op, &a->pool, oldest));
     }
 }

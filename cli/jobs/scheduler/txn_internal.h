@@ -51,5 +51,7 @@ struct client_op *jobs_purge(struct client *client, struct client_op *parent, co
 struct client_op *jobs_move_files(struct client_op *parent, const char *from, const char *to);
 /* Removes the records and the files of a finished job. ERR_PRECONDITION if the job has changed since this view. */
 struct client_op *jobs_erase(struct client_op *parent, const struct jobs_pool *pool, const struct jobs_job *job);
+/* The revision of a successful removal's last transaction. An older view still shows a part of the job. */
+uint64_t jobs_erase_revision(const struct client_op *op);
 
 #endif
