@@ -208,6 +208,19 @@ void scenario_jobs_history(struct script *s) {
     job_fixture_end(j);
 }
 
+/* Above 1,000 finished batches, each further one causes a removal at once. The removals must keep up. */
+void scenario_jobs_history_burst(struct script *s) {
+    struct job_fixture *j = job_fixture_new(s, 1, 1);
+    for (uint32_t i = 0; i < SIM_JOBS_MAX; i++) {
+        struct sim_job job = {.run_ms = 1};
+        jobs_copy_text(job.name, sizeof(job.name), jobs_path("run%" PRIu32, i).text);
+        job_fixture_finishes(j, job_fixture_add(j, &job), JOBS_SUCCEEDED);
+    }
+    fixture_run_for(j->sim_fixture, 2000);
+    script_expect(s, j->view->jobs.count == 1000, "the pool has %zu jobs after a burst", j->view->jobs.count);
+    job_fixture_end(j);
+}
+
 /* ---- services --------------------------------------------------------------------------------------------------- */
 
 static void update_in_turn(struct job_fixture *j, struct sim_job *web) {

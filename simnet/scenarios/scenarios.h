@@ -482,6 +482,7 @@
     X(jobs_claims, "jobs-claims", "agents that lose their claims before, and after, they commit a result")             \
     X(jobs_tries, "jobs-tries", "failures and evictions of tasks, and a finished batch on new agents")                 \
     X(jobs_history, "jobs-history", "a job whose submitter is gone, and the removal of large and of old jobs")         \
+    X(jobs_history_burst, "jobs-history-burst", "batches finish faster than the history may keep them")                \
     X(jobs_service, "jobs-service", "good and broken updates of a service, an outage, and instances that crash")       \
     X(jobs_update, "jobs-update", "guarded updates of services on one agent and on two, and their rollbacks")          \
     X(jobs_drain, "jobs-drain", "a drain of the only agent, and of one with all instances of a service")               \

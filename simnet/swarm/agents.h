@@ -12,7 +12,7 @@
 #include "simnet/swarm/swarm.h"
 
 #define SIM_POOL "sim"
-#define SIM_JOBS_MAX 128
+#define SIM_JOBS_MAX 1100
 
 /* A job, and the behaviour of its processes. Zero is the default of every member. */
 struct sim_job {
