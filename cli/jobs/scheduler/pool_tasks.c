@@ -205,6 +205,7 @@ static void remove_history(struct jobs_agent *a) {
     }
 
     if (has_turn(a, oldest)) {
+        a->erasure.revision = a->pool.revision + 1; /* after a failure, wait until the pool changes */
         jobs_replace(&a->op, &a->erasure.op, jobs_erase(&a->op, &a->pool, oldest));
     }
 }
