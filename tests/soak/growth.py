@@ -7,16 +7,15 @@ import re
 from collections import Counter
 from pathlib import Path
 
+import cpu_time
 import meter
 from processes import Failure, daemons, report
 
-SAMPLES = 8
-SIZES = 1 << 10, 300 << 10
-MEMORY, CPU = "memory, KiB", "CPU per operation, ms"
+MEMORY, CPU, IDLE_CPU = "memory, KiB", "relative CPU time of an operation", "idle CPU use, % of a core"
 STORE_FILES, DESCRIPTORS = "open store files", "other descriptors"
 # A figure may reach FACTOR * first + SLACK. The first repair fills buffers, once. A node starts about 30 chunk files in
 # an hour, so one that never deletes them exceeds the limit.
-LIMITS = {MEMORY: (1.25, 16 << 10), STORE_FILES: (1, 16), DESCRIPTORS: (1, 8), CPU: (2, 1)}
+LIMITS = {MEMORY: (1.25, 16 << 10), STORE_FILES: (1, 16), DESCRIPTORS: (1, 8), CPU: (2, 0), IDLE_CPU: (2, 10)}
 # A node keeps its chunk files and journal segments open. LMDB needs two descriptors for a data file, and one for its
 # lock file. Any further ones, and those of a deleted file, count as other descriptors.
 STORE_FILE = r"/chunks/\w+/data\.mdb$|/log/wal-\d+$"
@@ -28,15 +27,6 @@ class Subject:
     figure: str
     name: str
     pid: int = 0  # A process that was restarted is another subject.
-
-
-def cpu_ms(writer, pids):
-    """The CPU time of all nodes and services for a write and its read."""
-    before = meter.cpu_seconds(pids)
-    for size in SIZES:
-        writer.write("probe", writer.content(size))
-        writer.read("probe")
-    return 1000 * (meter.cpu_seconds(pids) - before) / len(SIZES)
 
 
 def open_files(name, pid):
@@ -58,13 +48,12 @@ def count_other_descriptors(targets):
     return sum(max(count - expected(target), 0) for target, count in targets.items())
 
 
-def measure(writers):
+def measure(writers, old_program):
     """The swarm is healthy, so no operation may fail."""
     pids = [daemon.process.pid for daemon in daemons]
-    meter.settle(pids)
-    # Background work can only add to a sample. The routes take turns, so that it does not hit all samples of one.
-    samples = [{writer.name: cpu_ms(writer, pids) for writer in writers} for _ in range(SAMPLES)]
-    figures = {Subject(CPU, name): min(sample[name] for sample in samples) for name in samples[0]}
+    idle_cores, ratios = cpu_time.measure(writers, pids, old_program)
+    figures = {Subject(CPU, name): ratio for name, ratio in ratios.items()}
+    figures[Subject(IDLE_CPU, "all processes")] = 100 * idle_cores
     meter.settle(pids)
     for daemon, pid in zip(daemons, pids, strict=True):
         figures[Subject(MEMORY, daemon.name, pid)] = meter.field(pid, "status", "RssAnon")

@@ -85,7 +85,7 @@ class Soak:
             self.load.await_progress()
             self.swarm.await_healthy()
         report("the swarm is healthy; measure its resources")
-        return growth.measure(self.load.writers)
+        return growth.measure(self.load.writers, self.args.old)
 
     def inject_faults(self):
         deadline_s = elapsed_s() + self.args.seconds
