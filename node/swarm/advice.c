@@ -28,7 +28,8 @@ static void announce(struct roster *r) {
     enum log_level level = LOG_WARNING;
     forecast_add_small_disks(r, &small);
     if (small.count > 0) {
-        phrase_add(text, "%s; " FACT_TOO_SMALL_REMEDY, small.items[0].text);
+        phrase_add(text, "%s; ", small.items[0].text);
+        remedy_print(text, (struct remedy){.kind = REMEDY_ENLARGE_NODE});
     } else {
         phrase_add(text, "with all data in place, the swarm ");
         if (tolerance_of_placement(r, text)) {
@@ -89,7 +90,9 @@ static void follow_member(struct roster *r, size_t index, uint32_t passed_ms, ui
     a->last_ms = now_ms;
     if (++a->count == ABSENCES_OFTEN) {
         const struct fact fact = often_away(node, a->count);
-        log_event(r->params.log, LOG_TOLERANCE, LOG_FIELDS({"node", node}), "%s; " FACT_OFTEN_AWAY_REMEDY, fact.text);
+        char remedy[PHRASE_SIZE] = "";
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_SET_PART_TIME});
+        log_event(r->params.log, LOG_TOLERANCE, LOG_FIELDS({"node", node}), "%s; %s", fact.text, remedy);
     }
 }
 

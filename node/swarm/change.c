@@ -120,9 +120,9 @@ static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int s
 
 static void finish_plain(struct change *c, int status) {
     if (status == ERR_UNAVAILABLE || status == ERR_TIMEOUT) {
-        finish(c, status,
-               "no quorum of the root group responded before the timeout; check with 'shoal status' that enough nodes "
-               "are running");
+        char remedy[PHRASE_SIZE] = "";
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_CHECK_STATUS});
+        finish(c, status, "no quorum of the root group responded before the timeout; %s", remedy);
     } else {
         finish(c, status, "%s", err_text(status));
     }
@@ -164,10 +164,9 @@ static void refuse_step(struct change *c) {
 }
 
 static void refuse_alive(struct change *c) {
-    finish(c, ERR_REFUSED,
-           "node %" PRIu32 " is still running; run 'shoal drain %" PRIu32
-           "' to move its data first, or use --force to remove it now",
-           c->row.node, c->row.node);
+    char remedy[PHRASE_SIZE] = "";
+    remedy_print(remedy, (struct remedy){.kind = REMEDY_DRAIN_OR_FORCE, .number = c->row.node});
+    finish(c, ERR_REFUSED, "node %" PRIu32 " is still running; %s", c->row.node, remedy);
 }
 
 static bool changes_role(const struct change *c) {
@@ -331,7 +330,7 @@ static void refuse_unreadable(struct change *c, uint32_t arcs) {
     if (c->action == CLIENT_MAY_STOP) {
         tolerance_remedy(c->roster, domain_of(c), remedy);
     } else {
-        phrase_add(remedy, "start the node so that the others can repair, or use --force if it is lost");
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_REPAIR_OR_FORCE});
     }
     finish(c, ERR_REFUSED, "without %s, %" PRIu32 " %s would have too few shards or copies to read every file; %s",
            c->subject, arcs, arcs == 1 ? "arc" : "arcs", remedy);
@@ -343,7 +342,7 @@ static void refuse_no_quorum(struct change *c, const struct census_sum *sum) {
     if (c->action == CLIENT_MAY_STOP) {
         tolerance_remedy(c->roster, domain_of(c), remedy);
     } else {
-        phrase_add(remedy, "start the nodes that are down, or use --force if they are lost");
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_START_OR_FORCE});
     }
     finish(c, ERR_REFUSED, "without %s, there would be no quorum for %s%s; %s", c->subject,
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);

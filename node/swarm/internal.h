@@ -7,7 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"
-#include "node/base/phrase.h"
+#include "node/base/remedy.h"
 #include "node/swarm/roster.h"
 
 #define ROSTER_ROOT_MS 10000 /* timeout of one command or query to the root group */

@@ -8,7 +8,6 @@
 #include "node/swarm/nat_internal.h"
 
 #define TOLERANT_VOTERS 3 /* the smallest number whose quorum survives the loss of one */
-#define UNREACHABLE_REMEDY "node %" PRIu32 " is unreachable: start it first"
 
 struct tolerance {
     int spare;                   /* negative: some group already lacks a working quorum */
@@ -274,20 +273,23 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
                       "with a replica count of 2 a quorum needs every replica");
         phrase_add(text, ": run 'shoal set swarm replicas=3'");
     } else if (lacks_voters && !is_out) {
-        phrase_add(text, "fewer than three nodes vote: add a steady node, or run 'shoal set NODE role=steady'");
+        phrase_add(text, "fewer than three nodes vote: ");
+        remedy_print(text, (struct remedy){.kind = REMEDY_ADD_STEADY_NODE});
     } else if (small != 0) {
-        phrase_add(text, "node %" PRIu32 " cannot hold its share: " FACT_TOO_SMALL_REMEDY, small);
+        phrase_add(text, "node %" PRIu32 " cannot hold its share: ", small);
+        remedy_print(text, (struct remedy){.kind = REMEDY_ENLARGE_NODE});
     } else if (faults.full != 0) {
         phrase_add(text, "node %" PRIu32 " has a full disk: free some space on it, or add a node", faults.full);
     } else if (faults.unreachable != 0) {
-        phrase_add(text, UNREACHABLE_REMEDY, faults.unreachable);
+        remedy_print(text, (struct remedy){.kind = REMEDY_START_FIRST, .nodes = {1, {faults.unreachable}}});
     } else if (about.kind != DOMAIN_NODE) {
         phrase_add(text, "stop its nodes one at a time, or spread the swarm evenly over at least three %s",
                    about.kind == DOMAIN_HOST ? "hosts" : "zones");
     } else if (about.node == 0 && list_relays(r, relays) == 1) {
-        phrase_add(text, "node %" PRIu32 " is the only relay: add a second node that the others can reach", relays[0]);
+        phrase_add(text, "node %" PRIu32 " is the only relay: ", relays[0]);
+        remedy_print(text, (struct remedy){.kind = REMEDY_ADD_RELAY});
     } else {
-        phrase_add(text, "wait until the replicas are in place; 'shoal status' shows the progress and any obstacle");
+        remedy_print(text, (struct remedy){.kind = REMEDY_AWAIT_PLACEMENT});
     }
 }
 
@@ -329,7 +331,7 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     if (has_spare_replicas) {
         phrase_add(remedy, "some nodes depend on one relay: open the port of a second node to all others");
     } else if (t.spare < 0 && unreachable != 0) {
-        phrase_add(remedy, UNREACHABLE_REMEDY, unreachable);
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_START_FIRST, .nodes = {1, {unreachable}}});
     } else {
         tolerance_remedy(r, (struct member_domain){0}, remedy);
     }

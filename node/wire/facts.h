@@ -45,11 +45,6 @@
     X(OFTEN_AWAY, "the steady `node` was recently away `value` times; `text` states that")                       \
     X(RELAY, "`node` reaches some member only through a relay, and can use member `value` as one")
 
-/* The status and the log give the same remedies. */
-#define FACT_TOO_SMALL_REMEDY \
-    "enlarge it, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'"
-#define FACT_OFTEN_AWAY_REMEDY "if that is normal for this machine, run 'shoal set NODE role=part-time'"
-
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,
     FACT_KINDS(FACT_KIND_ENUM)

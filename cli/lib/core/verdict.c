@@ -78,26 +78,25 @@ static bool had_corruption(const struct client_member *member) {
     return !has_corruption(member) && (member->damage.found > 0 || member->scrub.found > 0);
 }
 
-static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
-    uint32_t count = 0;
-    for (size_t i = 0; i < s->count; i++) {
-        if (is(&s->members[i])) {
-            count++;
-        }
-    }
-    return count;
-}
-
-/* ---- texts ------------------------------------------------------------------------------------------------------ */
-
-/* Lists the matching members, and returns their number. */
-static uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen *s, member_is *is) {
+static struct node_list list_members(const struct swarm_seen *s, member_is *is) {
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {
         if (is(&s->members[i])) {
             node_list_append(&list, s->members[i].node);
         }
     }
+    return list;
+}
+
+static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
+    return list_members(s, is).count;
+}
+
+/* ---- texts ------------------------------------------------------------------------------------------------------ */
+
+/* Lists the matching members, and returns their number. */
+static uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen *s, member_is *is) {
+    const struct node_list list = list_members(s, is);
     phrase_nodes(text, list);
     return list.count;
 }
@@ -199,7 +198,7 @@ static bool is_alone(const struct swarm_seen *s) {
 /* ---- causes that the member rows do not show ------------------------------------------------------------------- */
 
 /* Each explain_ function returns whether its cause is present. If so, it appends `lead` and the cause to out->problem,
- * and writes the remedy. */
+ * and chooses the remedy. */
 typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
 
 static struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind kind) {
@@ -241,17 +240,10 @@ static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, st
         phrase_add(out->problem, ", and ");
         phrase_nodes(out->problem, down);
         phrase_plural(out->problem, down.count, " is unreachable", " are unreachable");
-        phrase_add(out->remedy, "start ");
-        phrase_nodes(out->remedy, down);
-        phrase_add(out->remedy, "; if that is impossible, ");
-    } else if (!is_unavailable(s)) {
-        phrase_add(out->remedy, "wait: the replicas are rebuilt from the other nodes");
-        return true;
+        out->advice = (struct remedy){.kind = REMEDY_START_OR_COMBINE, .nodes = down};
     } else {
-        phrase_add(out->remedy, "if this persists, waiting will not help: ");
+        out->advice.kind = is_unavailable(s) ? REMEDY_COMBINE : REMEDY_AWAIT_REBUILD;
     }
-    phrase_add(out->remedy,
-               "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
     return true;
 }
 
@@ -273,9 +265,7 @@ static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struc
         return false;
     }
     phrase_add(out->problem, "%sno relay is reachable", lead);
-    phrase_add(out->remedy, "check this machine's network, and start ");
-    add_nodes(out->remedy, s, can_relay);
-    phrase_add(out->remedy, ", through which the nodes behind NAT connect");
+    out->advice = (struct remedy){.kind = REMEDY_START_RELAYS, .nodes = list_members(s, can_relay)};
     return true;
 }
 
@@ -289,12 +279,7 @@ static bool explain_no_contact(const struct swarm_seen *s, const char *lead, str
     if (address) {
         phrase_add(out->problem, " at its new address %s", address->text);
     }
-    phrase_add(out->remedy, "check that ");
-    const uint32_t count = add_nodes(out->remedy, s, is_unreachable);
-    phrase_plural(out->remedy, count, " is running; if its address has changed",
-                  " are running; if their addresses have changed");
-    phrase_add(out->remedy,
-               ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
+    out->advice = (struct remedy){.kind = REMEDY_START_OR_READDRESS, .nodes = list_members(s, is_unreachable)};
     return true;
 }
 
@@ -320,12 +305,7 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
     phrase_plural(out->problem, waiting.count, " runs on a moved or restored directory and waits for confirmation by ",
                   " run on moved or restored directories and wait for confirmation by ");
     phrase_nodes(out->problem, awaited);
-    phrase_add(out->remedy, "start ");
-    phrase_nodes(out->remedy, awaited);
-    phrase_add(out->remedy,
-               "; or, if the original directory has not run since it was copied and never will, run 'shoal "
-               "vouch' on ");
-    phrase_nodes(out->remedy, waiting);
+    out->advice = (struct remedy){.kind = REMEDY_START_OR_VOUCH, .nodes = awaited, .others = waiting};
     return true;
 }
 
@@ -435,28 +415,22 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
     if (is_alone(s)) {
         phrase_add(out->problem, ", because all %" PRIu32 " other nodes are unreachable",
                    count_members(s, is_unreachable));
-        phrase_add(
-            out->remedy,
-            "check that they are running and that this machine's network works; they may continue without this node");
+        out->advice = (struct remedy){.kind = REMEDY_START_OTHERS, .nodes = list_members(s, is_unreachable)};
     } else if (count_members(s, is_unreachable) > 0) {
         add_unreachable(s, out);
-        phrase_add(out->remedy, "check that ");
-        uint32_t unreachable = add_nodes(out->remedy, s, is_unreachable);
-        phrase_plural(out->remedy, unreachable, " is running and reachable", " are running and reachable");
-        phrase_add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
+        out->advice = (struct remedy){.kind = REMEDY_START_QUORUM, .nodes = list_members(s, is_unreachable)};
     } else {
-        phrase_add(out->remedy, "if this persists, check the logs of the nodes");
+        out->advice.kind = REMEDY_AWAIT_LEADER;
     }
     return true;
 }
 
 /*
- * Writes the remedy for unreachable nodes. Others take over from a node that is marked out only if enough nodes remain
+ * Chooses the remedy for unreachable nodes. Others take over from a node that is marked out only if enough nodes remain
  * for all replicas.
  */
 static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t out_ms = CLIENT_NEVER;
-    bool single = count_members(s, is_unreachable) == 1;
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *member = &s->members[i];
         if (is_unreachable(member) && member->out_ms < out_ms) {
@@ -464,20 +438,11 @@ static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reaso
         }
     }
 
-    phrase_add(out->remedy,
-               single ? "check that it is running and reachable" : "check that they are running and reachable");
+    const struct node_list down = list_members(s, is_unreachable);
     if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
-        phrase_add(out->remedy,
-                   single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
-        phrase_span(out->remedy, out_ms);
-        phrase_add(out->remedy, ", and other nodes rebuild the replicas");
-    } else if (single) {
-        phrase_add(out->remedy,
-                   "; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the lost one");
+        out->advice = (struct remedy){.kind = REMEDY_START_OR_AWAIT_OUT, .nodes = down, .span_ms = out_ms};
     } else {
-        phrase_add(
-            out->remedy,
-            "; if they are permanently lost, add new nodes with 'shoal invite', then 'shoal remove' the lost ones");
+        out->advice = (struct remedy){.kind = REMEDY_START_OR_REPLACE, .nodes = down};
     }
 }
 
@@ -524,7 +489,7 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
         add_unreachable(s, out);
         add_recovery_remedy(s, out);
     } else if (count_members(s, disk_is_unfit) == 0) {
-        phrase_add(out->remedy, "wait: the missing replicas are being rebuilt");
+        out->advice.kind = REMEDY_AWAIT_REPLICAS;
     }
     return true;
 }
@@ -540,12 +505,11 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
         phrase_add(out->problem, " too few shards within reach, so some coded files may be unreadable");
-        phrase_add(out->remedy,
-                   "start the nodes that are down, and keep their disks: the missing shards may exist only there");
+        out->advice.kind = REMEDY_START_SHARD_HOLDERS;
     } else if (few.value > 0 && !absence_explains(s)) {
         add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
         phrase_add(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
-        phrase_add(out->remedy, "stop no other node until the missing replicas are back");
+        out->advice.kind = REMEDY_AWAIT_SHARDS;
     }
     return out->problem[0] != '\0';
 }
@@ -562,7 +526,7 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
     uint32_t replicas = s->status->u.status_reply.replicas;
     if (replicas > 1 && nodes >= replicas && count_members(s, is_data_node) == 1) {
         phrase_add(out->problem, "only one node keeps data, because the others are witnesses");
-        phrase_add(out->remedy, "add a steady node, or run 'shoal set NODE role=steady'");
+        out->advice.kind = REMEDY_ADD_STEADY_NODE;
         return true;
     }
     if (nodes >= replicas) {
@@ -570,7 +534,7 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
     }
     phrase_add(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
                nodes == 1 ? "node" : "nodes", replicas);
-    phrase_add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
+    out->advice = (struct remedy){.kind = REMEDY_ADD_NODES, .number = replicas - nodes};
     return true;
 }
 
@@ -805,18 +769,13 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
         }
     }
 
-    phrase_add(out->remedy, "free some space");
-    if (worst) {
-        phrase_add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
+    if (!worst) {
+        out->advice.kind = REMEDY_REMOVE_FILES;
+        return true;
     }
-    if (worst && worst->value > 0) {
-        phrase_add(out->remedy,
-                   ": delete other programs' files there, or enlarge the file system; until then, the node "
-                   "cannot even remove files");
-    } else {
-        phrase_add(out->remedy,
-                   " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
-    }
+    out->advice.kind = worst->value > 0 ? REMEDY_FREE_FILE_SYSTEM : REMEDY_REMOVE_FILES_UNDER;
+    out->advice.text = worst->text;
+    node_list_append(&out->advice.nodes, worst->node);
     return true;
 }
 
@@ -832,17 +791,14 @@ static const struct verdict_row {
     bool (*describe)(const struct swarm_seen *s, struct verdict_reason *out);
     member_is *is;
     const char *one, *many;
-    const char *remedy; /* NULL if `describe` writes the remedy, or there is none */
+    enum remedy_kind remedy; /* `describe` may choose another */
 } rows[] = {
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
     {.name = "unreadable",
      .state = VERDICT_DEGRADED,
      .describe = reason_unreadable,
-     .remedy = "put each file again, or remove it with 'shoal rm'"},
-    {.name = "chunks",
-     .state = VERDICT_DEGRADED,
-     .describe = reason_lost_chunks,
-     .remedy = "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it"},
+     .remedy = REMEDY_REPLACE_UNREADABLE},
+    {.name = "chunks", .state = VERDICT_DEGRADED, .describe = reason_lost_chunks, .remedy = REMEDY_REPLACE_LOST},
     {.name = "stale", .state = VERDICT_DEGRADED, .describe = reason_stale},
     {.name = "unconfirmed", .state = VERDICT_DEGRADED, .describe = reason_unconfirmed},
     {.name = "copies", .state = VERDICT_DEGRADED, .describe = reason_copies},
@@ -852,109 +808,72 @@ static const struct verdict_row {
      .is = disk_is_lost,
      .one = " runs on files that were deleted or replaced",
      .many = " run on files that were deleted or replaced",
-     .remedy = "read the node's log before you stop it"},
+     .remedy = REMEDY_READ_LOG},
     {.name = "hung",
      .state = VERDICT_DEGRADED,
      .is = disk_hangs,
      .one = " has a disk that does not respond",
      .many = " have disks that do not respond",
-     .remedy = "check the disk, and restart the node when the disk works"},
+     .remedy = REMEDY_CHECK_DISK},
     {.name = "full", .state = VERDICT_DEGRADED, .describe = reason_full},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
      .is = has_corruption,
      .one = " has corrupt data that is not repaired yet",
      .many = " have corrupt data that is not repaired yet",
-     .remedy = "if this persists, check the node's log"},
+     .remedy = REMEDY_AWAIT_REPAIR},
     {.name = "few", .state = VERDICT_DEGRADED, .describe = reason_few_nodes},
     {.name = "clock",
      .state = VERDICT_DEGRADED,
      .is = clock_is_off,
      .one = " has a wrong clock",
      .many = " have wrong clocks",
-     .remedy = "set the time there: timedatectl set-ntp true"},
-    {.name = "clocks",
-     .state = VERDICT_DEGRADED,
-     .describe = reason_clocks,
-     .remedy = "set the time on all nodes: timedatectl set-ntp true"},
-    {.name = "moving",
-     .state = VERDICT_DEGRADED,
-     .describe = reason_moving,
-     .remedy = "wait: rebalancing is automatic"},
-    {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = FACT_TOO_SMALL_REMEDY},
-    {.name = "space",
-     .state = VERDICT_OK,
-     .describe = reason_space,
-     .remedy = "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add a node"},
-    {.name = "replicas",
-     .state = VERDICT_OK,
-     .describe = reason_replicas,
-     .remedy = "wait: files stay readable and writable meanwhile"},
-    {.name = "decoding",
-     .state = VERDICT_OK,
-     .describe = reason_decoding,
-     .remedy = "wait, and watch the free space: decoded chunks take their full size on every replica"},
-    {.name = "electing",
-     .state = VERDICT_OK,
-     .describe = reason_electing,
-     .remedy = "wait: an election takes a few seconds at most"},
-    {.name = "maintenance",
-     .state = VERDICT_OK,
-     .describe = reason_maintenance,
-     .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
+     .remedy = REMEDY_SET_CLOCK},
+    {.name = "clocks", .state = VERDICT_DEGRADED, .describe = reason_clocks, .remedy = REMEDY_SET_CLOCKS},
+    {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
+    {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
+    {.name = "space", .state = VERDICT_OK, .describe = reason_space, .remedy = REMEDY_ADD_SPACE},
+    {.name = "replicas", .state = VERDICT_OK, .describe = reason_replicas, .remedy = REMEDY_AWAIT_REPLICA_COUNT},
+    {.name = "decoding", .state = VERDICT_OK, .describe = reason_decoding, .remedy = REMEDY_AWAIT_DECODING},
+    {.name = "electing", .state = VERDICT_OK, .describe = reason_electing, .remedy = REMEDY_AWAIT_ELECTION},
+    {.name = "maintenance", .state = VERDICT_OK, .describe = reason_maintenance, .remedy = REMEDY_END_MAINTENANCE},
     {.name = "away", .state = VERDICT_OK, .describe = reason_away},
-    {.name = "absences", .state = VERDICT_OK, .describe = reason_absences, .remedy = FACT_OFTEN_AWAY_REMEDY},
+    {.name = "absences", .state = VERDICT_OK, .describe = reason_absences, .remedy = REMEDY_SET_PART_TIME},
     {.name = "witness", .state = VERDICT_OK, .describe = reason_witness},
     {.name = "idle",
      .state = VERDICT_OK,
      .is = is_idle_witness,
      .one = " is a witness without a vote",
      .many = " are witnesses without a vote",
-     .remedy = "one witness votes, and only where it completes an odd number of voters, as beside two steady nodes"},
+     .remedy = REMEDY_KEEP_ONE_WITNESS},
     {.name = "drain",
      .state = VERDICT_OK,
      .is = drains,
      .one = " is draining",
      .many = " are draining",
-     .remedy = "wait: a node leaves when other nodes have taken over all its data"},
+     .remedy = REMEDY_AWAIT_DRAIN},
     {.name = "out",
      .state = VERDICT_OK,
      .is = is_out,
      .one = " is out: it was unreachable for too long, and its replicas no longer count",
      .many = " are out: they were unreachable for too long, and their replicas no longer count",
-     .remedy = "start it again, or remove it with 'shoal remove'"},
-    {.name = "relay",
-     .state = VERDICT_OK,
-     .describe = reason_only_relay,
-     .remedy = "add a second node that the others can reach"},
+     .remedy = REMEDY_START_OR_REMOVE},
+    {.name = "relay", .state = VERDICT_OK, .describe = reason_only_relay, .remedy = REMEDY_ADD_RELAY},
     {.name = "mended",
      .state = VERDICT_OK,
      .is = had_corruption,
      .one = " found corrupt data earlier, and none is known to remain",
      .many = " found corrupt data earlier, and none is known to remain",
-     .remedy = "if it happens again, replace the disk"},
-    {.name = "spread",
-     .state = VERDICT_OK,
-     .describe = reason_spread,
-     .remedy = "add a node, raise a capacity or remove files"},
-    {.name = "hosts",
-     .state = VERDICT_OK,
-     .describe = reason_hosts,
-     .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
-               "--host NAME"},
-    {.name = "zones",
-     .state = VERDICT_OK,
-     .describe = reason_zones,
-     .remedy = "to survive the loss of a zone, use at least three zones of similar capacity"},
-    {.name = "omitted",
-     .state = VERDICT_OK,
-     .describe = reason_omitted,
-     .remedy = "see 'shoal peers' for all members that are not gone, and their metrics for the details"},
+     .remedy = REMEDY_WATCH_DISK},
+    {.name = "spread", .state = VERDICT_OK, .describe = reason_spread, .remedy = REMEDY_ADD_CAPACITY},
+    {.name = "hosts", .state = VERDICT_OK, .describe = reason_hosts, .remedy = REMEDY_ADD_HOSTS},
+    {.name = "zones", .state = VERDICT_OK, .describe = reason_zones, .remedy = REMEDY_ADD_ZONES},
+    {.name = "omitted", .state = VERDICT_OK, .describe = reason_omitted, .remedy = REMEDY_LIST_PEERS},
 };
 _Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every reason has its place");
 
 static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s, struct verdict_reason *out) {
-    *out = (struct verdict_reason){.name = row->name, .state = row->state};
+    *out = (struct verdict_reason){.name = row->name, .state = row->state, .advice.kind = row->remedy};
     if (row->describe && !row->describe(s, out)) {
         return false;
     }
@@ -965,10 +884,9 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
         }
         const uint32_t count = add_nodes(out->problem, s, row->is);
         phrase_plural(out->problem, count, row->one, row->many);
+        out->advice.nodes = list_members(s, row->is);
     }
-    if (row->remedy) {
-        phrase_add(out->remedy, "%s", row->remedy);
-    }
+    remedy_print(out->remedy, out->advice);
     return true;
 }
 

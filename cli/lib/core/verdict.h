@@ -2,7 +2,7 @@
 #ifndef SHOAL_VERDICT_H
 #define SHOAL_VERDICT_H
 
-#include "node/base/phrase.h"
+#include "node/base/remedy.h"
 #include "node/wire/client.h"
 
 #define VERDICT_ELECTION_MS 5000 /* a shorter time without a leader counts as an election */
@@ -15,7 +15,8 @@ struct verdict_reason {
     const char *name; /* a stable one-word identifier, for programs */
     enum swarm_health state;
     char problem[PHRASE_SIZE];
-    char remedy[PHRASE_SIZE]; /* "" if there is none */
+    struct remedy advice;     /* may point into the facts */
+    char remedy[PHRASE_SIZE]; /* its sentence; "" if there is none */
 };
 
 struct swarm_verdict {

@@ -1,0 +1,134 @@
+/* The sentences of the remedies. */
+#include "node/base/remedy.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <string.h>
+
+#include "crypto/check.h"
+
+static const char *const templates[REMEDY_KINDS] = {
+    [REMEDY_NONE] = "",
+
+    [REMEDY_AWAIT_REBUILD] = "wait: the replicas are rebuilt from the other nodes",
+    [REMEDY_AWAIT_REPLICAS] = "wait: the missing replicas are being rebuilt",
+    [REMEDY_AWAIT_SHARDS] = "stop no other node until the missing replicas are back",
+    [REMEDY_AWAIT_MOVES] = "wait: rebalancing is automatic",
+    [REMEDY_AWAIT_PLACEMENT] =
+        "wait until the replicas are in place; 'shoal status' shows the progress and any obstacle",
+    [REMEDY_AWAIT_REPLICA_COUNT] = "wait: files stay readable and writable meanwhile",
+    [REMEDY_AWAIT_DECODING] = "wait, and watch the free space: decoded chunks take their full size on every replica",
+    [REMEDY_AWAIT_ELECTION] = "wait: an election takes a few seconds at most",
+    [REMEDY_AWAIT_DRAIN] = "wait: a node leaves when other nodes have taken over all its data",
+    [REMEDY_AWAIT_LEADER] = "if this persists, check the logs of the nodes",
+    [REMEDY_AWAIT_REPAIR] = "if this persists, check the node's log",
+
+    [REMEDY_START_FIRST] = "{nodes} is unreachable: start it first",
+    [REMEDY_START_QUORUM] = "check that {nodes} {is|are} running and reachable; until then these arcs have no quorum, "
+                            "and their files cannot be read or written",
+    [REMEDY_START_OTHERS] =
+        "check that they are running and that this machine's network works; they may continue without this node",
+    [REMEDY_START_RELAYS] =
+        "check this machine's network, and start {nodes}, through which the nodes behind NAT connect",
+    [REMEDY_START_SHARD_HOLDERS] =
+        "start the nodes that are down, and keep their disks: the missing shards may exist only there",
+    [REMEDY_START_OR_AWAIT_OUT] = "check that {it is|they are} running and reachable; otherwise {it|the first} is "
+                                  "marked out in {span}, and other nodes rebuild the replicas",
+    [REMEDY_START_OR_REPLACE] =
+        "check that {it is|they are} running and reachable; if {it is|they are} permanently lost, add {a new node|new "
+        "nodes} with 'shoal invite', then 'shoal remove' the lost {one|ones}",
+    [REMEDY_START_OR_REMOVE] = "start it again, or remove it with 'shoal remove'",
+    [REMEDY_START_OR_READDRESS] =
+        "check that {nodes} {is|are} running; if {its address has|their addresses have} changed, stop this node, run "
+        "'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again",
+    [REMEDY_START_OR_VOUCH] = "start {nodes}; or, if the original directory has not run since it was copied and never "
+                              "will, run 'shoal vouch' on {others}",
+    [REMEDY_START_OR_COMBINE] = "start {nodes}; if that is impossible, stop all nodes and combine their directories "
+                                "with 'shoal rescue -d NEW_DIR --from DIR...'",
+
+    [REMEDY_COMBINE] = "if this persists, waiting will not help: stop all nodes and combine their directories with "
+                       "'shoal rescue -d NEW_DIR --from DIR...'",
+    [REMEDY_REPLACE_UNREADABLE] = "put each file again, or remove it with 'shoal rm'",
+    [REMEDY_REPLACE_LOST] =
+        "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it",
+
+    [REMEDY_CHECK_STATUS] = "check with 'shoal status' that enough nodes are running",
+    [REMEDY_DRAIN_OR_FORCE] = "run 'shoal drain {number}' to move its data first, or use --force to remove it now",
+    [REMEDY_REPAIR_OR_FORCE] = "start the node so that the others can repair, or use --force if it is lost",
+    [REMEDY_START_OR_FORCE] = "start the nodes that are down, or use --force if they are lost",
+
+    [REMEDY_READ_LOG] = "read the node's log before you stop it",
+    [REMEDY_CHECK_DISK] = "check the disk, and restart the node when the disk works",
+    [REMEDY_WATCH_DISK] = "if it happens again, replace the disk",
+    [REMEDY_REMOVE_FILES] =
+        "free some space with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node",
+    [REMEDY_REMOVE_FILES_UNDER] = "free some space under {text} on {nodes} with 'shoal rm --now', raise the limit with "
+                                  "'shoal set NODE capacity=SIZE', or add a node",
+    [REMEDY_FREE_FILE_SYSTEM] = "free some space under {text} on {nodes}: delete other programs' files there, or "
+                                "enlarge the file system; until then, the node cannot even remove files",
+    [REMEDY_ADD_SPACE] =
+        "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add a node",
+    [REMEDY_ADD_CAPACITY] = "add a node, raise a capacity or remove files",
+    [REMEDY_ENLARGE_NODE] =
+        "enlarge it, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'",
+
+    [REMEDY_ADD_NODES] = "add {number} more; 'shoal invite' creates a ticket",
+    [REMEDY_ADD_STEADY_NODE] = "add a steady node, or run 'shoal set NODE role=steady'",
+    [REMEDY_ADD_RELAY] = "add a second node that the others can reach",
+    [REMEDY_ADD_HOSTS] = "add nodes on other machines; if these are separate machines with one machine id, start each "
+                         "node with --host NAME",
+    [REMEDY_ADD_ZONES] = "to survive the loss of a zone, use at least three zones of similar capacity",
+    [REMEDY_SET_PART_TIME] = "if that is normal for this machine, run 'shoal set NODE role=part-time'",
+    [REMEDY_KEEP_ONE_WITNESS] =
+        "one witness votes, and only where it completes an odd number of voters, as beside two steady nodes",
+
+    [REMEDY_SET_CLOCK] = "set the time there: timedatectl set-ntp true",
+    [REMEDY_SET_CLOCKS] = "set the time on all nodes: timedatectl set-ntp true",
+    [REMEDY_END_MAINTENANCE] = "end it with 'shoal maintain NODE --end' when the node is back",
+    [REMEDY_LIST_PEERS] = "see 'shoal peers' for all members that are not gone, and their metrics for the details",
+};
+
+const char *remedy_template(enum remedy_kind kind) {
+    CHECK(kind < REMEDY_KINDS && templates[kind]);
+    return templates[kind];
+}
+
+/* Appends the text before the first of the characters `stops`, and returns the rest. */
+static const char *add_until(char text[PHRASE_SIZE], const char *from, const char *stops) {
+    const size_t size = strcspn(from, stops);
+    phrase_add(text, "%.*s", (int)size, from);
+    return from + size;
+}
+
+static bool is_field(const char *at, const char *field) {
+    return strncmp(at, field, strlen(field)) == 0;
+}
+
+static void add_field(char text[PHRASE_SIZE], const char *at, const struct remedy *remedy) {
+    if (is_field(at, "{nodes}")) {
+        phrase_nodes(text, remedy->nodes);
+    } else if (is_field(at, "{others}")) {
+        phrase_nodes(text, remedy->others);
+    } else if (is_field(at, "{number}")) {
+        phrase_add(text, "%" PRIu64, remedy->number);
+    } else if (is_field(at, "{span}")) {
+        phrase_span(text, remedy->span_ms);
+    } else if (is_field(at, "{text}")) {
+        CHECK(remedy->text);
+        phrase_add(text, "%s", remedy->text);
+    } else {
+        const char *bar = at + strcspn(at, "|}");
+        CHECK(*bar == '|');
+        (void)add_until(text, remedy->nodes.count == 1 ? at + 1 : bar + 1, "|}");
+    }
+}
+
+void remedy_print(char text[PHRASE_SIZE], struct remedy remedy) {
+    const char *at = add_until(text, remedy_template(remedy.kind), "{");
+    while (*at != '\0') {
+        const char *end = strchr(at, '}');
+        CHECK(end);
+        add_field(text, at, &remedy);
+        at = add_until(text, end + 1, "{");
+    }
+}

@@ -1,0 +1,92 @@
+/* The steps that the status and refusals advise. Each is a value from which its sentence is printed, so that the
+ * simulator can follow the same advice as a person (I23). The numbers are neither stored nor sent. */
+#ifndef SHOAL_REMEDY_H
+#define SHOAL_REMEDY_H
+
+#include "node/base/phrase.h"
+
+enum remedy_kind {
+    REMEDY_NONE,
+
+    /* Waiting */
+    REMEDY_AWAIT_REBUILD,
+    REMEDY_AWAIT_REPLICAS,
+    REMEDY_AWAIT_SHARDS,
+    REMEDY_AWAIT_MOVES,
+    REMEDY_AWAIT_PLACEMENT,
+    REMEDY_AWAIT_REPLICA_COUNT,
+    REMEDY_AWAIT_DECODING,
+    REMEDY_AWAIT_ELECTION,
+    REMEDY_AWAIT_DRAIN,
+    REMEDY_AWAIT_LEADER,
+    REMEDY_AWAIT_REPAIR,
+
+    /* Unreachable nodes */
+    REMEDY_START_FIRST,
+    REMEDY_START_QUORUM,
+    REMEDY_START_OTHERS,
+    REMEDY_START_RELAYS,
+    REMEDY_START_SHARD_HOLDERS,
+    REMEDY_START_OR_AWAIT_OUT,
+    REMEDY_START_OR_REPLACE,
+    REMEDY_START_OR_REMOVE,
+    REMEDY_START_OR_READDRESS,
+    REMEDY_START_OR_VOUCH,
+    REMEDY_START_OR_COMBINE,
+
+    /* Lost data */
+    REMEDY_COMBINE,
+    REMEDY_REPLACE_UNREADABLE,
+    REMEDY_REPLACE_LOST,
+
+    /* Refused changes of members */
+    REMEDY_CHECK_STATUS,
+    REMEDY_DRAIN_OR_FORCE,
+    REMEDY_REPAIR_OR_FORCE,
+    REMEDY_START_OR_FORCE,
+
+    /* Disks */
+    REMEDY_READ_LOG,
+    REMEDY_CHECK_DISK,
+    REMEDY_WATCH_DISK,
+    REMEDY_REMOVE_FILES,
+    REMEDY_REMOVE_FILES_UNDER,
+    REMEDY_FREE_FILE_SYSTEM,
+    REMEDY_ADD_SPACE,
+    REMEDY_ADD_CAPACITY,
+    REMEDY_ENLARGE_NODE,
+
+    /* The shape of the swarm */
+    REMEDY_ADD_NODES,
+    REMEDY_ADD_STEADY_NODE,
+    REMEDY_ADD_RELAY,
+    REMEDY_ADD_HOSTS,
+    REMEDY_ADD_ZONES,
+    REMEDY_SET_PART_TIME,
+    REMEDY_KEEP_ONE_WITNESS,
+
+    /* Others */
+    REMEDY_SET_CLOCK,
+    REMEDY_SET_CLOCKS,
+    REMEDY_END_MAINTENANCE,
+    REMEDY_LIST_PEERS,
+
+    REMEDY_KINDS
+};
+
+struct remedy {
+    enum remedy_kind kind;
+    struct node_list nodes;  /* the members that it concerns */
+    struct node_list others; /* those of its alternative */
+    uint64_t number;
+    uint64_t span_ms;
+    const char *text; /* borrowed */
+};
+
+/* The sentence, in which {nodes}, {others}, {number}, {span} and {text} stand for the fields. {ONE|MANY} depends on the
+ * number of `nodes`. */
+const char *remedy_template(enum remedy_kind kind);
+/* Appends the sentence. */
+void remedy_print(char text[PHRASE_SIZE], struct remedy remedy);
+
+#endif
