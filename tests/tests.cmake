@@ -1,4 +1,4 @@
-# Every tests/unit/test_*.c is one program. Those named test_uv_* run on the real ports; those in tests/sim run whole
+# Every tests/unit/*/test_*.c is one program. Those named test_uv_* run on the real ports; those in tests/sim run whole
 # nodes on the simulated ones; those in tests/port run on either; the rest is pure and links no port at all. tests/run.sh
 # runs everything by its labels:
 #   unit, sim, lint    what the name says
@@ -14,10 +14,12 @@ set(unsampled_timeout 7200) # for a test that takes a sample of its own, which S
 # What has threads, and nothing else, so that the thread sanitizer's build stays small.
 add_custom_target(threaded)
 
+add_library(test_runner STATIC ${tests}/unit/test.c ${tests}/unit/test_main.c)
+target_link_libraries(test_runner PUBLIC shoal_crypto PkgConfig::CMOCKA PRIVATE shoal_options)
+
 function(shoal_test name sources library)
   add_executable(${name} ${sources})
-  target_link_libraries(${name} PRIVATE ${library} PkgConfig::CMOCKA shoal_options)
-  target_compile_definitions(${name} PRIVATE TEST_DATA="${tests}/unit/data")
+  target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES LABELS "${ARGN}" TIMEOUT 600)
   if("threads" IN_LIST ARGN)
@@ -25,7 +27,7 @@ function(shoal_test name sources library)
   endif()
 endfunction()
 
-file(GLOB unit_tests CONFIGURE_DEPENDS ${tests}/unit/test_*.c)
+file(GLOB unit_tests CONFIGURE_DEPENDS ${tests}/unit/*/test_*.c)
 foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)
   if(name MATCHES "^test_uv_|_threads$|^test_cli_s3_md5$")
@@ -39,13 +41,20 @@ foreach(source ${unit_tests})
   else()
     shoal_test(${name} ${source} shoal_node unit)
   endif()
+  if(name MATCHES "^test_cli_")
+    target_link_libraries(${name} PRIVATE shoal_cli)
+  endif()
 endforeach()
+# Only these get the path of the tree, so that clones share the other objects through ccache.
+set_property(TARGET test_command_golden test_metrics test_wire_docs test_wire_golden
+             APPEND PROPERTY COMPILE_DEFINITIONS SOURCE_TOP="${CMAKE_CURRENT_SOURCE_DIR}")
+target_link_libraries(test_cli_dns PRIVATE ${LDNS_LINK_LIBRARIES})
 target_link_libraries(test_cli_grpc PRIVATE gnutls nghttp2)
 target_link_libraries(test_cli_grpc_json PRIVATE gnutls)
 add_test(NAME test_digest_many_fallback COMMAND test_digest_many)
 set_tests_properties(test_digest_many_fallback PROPERTIES LABELS unit
                      ENVIRONMENT GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2)
-add_test(NAME test_sample COMMAND sh ${tests}/unit/test_sample.sh)
+add_test(NAME test_sample COMMAND sh ${tests}/unit/harness/test_sample.sh)
 set_tests_properties(test_sample PROPERTIES LABELS unit)
 
 # What the headers of node/port promise: a suite for each port, run in each of the two worlds.

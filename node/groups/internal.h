@@ -332,7 +332,7 @@ static inline uint32_t refuser_bit(uint64_t replica) {
     return UINT32_C(1) << (replica % 32);
 }
 
-/* An idle group costs at most 2 KiB: its struct replica, its Raft core (tests/unit/test_raft_memory.c), its route, and
+/* An idle group costs at most 2 KiB: its struct replica, its Raft core (test_raft_memory.c), its route, and
  * its slots in the arrays of struct groups. */
 #define QUIESCED_GROUP_BYTES 2048
 #define QUIET_CORE_BYTES 1088

@@ -84,7 +84,7 @@ END
     export PKG_CONFIG_SYSROOT_DIR="$2/tree"
     cmake -S "$root" -B "$2/build" -G Ninja --toolchain "$2/toolchain.cmake" -DCMAKE_BUILD_TYPE="${BUILD_TYPE:-RelWithDebInfo}" \
         >"$2/cmake.log" 2>&1 || trouble "cmake for $1: see $2/cmake.log"
-    units=$(for source in "$root"/tests/unit/test_*.c; do basename "$source" .c; done)
+    units=$(for source in "$root"/tests/unit/*/test_*.c; do basename "$source" .c; done)
     [ -z "${SWARM_ONLY:-}" ] || units=
     # shellcheck disable=SC2086 # a list
     cmake --build "$2/build" -j "$jobs" --target shoal shoal-portable $units >"$2/build.log" 2>&1 || {

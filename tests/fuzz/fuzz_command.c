@@ -1,5 +1,5 @@
 /* The first byte selects the message family, and the rest is the message. */
-#include "tests/unit/machine_families.h"
+#include "tests/unit/wire/machine_families.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -23,7 +23,7 @@ static struct wakes begin(struct world *w) {
     return (struct wakes){.w = w};
 }
 
-static void a_wake_comes_once_and_not_early(void **state) {
+TEST(a_wake_comes_once_and_not_early, world_set_up, world_tear_down) {
     struct world *w = *state;
     struct wakes k = begin(w);
     clock_on_wake(w->clock, on_wake, &k);
@@ -35,7 +35,7 @@ static void a_wake_comes_once_and_not_early(void **state) {
     assert_true(k.at_ms >= at_ms);
 }
 
-static void the_last_request_counts(void **state) {
+TEST(the_last_request_counts, world_set_up, world_tear_down) {
     struct world *w = *state;
     struct wakes k = begin(w);
     clock_on_wake(w->clock, on_wake, &k);
@@ -49,7 +49,7 @@ static void the_last_request_counts(void **state) {
     assert_true(k.at_ms >= now_ms + 30);
 }
 
-static void a_request_can_be_cancelled(void **state) {
+TEST(a_request_can_be_cancelled, world_set_up, world_tear_down) {
     struct world *w = *state;
     struct wakes k = begin(w);
     clock_on_wake(w->clock, on_wake, &k);
@@ -61,7 +61,7 @@ static void a_request_can_be_cancelled(void **state) {
     assert_int_equal(k.count, 0);
 }
 
-static void a_time_that_has_passed_wakes_soon_and_never_from_inside_the_call(void **state) {
+TEST(a_time_that_has_passed_wakes_soon_and_never_from_inside_the_call, world_set_up, world_tear_down) {
     struct world *w = *state;
     struct wakes k = begin(w);
     clock_on_wake(w->clock, on_wake, &k);
@@ -70,7 +70,7 @@ static void a_time_that_has_passed_wakes_soon_and_never_from_inside_the_call(voi
     WORLD_WAIT(w, k.count == 1);
 }
 
-static void repeated_wakeups_do_not_stop_time(void **state) {
+TEST(repeated_wakeups_do_not_stop_time, world_set_up, world_tear_down) {
     struct world *w = *state;
     struct wakes k = begin(w);
     k.again = 1000000000;
@@ -84,7 +84,7 @@ static void repeated_wakeups_do_not_stop_time(void **state) {
     assert_int_equal(k.count, count);
 }
 
-static void clocks_go_on_and_know_the_time_of_day(void **state) {
+TEST(clocks_go_on_and_know_the_time_of_day, world_set_up, world_tear_down) {
     struct world *w = *state;
     uint64_t last_ms = clock_now_ms(w->clock);
     for (int i = 0; i < 50; i++) {
@@ -97,13 +97,4 @@ static void clocks_go_on_and_know_the_time_of_day(void **state) {
     assert_in_range(clock_wall_ms(w->clock), UINT64_C(1600000000000), UINT64_C(4000000000000)); /* 2020 to 2096 */
 }
 
-static const struct CMUnitTest tests[] = {
-    WORLD_TEST(a_wake_comes_once_and_not_early),
-    WORLD_TEST(the_last_request_counts),
-    WORLD_TEST(a_request_can_be_cancelled),
-    WORLD_TEST(a_time_that_has_passed_wakes_soon_and_never_from_inside_the_call),
-    WORLD_TEST(repeated_wakeups_do_not_stop_time),
-    WORLD_TEST(clocks_go_on_and_know_the_time_of_day),
-};
-
-WORLD_MAIN(tests)
+WORLD_MAIN

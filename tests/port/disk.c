@@ -212,7 +212,7 @@ static uint32_t count_rows(struct fixture *f, enum disk_env env) {
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-static void writes_are_done_once_and_in_the_order_of_the_calls(void **state) {
+TEST(writes_are_done_once_and_in_the_order_of_the_calls, set_up, tear_down) {
     struct fixture *f = *state;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         struct probe *b = probes_new(f, OPS, run_write);
@@ -254,7 +254,7 @@ static void request_mixed(struct fixture *f, enum disk_env env, struct probe *b,
     }
 }
 
-static void completions_arrive_in_call_order(void **state) {
+TEST(completions_arrive_in_call_order, set_up, tear_down) {
     struct fixture *f = *state;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         struct probe *b = probes_new(f, OPS, run_write);
@@ -270,7 +270,7 @@ static void completions_arrive_in_call_order(void **state) {
     assert_int_equal(f->failures, 0);
 }
 
-static void lone_lazy_writes_complete_before_they_are_durable(void **state) {
+TEST(lone_lazy_writes_complete_before_they_are_durable, set_up, tear_down) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 100, run_write);
     for (uint32_t i = 0; i < 100; i++) {
@@ -282,7 +282,7 @@ static void lone_lazy_writes_complete_before_they_are_durable(void **state) {
     free(b);
 }
 
-static void a_write_takes_the_lazy_ones_along(void **state) {
+TEST(a_write_takes_the_lazy_ones_along, set_up, tear_down) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 100, run_write);
     for (uint32_t i = 0; i < 99; i++) {
@@ -295,7 +295,7 @@ static void a_write_takes_the_lazy_ones_along(void **state) {
     free(b);
 }
 
-static void completed_writes_are_durable(void **state) {
+TEST(completed_writes_are_durable, set_up, tear_down) {
     struct fixture *f = *state;
     uint64_t position = disk_log_position(f->w->disk);
     write_some(f, DISK_META, 0, 100);
@@ -314,7 +314,7 @@ static void completed_writes_are_durable(void **state) {
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static void reads_see_only_whole_committed_transactions(void **state) {
+TEST(reads_see_only_whole_committed_transactions, set_up, tear_down) {
     struct fixture *f = *state;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         struct probe *writes = probes_new(f, 1000, run_write), *reads = probes_new(f, 100, run_count);
@@ -340,7 +340,7 @@ static void reads_see_only_whole_committed_transactions(void **state) {
     }
 }
 
-static void work_and_reads_report_their_status_and_do_not_fail_the_disk(void **state) {
+TEST(work_and_reads_report_their_status_and_do_not_fail_the_disk, set_up, tear_down) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 200, run_work);
     for (uint32_t i = 0; i < 200; i++) {
@@ -364,7 +364,7 @@ static void work_and_reads_report_their_status_and_do_not_fail_the_disk(void **s
     free(b);
 }
 
-static void a_view_stands_still_while_writes_go_on(void **state) {
+TEST(a_view_stands_still_while_writes_go_on, set_up, tear_down) {
     struct fixture *f = *state;
     write_some(f, DISK_META, 0, 10);
     struct disk_view *v = disk_view_open(f->w->disk, DISK_META);
@@ -389,7 +389,7 @@ static void a_view_stands_still_while_writes_go_on(void **state) {
     free(reads);
 }
 
-static void views_are_limited_and_each_reads_its_environment(void **state) {
+TEST(views_are_limited_and_each_reads_its_environment, set_up, tear_down) {
     struct fixture *f = *state;
     struct disk_view *views[DISK_VIEWS_MAX];
     write_some(f, DISK_META, 0, 3);
@@ -447,7 +447,7 @@ static void fail_one(struct fixture *f, bool lazy_ones, bool lazy_failing) {
     free(later);
 }
 
-static void a_failing_write_ends_the_disk_and_takes_its_transaction_down(void **state) {
+TEST(a_failing_write_ends_the_disk_and_takes_its_transaction_down, set_up, tear_down) {
     for (int kind = 0; kind < 4; kind++) {
         fail_one(*state, kind & 1, kind & 2);
     }
@@ -455,7 +455,7 @@ static void a_failing_write_ends_the_disk_and_takes_its_transaction_down(void **
 
 /* ---- metrics ----------------------------------------------------------------------------------------------------- */
 
-static void commit_cost_and_queue_length_are_measured(void **state) {
+TEST(commit_cost_and_queue_length_are_measured, set_up, tear_down) {
     struct fixture *f = *state;
     static struct metrics m;
     disk_measure(f->w->disk, &m);
@@ -482,7 +482,7 @@ static void commit_cost_and_queue_length_are_measured(void **state) {
 
 /* ---- free space -------------------------------------------------------------------------------------------------- */
 
-static void the_capacity_can_change_while_the_disk_is_open(void **state) {
+TEST(the_capacity_can_change_while_the_disk_is_open, set_up, tear_down) {
     struct fixture *f = *state;
     assert_true(disk_set_limit(f->w->disk, WORLD_CAPACITY / 2) == WORLD_CAPACITY / 2);
     assert_false(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
@@ -490,7 +490,7 @@ static void the_capacity_can_change_while_the_disk_is_open(void **state) {
     assert_true(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
 }
 
-static void refusable_writes_fill_the_disk_safely(void **state) {
+TEST(refusable_writes_fill_the_disk_safely, set_up, tear_down) {
     struct fixture *f = *state;
     assert_false(disk_full(f->w->disk));
     assert_true(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
@@ -521,7 +521,7 @@ static void write_ended(struct disk_op *op, int status) {
     op->done = NULL;
 }
 
-static void a_refusable_write_that_does_not_fit_fails_alone(void **state) {
+TEST(a_refusable_write_that_does_not_fit_fails_alone, set_up, tear_down) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 4 * WORLD_CAPACITY / PIECE, run_write);
     uint32_t stored = 0;
@@ -543,7 +543,7 @@ static void a_refusable_write_that_does_not_fit_fails_alone(void **state) {
     free(b);
 }
 
-static void an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits(void **state) {
+TEST(an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits, set_up, tear_down) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 4 * WORLD_CAPACITY / PIECE, run_write);
     for (uint32_t i = 0; f->failures == 0; i++) {
@@ -560,7 +560,7 @@ static void an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits(voi
 }
 
 /* The earlier reads may share a transaction that began before the write. */
-static void a_read_behind_many_others_sees_the_last_write(void **state) {
+TEST(a_read_behind_many_others_sees_the_last_write, set_up, tear_down) {
     enum { ROWS = 20, READS = 20000 };
     struct fixture *f = *state;
     write_some(f, DISK_META, 0, ROWS);
@@ -579,7 +579,7 @@ static void a_read_behind_many_others_sees_the_last_write(void **state) {
     free(reads);
 }
 
-static void a_disk_at_rest_is_whole_and_in_its_place(void **state) {
+TEST(a_disk_at_rest_is_whole_and_in_its_place, set_up, tear_down) {
     struct fixture *f = *state;
     uint8_t born[DISK_FINGERPRINT_SIZE], again[DISK_FINGERPRINT_SIZE];
     disk_fingerprint(f->w->disk, born);
@@ -596,26 +596,4 @@ static void a_disk_at_rest_is_whole_and_in_its_place(void **state) {
     }
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-static const struct CMUnitTest tests[] = {
-    TEST(writes_are_done_once_and_in_the_order_of_the_calls),
-    TEST(completions_arrive_in_call_order),
-    TEST(lone_lazy_writes_complete_before_they_are_durable),
-    TEST(a_write_takes_the_lazy_ones_along),
-    TEST(completed_writes_are_durable),
-    TEST(reads_see_only_whole_committed_transactions),
-    TEST(a_read_behind_many_others_sees_the_last_write),
-    TEST(work_and_reads_report_their_status_and_do_not_fail_the_disk),
-    TEST(a_view_stands_still_while_writes_go_on),
-    TEST(views_are_limited_and_each_reads_its_environment),
-    TEST(a_failing_write_ends_the_disk_and_takes_its_transaction_down),
-    TEST(commit_cost_and_queue_length_are_measured),
-    TEST(the_capacity_can_change_while_the_disk_is_open),
-    TEST(refusable_writes_fill_the_disk_safely),
-    TEST(a_refusable_write_that_does_not_fit_fails_alone),
-    TEST(an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits),
-    TEST(a_disk_at_rest_is_whole_and_in_its_place),
-};
-
-WORLD_MAIN(tests)
+WORLD_MAIN

@@ -45,7 +45,7 @@ static struct end *join(struct fixture *f, struct end **ret_far) {
 
 /* ---- moving bytes ------------------------------------------------------------------------------------------------ */
 
-static void bytes_come_back_whole_however_they_were_cut_and_written(void **state) {
+TEST(bytes_come_back_whole_however_they_were_cut_and_written, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, SEND_BACK);
@@ -64,7 +64,7 @@ static void bytes_come_back_whole_however_they_were_cut_and_written(void **state
     assert_int_equal(far->received, near->sent);
 }
 
-static void bytes_sent_before_the_connection_is_there_are_kept(void **state) {
+TEST(bytes_sent_before_the_connection_is_there_are_kept, set_up, tear_down) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
     struct end *near = end_dial(f->all, f->w->net, f->addr);
@@ -74,7 +74,7 @@ static void bytes_sent_before_the_connection_is_there_are_kept(void **state) {
     WORLD_WAIT(f->w, f->all->count == 2 && f->all->ends[1].received == 5000 && near->drains == 1);
 }
 
-static void a_reader_that_pauses_holds_the_writer_back(void **state) {
+TEST(a_reader_that_pauses_holds_the_writer_back, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_PAUSED);
@@ -95,7 +95,7 @@ static void a_reader_that_pauses_holds_the_writer_back(void **state) {
     WORLD_WAIT(f->w, far->received == near->sent);
 }
 
-static void a_reader_may_take_little_at_a_time(void **state) {
+TEST(a_reader_may_take_little_at_a_time, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_PAUSED);
@@ -110,7 +110,7 @@ static void a_reader_may_take_little_at_a_time(void **state) {
     assert_true(far->largest > 1000);
 }
 
-static void local_programs_connect_and_get_responses(void **state) {
+TEST(local_programs_connect_and_get_responses, set_up, tear_down) {
     struct fixture *f = *state;
     uint8_t bytes[50];
     f->all->behaviour = SEND_BACK;
@@ -129,7 +129,7 @@ static void local_programs_connect_and_get_responses(void **state) {
 
 /* ---- addresses and listeners ------------------------------------------------------------------------------------- */
 
-static void text_that_is_no_address_is_refused(void **state) {
+TEST(text_that_is_no_address_is_refused, set_up, tear_down) {
     struct fixture *f = *state;
     static const char *const bad[] = {"", ":", "nonsense", "1.2.3.4", "host:", ":7440", "host:x", "host:70000"};
     struct net_conn *c = NULL;
@@ -141,7 +141,7 @@ static void text_that_is_no_address_is_refused(void **state) {
     assert_null(c);
 }
 
-static void a_listener_is_reachable_at_its_reported_address(void **state) {
+TEST(a_listener_is_reachable_at_its_reported_address, set_up, tear_down) {
     struct fixture *f = *state;
     char addr[64];
     assert_int_equal(net_address(f->w->net, false, addr, sizeof(addr)), ERR_NOT_FOUND);
@@ -151,13 +151,13 @@ static void a_listener_is_reachable_at_its_reported_address(void **state) {
     assert_int_equal(net_address(f->w->net, false, addr, 5), ERR_TOO_LARGE);
 }
 
-static void a_port_in_use_is_refused(void **state) {
+TEST(a_port_in_use_is_refused, set_up, tear_down) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
     assert_int_equal(net_listen(f->w->net, NET_PEER, f->addr, ends_accept, f->all, NULL, 0), ERR_IN_USE);
 }
 
-static void a_connection_to_an_unused_address_closes_without_connecting(void **state) {
+TEST(a_connection_to_an_unused_address_closes_without_connecting, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *near = end_dial(f->all, f->w->net, f->w->unused_addr);
     assert_string_equal(net_peer_name(near->conn), f->w->unused_addr);
@@ -173,7 +173,7 @@ static void refused(void *owner, struct net_conn *c, int status) {
     ++*(uint32_t *)owner;
 }
 
-static void there_are_no_more_connections_than_may_be(void **state) {
+TEST(there_are_no_more_connections_than_may_be, set_up, tear_down) {
     static const struct net_handler handler = {
         .connected = end_on_connected, .received = end_on_received, .closed = refused};
     struct fixture *f = *state;
@@ -194,7 +194,7 @@ static void there_are_no_more_connections_than_may_be(void **state) {
 
 /* ---- closing ----------------------------------------------------------------------------------------------------- */
 
-static void either_end_may_close_from_any_callback(void **state) {
+TEST(either_end_may_close_from_any_callback, set_up, tear_down) {
     struct fixture *f = *state;
     static const enum end_event events[] = {ON_CONNECTED, ON_DRAINED, ON_RECEIVED, ON_ACCEPTED};
     listen_peer(f, SEND_BACK);
@@ -215,7 +215,7 @@ static void either_end_may_close_from_any_callback(void **state) {
     assert_int_equal(far->receives, 1);
 }
 
-static void an_unaccepted_connection_is_closed(void **state) {
+TEST(an_unaccepted_connection_is_closed, set_up, tear_down) {
     struct fixture *f = *state;
     listen_peer(f, STAY_ALONE);
     struct end *near = end_dial(f->all, f->w->net, f->addr);
@@ -224,7 +224,7 @@ static void an_unaccepted_connection_is_closed(void **state) {
     assert_int_equal(near->connected, 1);
 }
 
-static void closing_sends_queued_data(void **state) {
+TEST(closing_sends_queued_data, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_QUIET);
@@ -241,7 +241,7 @@ static void closing_sends_queued_data(void **state) {
 }
 
 /* Data from the other end must not cause a reset that discards the last bytes. */
-static void closing_sends_queued_data_while_the_peer_sends(void **state) {
+TEST(closing_sends_queued_data_while_the_peer_sends, set_up, tear_down) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
     for (size_t size = 1000; size < 8 * MIB; size *= 20) {
@@ -256,7 +256,7 @@ static void closing_sends_queued_data_while_the_peer_sends(void **state) {
     }
 }
 
-static void closing_does_not_wait_for_a_peer_that_does_not_read(void **state) {
+TEST(closing_does_not_wait_for_a_peer_that_does_not_read, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_PAUSED);
@@ -273,7 +273,7 @@ static void closing_does_not_wait_for_a_peer_that_does_not_read(void **state) {
     assert_true(far->received < 24 * MIB);
 }
 
-static void closing_before_connected_is_just_closed(void **state) {
+TEST(closing_before_connected_is_just_closed, set_up, tear_down) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
     struct end *near = end_dial(f->all, f->w->net, f->addr);
@@ -346,7 +346,7 @@ static struct end *join_decoding(struct fixture *f, struct end **ret_far) {
     return near;
 }
 
-static void bytes_keep_their_order_off_the_loop(void **state) {
+TEST(bytes_keep_their_order_off_the_loop, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_QUIET);
@@ -359,7 +359,7 @@ static void bytes_keep_their_order_off_the_loop(void **state) {
     WORLD_WAIT(f->w, far->received == near->sent && near->received == far->sent && f->fillers == 0);
 }
 
-static void a_full_socket_and_a_send_rate_only_delay_fillers(void **state) {
+TEST(a_full_socket_and_a_send_rate_only_delay_fillers, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_PAUSED);
@@ -373,7 +373,7 @@ static void a_full_socket_and_a_send_rate_only_delay_fillers(void **state) {
     WORLD_WAIT(f->w, far->received == near->sent && near->drains > 0);
 }
 
-static void closing_sends_the_bytes_of_fillers(void **state) {
+TEST(closing_sends_the_bytes_of_fillers, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_QUIET);
@@ -386,7 +386,7 @@ static void closing_sends_the_bytes_of_fillers(void **state) {
     assert_int_equal(far->received, near->sent);
 }
 
-static void a_reader_may_close_during_a_transfer(void **state) {
+TEST(a_reader_may_close_during_a_transfer, set_up, tear_down) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
     for (size_t i = 0; i < 6; i++) {
@@ -408,7 +408,7 @@ static void a_reader_may_close_during_a_transfer(void **state) {
 }
 
 /* tear_down checks that the fillers are released. */
-static void the_world_may_end_during_a_transfer(void **state) {
+TEST(the_world_may_end_during_a_transfer, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_QUIET);
@@ -416,30 +416,4 @@ static void the_world_may_end_during_a_transfer(void **state) {
     WORLD_WAIT(f->w, far->received > 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-static const struct CMUnitTest tests[] = {
-    TEST(bytes_come_back_whole_however_they_were_cut_and_written),
-    TEST(bytes_sent_before_the_connection_is_there_are_kept),
-    TEST(a_reader_that_pauses_holds_the_writer_back),
-    TEST(a_reader_may_take_little_at_a_time),
-    TEST(local_programs_connect_and_get_responses),
-    TEST(bytes_keep_their_order_off_the_loop),
-    TEST(a_full_socket_and_a_send_rate_only_delay_fillers),
-    TEST(closing_sends_the_bytes_of_fillers),
-    TEST(a_reader_may_close_during_a_transfer),
-    TEST(the_world_may_end_during_a_transfer),
-    TEST(text_that_is_no_address_is_refused),
-    TEST(a_listener_is_reachable_at_its_reported_address),
-    TEST(a_port_in_use_is_refused),
-    TEST(a_connection_to_an_unused_address_closes_without_connecting),
-    TEST(there_are_no_more_connections_than_may_be),
-    TEST(either_end_may_close_from_any_callback),
-    TEST(an_unaccepted_connection_is_closed),
-    TEST(closing_sends_queued_data),
-    TEST(closing_sends_queued_data_while_the_peer_sends),
-    TEST(closing_does_not_wait_for_a_peer_that_does_not_read),
-    TEST(closing_before_connected_is_just_closed),
-};
-
-WORLD_MAIN(tests)
+WORLD_MAIN

@@ -3,7 +3,7 @@
 
 #define DRAWS 4096 /* spans several pools, if the port uses them */
 
-static void the_requested_number_of_bytes_is_drawn(void **state) {
+TEST(the_requested_number_of_bytes_is_drawn, world_set_up, world_tear_down) {
     struct world *w = *state;
     uint8_t zeros[100] = {0}, last[100] = {0};
     for (size_t size = 0; size <= 64; size++) {
@@ -25,7 +25,7 @@ static int by_value(const void *a, const void *b) {
 }
 
 /* Neither between worlds nor across a restart. */
-static void numbers_do_not_repeat(void **state) {
+TEST(numbers_do_not_repeat, world_set_up, world_tear_down) {
     struct world *w = *state, *other = world_new();
     uint64_t *drawn = calloc(DRAWS, sizeof(*drawn));
     assert_non_null(drawn);
@@ -44,9 +44,4 @@ static void numbers_do_not_repeat(void **state) {
     free(drawn);
 }
 
-static const struct CMUnitTest tests[] = {
-    WORLD_TEST(the_requested_number_of_bytes_is_drawn),
-    WORLD_TEST(numbers_do_not_repeat),
-};
-
-WORLD_MAIN(tests)
+WORLD_MAIN

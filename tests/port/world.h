@@ -5,22 +5,17 @@
 #ifndef SHOAL_TEST_WORLD_H
 #define SHOAL_TEST_WORLD_H
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "node/port/clock.h"
 #include "node/port/disk.h"
 #include "node/port/net.h"
 #include "node/port/random.h"
+#include "tests/unit/test.h"
 
 #define WORLD_CAPACITY ((uint64_t)64 << 20) /* of the disk */
 #define WORLD_USER_MAX 64
@@ -80,15 +75,13 @@ static inline int world_tear_down(void **state) {
     return 0;
 }
 
-#define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
-
-#define WORLD_MAIN(tests)                                        \
-    int main(void) {                                             \
-        int failed = 0;                                          \
-        for (int round = 0; round < world_rounds; round++) {     \
-            failed += cmocka_run_group_tests(tests, NULL, NULL); \
-        }                                                        \
-        return failed;                                           \
+#define WORLD_MAIN                                           \
+    int main(void) {                                         \
+        int failed = 0;                                      \
+        for (int round = 0; round < world_rounds; round++) { \
+            failed |= tests_run(NULL, NULL);                 \
+        }                                                    \
+        return failed;                                       \
     }
 
 #endif

@@ -1,4 +1,4 @@
-"""Access keys, ACLs and bucket policies through gateways. tests/unit/test_cli_s3_access.c has the decision tables."""
+"""Access keys, ACLs and bucket policies through gateways. tests/unit/s3/test_cli_s3_access.c has the decision tables."""
 
 import json
 import re

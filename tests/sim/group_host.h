@@ -4,15 +4,9 @@
 #ifndef SHOAL_TEST_GROUP_HOST_H
 #define SHOAL_TEST_GROUP_HOST_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "node/groups/groups.h"
@@ -20,6 +14,7 @@
 #include "node/groups/storage/rows.h"
 #include "node/store/store.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define HOSTS 2
 #define SOLE_VOTER_WAIT_MS 5000 /* No member confirms the founder here, so it leads only after this time. */
@@ -609,7 +604,5 @@ static inline void restart(struct fixture *f) {
     assert_true(f->hosts[1].started);
     assert_true(peers_alive(f->hosts[LEADER].peers, 1));
 }
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 #endif

@@ -5,14 +5,9 @@
 #ifndef SHOAL_TEST_PEERS_HOST_H
 #define SHOAL_TEST_PEERS_HOST_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -21,6 +16,7 @@
 #include "node/peers/peers.h"
 #include "simnet/station/station.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define HOSTS 4
 #define RAW 3 /* the host without a node */
@@ -480,7 +476,5 @@ static inline void join(struct fixture *f, const uint8_t *swarm, const struct id
                on_response, f);
     run_ms(f, 4000);
 }
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 #endif

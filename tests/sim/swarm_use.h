@@ -2,15 +2,9 @@
 #ifndef SHOAL_TEST_SWARM_USE_H
 #define SHOAL_TEST_SWARM_USE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -18,6 +12,7 @@
 #include "simnet/swarm/swarm.h"
 #include "simnet/world/content.h"
 #include "simnet/world/user.h"
+#include "tests/unit/test.h"
 
 #define CAPACITY ((uint64_t)1 << 30)
 #define CALL_US (60 * (uint64_t)SIM_SECOND)

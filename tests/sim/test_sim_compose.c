@@ -3,7 +3,7 @@
 
 #include "crypto/identity.h"
 #include "node/store/chunks.h"
-#include "tests/unit/schema_fill.h"
+#include "tests/unit/wire/schema_fill.h"
 
 #define DISK ((uint64_t)4 << 30)
 #define NO_CHUNKS ((uint64_t)200 << 20) /* free bytes at which no chunk is written: node/store/disk_budget.h */
@@ -114,7 +114,7 @@ static uint32_t request_with(struct swarm *w, enum client_kind kind, const char 
     return requested;
 }
 
-static void a_request_without_a_name_does_not_crash_the_node(void **state) {
+TEST(a_request_without_a_name_does_not_crash_the_node) {
     static char long_key[NAME_KEY_MAX + 2], long_bucket[NAME_BUCKET_MAX + 4];
     const char *const texts[] = {"", "/", "/x", "x/", "X/x", "-/x", "x\ny", "x/\x7f", "x//", long_key, long_bucket};
     struct swarm w;
@@ -139,7 +139,7 @@ static void a_request_without_a_name_does_not_crash_the_node(void **state) {
  * The move rewrites the file's chunk lists, which are already stored. They are no smaller than the file that does not
  * fit.
  */
-static void a_large_file_moves_on_a_full_disk(void **state) {
+TEST(a_large_file_moves_on_a_full_disk) {
     struct swarm w;
     (void)state;
     found_one(&w);
@@ -167,7 +167,7 @@ static void begin_requests(struct swarm *w, uint32_t through, struct user_reques
 }
 
 /* One of two concurrent appends may have to be retried, but neither fails on a condition that its client never gave. */
-static void a_concurrent_append_must_retry(void **state) {
+TEST(a_concurrent_append_must_retry) {
     const struct swarm_options options = {.seed = 1, .nodes = 3, .bits = 2, .replicas = 3, .capacity = CAPACITY};
     const struct user_request append = {.kind = USER_COMPOSE, .name = "log", .after = "log\nx"};
     static struct requested a[2];
@@ -195,7 +195,7 @@ static void a_concurrent_append_must_retry(void **state) {
 }
 
 /* An append does not read and rewrite the small chunks that lie between large ones. */
-static void append_cost_is_independent_of_file_size(void **state) {
+TEST(append_cost_is_independent_of_file_size) {
     struct user_request q = {.kind = USER_COMPOSE, .name = "mixed", .after = "mixed\nx"};
     struct swarm w;
     (void)state;
@@ -210,7 +210,7 @@ static void append_cost_is_independent_of_file_size(void **state) {
 }
 
 /* The small parts that compositions read are not sent anywhere, so no flow control limits their memory. */
-static void many_compositions_keep_little(void **state) {
+TEST(many_compositions_keep_little) {
     static struct requested a[CROWD];
     char name[USER_NAME_SIZE];
     struct swarm w;
@@ -237,15 +237,4 @@ static void many_compositions_keep_little(void **state) {
     }
     assert_in_range(most, CHUNK_PLAIN_MAX, CROWD_KEEPS);
     end(&w);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_without_a_name_does_not_crash_the_node),
-        cmocka_unit_test(a_large_file_moves_on_a_full_disk),
-        cmocka_unit_test(a_concurrent_append_must_retry),
-        cmocka_unit_test(append_cost_is_independent_of_file_size),
-        cmocka_unit_test(many_compositions_keep_little),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -66,7 +66,7 @@ static void alter_row(struct sim_host *h, uint64_t number) {
     assert_int_equal(store_commit(t), 0);
 }
 
-static void altered_content_is_not_delivered(void **state) {
+TEST(altered_content_is_not_delivered) {
     static const uint64_t sizes[] = {SMALL_SIZE, CHUNK_PLAIN_MAX + 7};
     struct swarm w;
     (void)state;
@@ -89,11 +89,4 @@ static void altered_content_is_not_delivered(void **state) {
         }
     }
     swarm_release(&w);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(altered_content_is_not_delivered),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,17 +1,12 @@
 /* Simulated corruption of chunks: flipped bits on disk, and misdirected reads. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "crypto/identity.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define READS 200
 #define SIZE 200000 /* in several pieces */
@@ -113,8 +108,7 @@ static void expect_none_wrong(struct fixture *f) {
     assert_int_equal(wrong.unnoticed, 0);
 }
 
-static void some_reads_find_another_chunk(void **state) {
-    (void)state;
+TEST(some_reads_find_another_chunk) {
     static struct fixture f;
     open_world(&f);
     put(&f, 0, SIZE);
@@ -132,8 +126,7 @@ static void some_reads_find_another_chunk(void **state) {
     sim_free(f.sim);
 }
 
-static void the_only_chunk_is_not_mistaken_for_another(void **state) {
-    (void)state;
+TEST(the_only_chunk_is_not_mistaken_for_another) {
     static struct fixture f;
     open_world(&f);
     put(&f, 0, 100);
@@ -144,8 +137,7 @@ static void the_only_chunk_is_not_mistaken_for_another(void **state) {
     sim_free(f.sim);
 }
 
-static void bit_rot_persists_until_the_chunk_is_rewritten(void **state) {
-    (void)state;
+TEST(bit_rot_persists_until_the_chunk_is_rewritten) {
     static struct fixture f;
     static uint8_t found[CHUNK_STORED_MAX];
     open_world(&f);
@@ -162,13 +154,4 @@ static void bit_rot_persists_until_the_chunk_is_rewritten(void **state) {
     }
     assert_false(sim_disk_rot(f.host, &f.digests[1], 1));
     sim_free(f.sim);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(some_reads_find_another_chunk),
-        cmocka_unit_test(the_only_chunk_is_not_mistaken_for_another),
-        cmocka_unit_test(bit_rot_persists_until_the_chunk_is_rewritten),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

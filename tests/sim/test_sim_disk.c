@@ -1,17 +1,12 @@
 /* The simulated disk beyond the port's contract (tests/port/disk.c): timing, crashes and faults. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "node/store/store.h"
 #include "node/store/store_report.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define OPS_MAX 64
 
@@ -157,8 +152,7 @@ static bool stored(struct fixture *f, uint8_t key) {
     return stored_in(f, DISK_META, key);
 }
 
-static void writes_queued_during_a_commit_share_the_next_one(void **state) {
-    (void)state;
+TEST(writes_queued_during_a_commit_share_the_next_one) {
     struct fixture f;
     open_world(&f, 1);
     for (uint8_t key = 1; key <= 10; key++) {
@@ -178,8 +172,7 @@ static void writes_queued_during_a_commit_share_the_next_one(void **state) {
     sim_free(f.sim);
 }
 
-static void a_lazy_write_completes_before_it_is_stored(void **state) {
-    (void)state;
+TEST(a_lazy_write_completes_before_it_is_stored) {
     struct fixture f;
     uint64_t shortest_us = SIM_SECOND, longest_us = 0;
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -203,8 +196,7 @@ static void a_lazy_write_completes_before_it_is_stored(void **state) {
     assert_true(longest_us > 40 * SIM_MS);
 }
 
-static void a_write_takes_the_lazy_ones_along(void **state) {
-    (void)state;
+TEST(a_write_takes_the_lazy_ones_along) {
     struct fixture f;
     for (uint64_t seed = 1; seed <= 40; seed++) {
         open_world(&f, seed);
@@ -222,8 +214,7 @@ static void a_write_takes_the_lazy_ones_along(void **state) {
     }
 }
 
-static void a_crash_loses_unsynced_lazy_writes(void **state) {
-    (void)state;
+TEST(a_crash_loses_unsynced_lazy_writes) {
     struct fixture f;
     for (uint64_t seed = 1; seed <= 40; seed++) {
         open_world(&f, seed);
@@ -243,8 +234,7 @@ static void a_crash_loses_unsynced_lazy_writes(void **state) {
     }
 }
 
-static void a_crash_in_a_commit_keeps_the_lazy_ones_with_the_write(void **state) {
-    (void)state;
+TEST(a_crash_in_a_commit_keeps_the_lazy_ones_with_the_write) {
     struct fixture f;
     int whole = 0;
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -262,8 +252,7 @@ static void a_crash_in_a_commit_keeps_the_lazy_ones_with_the_write(void **state)
     assert_true(whole > 3 && whole < 37);
 }
 
-static void abandoned_lazy_writes_complete_once(void **state) {
-    (void)state;
+TEST(abandoned_lazy_writes_complete_once) {
     struct fixture f;
     open_world(&f, 4);
     f.abandon = true;
@@ -280,8 +269,7 @@ static void abandoned_lazy_writes_complete_once(void **state) {
     sim_free(f.sim);
 }
 
-static void a_failed_commit_loses_unsynced_lazy_writes(void **state) {
-    (void)state;
+TEST(a_failed_commit_loses_unsynced_lazy_writes) {
     struct fixture f;
     open_world(&f, 5);
     sim_disk_fail_commit(f.host, DISK_META);
@@ -297,8 +285,7 @@ static void a_failed_commit_loses_unsynced_lazy_writes(void **state) {
     sim_free(f.sim);
 }
 
-static void a_hung_disk_runs_no_lazy_write(void **state) {
-    (void)state;
+TEST(a_hung_disk_runs_no_lazy_write) {
     struct fixture f;
     open_world(&f, 6);
     sim_disk_hang(f.host, 5 * SIM_SECOND);
@@ -310,8 +297,7 @@ static void a_hung_disk_runs_no_lazy_write(void **state) {
     sim_free(f.sim);
 }
 
-static void one_environment_hangs_alone(void **state) {
-    (void)state;
+TEST(one_environment_hangs_alone) {
     struct fixture f;
     open_world(&f, 6);
     sim_disk_hang_one(f.host, DISK_CHUNKS, 5 * SIM_SECOND);
@@ -327,8 +313,7 @@ static void one_environment_hangs_alone(void **state) {
     sim_free(f.sim);
 }
 
-static void lazy_writes_that_wait_are_bounded_in_bytes(void **state) {
-    (void)state;
+TEST(lazy_writes_that_wait_are_bounded_in_bytes) {
     struct fixture f;
     int early = 0;
     for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -374,8 +359,7 @@ static int crash_in_a_commit(uint64_t seed, enum sim_crash how) {
     return kept;
 }
 
-static void a_crash_keeps_the_batch_whole_or_loses_it_whole(void **state) {
-    (void)state;
+TEST(a_crash_keeps_the_batch_whole_or_loses_it_whole) {
     int whole = 0, lost = 0;
     for (uint64_t seed = 1; seed <= 40; seed++) {
         int kept = crash_in_a_commit(seed, seed % 2 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
@@ -387,8 +371,7 @@ static void a_crash_keeps_the_batch_whole_or_loses_it_whole(void **state) {
     assert_true(lost > 5);
 }
 
-static void abandoned_operations_come_back_to_be_freed(void **state) {
-    (void)state;
+TEST(abandoned_operations_come_back_to_be_freed) {
     struct fixture f;
     open_world(&f, 4);
     f.abandon = true;
@@ -408,8 +391,7 @@ static void abandoned_operations_come_back_to_be_freed(void **state) {
     sim_free(f.sim);
 }
 
-static void a_failed_commit_ends_the_disk(void **state) {
-    (void)state;
+TEST(a_failed_commit_ends_the_disk) {
     struct fixture f;
     open_world(&f, 4);
     sim_disk_fail_commit(f.host, DISK_META);
@@ -432,8 +414,7 @@ static void a_failed_commit_ends_the_disk(void **state) {
     sim_free(f.sim);
 }
 
-static void a_hung_disk_completes_nothing_until_its_end(void **state) {
-    (void)state;
+TEST(a_hung_disk_completes_nothing_until_its_end) {
     struct fixture f;
     open_world(&f, 6);
     sim_disk_hang(f.host, 5 * SIM_SECOND);
@@ -450,8 +431,7 @@ static void a_hung_disk_completes_nothing_until_its_end(void **state) {
     sim_free(f.sim);
 }
 
-static void a_slow_disk_takes_its_time(void **state) {
-    (void)state;
+TEST(a_slow_disk_takes_its_time) {
     struct fixture f;
     open_world(&f, 7);
     sim_disk_slow(f.host, DISK_META, 1000);
@@ -467,8 +447,7 @@ static void a_slow_disk_takes_its_time(void **state) {
 }
 
 /* Of 64 MiB, chunks cannot use the last 16, names the last 6, and logs the last 2. */
-static void a_disk_that_others_fill_stops_one_use_after_the_other(void **state) {
-    (void)state;
+TEST(a_disk_that_others_fill_stops_one_use_after_the_other) {
     struct fixture f;
     open_world(&f, 8);
     assert_true(disk_has_space(f.ports.disk, DISK_CHUNKS, 1000));
@@ -495,8 +474,7 @@ static void a_disk_that_others_fill_stops_one_use_after_the_other(void **state) 
     sim_free(f.sim);
 }
 
-static void a_node_is_allowed_less_than_the_disk_has(void **state) {
-    (void)state;
+TEST(a_node_is_allowed_less_than_the_disk_has) {
     struct fixture f;
     open_world(&f, 8);
     sim_disk_allow(f.host, 8u << 20);
@@ -508,8 +486,7 @@ static void a_node_is_allowed_less_than_the_disk_has(void **state) {
     sim_free(f.sim);
 }
 
-static void a_wiped_disk_is_empty(void **state) {
-    (void)state;
+TEST(a_wiped_disk_is_empty) {
     struct fixture f;
     open_world(&f, 9);
     write_key(&f, 1);
@@ -523,8 +500,7 @@ static void a_wiped_disk_is_empty(void **state) {
 }
 
 /* If two records wrote the same key, the later one counts. */
-static void lost_records_revert_rows_not_written_since(void **state) {
-    (void)state;
+TEST(lost_records_revert_rows_not_written_since) {
     struct fixture f;
     open_world(&f, 10);
     sim_journal_mark(f.host);
@@ -544,29 +520,4 @@ static void lost_records_revert_rows_not_written_since(void **state) {
     assert_int_equal(disk_report(f.ports.disk, DISK_LOG)->first_record, 2);
     assert_int_equal(disk_report(f.ports.disk, DISK_LOG)->last_record, 3);
     sim_free(f.sim);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(writes_queued_during_a_commit_share_the_next_one),
-        cmocka_unit_test(a_lazy_write_completes_before_it_is_stored),
-        cmocka_unit_test(a_write_takes_the_lazy_ones_along),
-        cmocka_unit_test(a_crash_loses_unsynced_lazy_writes),
-        cmocka_unit_test(a_crash_in_a_commit_keeps_the_lazy_ones_with_the_write),
-        cmocka_unit_test(abandoned_lazy_writes_complete_once),
-        cmocka_unit_test(a_failed_commit_loses_unsynced_lazy_writes),
-        cmocka_unit_test(a_hung_disk_runs_no_lazy_write),
-        cmocka_unit_test(one_environment_hangs_alone),
-        cmocka_unit_test(lazy_writes_that_wait_are_bounded_in_bytes),
-        cmocka_unit_test(a_crash_keeps_the_batch_whole_or_loses_it_whole),
-        cmocka_unit_test(abandoned_operations_come_back_to_be_freed),
-        cmocka_unit_test(a_failed_commit_ends_the_disk),
-        cmocka_unit_test(a_hung_disk_completes_nothing_until_its_end),
-        cmocka_unit_test(a_slow_disk_takes_its_time),
-        cmocka_unit_test(a_disk_that_others_fill_stops_one_use_after_the_other),
-        cmocka_unit_test(a_node_is_allowed_less_than_the_disk_has),
-        cmocka_unit_test(a_wiped_disk_is_empty),
-        cmocka_unit_test(lost_records_revert_rows_not_written_since),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

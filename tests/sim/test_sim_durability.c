@@ -1,18 +1,13 @@
 /* Tests the checker that finds acknowledged writes on the disks, and the decision which copies a fault may destroy. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/identity.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "simnet/runner/stage.h"
 #include "simnet/swarm/copies.h"
+#include "tests/unit/test.h"
 
 #define HOSTS 3
 #define SIZE 100000 /* one chunk */
@@ -76,8 +71,7 @@ static void look(struct world *w) {
     }
 }
 
-static void an_acknowledged_write_is_on_a_majority(void **state) {
-    (void)state;
+TEST(an_acknowledged_write_is_on_a_majority) {
     struct world *w = begin();
     /* Each replica checks once for a new chunk, and would fetch it again. */
     sim_run_until(w->stage.swarm.sim, sim_now_us(w->stage.swarm.sim) + 30 * (uint64_t)SIM_SECOND);
@@ -90,8 +84,7 @@ static void an_acknowledged_write_is_on_a_majority(void **state) {
     end(w);
 }
 
-static void the_last_good_copies_cannot_be_spared(void **state) {
-    (void)state;
+TEST(the_last_good_copies_cannot_be_spared) {
     struct world *w = begin();
     struct swarm *s = &w->stage.swarm;
     struct digest found;
@@ -105,20 +98,10 @@ static void the_last_good_copies_cannot_be_spared(void **state) {
     end(w);
 }
 
-static void a_host_is_spared_only_while_the_others_run(void **state) {
-    (void)state;
+TEST(a_host_is_spared_only_while_the_others_run) {
     struct world *w = begin();
     assert_true(copies_host_expendable(&w->stage.swarm, 3));
     sim_host_crash(sim_host(w->stage.swarm.sim, 2), SIM_CRASH_POWER);
     assert_false(copies_host_expendable(&w->stage.swarm, 3));
     end(w);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_acknowledged_write_is_on_a_majority),
-        cmocka_unit_test(the_last_good_copies_cannot_be_spared),
-        cmocka_unit_test(a_host_is_spared_only_while_the_others_run),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

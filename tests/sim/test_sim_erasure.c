@@ -1,16 +1,11 @@
 /* The simulator's erasure code agrees with the node's, and its count of survivable losses is right. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/identity.h"
 #include "node/base/shard.h"
 #include "simnet/judges/erasure.h"
 #include "simnet/world/content.h"
+#include "tests/unit/test.h"
 
 #define CHUNK_SIZE 1001 /* every k pads it */
 #define INDEXES 7
@@ -34,7 +29,7 @@ static void cut(unsigned k, struct cut_chunk *out) {
     }
 }
 
-static void only_the_right_shard_matches(void **state) {
+TEST(only_the_right_shard_matches) {
     struct cut_chunk c;
     (void)state;
     for (unsigned k = 2; k <= ERASURE_K_MAX; k++) {
@@ -50,7 +45,7 @@ static void only_the_right_shard_matches(void **state) {
     }
 }
 
-static void any_k_shards_decode(void **state) {
+TEST(any_k_shards_decode) {
     struct cut_chunk c;
     (void)state;
     for (unsigned set = 0; set < 1u << INDEXES; set++) {
@@ -70,7 +65,7 @@ static void any_k_shards_decode(void **state) {
     }
 }
 
-static void losses_count_distinct_shards_of_one_code(void **state) {
+TEST(losses_count_distinct_shards_of_one_code) {
     struct erasure_tally t = {0};
     (void)state;
     erasure_count(&t, 2, 0);
@@ -83,13 +78,4 @@ static void losses_count_distinct_shards_of_one_code(void **state) {
     assert_int_equal(erasure_losses_to_destroy(&t), 2);
     t.full = 1;
     assert_int_equal(erasure_losses_to_destroy(&t), 3);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_the_right_shard_matches),
-        cmocka_unit_test(any_k_shards_decode),
-        cmocka_unit_test(losses_count_distinct_shards_of_one_code),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 
 /* ---- creation and removal ---------------------------------------------------------------------------------------- */
 
-static void a_removed_replica_never_comes_back(void **state) {
+TEST(a_removed_replica_never_comes_back, setup, teardown) {
     struct fixture *f = world(state, false);
     f->hosts[LEADER].gone = true;
     expect_create(f, 5, 0);
@@ -27,7 +27,7 @@ static void a_removed_replica_never_comes_back(void **state) {
 }
 
 /* A tombstone would make one node's unconfirmed report permanent. */
-static void removing_an_absent_replica_leaves_nothing(void **state) {
+TEST(removing_an_absent_replica_leaves_nothing, setup, teardown) {
     struct fixture *f = world(state, false);
     expect_remove(f, 1000000, 0);
     expect_create(f, 5, 0);
@@ -39,7 +39,7 @@ static void removing_an_absent_replica_leaves_nothing(void **state) {
 }
 
 /* Such a replica is only a placeholder without state, so it does not matter which node chose its id. */
-static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **state) {
+TEST(a_replica_that_awaits_its_snapshot_makes_place_for_any_other, setup, teardown) {
     struct fixture *f = world(state, false);
     expect_create(f, 1u << 30, 0);
     expect_create(f, 5, 0);
@@ -53,7 +53,7 @@ static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **
 }
 
 /* As the only voter of its group, it would know of its own removal. */
-static void a_lone_voter_cannot_be_removed(void **state) {
+TEST(a_lone_voter_cannot_be_removed, setup, teardown) {
     struct fixture *f = world(state, true);
     f->hosts[LEADER].gone = true;
     struct response *removal = request_replica(f, OP_REPLICA_REMOVE, 1, 1000);
@@ -104,7 +104,7 @@ static bool is_joint(struct fixture *f) {
 }
 
 /* The old half stays until the new voters have all chunks, which a voter that was tombstoned meanwhile never will. */
-static void a_joint_configuration_does_not_wait_for_a_tombstoned_voter(void **state) {
+TEST(a_joint_configuration_does_not_wait_for_a_tombstoned_voter, setup, teardown) {
     struct fixture *f = world(state, false);
     struct raft_config c = two();
     struct response *dead;
@@ -126,7 +126,7 @@ static void a_joint_configuration_does_not_wait_for_a_tombstoned_voter(void **st
     assert_false(is_joint(f));
 }
 
-static void a_newer_replica_takes_the_place_of_the_older(void **state) {
+TEST(a_newer_replica_takes_the_place_of_the_older, setup, teardown) {
     struct fixture *f = world(state, false);
     f->hosts[LEADER].gone = true;
     two_voters(f);
@@ -138,13 +138,13 @@ static void a_newer_replica_takes_the_place_of_the_older(void **state) {
     assert_int_equal(replica_here(f), 9);
 }
 
-static void a_replica_in_a_newer_configuration_is_not_removed(void **state) {
+TEST(a_replica_in_a_newer_configuration_is_not_removed, setup, teardown) {
     struct fixture *f = world(state, true);
     expect(f, request_replica(f, OP_REPLICA_REMOVE, 1, 1), ERR_STALE);
     assert_int_equal(replica_here(f), 1);
 }
 
-static void nothing_is_confirmed_before_it_is_durable(void **state) {
+TEST(nothing_is_confirmed_before_it_is_durable, setup, teardown) {
     struct fixture *f = world(state, false);
     f->hosts[LEADER].gone = true;
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 4 * SIM_SECOND);
@@ -162,7 +162,7 @@ static void nothing_is_confirmed_before_it_is_durable(void **state) {
     assert_int_equal(first->status | second->status | third->status | fourth->status, 0);
 }
 
-static void invalid_groups_and_replicas_are_refused(void **state) {
+TEST(invalid_groups_and_replicas_are_refused, setup, teardown) {
     struct fixture *f = world(state, false);
     struct replica_request req = {.group = ARC + 1, .replica = 5, .index = 1};
     struct buf b;
@@ -183,7 +183,7 @@ static void invalid_groups_and_replicas_are_refused(void **state) {
 /* ---- queries ----------------------------------------------------------------------------------------------------- */
 
 /* The replica and its rows are removed after the query has its read index, but before it reads the disk. */
-static void a_query_overtaken_by_the_removal_finds_nothing_out(void **state) {
+TEST(a_query_overtaken_by_the_removal_finds_nothing_out, setup, teardown) {
     struct fixture *f = world(state, false);
     two_voters(f);
     struct query q = {.kind = QUERY_USED};
@@ -241,7 +241,7 @@ static int root_status(struct fixture *f) {
     return f->local.status;
 }
 
-static void a_snapshot_becomes_the_state(void **state) {
+TEST(a_snapshot_becomes_the_state, setup, teardown) {
     struct fixture *f = world(state, false);
     struct groups_info info;
     struct buf b;
@@ -275,7 +275,7 @@ static struct response *send_piece(struct fixture *f, const struct snapshot_piec
 }
 
 /* A broken session loses the response to a piece. The piece is resent, and the transfer continues from there. */
-static void a_piece_that_comes_twice_is_staged_once(void **state) {
+TEST(a_piece_that_comes_twice_is_staged_once, setup, teardown) {
     struct fixture *f = world(state, false);
     struct snapshot_piece whole;
     struct buf b;
@@ -299,7 +299,7 @@ static void a_piece_that_comes_twice_is_staged_once(void **state) {
 static void blind_put_of(const char *name, uint8_t version, struct buf *out);
 static struct response *space_put_wait(struct fixture *f, const struct buf *put, bool again); /* frees `put` */
 
-static void a_transfer_goes_on_where_its_session_broke(void **state) {
+TEST(a_transfer_goes_on_where_its_session_broke, setup, teardown) {
     struct fixture *f = *state;
     struct learner *learner = &f->hosts[LEADER].learner;
     f->piece_bytes = 1; /* one row per piece */
@@ -326,7 +326,7 @@ static void a_transfer_goes_on_where_its_session_broke(void **state) {
 }
 
 /* Removing the older replica clears the staging area. That must precede the first piece for the newer one. */
-static void a_replica_created_and_fed_in_one_turn_keeps_its_first_piece(void **state) {
+TEST(a_replica_created_and_fed_in_one_turn_keeps_its_first_piece, setup, teardown) {
     struct fixture *f = world(state, false);
     struct buf b;
     buf_init(&b, BODY_MAX);
@@ -339,7 +339,7 @@ static void a_replica_created_and_fed_in_one_turn_keeps_its_first_piece(void **s
     buf_release(&b);
 }
 
-static void a_snapshot_from_the_replica_itself_is_refused(void **state) {
+TEST(a_snapshot_from_the_replica_itself_is_refused, setup, teardown) {
     struct fixture *f = world(state, false);
     struct buf b;
     buf_init(&b, BODY_MAX);
@@ -351,7 +351,7 @@ static void a_snapshot_from_the_replica_itself_is_refused(void **state) {
 }
 
 /* A read of the old state may report corruption while a snapshot is replacing that state. */
-static void replacing_a_state_discards_its_corruption(void **state) {
+TEST(replacing_a_state_discards_its_corruption, setup, teardown) {
     struct fixture *f = world(state, true);
     struct groups_info info;
     struct buf b;
@@ -379,7 +379,7 @@ static void replacing_a_state_discards_its_corruption(void **state) {
 }
 
 /* While the last piece waits for the disk, the replica becomes leader, finds no better state and keeps its own. */
-static void a_snapshot_that_a_leader_has_no_use_for_changes_nothing(void **state) {
+TEST(a_snapshot_that_a_leader_has_no_use_for_changes_nothing, setup, teardown) {
     struct fixture *f = world(state, false);
     struct groups_info info;
     struct buf b;
@@ -487,7 +487,7 @@ static uint64_t term(struct fixture *f) {
 }
 
 /* The new leader's first message replaces the entry and commits the replacement. */
-static void a_replaced_put_does_not_get_the_result_of_another_entry(void **state) {
+TEST(a_replaced_put_does_not_get_the_result_of_another_entry, setup, teardown) {
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
     expect(f, request_blind_put(f, 1, false), 0);
@@ -507,7 +507,7 @@ static void a_replaced_put_does_not_get_the_result_of_another_entry(void **state
 }
 
 /* The next leader may have the entry in its log too. */
-static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) {
+TEST(a_put_whose_leader_leads_no_more_may_yet_be_committed, setup, teardown) {
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 800 * SIM_MS);
@@ -528,7 +528,7 @@ static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) 
 }
 
 /* The previous leader's clock was ahead, and its last entry is in the log but has not been applied. */
-static void a_put_acknowledged_at_commit_returns_its_timestamp(void **state) {
+TEST(a_put_acknowledged_at_commit_returns_its_timestamp, setup, teardown) {
     struct fixture *f = world(state, true);
     struct groups_info info;
     struct buf command, data;
@@ -564,7 +564,7 @@ static void a_put_acknowledged_at_commit_returns_its_timestamp(void **state) {
     buf_release(&data);
 }
 
-static void a_command_without_a_stamp_is_no_command(void **state) {
+TEST(a_command_without_a_stamp_is_no_command, setup, teardown) {
     struct fixture *f = world(state, true);
     struct groups_info info;
     for (uint32_t size = 0; size <= 8; size++) {
@@ -609,7 +609,7 @@ static int called(struct fixture *f, const int *message, int count) {
     return f->local.status;
 }
 
-static void a_refusal_is_returned_unless_an_earlier_attempt_may_succeed(void **state) {
+TEST(a_refusal_is_returned_unless_an_earlier_attempt_may_succeed, setup, teardown) {
     struct fixture *f = world(state, false);
     const int full[] = {ERR_NO_SPACE};
     const int redirected[] = {ERR_NOT_LEADER, ERR_MOVED, ERR_BUSY, ERR_NO_SPACE};
@@ -618,32 +618,4 @@ static void a_refusal_is_returned_unless_an_earlier_attempt_may_succeed(void **s
     assert_int_equal(called(f, full, 1), ERR_NO_SPACE);
     assert_int_equal(called(f, redirected, 4), ERR_NO_SPACE);
     assert_int_equal(called(f, proposed, 3), ERR_UNAVAILABLE);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(a_removed_replica_never_comes_back),
-        TEST(removing_an_absent_replica_leaves_nothing),
-        TEST(a_replica_that_awaits_its_snapshot_makes_place_for_any_other),
-        TEST(a_lone_voter_cannot_be_removed),
-        TEST(a_joint_configuration_does_not_wait_for_a_tombstoned_voter),
-        TEST(a_newer_replica_takes_the_place_of_the_older),
-        TEST(a_replica_in_a_newer_configuration_is_not_removed),
-        TEST(nothing_is_confirmed_before_it_is_durable),
-        TEST(invalid_groups_and_replicas_are_refused),
-        TEST(a_query_overtaken_by_the_removal_finds_nothing_out),
-        TEST(a_snapshot_becomes_the_state),
-        TEST(a_piece_that_comes_twice_is_staged_once),
-        TEST(a_transfer_goes_on_where_its_session_broke),
-        TEST(a_replica_created_and_fed_in_one_turn_keeps_its_first_piece),
-        TEST(a_snapshot_from_the_replica_itself_is_refused),
-        TEST(replacing_a_state_discards_its_corruption),
-        TEST(a_snapshot_that_a_leader_has_no_use_for_changes_nothing),
-        TEST(a_replaced_put_does_not_get_the_result_of_another_entry),
-        TEST(a_put_whose_leader_leads_no_more_may_yet_be_committed),
-        TEST(a_put_acknowledged_at_commit_returns_its_timestamp),
-        TEST(a_command_without_a_stamp_is_no_command),
-        TEST(a_refusal_is_returned_unless_an_earlier_attempt_may_succeed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -347,29 +347,25 @@ static struct sector_counts run_seeds(const struct seed_range *seeds, void (*inj
     return counts;
 }
 
-static void a_torn_commit_changes_no_row(void **state) {
-    assert_true(run_seeds(*state, tear_commit).compactions > 0);
+static struct seed_range chosen_seeds = {1, SEEDS};
+
+TEST(a_torn_commit_changes_no_row) {
+    assert_true(run_seeds(&chosen_seeds, tear_commit).compactions > 0);
 }
 
-static void corrupt_sectors_lose_no_row_silently(void **state) {
-    const struct sector_counts counts = run_seeds(*state, corrupt_sectors);
+TEST(corrupt_sectors_lose_no_row_silently) {
+    const struct sector_counts counts = run_seeds(&chosen_seeds, corrupt_sectors);
     assert_true(counts.corrupt_rows > 0 && counts.salvages > 0);
 }
 
-static void lost_writes_yield_no_wrong_bytes(void **state) {
-    const struct sector_counts counts = run_seeds(*state, lose_writes);
+TEST(lost_writes_yield_no_wrong_bytes) {
+    const struct sector_counts counts = run_seeds(&chosen_seeds, lose_writes);
     assert_true(counts.corrupt_rows > 0 && counts.salvages > 0);
 }
 
 int main(int argc, char **argv) {
-    struct seed_range seeds = {1, SEEDS};
     if (argc == 3) {
-        seeds = (struct seed_range){strtoull(argv[1], NULL, 10), strtoull(argv[2], NULL, 10)};
+        chosen_seeds = (struct seed_range){strtoull(argv[1], NULL, 10), strtoull(argv[2], NULL, 10)};
     }
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_prestate(a_torn_commit_changes_no_row, &seeds),
-        cmocka_unit_test_prestate(corrupt_sectors_lose_no_row_silently, &seeds),
-        cmocka_unit_test_prestate(lost_writes_yield_no_wrong_bytes, &seeds),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return tests_run(NULL, NULL);
 }

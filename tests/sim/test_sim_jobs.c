@@ -1,14 +1,9 @@
 /* The scheduler on many agents. SHOAL_TEST_AGENTS sets their number: 200 agents place 10,000 tasks. */
 #include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
 #include "simnet/scenarios/job_fixture.h"
+#include "tests/unit/test.h"
 
 #define AGENTS_DEFAULT 10
 #define STALE_MAX_MS 300
@@ -44,7 +39,7 @@ static void print_line(void *ctx, uint64_t now_us, const char *line) {
     print_message("%s\n", line);
 }
 
-static void a_batch_is_spread_evenly(void **state) {
+TEST(a_batch_is_spread_evenly) {
     const char *agents = getenv("SHOAL_TEST_AGENTS");
     const struct run_options options = {.seed = 1};
     struct run_result result = {0};
@@ -54,9 +49,4 @@ static void a_batch_is_spread_evenly(void **state) {
     if (s.failed) {
         fail_msg("%s", result.reason);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_batch_is_spread_evenly)};
-    return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,7 +40,7 @@ static struct raft_status root_log(struct fixture *f) {
  * A leader sends a timestamp at the end of time. Adopting it would stop the group's clock, and no snapshot could be
  * accepted any more.
  */
-static void a_made_up_time_is_not_taken_over(void **state) {
+TEST(a_made_up_time_is_not_taken_over, setup, teardown) {
     struct fixture *f = world(state, true);
     struct applied_row row;
     struct txn *t;
@@ -93,7 +93,7 @@ static void hold_many(struct fixture *f, const uint8_t *bytes) {
 }
 
 /* The held entries form one large batch, whose last entry is still needed while another group advances. */
-static void a_large_batch_with_one_needed_entry_does_not_stay_for_ever(void **state) {
+TEST(a_large_batch_with_one_needed_entry_does_not_stay_for_ever, setup, teardown) {
     struct fixture *f = *state;
     f->log_bytes_max = HELD * LARGE;
     (void)world(state, true);
@@ -120,7 +120,7 @@ static void a_large_batch_with_one_needed_entry_does_not_stay_for_ever(void **st
 }
 
 /* Otherwise every cycle of the journal would rewrite the few entries of each idle group. */
-static void a_short_log_that_pins_the_journal_is_compacted(void **state) {
+TEST(a_short_log_that_pins_the_journal_is_compacted, setup, teardown) {
     struct fixture *f = world(state, true);
     uint8_t *bytes = calloc(1, LARGE);
     struct buf b;
@@ -169,7 +169,7 @@ static uint64_t journal_bytes(struct fixture *f, uint64_t batch, uint64_t *ret_n
 }
 
 /* All of the journal is needed, so rewriting it after every few bytes of another group would gain nothing. */
-static void a_long_journal_that_is_needed_lies_still(void **state) {
+TEST(a_long_journal_that_is_needed_lies_still, setup, teardown) {
     struct fixture *f = *state;
     f->log_bytes_max = HELD * LARGE;
     (void)world(state, true);
@@ -238,7 +238,7 @@ static void feed_next(struct fixture *f, const uint8_t *bytes) {
 }
 
 /* A follower that cannot compact its log stops accepting entries, and resumes when it can. */
-static void a_follower_whose_state_lags_takes_no_endless_log(void **state) {
+TEST(a_follower_whose_state_lags_takes_no_endless_log, setup, teardown) {
     struct fixture *f = world(state, true);
     uint8_t *bytes = calloc(1, LARGE);
     uint64_t before = root_log(f).last;
@@ -269,7 +269,7 @@ static uint64_t arc_log_bytes(struct fixture *f) {
 }
 
 /* The total size of a node's logs has its own limit, because many groups could together retain too much. */
-static void a_node_whose_logs_are_long_takes_no_more(void **state) {
+TEST(a_node_whose_logs_are_long_takes_no_more, setup, teardown) {
     struct fixture *f = *state;
     f->logs_bytes_max = 1u << 20;
     (void)world(state, true);
@@ -306,7 +306,7 @@ static void on_counted(void *ctx, int status, const struct raft_config *config, 
     (*(int *)ctx)++;
 }
 
-static void a_leader_whose_state_lags_proposes_no_endless_log(void **state) {
+TEST(a_leader_whose_state_lags_proposes_no_endless_log, setup, teardown) {
     struct fixture *f = world(state, true);
     struct buf command;
     uint64_t most = 0;
@@ -328,17 +328,4 @@ static void a_leader_whose_state_lags_proposes_no_endless_log(void **state) {
     assert_int_equal(responded, MANY);
     assert_true(arc_log_bytes(f) < LOG_MAX);
     buf_release(&command);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(a_made_up_time_is_not_taken_over),
-        TEST(a_large_batch_with_one_needed_entry_does_not_stay_for_ever),
-        TEST(a_short_log_that_pins_the_journal_is_compacted),
-        TEST(a_long_journal_that_is_needed_lies_still),
-        TEST(a_follower_whose_state_lags_takes_no_endless_log),
-        TEST(a_node_whose_logs_are_long_takes_no_more),
-        TEST(a_leader_whose_state_lags_proposes_no_endless_log),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

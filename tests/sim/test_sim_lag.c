@@ -47,7 +47,7 @@ static bool is_busy(const struct load *l) {
     return busy;
 }
 
-static void a_slow_follower_is_waited_for(void **state) {
+TEST(a_slow_follower_is_waited_for) {
     struct swarm w;
     struct seen seen = {0};
     struct load load = {.swarm = &w, .putters = PUTTERS_MAX, .files_each = FILES_EACH_MAX, .size = VALUE_SIZE};
@@ -98,7 +98,7 @@ static uint32_t count_snapshots(struct swarm *w, uint32_t host, bool sends[][NOD
  * The node needs a snapshot, and the log exceeds its limit during the transfer. The leader must keep the entries after
  * the snapshot until the node has them.
  */
-static void one_that_comes_back_gets_no_snapshots_without_end(void **state) {
+TEST(one_that_comes_back_gets_no_snapshots_without_end) {
     struct swarm w;
     struct load load = {.swarm = &w, .putters = PUTTERS_MAX, .files_each = FILES_EACH_MAX, .size = BACK_SIZE};
     const struct swarm_options options = {
@@ -125,12 +125,4 @@ static void one_that_comes_back_gets_no_snapshots_without_end(void **state) {
     sim_disk_slow(sim_host(w.sim, SLOW), DISK_LOG, 1);
     expect_whole_within(&w, WHOLE_US);
     end(&w);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_slow_follower_is_waited_for),
-        cmocka_unit_test(one_that_comes_back_gets_no_snapshots_without_end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

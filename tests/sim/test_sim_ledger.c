@@ -1,16 +1,11 @@
 /*
  * The ledger compares each replica's state with all earlier observations. Each of its rules is tested kept and broken.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "node/base/buf.h"
 #include "simnet/judges/ledger.h"
+#include "tests/unit/test.h"
 
 static struct raft_config config_of(uint64_t index, uint64_t next_id, uint32_t count, const uint8_t *flags) {
     struct raft_config c = {.index = index, .next_id = next_id, .count = count};
@@ -53,8 +48,7 @@ static const char *commit_config(struct ledger *l, const struct raft_config *c) 
     return wrong;
 }
 
-static void logs_match(void **state) {
-    (void)state;
+TEST(logs_match) {
     struct ledger l;
     begin(&l);
     assert_null(see(&l, 2, 2, 1, "a"));
@@ -66,8 +60,7 @@ static void logs_match(void **state) {
     ledger_release(&l);
 }
 
-static void committed_entries_are_immutable(void **state) {
-    (void)state;
+TEST(committed_entries_are_immutable) {
     struct ledger l;
     begin(&l);
     assert_null(see(&l, 2, 2, 1, "a"));
@@ -81,8 +74,7 @@ static void committed_entries_are_immutable(void **state) {
     ledger_release(&l);
 }
 
-static void a_snapshot_covers_only_committed_entries(void **state) {
-    (void)state;
+TEST(a_snapshot_covers_only_committed_entries) {
     struct ledger l;
     begin(&l);
     const struct raft_config first = *ledger_config(&l);
@@ -96,8 +88,7 @@ static void a_snapshot_covers_only_committed_entries(void **state) {
     ledger_release(&l);
 }
 
-static void one_leads_in_a_term(void **state) {
-    (void)state;
+TEST(one_leads_in_a_term) {
     struct ledger l;
     begin(&l);
     assert_null(ledger_lead(&l, 2, 1, 1));
@@ -108,8 +99,7 @@ static void one_leads_in_a_term(void **state) {
     ledger_release(&l);
 }
 
-static void a_replica_id_has_one_home(void **state) {
-    (void)state;
+TEST(a_replica_id_has_one_home) {
     struct ledger l;
     begin(&l);
     assert_null(ledger_holder(&l, 7, 1));
@@ -119,8 +109,7 @@ static void a_replica_id_has_one_home(void **state) {
     ledger_release(&l);
 }
 
-static void configurations_form_a_chain(void **state) {
-    (void)state;
+TEST(configurations_form_a_chain) {
     const uint8_t learner[] = {RAFT_VOTER, RAFT_LEARNER}, joint[] = {RAFT_VOTER_OLD, RAFT_VOTER},
                   last[] = {0, RAFT_VOTER};
     struct ledger l;
@@ -137,8 +126,7 @@ static void configurations_form_a_chain(void **state) {
     ledger_release(&l);
 }
 
-static void voters_change_only_by_a_joint_configuration(void **state) {
-    (void)state;
+TEST(voters_change_only_by_a_joint_configuration) {
     const uint8_t two[] = {RAFT_VOTER, RAFT_VOTER};
     struct ledger l;
     begin(&l);
@@ -147,8 +135,7 @@ static void voters_change_only_by_a_joint_configuration(void **state) {
     ledger_release(&l);
 }
 
-static void ids_are_not_given_out_again(void **state) {
-    (void)state;
+TEST(ids_are_not_given_out_again) {
     const uint8_t learner[] = {RAFT_VOTER, RAFT_LEARNER}, alone[] = {RAFT_VOTER};
     struct ledger l;
     begin(&l);
@@ -159,18 +146,4 @@ static void ids_are_not_given_out_again(void **state) {
     c = config_of(4, 3, 2, learner);
     assert_non_null(commit_config(&l, &c));
     ledger_release(&l);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(logs_match),
-        cmocka_unit_test(committed_entries_are_immutable),
-        cmocka_unit_test(a_snapshot_covers_only_committed_entries),
-        cmocka_unit_test(one_leads_in_a_term),
-        cmocka_unit_test(a_replica_id_has_one_home),
-        cmocka_unit_test(configurations_form_a_chain),
-        cmocka_unit_test(voters_change_only_by_a_joint_configuration),
-        cmocka_unit_test(ids_are_not_given_out_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,10 @@
 /* The linearizability checker must accept exactly the histories of an atomic register, a counter or a lock. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "simnet/judges/register.h"
 #include "simnet/world/prng.h"
+#include "tests/unit/test.h"
 
 #define STEPS 20000000
 
@@ -58,13 +53,11 @@ static struct register_op unseen_version(struct register_op op) {
         register_check(HISTORY(__VA_ARGS__), sizeof(HISTORY(__VA_ARGS__)) / sizeof(struct register_op), STEPS, NULL), \
         verdict)
 
-static void an_empty_history_is_fine(void **state) {
-    (void)state;
+TEST(an_empty_history_is_fine) {
     assert_int_equal(register_check(NULL, 0, STEPS, NULL), LINEAR_YES);
 }
 
-static void reads_see_the_last_write(void **state) {
-    (void)state;
+TEST(reads_see_the_last_write) {
     EXPECT(LINEAR_YES, get(0, 1, 0), put(2, 3, 7), get(4, 5, 7), put(6, 7, 8), get(8, 9, 8));
     EXPECT(LINEAR_NO, put(2, 3, 7), get(4, 5, 0));                          /* lost */
     EXPECT(LINEAR_NO, put(2, 3, 7), put(4, 5, 8), get(6, 7, 7));            /* stale */
@@ -74,8 +67,7 @@ static void reads_see_the_last_write(void **state) {
     EXPECT(LINEAR_YES, put(2, 3, 7), rm(4, 5, REGISTER_DONE), get(6, 7, 0));
 }
 
-static void overlapping_operations_may_come_in_any_order(void **state) {
-    (void)state;
+TEST(overlapping_operations_may_come_in_any_order) {
     EXPECT(LINEAR_YES, put(0, 10, 1), put(0, 10, 2), get(11, 12, 1));
     EXPECT(LINEAR_YES, put(0, 10, 1), put(0, 10, 2), get(11, 12, 2));
     EXPECT(LINEAR_YES, put(0, 10, 1), get(1, 2, 0), get(3, 4, 1));
@@ -84,14 +76,12 @@ static void overlapping_operations_may_come_in_any_order(void **state) {
     EXPECT(LINEAR_YES, put(0, 10, 1), get(10, 12, 0)); /* touching intervals overlap */
 }
 
-static void two_readers_must_agree_on_the_order(void **state) {
-    (void)state;
+TEST(two_readers_must_agree_on_the_order) {
     EXPECT(LINEAR_YES, put(0, 20, 1), put(0, 20, 2), get(1, 2, 1), get(3, 4, 2), get(5, 6, 2));
     EXPECT(LINEAR_NO, put(0, 20, 1), put(0, 20, 2), get(1, 2, 1), get(3, 4, 2), get(5, 6, 1));
 }
 
-static void an_unknown_outcome_may_take_effect_late_or_never(void **state) {
-    (void)state;
+TEST(an_unknown_outcome_may_take_effect_late_or_never) {
     EXPECT(LINEAR_YES, lost(put(0, 1, 1)), get(2, 3, 0));
     EXPECT(LINEAR_YES, lost(put(0, 1, 1)), get(2, 3, 0), get(4, 5, 1));
     EXPECT(LINEAR_YES, lost(put(0, 1, 1)), put(2, 3, 2), get(4, 5, 1));
@@ -103,8 +93,7 @@ static void an_unknown_outcome_may_take_effect_late_or_never(void **state) {
     EXPECT(LINEAR_YES, lost(get(0, 1, 1)));
 }
 
-static void put_if_absent_has_one_winner(void **state) {
-    (void)state;
+TEST(put_if_absent_has_one_winner) {
     EXPECT(LINEAR_YES, if_absent(put(0, 10, 1)), refused(if_absent(put(0, 10, 2))), get(11, 12, 1));
     EXPECT(LINEAR_NO, if_absent(put(0, 10, 1)), if_absent(put(0, 10, 2)));
     EXPECT(LINEAR_NO, refused(if_absent(put(0, 10, 2))));
@@ -113,8 +102,7 @@ static void put_if_absent_has_one_winner(void **state) {
     EXPECT(LINEAR_YES, if_absent(put(0, 1, 1)), rm(2, 3, REGISTER_DONE), if_absent(put(4, 5, 2)));
 }
 
-static void put_if_match_needs_the_version(void **state) {
-    (void)state;
+TEST(put_if_match_needs_the_version) {
     EXPECT(LINEAR_YES, put(0, 1, 1), if_match(put(2, 3, 2), 1), get(4, 5, 2));
     EXPECT(LINEAR_NO, put(0, 1, 1), if_match(put(2, 3, 2), 9));
     EXPECT(LINEAR_NO, put(0, 1, 1), refused(if_match(put(2, 3, 2), 1)));
@@ -125,8 +113,7 @@ static void put_if_match_needs_the_version(void **state) {
     EXPECT(LINEAR_YES, unseen_version(lost(put(0, 1, 1))), if_match(put(2, 3, 2), 77));
 }
 
-static void removal_reports_whether_the_name_existed(void **state) {
-    (void)state;
+TEST(removal_reports_whether_the_name_existed) {
     EXPECT(LINEAR_YES, rm(0, 1, REGISTER_MISSING), put(2, 3, 1), rm(4, 5, REGISTER_DONE), rm(6, 7, REGISTER_MISSING));
     EXPECT(LINEAR_NO, rm(0, 1, REGISTER_DONE));
     EXPECT(LINEAR_NO, put(0, 1, 1), rm(2, 3, REGISTER_MISSING));
@@ -136,8 +123,7 @@ static void removal_reports_whether_the_name_existed(void **state) {
     EXPECT(LINEAR_YES, put(0, 1, 1), refused(if_match(rm(2, 3, REGISTER_DONE), 2)));
 }
 
-static void versions_distinguish_equal_contents(void **state) {
-    (void)state;
+TEST(versions_distinguish_equal_contents) {
     struct register_op first = put(0, 1, 5), second = put(2, 3, 5), read = get(4, 5, 5);
     first.version = 10;
     second.version = 11;
@@ -151,8 +137,7 @@ static void versions_distinguish_equal_contents(void **state) {
     EXPECT(LINEAR_YES, first, second, read);
 }
 
-static void the_culprit_is_named(void **state) {
-    (void)state;
+TEST(the_culprit_is_named) {
     size_t culprit = 99;
     const struct register_op ops[] = {put(0, 1, 1), get(2, 3, 1), get(4, 5, 0), get(6, 7, 1)};
     assert_int_equal(register_check(ops, 4, STEPS, &culprit), LINEAR_NO);
@@ -168,8 +153,7 @@ static bool step_among_counters(const void *history, uint32_t op, uint64_t *stat
     return op != 2 || *state == *(const uint64_t *)history;
 }
 
-static void a_wrong_early_choice_is_corrected_among_many_unknown_outcomes(void **state) {
-    (void)state;
+TEST(a_wrong_early_choice_is_corrected_among_many_unknown_outcomes) {
     const struct linear_model model = {.step = step_among_counters};
     struct linear_span spans[43] = {{0, 2}, {1, 2}, {5, 6}};
     for (size_t i = 3; i < 43; i++) {
@@ -206,8 +190,7 @@ static size_t make_history(struct prng *p, struct register_op *ops, size_t count
     return count;
 }
 
-static void random_true_histories_pass_and_broken_ones_fail(void **state) {
-    (void)state;
+TEST(random_true_histories_pass_and_broken_ones_fail) {
     struct register_op ops[300];
     int found = 0;
     for (uint64_t seed = 1; seed <= 60; seed++) {
@@ -226,8 +209,7 @@ static void random_true_histories_pass_and_broken_ones_fail(void **state) {
     assert_int_equal(found, 60);
 }
 
-static void many_open_outcomes_can_be_decided(void **state) {
-    (void)state;
+TEST(many_open_outcomes_can_be_decided) {
     struct register_op ops[1000];
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct prng p;
@@ -237,8 +219,7 @@ static void many_open_outcomes_can_be_decided(void **state) {
     }
 }
 
-static void a_known_version_is_only_that_put(void **state) {
-    (void)state;
+TEST(a_known_version_is_only_that_put) {
     EXPECT(LINEAR_NO, put(0, 1, 1), unseen_version(lost(put(2, 3, 2))), put(4, 5, 3), if_match(put(6, 7, 4), 1));
     EXPECT(LINEAR_YES, put(0, 1, 1), unseen_version(lost(put(2, 3, 2))), put(4, 5, 3), if_match(put(6, 7, 4), 3));
     EXPECT(LINEAR_YES, put(0, 1, 1), unseen_version(lost(put(2, 3, 2))), if_match(put(6, 7, 4), 9));
@@ -285,8 +266,7 @@ static enum linear_verdict check_model(const struct linear_model *model, const s
     return linear_check(model, ops, spans, count, STEPS, NULL);
 }
 
-static void a_counter_counts_every_increment(void **state) {
-    (void)state;
+TEST(a_counter_counts_every_increment) {
     const struct model_op both[] = {{{0, 9}, 1, 1}, {{0, 9}, 2, 1}, {{10, 11}, 2, 0}};
     const struct model_op one_is_lost[] = {{{0, 9}, 1, 1}, {{0, 9}, 1, 1}, {{10, 11}, 1, 0}};
     const struct model_op unreachable[] = {{{0, LINEAR_NEVER}, 0, 1}, {{0, LINEAR_NEVER}, 0, 1}, {{10, 11}, 2, 0}};
@@ -297,8 +277,7 @@ static void a_counter_counts_every_increment(void **state) {
     assert_int_equal(check_model(&counter, too_many, 3), LINEAR_NO);
 }
 
-static void a_lock_has_one_holder(void **state) {
-    (void)state;
+TEST(a_lock_has_one_holder) {
     const struct model_op in_turn[] = {{{0, 3}, 1, 7}, {{1, 2}, 0, 8}, {{4, 6}, 0, 0}, {{5, 8}, 1, 8}};
     const struct model_op at_once[] = {{{0, 3}, 1, 7}, {{1, 2}, 1, 8}, {{4, 6}, 0, 0}};
     assert_int_equal(check_model(&lock, in_turn, 4), LINEAR_YES);
@@ -323,7 +302,7 @@ static bool some_order_explains(const struct linear_model *model, const struct m
     return all;
 }
 
-static void the_search_leaves_out_nothing_that_matters(void **state) {
+TEST(the_search_leaves_out_nothing_that_matters) {
     const struct linear_model *const models[] = {&counter, &lock};
     unsigned verdicts[2] = {0};
     (void)state;
@@ -344,27 +323,4 @@ static void the_search_leaves_out_nothing_that_matters(void **state) {
         verdicts[expected]++;
     }
     assert_true(verdicts[0] > 1000 && verdicts[1] > 1000);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_history_is_fine),
-        cmocka_unit_test(reads_see_the_last_write),
-        cmocka_unit_test(overlapping_operations_may_come_in_any_order),
-        cmocka_unit_test(two_readers_must_agree_on_the_order),
-        cmocka_unit_test(an_unknown_outcome_may_take_effect_late_or_never),
-        cmocka_unit_test(put_if_absent_has_one_winner),
-        cmocka_unit_test(put_if_match_needs_the_version),
-        cmocka_unit_test(removal_reports_whether_the_name_existed),
-        cmocka_unit_test(versions_distinguish_equal_contents),
-        cmocka_unit_test(the_culprit_is_named),
-        cmocka_unit_test(a_wrong_early_choice_is_corrected_among_many_unknown_outcomes),
-        cmocka_unit_test(many_open_outcomes_can_be_decided),
-        cmocka_unit_test(a_known_version_is_only_that_put),
-        cmocka_unit_test(random_true_histories_pass_and_broken_ones_fail),
-        cmocka_unit_test(a_counter_counts_every_increment),
-        cmocka_unit_test(a_lock_has_one_holder),
-        cmocka_unit_test(the_search_leaves_out_nothing_that_matters),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,8 +69,7 @@ static void end_story(struct story *s) {
 }
 
 /* A joining node is not yet known to the others, but must not be logged as an intruder. */
-static void a_join_is_logged_without_warnings(void **state) {
-    (void)state;
+TEST(a_join_is_logged_without_warnings) {
     struct story *s = begin(1);
     expect_logged(s, 1, "member: node 2 (node2:7440) has joined", 1);
     for (uint32_t host = 1; host <= NODES; host++) {
@@ -84,8 +83,7 @@ static void a_join_is_logged_without_warnings(void **state) {
     end_story(s);
 }
 
-static void an_isolated_node_is_logged_once_as_unreachable_and_once_as_reachable(void **state) {
-    (void)state;
+TEST(an_isolated_node_is_logged_once_as_unreachable_and_once_as_reachable) {
     const bool first_part[NODES + 1] = {[3] = true};
     struct story *s = begin(2);
     sim_partition(s->swarm.sim, first_part);
@@ -106,8 +104,7 @@ static void an_isolated_node_is_logged_once_as_unreachable_and_once_as_reachable
     end_story(s);
 }
 
-static void all_nodes_log_a_drain_and_one_logs_its_client(void **state) {
-    (void)state;
+TEST(all_nodes_log_a_drain_and_one_logs_its_client) {
     struct user_request q = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 3};
     struct story *s = begin(3);
     assert_int_equal(send_and_wait(&s->swarm, 2, &q)->status, 0);
@@ -123,8 +120,7 @@ static void all_nodes_log_a_drain_and_one_logs_its_client(void **state) {
 }
 
 /* New replicas send messages before every node knows of them. */
-static void honest_moves_are_no_claims(void **state) {
-    (void)state;
+TEST(honest_moves_are_no_claims) {
     struct user_request q = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 2};
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct story *s = begin_with(seed, 5);
@@ -137,8 +133,7 @@ static void honest_moves_are_no_claims(void **state) {
     }
 }
 
-static void a_crash_and_a_start_are_logged(void **state) {
-    (void)state;
+TEST(a_crash_and_a_start_are_logged) {
     struct story *s = begin(4);
     sim_host_crash(swarm_node(&s->swarm, 2)->host, SIM_CRASH_PROCESS);
     run_ms(&s->swarm, 1000);
@@ -158,8 +153,7 @@ static void put_files(struct story *s, uint32_t count) {
     }
 }
 
-static void a_finished_repair_is_logged(void **state) {
-    (void)state;
+TEST(a_finished_repair_is_logged) {
     struct story *s = begin(5);
     put_files(s, 20);
     run_ms(&s->swarm, 10000); /* every node knows that the references are permanent */
@@ -173,8 +167,7 @@ static void a_finished_repair_is_logged(void **state) {
 }
 
 /* The references are still pending, and seconds pass between two pulls. */
-static void a_slow_repair_is_not_logged_as_finished_early(void **state) {
-    (void)state;
+TEST(a_slow_repair_is_not_logged_as_finished_early) {
     const bool first_part[NODES + 1] = {[2] = true};
     struct story *s = begin(7);
     groups_pace(node_groups(swarm_node(&s->swarm, 2)->node))->limit.rate = 20000;
@@ -188,8 +181,7 @@ static void a_slow_repair_is_not_logged_as_finished_early(void **state) {
     end_story(s);
 }
 
-static void a_slow_disk_is_logged(void **state) {
-    (void)state;
+TEST(a_slow_disk_is_logged) {
     struct story *s = begin(6);
     sim_disk_hang(swarm_node(&s->swarm, 2)->host, sim_now_us(s->swarm.sim) + 10 * (uint64_t)SIM_SECOND);
     put_files(s, 3);
@@ -199,18 +191,4 @@ static void a_slow_disk_is_logged(void **state) {
     expect_logged(s, 1, "node 2 is unreachable", 1);
     expect_logged(s, 1, "node 2 is reachable again", 1);
     end_story(s);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_join_is_logged_without_warnings),
-        cmocka_unit_test(an_isolated_node_is_logged_once_as_unreachable_and_once_as_reachable),
-        cmocka_unit_test(all_nodes_log_a_drain_and_one_logs_its_client),
-        cmocka_unit_test(honest_moves_are_no_claims),
-        cmocka_unit_test(a_crash_and_a_start_are_logged),
-        cmocka_unit_test(a_finished_repair_is_logged),
-        cmocka_unit_test(a_slow_repair_is_not_logged_as_finished_early),
-        cmocka_unit_test(a_slow_disk_is_logged),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -160,8 +160,7 @@ static void load_from(struct world *w, uint32_t first) {
 
 /* ---- draining ---------------------------------------------------------------------------------------------------- */
 
-static void a_member_drains_under_load(void **state) {
-    (void)state;
+TEST(a_member_drains_under_load) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         begin(&w, seed, 5, 0);
@@ -179,8 +178,7 @@ static void a_member_drains_under_load(void **state) {
     }
 }
 
-static void one_that_leads_everything_drains(void **state) {
-    (void)state;
+TEST(one_that_leads_everything_drains) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         begin(&w, seed, 4, 0); /* the founder leads its groups until there is a reason for an election */
@@ -203,8 +201,7 @@ static void one_that_leads_everything_drains(void **state) {
 }
 
 /* With one replica, the only copy of everything moves, and then the member's disk is gone. */
-static void the_only_copies_outlive_a_drain(void **state) {
-    (void)state;
+TEST(the_only_copies_outlive_a_drain) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {.replicas = 1};
         begin(&w, seed, 4, 0);
@@ -222,8 +219,7 @@ static void the_only_copies_outlive_a_drain(void **state) {
     }
 }
 
-static void two_drain_at_once_and_a_third_is_called_back(void **state) {
-    (void)state;
+TEST(two_drain_at_once_and_a_third_is_called_back) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         begin(&w, seed, 6, 0);
@@ -245,8 +241,7 @@ static void two_drain_at_once_and_a_third_is_called_back(void **state) {
 }
 
 /* It cannot transfer anything itself, but the other nodes have all its data. */
-static void one_that_died_while_draining_is_gone_all_the_same(void **state) {
-    (void)state;
+TEST(one_that_died_while_draining_is_gone_all_the_same) {
     struct world w = {0};
     begin(&w, 1, 5, 0);
     load_from(&w, 1);
@@ -264,8 +259,7 @@ static void one_that_died_while_draining_is_gone_all_the_same(void **state) {
 }
 
 /* Only one of three replicas may be down at a time. The check itself changes nothing. */
-static void one_at_a_time_may_be_stopped(void **state) {
-    (void)state;
+TEST(one_at_a_time_may_be_stopped) {
     struct world w = {0};
     begin(&w, 1, 3, 0);
     expect_whole(&w);
@@ -282,8 +276,7 @@ static void one_at_a_time_may_be_stopped(void **state) {
     end(&w.swarm);
 }
 
-static void the_last_one_up_is_not_sent_away(void **state) {
-    (void)state;
+TEST(the_last_one_up_is_not_sent_away) {
     struct world w = {0};
     begin(&w, 1, 2, 0);
     assert_int_equal(change(&w, 2, CLIENT_DRAIN, 1, false), 0);
@@ -299,8 +292,7 @@ static void the_last_one_up_is_not_sent_away(void **state) {
     end(&w.swarm);
 }
 
-static void no_drain_without_free_space_elsewhere(void **state) {
-    (void)state;
+TEST(no_drain_without_free_space_elsewhere) {
     struct world w = {.capacity = 100u << 20, .replicas = 1};
     begin(&w, 1, 2, 0);
     for (uint64_t i = 1; i <= 95; i++) {
@@ -317,8 +309,7 @@ static void no_drain_without_free_space_elsewhere(void **state) {
 
 /* ---- removing ---------------------------------------------------------------------------------------------------- */
 
-static void a_dead_member_is_removed(void **state) {
-    (void)state;
+TEST(a_dead_member_is_removed) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         begin(&w, seed, 5, 0);
@@ -352,8 +343,7 @@ static bool share_arcs_only(struct world *w, uint32_t a, uint32_t b) {
 }
 
 /* Removing a node that its groups need takes force, and even then a majority of the root group. */
-static void a_needed_member_is_removed_only_by_force(void **state) {
-    (void)state;
+TEST(a_needed_member_is_removed_only_by_force) {
     struct world w = {0};
     begin(&w, 1, 4, 0);
     for (uint64_t seed = 2; !share_arcs_only(&w, 3, 4); seed++) {
@@ -392,8 +382,7 @@ static void choose_minority(struct world *w, bool *far, uint32_t *ret_victim, ui
     assert_int_equal(chosen, 2);
 }
 
-static void one_is_removed_while_it_is_cut_off(void **state) {
-    (void)state;
+TEST(one_is_removed_while_it_is_cut_off) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         bool far[NODES_MAX + 1] = {false};
@@ -434,8 +423,7 @@ static void expect_replaced(struct world *w, uint32_t member) {
     assert_false(serves_anything(w, member));
 }
 
-static void an_unreachable_member_is_out_and_comes_back(void **state) {
-    (void)state;
+TEST(an_unreachable_member_is_out_and_comes_back) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         begin(&w, seed, 5, GRACE_MS);
@@ -455,8 +443,7 @@ static void an_unreachable_member_is_out_and_comes_back(void **state) {
 }
 
 /* After the first is marked out, some groups wait for the second, so the second must be marked out too. */
-static void of_five_two_are_out_one_after_the_other(void **state) {
-    (void)state;
+TEST(of_five_two_are_out_one_after_the_other) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         bool far[NODES_MAX + 1] = {false};
@@ -492,8 +479,7 @@ static void of_five_two_are_out_one_after_the_other(void **state) {
 }
 
 /* A zone with three of nine members fails. No arc has two replicas in it, so none of them waits for another. */
-static void members_of_one_zone_are_out_together(void **state) {
-    (void)state;
+TEST(members_of_one_zone_are_out_together) {
     struct world w = {.zones = 3};
     begin(&w, 1, 9, ZONE_GRACE_MS);
     load_from(&w, 1);
@@ -516,8 +502,7 @@ static void members_of_one_zone_are_out_together(void **state) {
     end(&w.swarm);
 }
 
-static void a_majority_is_never_out(void **state) {
-    (void)state;
+TEST(a_majority_is_never_out) {
     struct world w = {0};
     begin(&w, 1, 3, GRACE_MS);
     sim_host_crash(sim_host(w.swarm.sim, 3), SIM_CRASH_PROCESS);
@@ -534,8 +519,7 @@ static void a_majority_is_never_out(void **state) {
 }
 
 /* The leader of the root group cannot reach the member, but the other nodes can. */
-static void a_member_that_others_reach_is_not_out(void **state) {
-    (void)state;
+TEST(a_member_that_others_reach_is_not_out) {
     struct world w = {0};
     struct groups_info info;
     begin(&w, 1, 4, GRACE_MS);
@@ -555,8 +539,7 @@ static void a_member_that_others_reach_is_not_out(void **state) {
 }
 
 /* A suspended process has received nothing from its peers, and must not take that for their failure. */
-static void a_node_that_slept_marks_no_member_out(void **state) {
-    (void)state;
+TEST(a_node_that_slept_marks_no_member_out) {
     struct world w = {0};
     begin(&w, 1, 3, GRACE_MS);
     for (uint32_t number = 1; number <= 3; number++) {
@@ -582,8 +565,7 @@ static void block_from_near(struct world *w, const bool *far, uint32_t number, b
 }
 
 /* A removal notice carries only the node's own row, so no other node may take the table of that epoch from it. */
-static void a_removed_node_spreads_no_table(void **state) {
-    (void)state;
+TEST(a_removed_node_spreads_no_table) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         bool far[NODES_MAX + 1] = {false};
@@ -616,8 +598,7 @@ static void a_removed_node_spreads_no_table(void **state) {
 
 /* ---- a lost disk ------------------------------------------------------------------------------------------------- */
 
-static void a_machine_without_its_disk_is_another_member(void **state) {
-    (void)state;
+TEST(a_machine_without_its_disk_is_another_member) {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
         uint8_t fresh[IDENTITY_SEED_SIZE] = {77};
@@ -660,7 +641,7 @@ static uint64_t root_committed(struct world *w) {
 }
 
 /* Any number of attempts with a forged ticket must not grow the root group's log. */
-static void a_made_up_ticket_costs_no_entry(void **state) {
+TEST(a_made_up_ticket_costs_no_entry) {
     struct world w = {0};
     uint8_t fresh[IDENTITY_SEED_SIZE] = {78};
     (void)state;
@@ -829,9 +810,8 @@ static void storm_end(struct storm *s) {
     }
 }
 
-static void members_come_and_go_and_files_stay(void **state) {
-    (void)state;
-    const char *first = getenv("SHOAL_SEED"); /* selects another seed */
+TEST(members_come_and_go_and_files_stay) {
+    const char *first = getenv("SHOAL_SEED"); /* selects another seed; see also TEST_FILTER */
     uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
     for (uint64_t last = first ? seed : seed + 2; seed <= last; seed++) {
         struct world w = {.seeded_tuning = seed % 2 == 0, .replicas = seed % 3 == 0 ? 1 : 3};
@@ -853,34 +833,4 @@ static void members_come_and_go_and_files_stay(void **state) {
         assert_true(s.left > 0);
         end(&w.swarm);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_drains_under_load),
-        cmocka_unit_test(one_that_leads_everything_drains),
-        cmocka_unit_test(the_only_copies_outlive_a_drain),
-        cmocka_unit_test(two_drain_at_once_and_a_third_is_called_back),
-        cmocka_unit_test(one_that_died_while_draining_is_gone_all_the_same),
-        cmocka_unit_test(one_at_a_time_may_be_stopped),
-        cmocka_unit_test(the_last_one_up_is_not_sent_away),
-        cmocka_unit_test(no_drain_without_free_space_elsewhere),
-        cmocka_unit_test(a_dead_member_is_removed),
-        cmocka_unit_test(a_needed_member_is_removed_only_by_force),
-        cmocka_unit_test(one_is_removed_while_it_is_cut_off),
-        cmocka_unit_test(an_unreachable_member_is_out_and_comes_back),
-        cmocka_unit_test(of_five_two_are_out_one_after_the_other),
-        cmocka_unit_test(members_of_one_zone_are_out_together),
-        cmocka_unit_test(a_majority_is_never_out),
-        cmocka_unit_test(a_member_that_others_reach_is_not_out),
-        cmocka_unit_test(a_node_that_slept_marks_no_member_out),
-        cmocka_unit_test(a_removed_node_spreads_no_table),
-        cmocka_unit_test(a_machine_without_its_disk_is_another_member),
-        cmocka_unit_test(a_made_up_ticket_costs_no_entry),
-        cmocka_unit_test(members_come_and_go_and_files_stay),
-    };
-    if (getenv("SHOAL_SEED")) {
-        cmocka_set_test_filter("members_come_and_go*");
-    }
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,7 +22,7 @@ static void far_apart(struct swarm *w) {
 }
 
 /* With one replica, the only copy must move with its arc. */
-static void a_single_copy_moves_with_its_arc(void **state) {
+TEST(a_single_copy_moves_with_its_arc) {
     struct swarm w;
     struct load load = {.swarm = &w, .putters = PUTTERS_MAX, .files_each = FILES_EACH_MAX, .size = FILE_SIZE};
     (void)state;
@@ -40,11 +40,4 @@ static void a_single_copy_moves_with_its_arc(void **state) {
     expect_all_stored(&load, 1);
     expect_all_stored(&load, 3);
     end(&w);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_single_copy_moves_with_its_arc),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

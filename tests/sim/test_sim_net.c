@@ -1,16 +1,11 @@
 /* The simulated network keeps the guarantees of a byte stream under every link fault. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "crypto/errors.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 #include "tests/unit/net_ends.h"
 
 #define HOSTS 3
@@ -92,8 +87,7 @@ static void set_links(struct fixture *f, const struct sim_link *link) {
     }
 }
 
-static void bytes_arrive_once_and_in_order(void **state) {
-    (void)state;
+TEST(bytes_arrive_once_and_in_order) {
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct fixture f;
         open_world(&f, seed);
@@ -112,8 +106,7 @@ static void bytes_arrive_once_and_in_order(void **state) {
     }
 }
 
-static void dialling_an_unused_address_fails(void **state) {
-    (void)state;
+TEST(dialling_an_unused_address_fails) {
     struct fixture f;
     open_world(&f, 1);
     struct end *port = dial(&f, 1, "node2:7441");
@@ -136,8 +129,7 @@ static void dialling_an_unused_address_fails(void **state) {
     close_world(&f);
 }
 
-static void a_short_partition_only_delays(void **state) {
-    (void)state;
+TEST(a_short_partition_only_delays) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -154,8 +146,7 @@ static void a_short_partition_only_delays(void **state) {
     close_world(&f);
 }
 
-static void a_long_partition_breaks_quiet_connections_too(void **state) {
-    (void)state;
+TEST(a_long_partition_breaks_quiet_connections_too) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -170,8 +161,7 @@ static void a_long_partition_breaks_quiet_connections_too(void **state) {
     close_world(&f);
 }
 
-static void a_forgotten_connection_breaks_and_another_one_works(void **state) {
-    (void)state;
+TEST(a_forgotten_connection_breaks_and_another_one_works) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -188,8 +178,7 @@ static void a_forgotten_connection_breaks_and_another_one_works(void **state) {
     close_world(&f);
 }
 
-static void an_asymmetric_block_lets_the_other_way_pass(void **state) {
-    (void)state;
+TEST(an_asymmetric_block_lets_the_other_way_pass) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -205,8 +194,7 @@ static void an_asymmetric_block_lets_the_other_way_pass(void **state) {
     close_world(&f);
 }
 
-static void a_partition_leaves_others_alone(void **state) {
-    (void)state;
+TEST(a_partition_leaves_others_alone) {
     struct fixture f;
     open_world(&f, 1);
     const bool first_part[HOSTS + 1] = {[3] = true};
@@ -221,8 +209,7 @@ static void a_partition_leaves_others_alone(void **state) {
     close_world(&f);
 }
 
-static void a_clogged_path_holds_back(void **state) {
-    (void)state;
+TEST(a_clogged_path_holds_back) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -235,8 +222,7 @@ static void a_clogged_path_holds_back(void **state) {
     close_world(&f);
 }
 
-static void connections_overtake_each_other(void **state) {
-    (void)state;
+TEST(connections_overtake_each_other) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far[20], *near[20];
@@ -256,8 +242,7 @@ static void connections_overtake_each_other(void **state) {
     close_world(&f);
 }
 
-static void resets_are_seen_at_both_ends(void **state) {
-    (void)state;
+TEST(resets_are_seen_at_both_ends) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -269,8 +254,7 @@ static void resets_are_seen_at_both_ends(void **state) {
     close_world(&f);
 }
 
-static void a_garbled_link_changes_single_bits(void **state) {
-    (void)state;
+TEST(a_garbled_link_changes_single_bits) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -285,8 +269,7 @@ static void a_garbled_link_changes_single_bits(void **state) {
     close_world(&f);
 }
 
-static void a_reset_host_loses_every_connection_and_may_redial(void **state) {
-    (void)state;
+TEST(a_reset_host_loses_every_connection_and_may_redial) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -304,8 +287,7 @@ static void a_reset_host_loses_every_connection_and_may_redial(void **state) {
     close_world(&f);
 }
 
-static void a_killed_process_closes_its_connections(void **state) {
-    (void)state;
+TEST(a_killed_process_closes_its_connections) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -318,8 +300,7 @@ static void a_killed_process_closes_its_connections(void **state) {
     close_world(&f);
 }
 
-static void an_address_is_where_a_host_is_by_now(void **state) {
-    (void)state;
+TEST(an_address_is_where_a_host_is_by_now) {
     struct fixture f;
     char addr[SIM_ADDR_SIZE];
     open_world(&f, 1);
@@ -350,8 +331,7 @@ static void an_address_is_where_a_host_is_by_now(void **state) {
     close_world(&f);
 }
 
-static void a_power_cut_leaves_half_a_connection(void **state) {
-    (void)state;
+TEST(a_power_cut_leaves_half_a_connection) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -373,8 +353,7 @@ static void a_power_cut_leaves_half_a_connection(void **state) {
     close_world(&f);
 }
 
-static void a_paused_host_loses_nothing(void **state) {
-    (void)state;
+TEST(a_paused_host_loses_nothing) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -391,8 +370,7 @@ static void a_paused_host_loses_nothing(void **state) {
     close_world(&f);
 }
 
-static void healing_does_not_revive_a_dropped_stream(void **state) {
-    (void)state;
+TEST(healing_does_not_revive_a_dropped_stream) {
     struct fixture f;
     open_world(&f, 1);
     struct end *far, *near = join(&f, &far);
@@ -413,8 +391,7 @@ static void healing_does_not_revive_a_dropped_stream(void **state) {
     close_world(&f);
 }
 
-static void a_pause_may_outlast_the_dial_timeout(void **state) {
-    (void)state;
+TEST(a_pause_may_outlast_the_dial_timeout) {
     struct fixture f;
     open_world(&f, 1);
     sim_link_block(f.sim, 1, 2, true);
@@ -423,28 +400,4 @@ static void a_pause_may_outlast_the_dial_timeout(void **state) {
     run_for(&f, 100 * SIM_SECOND);
     assert_int_equal(near->status, ERR_UNREACHABLE);
     close_world(&f);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_arrive_once_and_in_order),
-        cmocka_unit_test(dialling_an_unused_address_fails),
-        cmocka_unit_test(a_short_partition_only_delays),
-        cmocka_unit_test(a_long_partition_breaks_quiet_connections_too),
-        cmocka_unit_test(a_forgotten_connection_breaks_and_another_one_works),
-        cmocka_unit_test(an_asymmetric_block_lets_the_other_way_pass),
-        cmocka_unit_test(a_partition_leaves_others_alone),
-        cmocka_unit_test(a_clogged_path_holds_back),
-        cmocka_unit_test(connections_overtake_each_other),
-        cmocka_unit_test(resets_are_seen_at_both_ends),
-        cmocka_unit_test(a_garbled_link_changes_single_bits),
-        cmocka_unit_test(a_reset_host_loses_every_connection_and_may_redial),
-        cmocka_unit_test(a_killed_process_closes_its_connections),
-        cmocka_unit_test(an_address_is_where_a_host_is_by_now),
-        cmocka_unit_test(a_power_cut_leaves_half_a_connection),
-        cmocka_unit_test(a_paused_host_loses_nothing),
-        cmocka_unit_test(healing_does_not_revive_a_dropped_stream),
-        cmocka_unit_test(a_pause_may_outlast_the_dial_timeout),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

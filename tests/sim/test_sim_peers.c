@@ -3,7 +3,7 @@
 
 /* ---- liveness ---------------------------------------------------------------------------------------------------- */
 
-static void a_stopped_peer_is_suspected_soon(void **state) {
+TEST(a_stopped_peer_is_suspected_soon, setup, teardown) {
     struct fixture *f = two_members(state);
     struct peer_host *h = &f->hosts[1];
     assert_int_equal(h->alive, 1);
@@ -30,7 +30,7 @@ static uint64_t noticed_after_ms(struct fixture *f, uint64_t pause_ms) {
     return f->hosts[1].suspected_us == 0 ? 0 : (f->hosts[1].suspected_us - stopped_us) / SIM_MS;
 }
 
-static void a_peer_that_was_late_is_waited_for(void **state) {
+TEST(a_peer_that_was_late_is_waited_for, setup, teardown) {
     struct fixture *f = two_members(state);
     assert_in_range(noticed_after_ms(f, 1500), PEERS_DEAD_MS - PEERS_PING_MS - 5, PEERS_DEAD_MS + 5);
     assert_int_equal(noticed_after_ms(f, 1500), 0);
@@ -43,7 +43,7 @@ static void a_peer_that_was_late_is_waited_for(void **state) {
 }
 
 /* Idle peers exchange fewer pings until they have traffic again. */
-static void an_idle_stopped_peer_is_suspected_later(void **state) {
+TEST(an_idle_stopped_peer_is_suspected_later, setup, teardown) {
     struct fixture *f = two_members(state);
     uint32_t rest_ms = PEERS_DEAD_MS + PEERS_IDLE_PING_MS - PEERS_PING_MS;
     run_ms(f, PEERS_IDLE_MS + 2000);
@@ -54,7 +54,7 @@ static void an_idle_stopped_peer_is_suspected_later(void **state) {
 }
 
 /* A node whose own timers were late extends the timeout of its peers. */
-static void a_node_that_was_late_waits_for_the_others(void **state) {
+TEST(a_node_that_was_late_waits_for_the_others, setup, teardown) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 1), sim_now_us(f->sim) + 1500 * SIM_MS);
     run_ms(f, 2000);
@@ -62,7 +62,7 @@ static void a_node_that_was_late_waits_for_the_others(void **state) {
 }
 
 /* A peer that only timed out may return with all its state, so a later disconnection is reported separately. */
-static void suspicion_and_disconnection_are_two_events(void **state) {
+TEST(suspicion_and_disconnection_are_two_events, setup, teardown) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 2), sim_now_us(f->sim) + 2 * (uint64_t)SIM_SECOND);
     run_ms(f, 1000);
@@ -98,7 +98,7 @@ static struct peers_connection way(const struct fixture *f, uint32_t from, uint3
     return out;
 }
 
-static void unneeded_connections_are_closed(void **state) {
+TEST(unneeded_connections_are_closed, setup, teardown) {
     struct fixture *f = distant(state);
     assert_true(way(f, 1, 2).apart && !way(f, 1, 2).open);
     assert_true(way(f, 2, 1).apart && !way(f, 2, 1).open);
@@ -115,7 +115,7 @@ static void unneeded_connections_are_closed(void **state) {
     assert_int_equal(f->hosts[1].suspected + f->hosts[2].suspected, 0);
 }
 
-static void a_pruned_peer_accepts_requests(void **state) {
+TEST(a_pruned_peer_accepts_requests, setup, teardown) {
     struct fixture *f = distant(state);
     send_request(f, 2, LANE_BULK, 1000);
     run_ms(f, 500);
@@ -127,7 +127,7 @@ static void a_pruned_peer_accepts_requests(void **state) {
 }
 
 /* A peer that needs the failed node reports the failure to the others. */
-static void the_failure_of_a_pruned_peer_is_detected(void **state) {
+TEST(the_failure_of_a_pruned_peer_is_detected, setup, teardown) {
     struct fixture *f = distant(state);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
     run_ms(f, 4000);
@@ -136,7 +136,7 @@ static void the_failure_of_a_pruned_peer_is_detected(void **state) {
     assert_int_equal(f->hosts[1].suspected, 1);
 }
 
-static void a_broken_session_is_noticed_at_once(void **state) {
+TEST(a_broken_session_is_noticed_at_once, setup, teardown) {
     struct fixture *f = two_members(state);
     uint64_t killed_us = sim_now_us(f->sim);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
@@ -146,7 +146,7 @@ static void a_broken_session_is_noticed_at_once(void **state) {
 }
 
 /* After its own pause, the node has unread input from its peers, so they were not unreachable. */
-static void a_node_that_was_held_up_does_not_blame_the_others(void **state) {
+TEST(a_node_that_was_held_up_does_not_blame_the_others, setup, teardown) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 1), sim_now_us(f->sim) + 5 * (uint64_t)SIM_SECOND);
     run_ms(f, 8000);
@@ -154,7 +154,7 @@ static void a_node_that_was_held_up_does_not_blame_the_others(void **state) {
     assert_true(f->hosts[2].suspected > 0);
 }
 
-static void a_node_with_another_memory_is_another_node(void **state) {
+TEST(a_node_with_another_memory_is_another_node, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[2].incarnation = 7;
     run_ms(f, 500);
@@ -162,7 +162,7 @@ static void a_node_with_another_memory_is_another_node(void **state) {
     assert_int_equal(f->hosts[1].alive, 2);
 }
 
-static void a_node_that_is_not_fit_is_not_alive(void **state) {
+TEST(a_node_that_is_not_fit_is_not_alive, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[2].unfit = true;
     run_ms(f, 1000);
@@ -175,7 +175,7 @@ static void a_node_that_is_not_fit_is_not_alive(void **state) {
 }
 
 /* Exceeding the limit of unsent bytes closes the session, so that both ends know that messages were lost. */
-static void nothing_is_lost_but_with_its_session(void **state) {
+TEST(nothing_is_lost_but_with_its_session, setup, teardown) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 2), sim_now_us(f->sim) + 1 * (uint64_t)SIM_SECOND);
     struct buf *out;
@@ -192,7 +192,7 @@ static void nothing_is_lost_but_with_its_session(void **state) {
     assert_true(peers_alive(f->hosts[2].station.peers, 1));
 }
 
-static void a_cancelled_request_gets_no_response(void **state) {
+TEST(a_cancelled_request_gets_no_response, setup, teardown) {
     struct fixture *f = two_members(state);
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
@@ -209,7 +209,7 @@ static void a_cancelled_request_gets_no_response(void **state) {
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void members_respond_to_each_other(void **state) {
+TEST(members_respond_to_each_other, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[2].response_size = 10;
     send_request(f, 2, LANE_CONTROL, 1000);
@@ -219,7 +219,7 @@ static void members_respond_to_each_other(void **state) {
     assert_int_equal(f->hosts[2].from, 1);
 }
 
-static void a_node_responds_to_itself(void **state) {
+TEST(a_node_responds_to_itself, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[1].response_size = 20;
     send_request(f, 1, LANE_BULK, 1000);
@@ -230,7 +230,7 @@ static void a_node_responds_to_itself(void **state) {
 }
 
 /* The response is ready long before the session that must carry it. */
-static void a_large_response_waits_for_its_session(void **state) {
+TEST(a_large_response_waits_for_its_session, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[2].response_size = LARGE;
     send_request(f, 2, LANE_BULK, 10000);
@@ -239,7 +239,7 @@ static void a_large_response_waits_for_its_session(void **state) {
     assert_int_equal(f->response_size, LARGE);
 }
 
-static void a_corrupt_record_closes_an_open_bulk_link(void **state) {
+TEST(a_corrupt_record_closes_an_open_bulk_link, setup, teardown) {
     struct fixture *f = two_members(state);
     send_request(f, 2, LANE_BULK, 10000);
     run_ms(f, 1100);
@@ -253,7 +253,7 @@ static void a_corrupt_record_closes_an_open_bulk_link(void **state) {
     assert_int_equal(f->hosts[2].requests, 1);
 }
 
-static void a_request_without_a_response_times_out(void **state) {
+TEST(a_request_without_a_response_times_out, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
     send_request(f, 2, LANE_CONTROL, 700);
@@ -267,7 +267,7 @@ static void a_request_without_a_response_times_out(void **state) {
     assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* a late response does not end the session */
 }
 
-static void a_request_ends_with_its_session(void **state) {
+TEST(a_request_ends_with_its_session, setup, teardown) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
     send_request(f, 2, LANE_CONTROL, 60000);
@@ -279,7 +279,7 @@ static void a_request_ends_with_its_session(void **state) {
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
 }
 
-static void a_request_to_an_absent_node_fails(void **state) {
+TEST(a_request_to_an_absent_node_fails, setup, teardown) {
     struct fixture *f = *state;
     enter(f, 1);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
@@ -292,7 +292,7 @@ static void a_request_to_an_absent_node_fails(void **state) {
 }
 
 /* One member's pending requests must not cause another member's to be refused. */
-static void one_member_cannot_take_all_request_slots(void **state) {
+TEST(one_member_cannot_take_all_request_slots, setup, teardown) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_UP, 2);
     two_members(state);
@@ -314,7 +314,7 @@ static void one_member_cannot_take_all_request_slots(void **state) {
     peers_reply(f->hosts[1].held, 0, NULL, 0);
 }
 
-static void a_request_to_a_node_added_meanwhile_is_unreachable(void **state) {
+TEST(a_request_to_a_node_added_meanwhile_is_unreachable, setup, teardown) {
     struct fixture *f = two_members(state);
     send_request(f, 3, LANE_CONTROL, 60000);
     set_member(f, 3, MEMBER_UP, 2);
@@ -328,7 +328,7 @@ static void a_request_to_a_node_added_meanwhile_is_unreachable(void **state) {
 
 /* ---- members that join and leave --------------------------------------------------------------------------------- */
 
-static void a_newer_session_replaces_the_older(void **state) {
+TEST(a_newer_session_replaces_the_older, setup, teardown) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_UP, 2);
     two_members(state);
@@ -348,7 +348,7 @@ static void a_newer_session_replaces_the_older(void **state) {
     assert_int_equal(f->hosts[1].requests, 2);
 }
 
-static void a_removed_member_is_cut_off_and_stays_out(void **state) {
+TEST(a_removed_member_is_cut_off_and_stays_out, setup, teardown) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_JOINING, 2);
     two_members(state);
@@ -369,7 +369,7 @@ static void a_removed_member_is_cut_off_and_stays_out(void **state) {
     assert_int_equal(f->hosts[0].requests + f->hosts[1].requests, 0);
 }
 
-static void a_removed_member_gets_a_notice_on_every_connection(void **state) {
+TEST(a_removed_member_gets_a_notice_on_every_connection, setup, teardown) {
     struct fixture *f = two_members(state);
     set_member(f, 2, MEMBER_GONE, 3);
     peers_set_members(f->hosts[1].station.peers, f->members);
@@ -383,7 +383,7 @@ static void a_removed_member_gets_a_notice_on_every_connection(void **state) {
     assert_responded(f, ERR_UNREACHABLE);
 }
 
-static void gone_members_have_a_limit(void **state) {
+TEST(gone_members_have_a_limit, setup, teardown) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_GONE, 2);
     two_members(state);
@@ -392,7 +392,7 @@ static void gone_members_have_a_limit(void **state) {
 }
 
 /* Member 3 lost its disk; the machine is back as member 2 at the same address. */
-static void an_address_belongs_to_the_node_found_there(void **state) {
+TEST(an_address_belongs_to_the_node_found_there, setup, teardown) {
     struct fixture *f = *state;
     struct member lost = {.node = 3, .state = MEMBER_UP, .capacity = 1, .changed = 1};
     memcpy(lost.id, f->hosts[RAW].identity.public_key, sizeof(lost.id));
@@ -409,7 +409,7 @@ static void an_address_belongs_to_the_node_found_there(void **state) {
 }
 
 /* Node 2 does not know node 1: each session opens on the dialling side before it is cut off. */
-static void a_rejected_node_backs_off(void **state) {
+TEST(a_rejected_node_backs_off, setup, teardown) {
     struct fixture *f = *state;
     struct members *alone;
     assert_int_equal(members_new(&alone), 0);
@@ -429,7 +429,7 @@ static void a_rejected_node_backs_off(void **state) {
 
 /* ---- addresses --------------------------------------------------------------------------------------------------- */
 
-static void only_a_node_itself_can_announce_its_address(void **state) {
+TEST(only_a_node_itself_can_announce_its_address, setup, teardown) {
     struct fixture *f = *state;
     struct peer_address made_up = {.node = 2, .life = 1, .count = 100, .addr = "node3:7440"};
     struct buf b;
@@ -446,7 +446,7 @@ static void only_a_node_itself_can_announce_its_address(void **state) {
     assert_true(peers_alive(f->hosts[1].station.peers, 2));
 }
 
-static void an_address_counts_after_a_handshake_there(void **state) {
+TEST(an_address_counts_after_a_handshake_there, setup, teardown) {
     struct fixture *f = *state;
     two_members(state);
     assert_true(peers_reached(f->hosts[2].station.peers));
@@ -469,7 +469,7 @@ static int probe_second(struct fixture *f, const char *addr) {
     return -(int)p.until_ms;
 }
 
-static void a_node_at_its_announced_address_is_identified_by_its_key(void **state) {
+TEST(a_node_at_its_announced_address_is_identified_by_its_key, setup, teardown) {
     struct fixture *f = two_members(state);
     assert_int_equal(probe_second(f, "node2:7440"), 0);
     assert_int_equal(probe_second(f, "node1:7440"), ERR_NOT_THERE); /* another member's address */
@@ -488,7 +488,7 @@ static struct peers *with_a_joining_node(struct fixture *f) {
     return f->hosts[1].station.peers;
 }
 
-static void a_joining_node_does_not_complete_a_majority_of_clocks(void **state) {
+TEST(a_joining_node_does_not_complete_a_majority_of_clocks, setup, teardown) {
     struct fixture *f = *state;
     struct peers *p = with_a_joining_node(f);
     assert_false(peers_clocks(p)->sure);
@@ -498,7 +498,7 @@ static void a_joining_node_does_not_complete_a_majority_of_clocks(void **state) 
     assert_true(peers_clocks(p)->sure);
 }
 
-static void a_joining_node_does_not_set_the_time_of_the_only_member(void **state) {
+TEST(a_joining_node_does_not_set_the_time_of_the_only_member, setup, teardown) {
     struct fixture *f = *state;
     set_member(f, 2, MEMBER_GONE, 2);
     sim_host_set_wall(sim_host(f->sim, THIRD), -100 * (int64_t)CLOCKS_NEAR_MS);
@@ -509,7 +509,7 @@ static void a_joining_node_does_not_set_the_time_of_the_only_member(void **state
 
 /* ---- machines with AES instructions and without ------------------------------------------------------------------ */
 
-static void any_two_machines_understand_each_other(void **state) {
+TEST(any_two_machines_understand_each_other) {
     for (unsigned aes = 0; aes < 1u << (HOSTS + 1); aes += 2) {
         struct fixture *f = fixture_new(aes);
         *state = f;
@@ -528,45 +528,4 @@ static void any_two_machines_understand_each_other(void **state) {
         assert_int_equal(session_cipher(joiner->session), both ? NOISE_AESGCM : NOISE_CHACHAPOLY);
         fixture_free(f);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(a_stopped_peer_is_suspected_soon),
-        TEST(a_peer_that_was_late_is_waited_for),
-        TEST(an_idle_stopped_peer_is_suspected_later),
-        TEST(unneeded_connections_are_closed),
-        TEST(a_pruned_peer_accepts_requests),
-        TEST(the_failure_of_a_pruned_peer_is_detected),
-        TEST(a_node_that_was_late_waits_for_the_others),
-        TEST(suspicion_and_disconnection_are_two_events),
-        TEST(a_broken_session_is_noticed_at_once),
-        TEST(a_node_that_was_held_up_does_not_blame_the_others),
-        TEST(a_node_with_another_memory_is_another_node),
-        TEST(a_node_that_is_not_fit_is_not_alive),
-        TEST(nothing_is_lost_but_with_its_session),
-        TEST(a_cancelled_request_gets_no_response),
-        TEST(members_respond_to_each_other),
-        TEST(a_node_responds_to_itself),
-        TEST(a_large_response_waits_for_its_session),
-        TEST(a_corrupt_record_closes_an_open_bulk_link),
-        TEST(a_request_without_a_response_times_out),
-        TEST(a_request_ends_with_its_session),
-        TEST(a_request_to_an_absent_node_fails),
-        TEST(one_member_cannot_take_all_request_slots),
-        TEST(a_request_to_a_node_added_meanwhile_is_unreachable),
-        TEST(a_newer_session_replaces_the_older),
-        TEST(a_removed_member_is_cut_off_and_stays_out),
-        TEST(a_removed_member_gets_a_notice_on_every_connection),
-        TEST(gone_members_have_a_limit),
-        TEST(an_address_belongs_to_the_node_found_there),
-        TEST(only_a_node_itself_can_announce_its_address),
-        TEST(an_address_counts_after_a_handshake_there),
-        TEST(a_node_at_its_announced_address_is_identified_by_its_key),
-        TEST(a_rejected_node_backs_off),
-        TEST(a_joining_node_does_not_complete_a_majority_of_clocks),
-        TEST(a_joining_node_does_not_set_the_time_of_the_only_member),
-        cmocka_unit_test(any_two_machines_understand_each_other),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

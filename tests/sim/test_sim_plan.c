@@ -1,18 +1,13 @@
 /* The numbered schedule of a run: omitting some events must leave the others unchanged. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/identity.h"
 #include "simnet/faults/plan.h"
 #include "simnet/runner/run.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define LINES_MAX 2000
 #define LINE_SIZE 240
@@ -20,8 +15,7 @@
 
 /* ---- selections -------------------------------------------------------------------------------------------------- */
 
-static void a_selection_includes_or_excludes(void **state) {
-    (void)state;
+TEST(a_selection_includes_or_excludes) {
     struct selection s = {.only = true};
     assert_true(selection_parse(&s, "1-5,9,12", 8));
     for (uint32_t n = 0; n < 20; n++) {
@@ -35,8 +29,7 @@ static void a_selection_includes_or_excludes(void **state) {
     assert_true(selected(&s, 7));
 }
 
-static void a_selection_is_written_as_it_is_read(void **state) {
-    (void)state;
+TEST(a_selection_is_written_as_it_is_read) {
     const char *const texts[] = {"1-5,9,12", "none", "7", "3-4294967294"};
     char text[64];
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
@@ -55,8 +48,7 @@ static void a_selection_is_written_as_it_is_read(void **state) {
     selection_release(&s);
 }
 
-static void an_invalid_selection_is_refused(void **state) {
-    (void)state;
+TEST(an_invalid_selection_is_refused) {
     const char *const texts[] = {"", "a", "1,", ",1", "5-3", "3,3", "3,2", "1-", "4294967296", "1;2", "99999999999"};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         struct selection s = {0};
@@ -121,8 +113,7 @@ static bool same_fault(const char *a, const char *b) {
     return found ? strncmp(a, b, (size_t)(strstr(a, ": ") - a)) == 0 : strcmp(a, b) == 0;
 }
 
-static void skipped_faults_leave_the_others_as_they_are(void **state) {
-    (void)state;
+TEST(skipped_faults_leave_the_others_as_they_are) {
     static struct lines all, some;
     uint32_t kept = 0;
     for (uint64_t seed = 1; seed <= 8; seed++) {
@@ -172,8 +163,7 @@ static bool is_requested(const struct lines *l, const char *line) {
     return false;
 }
 
-static void skipping_one_client_leaves_the_requests_of_others_unchanged(void **state) {
-    (void)state;
+TEST(skipping_one_client_leaves_the_requests_of_others_unchanged) {
     static struct lines all, some;
     struct run_options options = {.seed = 3, .nodes = 3, .faults_us = 60 * SIM_SECOND, .bits = 4, .replicas = 3};
     options.faults.only = true;
@@ -195,8 +185,7 @@ static void skipping_one_client_leaves_the_requests_of_others_unchanged(void **s
     selection_release(&options.requests[1]);
 }
 
-static void nothing_happens_when_nothing_is_selected(void **state) {
-    (void)state;
+TEST(nothing_happens_when_nothing_is_selected) {
     static struct lines lines;
     struct run_options options = {.seed = 3, .nodes = 3, .faults_us = 60 * SIM_SECOND, .bits = 4, .replicas = 3};
     options.faults.only = true;
@@ -206,16 +195,4 @@ static void nothing_happens_when_nothing_is_selected(void **state) {
     play_run(&options, &lines);
     assert_int_equal(lines.count, 1);
     assert_non_null(strstr(lines.text[0], "everything is healed"));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_selection_includes_or_excludes),
-        cmocka_unit_test(a_selection_is_written_as_it_is_read),
-        cmocka_unit_test(an_invalid_selection_is_refused),
-        cmocka_unit_test(skipped_faults_leave_the_others_as_they_are),
-        cmocka_unit_test(skipping_one_client_leaves_the_requests_of_others_unchanged),
-        cmocka_unit_test(nothing_happens_when_nothing_is_selected),
-    };
-    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,7 +68,7 @@ static uint64_t messages(struct world *w) {
     return sum;
 }
 
-static void nodes_at_rest_exchange_no_raft_message(void **state) {
+TEST(nodes_at_rest_exchange_no_raft_message) {
     static struct world w;
     (void)state;
     world_init(&w, 1);
@@ -103,7 +103,7 @@ static uint64_t bytes_written(struct world *w, uint32_t number) {
     return m.disk_commit_bytes[DISK_LOG] + m.disk_commit_bytes[DISK_META] + m.disk_commit_bytes[DISK_CHUNKS];
 }
 
-static void idle_replicas_are_compared_without_a_write(void **state) {
+TEST(idle_replicas_are_compared_without_a_write) {
     static struct world w;
     (void)state;
     const struct swarm_options options = {
@@ -158,7 +158,7 @@ static void expect_preferred_leaders(struct world *w) {
     }
 }
 
-static void leadership_goes_where_the_placement_wants_it(void **state) {
+TEST(leadership_goes_where_the_placement_wants_it) {
     static struct world w;
     (void)state;
     world_init(&w, 1);
@@ -176,7 +176,7 @@ static void leadership_goes_where_the_placement_wants_it(void **state) {
 }
 
 /* A leadership transfer causes no pause that a user would notice. */
-static void writes_go_on_while_leadership_moves(void **state) {
+TEST(writes_go_on_while_leadership_moves) {
     static struct world w;
     (void)state;
     world_init(&w, 2);
@@ -271,38 +271,32 @@ static void expect_failover(enum fault fault, uint64_t limit_ms) {
     assert_true(worst < limit_ms);
 }
 
-static void a_killed_leader_is_replaced_within_a_second(void **state) {
-    (void)state;
+TEST(a_killed_leader_is_replaced_within_a_second) {
     expect_failover(KILL, FAILOVER_MS);
 }
 
-static void a_leader_without_power_is_replaced_within_a_second(void **state) {
-    (void)state;
+TEST(a_leader_without_power_is_replaced_within_a_second) {
     expect_failover(POWER, FAILOVER_MS);
 }
 
-static void a_stopped_leader_is_replaced_within_a_second(void **state) {
-    (void)state;
+TEST(a_stopped_leader_is_replaced_within_a_second) {
     expect_failover(HANG, FAILOVER_MS);
 }
 
-static void a_leader_that_is_cut_off_is_replaced_within_a_second(void **state) {
-    (void)state;
+TEST(a_leader_that_is_cut_off_is_replaced_within_a_second) {
     expect_failover(CUT, FAILOVER_MS);
 }
 
-static void a_leader_that_cannot_send_is_replaced_within_a_second(void **state) {
-    (void)state;
+TEST(a_leader_that_cannot_send_is_replaced_within_a_second) {
     expect_failover(MUTE, FAILOVER_MS);
 }
 
-static void a_leader_that_cannot_receive_is_replaced_within_a_second(void **state) {
-    (void)state;
+TEST(a_leader_that_cannot_receive_is_replaced_within_a_second) {
     expect_failover(DEAF, FAILOVER_MS);
 }
 
 /* Writes can commit without the leader's disk, but a leader should still be able to persist its log. */
-static void a_leader_whose_disk_hangs_is_replaced(void **state) {
+TEST(a_leader_whose_disk_hangs_is_replaced) {
     static struct world w;
     (void)state;
     world_init(&w, 1);
@@ -318,21 +312,4 @@ static void a_leader_whose_disk_hangs_is_replaced(void **state) {
     }
     assert_int_equal(led_by(&w, victim), 0);
     end(&w.swarm);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_at_rest_exchange_no_raft_message),
-        cmocka_unit_test(idle_replicas_are_compared_without_a_write),
-        cmocka_unit_test(leadership_goes_where_the_placement_wants_it),
-        cmocka_unit_test(writes_go_on_while_leadership_moves),
-        cmocka_unit_test(a_killed_leader_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_without_power_is_replaced_within_a_second),
-        cmocka_unit_test(a_stopped_leader_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_that_is_cut_off_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_that_cannot_send_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_that_cannot_receive_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_whose_disk_hangs_is_replaced),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

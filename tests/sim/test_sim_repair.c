@@ -98,7 +98,7 @@ static bool intact(struct swarm *w) {
 
 /* ---- tests ------------------------------------------------------------------------------------------------------- */
 
-static void a_node_that_was_down_gets_the_chunks_it_missed(void **state) {
+TEST(a_node_that_was_down_gets_the_chunks_it_missed) {
     struct swarm w;
     (void)state;
     begin(&w, 1, NODES);
@@ -112,7 +112,7 @@ static void a_node_that_was_down_gets_the_chunks_it_missed(void **state) {
 }
 
 /* The node received the reference in time, but never the chunk. */
-static void a_node_that_only_missed_the_bytes_pulls_them(void **state) {
+TEST(a_node_that_only_missed_the_bytes_pulls_them) {
     struct swarm w;
     (void)state;
     begin(&w, 2, NODES);
@@ -124,7 +124,7 @@ static void a_node_that_only_missed_the_bytes_pulls_them(void **state) {
     end(&w);
 }
 
-static void chunks_deleted_while_a_node_was_down_come_back_when_it_starts(void **state) {
+TEST(chunks_deleted_while_a_node_was_down_come_back_when_it_starts) {
     struct swarm w;
     (void)state;
     begin(&w, 3, NODES);
@@ -138,7 +138,7 @@ static void chunks_deleted_while_a_node_was_down_come_back_when_it_starts(void *
     end(&w);
 }
 
-static void a_chunk_that_is_read_and_not_found_comes_back(void **state) {
+TEST(a_chunk_that_is_read_and_not_found_comes_back) {
     struct swarm w;
     (void)state;
     begin(&w, 4, NODES);
@@ -151,7 +151,7 @@ static void a_chunk_that_is_read_and_not_found_comes_back(void **state) {
     end(&w);
 }
 
-static void a_corrupt_chunk_that_is_read_is_replaced(void **state) {
+TEST(a_corrupt_chunk_that_is_read_is_replaced) {
     struct swarm w;
     (void)state;
     begin(&w, 5, NODES);
@@ -167,7 +167,7 @@ static void a_corrupt_chunk_that_is_read_is_replaced(void **state) {
 }
 
 /* With two replicas of each chunk, readers fetch the chunks that they lack from the node with the corrupt copies. */
-static void a_corrupt_chunk_that_another_node_reads_is_replaced(void **state) {
+TEST(a_corrupt_chunk_that_another_node_reads_is_replaced) {
     struct swarm w;
     (void)state;
     begin(&w, 6, NODES - 1);
@@ -184,7 +184,7 @@ static void a_corrupt_chunk_that_another_node_reads_is_replaced(void **state) {
 }
 
 /* A corrupt copy is kept while no intact one is available. */
-static void a_corrupt_chunk_waits_for_the_node_with_the_good_copy(void **state) {
+TEST(a_corrupt_chunk_waits_for_the_node_with_the_good_copy) {
     struct swarm w;
     (void)state;
     begin(&w, 7, NODES);
@@ -215,7 +215,7 @@ static void referenced(void *ctx, int status, const struct raft_config *config, 
     *responded = true;
 }
 
-static void a_reference_to_an_absent_chunk_is_settled_early(void **state) {
+TEST(a_reference_to_an_absent_chunk_is_settled_early) {
     struct swarm w;
     char message[SWARM_MESSAGE_SIZE];
     struct chunk_ref chunk = {.digest = {{0x5a}}, .size = 1};
@@ -238,18 +238,4 @@ static void a_reference_to_an_absent_chunk_is_settled_early(void **state) {
     expect_whole_within(&w, EARLY_US);
     read_files(&w, 2); /* their references, also unconfirmed but with chunks, were kept */
     end(&w);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_that_was_down_gets_the_chunks_it_missed),
-        cmocka_unit_test(a_node_that_only_missed_the_bytes_pulls_them),
-        cmocka_unit_test(chunks_deleted_while_a_node_was_down_come_back_when_it_starts),
-        cmocka_unit_test(a_chunk_that_is_read_and_not_found_comes_back),
-        cmocka_unit_test(a_corrupt_chunk_that_is_read_is_replaced),
-        cmocka_unit_test(a_corrupt_chunk_that_another_node_reads_is_replaced),
-        cmocka_unit_test(a_corrupt_chunk_waits_for_the_node_with_the_good_copy),
-        cmocka_unit_test(a_reference_to_an_absent_chunk_is_settled_early),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

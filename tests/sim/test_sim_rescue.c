@@ -1,7 +1,7 @@
 /* A rescue needs access to a node's disk, and cannot be proposed over the network. */
 #include "tests/sim/group_host.h"
 
-static void a_rescue_cannot_be_proposed(void **state) {
+TEST(a_rescue_cannot_be_proposed, setup, teardown) {
     struct fixture *f = world(state, true);
     struct command c = {.kind = COMMAND_ROOT_RESCUE};
     struct buf bytes, b;
@@ -17,9 +17,4 @@ static void a_rescue_cannot_be_proposed(void **state) {
     expect(f, send_request(f, OP_PROPOSE, &b), ERR_INVALID);
     buf_release(&bytes);
     buf_release(&b);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {TEST(a_rescue_cannot_be_proposed)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

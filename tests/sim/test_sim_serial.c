@@ -1,12 +1,8 @@
 /* The serializability checker must report exactly the histories that no order of transactions explains. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "simnet/judges/serial.h"
+#include "tests/unit/test.h"
 
 #define READS(k, v) \
     { .key = (k), .version = (v) }
@@ -23,8 +19,7 @@
 
 static char message[200];
 
-static void a_serializable_history_passes(void **state) {
-    (void)state;
+TEST(a_serializable_history_passes) {
     const struct serial_op ops[] = {OP(0, 100, MAKES(1, 1), MAKES(2, 1)), OP(0, 100, READS(1, 0), READS(2, 0)),
                                     OP(0, 100, READS(1, 1), MAKES(2, 2)), OP(50, 100, READS(1, 1), READS(2, 2)),
                                     OP(200, 300, MAKES(1, 5), READS(2, 2))};
@@ -32,47 +27,30 @@ static void a_serializable_history_passes(void **state) {
     assert_true(serial_check(NULL, 0, message, sizeof(message)));
 }
 
-static void half_of_a_transaction_is_seen(void **state) {
-    (void)state;
+TEST(half_of_a_transaction_is_seen) {
     const struct serial_op ops[] = {OP(0, 100, MAKES(1, 1), MAKES(2, 1)), OP(0, 100, READS(1, 1), READS(2, 0))};
     assert_false(CHECKED(ops));
 }
 
 /* Each read the old version of the key that the other changed, so neither can be first. */
-static void skewed_writes_are_seen(void **state) {
-    (void)state;
+TEST(skewed_writes_are_seen) {
     const struct serial_op ops[] = {OP(0, 100, READS(1, 0), MAKES(2, 1)), OP(0, 100, READS(2, 0), MAKES(1, 1))};
     assert_false(CHECKED(ops));
 }
 
-static void a_change_that_is_lost_is_seen(void **state) {
-    (void)state;
+TEST(a_change_that_is_lost_is_seen) {
     const struct serial_op ops[] = {OP(0, 100, MAKES(1, 1)), OP(0, 100, MAKES(1, 1))};
     assert_false(CHECKED(ops));
     assert_non_null(strstr(message, "twice"));
 }
 
-static void earlier_responses_constrain_the_order(void **state) {
-    (void)state;
+TEST(earlier_responses_constrain_the_order) {
     const struct serial_op ops[] = {OP(0, 100, MAKES(1, 1)), OP(200, 300, READS(1, 0))};
     assert_false(CHECKED(ops));
 }
 
 /* No recorded transaction wrote version 2 of the first key, but it still orders these two. */
-static void unreported_versions_count(void **state) {
-    (void)state;
+TEST(unreported_versions_count) {
     const struct serial_op ops[] = {OP(0, 100, READS(1, 1), READS(2, 3)), OP(0, 100, READS(1, 2), READS(2, 2))};
     assert_false(CHECKED(ops));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_serializable_history_passes),
-        cmocka_unit_test(half_of_a_transaction_is_seen),
-        cmocka_unit_test(skewed_writes_are_seen),
-        cmocka_unit_test(a_change_that_is_lost_is_seen),
-        cmocka_unit_test(earlier_responses_constrain_the_order),
-        cmocka_unit_test(unreported_versions_count),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

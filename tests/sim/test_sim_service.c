@@ -1,15 +1,9 @@
 /* The rights and the order of requests, with a client that only records responses and an otherwise idle node. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <setjmp.h>
-
-#include <cmocka.h>
-
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/service/service.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 /* Replaces the node's roster, and responds when the test decides. */
 struct roster {
@@ -162,8 +156,7 @@ static int send_message(struct fixture *f, enum client_kind kind) {
     return channel_receive(&f->channel, &(const struct client_message){.kind = kind, .u.invite = {1000, 1}});
 }
 
-static void test_a_right_is_needed(void **state) {
-    (void)state;
+TEST(test_a_right_is_needed) {
     struct fixture f;
     begin(&f, ACCESS_READ);
     assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
@@ -172,8 +165,7 @@ static void test_a_right_is_needed(void **state) {
     end(&f);
 }
 
-static void test_the_stream_of_a_refused_request_is_discarded(void **state) {
-    (void)state;
+TEST(test_the_stream_of_a_refused_request_is_discarded) {
     struct fixture f;
     begin(&f, ACCESS_READ);
     assert_int_equal(send_message(&f, CLIENT_PUT), 0);
@@ -186,8 +178,7 @@ static void test_the_stream_of_a_refused_request_is_discarded(void **state) {
     end(&f);
 }
 
-static void test_the_last_slots_are_reserved_for_operators(void **state) {
-    (void)state;
+TEST(test_the_last_slots_are_reserved_for_operators) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     f.channel.crowded = true;
@@ -201,8 +192,7 @@ static void test_the_last_slots_are_reserved_for_operators(void **state) {
     end(&f);
 }
 
-static void test_one_request_at_a_time(void **state) {
-    (void)state;
+TEST(test_one_request_at_a_time) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
@@ -213,8 +203,7 @@ static void test_one_request_at_a_time(void **state) {
     end(&f);
 }
 
-static void test_responses_to_closed_connections_are_dropped(void **state) {
-    (void)state;
+TEST(test_responses_to_closed_connections_are_dropped) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
@@ -225,8 +214,7 @@ static void test_responses_to_closed_connections_are_dropped(void **state) {
 }
 
 /* A request that cannot be cancelled continues without its client, and still counts against the limit. */
-static void test_askers_that_go_away_are_counted(void **state) {
-    (void)state;
+TEST(test_askers_that_go_away_are_counted) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     for (int i = 0; i < SERVICE_REQUESTS_MAX; i++) {
@@ -247,8 +235,7 @@ static void test_askers_that_go_away_are_counted(void **state) {
     end(&f);
 }
 
-static void test_requests_are_counted_by_their_result_and_timed(void **state) {
-    (void)state;
+TEST(test_requests_are_counted_by_their_result_and_timed) {
     struct fixture f;
     begin(&f, ACCESS_READ);
     assert_int_equal(send_message(&f, CLIENT_SCRUB), 0);
@@ -268,8 +255,7 @@ static void test_requests_are_counted_by_their_result_and_timed(void **state) {
     end(&f);
 }
 
-static void test_responses_are_not_accepted_as_requests(void **state) {
-    (void)state;
+TEST(test_responses_are_not_accepted_as_requests) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
@@ -279,18 +265,4 @@ static void test_responses_are_not_accepted_as_requests(void **state) {
     }
     assert_int_equal(f.responses, 0);
     end(&f);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_right_is_needed),
-        cmocka_unit_test(test_the_stream_of_a_refused_request_is_discarded),
-        cmocka_unit_test(test_the_last_slots_are_reserved_for_operators),
-        cmocka_unit_test(test_one_request_at_a_time),
-        cmocka_unit_test(test_responses_to_closed_connections_are_dropped),
-        cmocka_unit_test(test_askers_that_go_away_are_counted),
-        cmocka_unit_test(test_requests_are_counted_by_their_result_and_timed),
-        cmocka_unit_test(test_responses_are_not_accepted_as_requests),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

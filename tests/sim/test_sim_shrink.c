@@ -2,21 +2,16 @@
  * Tests the shrinker with failures that are planted as predicates on a run's options, the processes that execute runs,
  * and the command line that replays the smallest run.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/check.h"
 #include "simnet/runner/options.h"
 #include "simnet/runner/pool.h"
 #include "simnet/runner/shrink.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define FAULTS 200
 #define USERS 5
@@ -89,8 +84,7 @@ static bool two_faults(const struct run_options *o) {
     return selected(&o->faults, 3) && selected(&o->faults, 11);
 }
 
-static void two_faults_are_found_among_many(void **state) {
-    (void)state;
+TEST(two_faults_are_found_among_many) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = two_faults, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
@@ -104,8 +98,7 @@ static bool users_and_faults(const struct run_options *o) {
            selected(&o->faults, 100);
 }
 
-static void requests_of_users_are_found(void **state) {
-    (void)state;
+TEST(requests_of_users_are_found) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = users_and_faults, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
@@ -117,16 +110,14 @@ static bool long_and_wide(const struct run_options *o) {
     return o->faults_us >= 33 * SIM_SECOND && o->nodes >= 3 && o->bits >= 2;
 }
 
-static void time_and_swarm_shrink_as_far_as_it_fails(void **state) {
-    (void)state;
+TEST(time_and_swarm_shrink_as_far_as_it_fails) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = long_and_wide, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
     assert_string_equal(text, "--seed 7 --nodes 3 --seconds 34 --arcs 4 --only-faults none --only-requests none");
 }
 
-static void a_run_ends_where_it_fails(void **state) {
-    (void)state;
+TEST(a_run_ends_where_it_fails) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = long_and_wide, .fails_at_us = 32500000, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
@@ -145,8 +136,7 @@ static bool pairs(const struct run_options *o) {
     return count >= 3;
 }
 
-static void nothing_that_is_left_can_be_left_out_alone(void **state) {
-    (void)state;
+TEST(nothing_that_is_left_can_be_left_out_alone) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = pairs, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
@@ -173,8 +163,7 @@ static void nothing_that_is_left_can_be_left_out_alone(void **state) {
     options_release(&o);
 }
 
-static void shrinking_stops_when_its_time_is_over(void **state) {
-    (void)state;
+TEST(shrinking_stops_when_its_time_is_over) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = users_and_faults, .runs_max = 20};
     shrink_to(&p, text);
@@ -187,8 +176,7 @@ static void take(struct run_options *o, int option, const char *text) {
     assert_true(options_take(option, text, o));
 }
 
-static void options_are_read_as_they_are_written(void **state) {
-    (void)state;
+TEST(options_are_read_as_they_are_written) {
     char text[TEXT_SIZE];
     struct run_options o;
     options_init(&o);
@@ -251,8 +239,7 @@ static bool run_done(void *ctx, const struct pool_run *run) {
     return ++p->count < p->stop_after;
 }
 
-static void a_run_that_ends_its_process_failed(void **state) {
-    (void)state;
+TEST(a_run_that_ends_its_process_failed) {
     for (uint32_t jobs = 1; jobs <= RUNS + 1; jobs += 2) {
         struct played p = {.stop_after = UINT32_MAX};
         const struct pool pool = {
@@ -273,16 +260,14 @@ static void a_run_that_ends_its_process_failed(void **state) {
     }
 }
 
-static void runs_are_ended_when_enough_is_known(void **state) {
-    (void)state;
+TEST(runs_are_ended_when_enough_is_known) {
     struct played p = {.stop_after = 2};
     const struct pool pool = {.jobs = 2, .quiet = true, .next = next_run, .done = run_done, .play = play, .ctx = &p};
     assert_true(pool_play(&pool));
     assert_int_equal(p.count, 2);
 }
 
-static void the_same_failure_has_the_same_checker_and_the_same_invariant(void **state) {
-    (void)state;
+TEST(the_same_failure_has_the_same_checker_and_the_same_invariant) {
     struct run_result a = {.checker = RUN_INVARIANT, .reason = "two leaders of group 3 in term 7"}, b = a;
     assert_true(run_same_failure(&a, &b));
     snprintf(b.reason, sizeof(b.reason), "two leaders of group 15 in term 110");
@@ -296,20 +281,4 @@ static void the_same_failure_has_the_same_checker_and_the_same_invariant(void **
     b = a;
     b.passed = true;
     assert_false(run_same_failure(&a, &b));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_faults_are_found_among_many),
-        cmocka_unit_test(requests_of_users_are_found),
-        cmocka_unit_test(time_and_swarm_shrink_as_far_as_it_fails),
-        cmocka_unit_test(a_run_ends_where_it_fails),
-        cmocka_unit_test(nothing_that_is_left_can_be_left_out_alone),
-        cmocka_unit_test(shrinking_stops_when_its_time_is_over),
-        cmocka_unit_test(options_are_read_as_they_are_written),
-        cmocka_unit_test(a_run_that_ends_its_process_failed),
-        cmocka_unit_test(runs_are_ended_when_enough_is_known),
-        cmocka_unit_test(the_same_failure_has_the_same_checker_and_the_same_invariant),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

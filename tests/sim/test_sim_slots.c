@@ -1,11 +1,6 @@
 /* The slots of replicas, and the code that a configuration can carry. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "node/groups/placement/slots.h"
+#include "tests/unit/test.h"
 
 static struct raft_config voters(uint32_t count) {
     struct raft_config c = {.count = count, .next_id = count + 1};
@@ -15,7 +10,7 @@ static struct raft_config voters(uint32_t count) {
     return c;
 }
 
-static void test_k_is_the_majority_of_three_or_more_voters(void **state) {
+TEST(test_k_is_the_majority_of_three_or_more_voters) {
     static const uint8_t expected[] = {0, 0, 0, 2, 3, 3, 4, 4};
     (void)state;
     for (uint32_t count = 1; count < sizeof(expected); count++) {
@@ -24,42 +19,31 @@ static void test_k_is_the_majority_of_three_or_more_voters(void **state) {
     }
 }
 
-static void test_a_learner_does_not_change_k(void **state) {
+TEST(test_a_learner_does_not_change_k) {
     struct raft_config c = voters(4);
     (void)state;
     c.replicas[3].flags = RAFT_LEARNER;
     assert_int_equal(groups_code_k(&c), 2);
 }
 
-static void test_a_joint_configuration_carries_no_code(void **state) {
+TEST(test_a_joint_configuration_carries_no_code) {
     struct raft_config c = voters(4);
     (void)state;
     c.replicas[0].flags = RAFT_VOTER_OLD;
     assert_int_equal(groups_code_k(&c), 0);
 }
 
-static void test_replicas_in_one_slot_carry_no_code(void **state) {
+TEST(test_replicas_in_one_slot_carry_no_code) {
     struct raft_config c = voters(3);
     (void)state;
     c.replicas[2].id = 1 + RAFT_SLOTS;
     assert_int_equal(groups_code_k(&c), 0);
 }
 
-static void test_a_new_id_skips_the_slots_in_use(void **state) {
+TEST(test_a_new_id_skips_the_slots_in_use) {
     struct raft_config c = voters(3);
     (void)state;
     assert_int_equal(groups_free_id(&c), 4);
     c.next_id = 1 + RAFT_SLOTS;
     assert_int_equal(groups_free_id(&c), 4 + RAFT_SLOTS);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_k_is_the_majority_of_three_or_more_voters),
-        cmocka_unit_test(test_a_learner_does_not_change_k),
-        cmocka_unit_test(test_a_joint_configuration_carries_no_code),
-        cmocka_unit_test(test_replicas_in_one_slot_carry_no_code),
-        cmocka_unit_test(test_a_new_id_skips_the_slots_in_use),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,6 @@
 /* The checker of a space's history lets each request of unknown outcome explain one revision, in any order. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "simnet/judges/spaces.h"
+#include "tests/unit/test.h"
 
 #define GUARD 0
 #define REMOVED 1
@@ -44,26 +39,18 @@ static void add_two_removals(struct judged_space *s) {
     put_and_lose(s, 4);
 }
 
-static void an_older_request_may_take_effect_later(void **state) {
-    (void)state;
+TEST(an_older_request_may_take_effect_later) {
     struct judged_space s = {0};
     add_two_removals(&s);
     assert_true(space_history_check(&s, message, sizeof(message)));
     judged_release(&s);
 }
 
-static void no_request_takes_effect_twice(void **state) {
-    (void)state;
+TEST(no_request_takes_effect_twice) {
     struct judged_space s = {0};
     add_two_removals(&s);
     put_and_lose(&s, 6);
     assert_false(space_history_check(&s, message, sizeof(message)));
     assert_string_equal(message, "no request explains revision 7");
     judged_release(&s);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_older_request_may_take_effect_later),
-                                       cmocka_unit_test(no_request_takes_effect_twice)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

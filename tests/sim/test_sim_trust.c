@@ -33,7 +33,7 @@ static int requests_within_ms(struct fixture *f, uint64_t ms) {
     return f->hosts[LEADER].requests - before;
 }
 
-static void a_leader_that_lists_the_group_is_trusted(void **state) {
+TEST(a_leader_that_lists_the_group_is_trusted, setup, teardown) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
     lead_by_report(f);
@@ -43,7 +43,7 @@ static void a_leader_that_lists_the_group_is_trusted(void **state) {
     assert_int_equal(requests_within_ms(f, 30000), 0);
 }
 
-static void a_leader_that_does_not_list_the_group_is_trusted_no_more(void **state) {
+TEST(a_leader_that_does_not_list_the_group_is_trusted_no_more, setup, teardown) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
     lead_by_report(f);
@@ -55,7 +55,7 @@ static void a_leader_that_does_not_list_the_group_is_trusted_no_more(void **stat
     assert_true(requests_within_ms(f, 20000) > 0);
 }
 
-static void a_leader_whose_node_is_lost_is_trusted_no_more(void **state) {
+TEST(a_leader_whose_node_is_lost_is_trusted_no_more, setup, teardown) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
     lead_by_report(f);
@@ -64,14 +64,14 @@ static void a_leader_whose_node_is_lost_is_trusted_no_more(void **state) {
 }
 
 /* A node may have a thousand such replicas, and the queried node serves others too. */
-static void a_leaderless_replica_polls_periodically(void **state) {
+TEST(a_leaderless_replica_polls_periodically, setup, teardown) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
     groups_set_placement(f->hosts[1].groups, f->members, NULL);
     assert_in_range(requests_within_ms(f, 60000), 3, 40);
 }
 
-static void a_stalled_disk_is_reported(void **state) {
+TEST(a_stalled_disk_is_reported, setup, teardown) {
     struct fixture *f = world(state, true);
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 4 * (uint64_t)SIM_SECOND);
     run_ms(f, 1500);
@@ -108,23 +108,10 @@ static void expect_state_disk_stuck(struct fixture *f, enum peer_op op) {
     buf_release(&b);
 }
 
-static void a_state_disk_that_applies_nothing_has_stopped(void **state) {
+TEST(a_state_disk_that_applies_nothing_has_stopped, setup, teardown) {
     expect_state_disk_stuck(world(state, true), OP_PROPOSE);
 }
 
-static void a_state_disk_that_reads_nothing_has_stopped(void **state) {
+TEST(a_state_disk_that_reads_nothing_has_stopped, setup, teardown) {
     expect_state_disk_stuck(world(state, true), OP_QUERY);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(a_leader_that_lists_the_group_is_trusted),
-        TEST(a_leader_that_does_not_list_the_group_is_trusted_no_more),
-        TEST(a_leader_whose_node_is_lost_is_trusted_no_more),
-        TEST(a_leaderless_replica_polls_periodically),
-        TEST(a_stalled_disk_is_reported),
-        TEST(a_state_disk_that_applies_nothing_has_stopped),
-        TEST(a_state_disk_that_reads_nothing_has_stopped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

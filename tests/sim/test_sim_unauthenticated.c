@@ -10,7 +10,7 @@ static void assert_cut_off(struct fixture *f, const struct raw *r) {
 }
 
 /* The key may belong to a member that this node does not know yet, so only repeated attempts are logged. */
-static void a_key_of_no_member_is_cut_off(void **state) {
+TEST(a_key_of_no_member_is_cut_off, setup, teardown) {
     struct fixture *f = two_members(state);
     for (size_t i = 0; i < 4; i++) {
         struct raw *r = raw_dial(f, i, AS_MEMBER, &f->outsider);
@@ -22,7 +22,7 @@ static void a_key_of_no_member_is_cut_off(void **state) {
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
-static void garbage_is_closed_at_once_and_idle_connections_later(void **state) {
+TEST(garbage_is_closed_at_once_and_idle_connections_later, setup, teardown) {
     struct fixture *f = two_members(state);
     struct raw *garbage = raw_dial(f, 0, GARBAGE, NULL), *idle = raw_dial(f, 1, MUTE, NULL);
     run_ms(f, 500);
@@ -32,7 +32,7 @@ static void garbage_is_closed_at_once_and_idle_connections_later(void **state) {
     assert_cut_off(f, idle);
 }
 
-static void unauthenticated_peers_receive_nothing_and_evict_no_peer_that_knocked(void **state) {
+TEST(unauthenticated_peers_receive_nothing_and_evict_no_peer_that_knocked, setup, teardown) {
     struct fixture *f = two_members(state);
     struct raw *uninvited = raw_dial(f, 0, UNINVITED, &f->outsider), *distant = raw_dial(f, 1, HALFWAY, &f->outsider);
     run_ms(f, 500);
@@ -46,7 +46,7 @@ static void unauthenticated_peers_receive_nothing_and_evict_no_peer_that_knocked
     assert_true(!f->raws[2].conn && f->raws[CONNS_MAX - 1].conn);
 }
 
-static void a_joiner_may_only_request_to_join(void **state) {
+TEST(a_joiner_may_only_request_to_join, setup, teardown) {
     struct fixture *f = two_members(state);
     struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     run_ms(f, 500);
@@ -56,7 +56,7 @@ static void a_joiner_may_only_request_to_join(void **state) {
     assert_cut_off(f, r);
 }
 
-static void a_joiner_may_not_send_much(void **state) {
+TEST(a_joiner_may_not_send_much, setup, teardown) {
     struct fixture *f = two_members(state);
     struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     run_ms(f, 500);
@@ -65,7 +65,7 @@ static void a_joiner_may_not_send_much(void **state) {
     assert_cut_off(f, r);
 }
 
-static void a_joiner_sends_one_request_and_may_wait_for_the_response(void **state) {
+TEST(a_joiner_sends_one_request_and_may_wait_for_the_response, setup, teardown) {
     struct fixture *f = two_members(state);
     struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     f->hosts[1].hold = true;
@@ -86,17 +86,17 @@ static void a_joiner_sends_one_request_and_may_wait_for_the_response(void **stat
     assert_int_equal(f->hosts[1].requests, 1);
 }
 
-static void idle_unauthenticated_connections_have_a_limit(void **state) {
+TEST(idle_unauthenticated_connections_have_a_limit, setup, teardown) {
     crowd(two_members(state), MUTE);
 }
 
-static void joiners_have_a_limit(void **state) {
+TEST(joiners_have_a_limit, setup, teardown) {
     crowd(two_members(state), AS_JOINER);
 }
 
 /* ---- joining ----------------------------------------------------------------------------------------------------- */
 
-static void a_joiner_with_the_inviters_key_is_accepted(void **state) {
+TEST(a_joiner_with_the_inviters_key_is_accepted, setup, teardown) {
     struct fixture *f = *state;
     enter(f, 1);
     f->hosts[1].response_size = 30;
@@ -107,7 +107,7 @@ static void a_joiner_with_the_inviters_key_is_accepted(void **state) {
     assert_int_equal(f->hosts[1].from, 0);
 }
 
-static void a_joiner_sends_nothing_to_a_key_other_than_the_inviters(void **state) {
+TEST(a_joiner_sends_nothing_to_a_key_other_than_the_inviters, setup, teardown) {
     struct fixture *f = *state;
     enter(f, 1);
     join(f, f->swarm, &f->outsider);
@@ -115,7 +115,7 @@ static void a_joiner_sends_nothing_to_a_key_other_than_the_inviters(void **state
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
-static void a_joiner_of_another_swarm_is_refused(void **state) {
+TEST(a_joiner_of_another_swarm_is_refused, setup, teardown) {
     struct fixture *f = *state;
     uint8_t other[32] = {1};
     enter(f, 1);
@@ -124,7 +124,7 @@ static void a_joiner_of_another_swarm_is_refused(void **state) {
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
-static void an_attempt_to_join_may_follow_one_that_timed_out(void **state) {
+TEST(an_attempt_to_join_may_follow_one_that_timed_out, setup, teardown) {
     struct fixture *f = *state;
     enter(f, 1);
     f->hosts[1].hold = true;
@@ -133,22 +133,4 @@ static void an_attempt_to_join_may_follow_one_that_timed_out(void **state) {
     f->hosts[1].hold = false;
     join(f, f->swarm, &f->hosts[1].identity);
     assert_responded(f, 0);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(a_key_of_no_member_is_cut_off),
-        TEST(garbage_is_closed_at_once_and_idle_connections_later),
-        TEST(a_joiner_may_only_request_to_join),
-        TEST(a_joiner_may_not_send_much),
-        TEST(a_joiner_sends_one_request_and_may_wait_for_the_response),
-        TEST(idle_unauthenticated_connections_have_a_limit),
-        TEST(unauthenticated_peers_receive_nothing_and_evict_no_peer_that_knocked),
-        TEST(joiners_have_a_limit),
-        TEST(a_joiner_with_the_inviters_key_is_accepted),
-        TEST(a_joiner_sends_nothing_to_a_key_other_than_the_inviters),
-        TEST(a_joiner_of_another_swarm_is_refused),
-        TEST(an_attempt_to_join_may_follow_one_that_timed_out),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

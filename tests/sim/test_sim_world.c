@@ -1,19 +1,14 @@
 /* The simulated world: order, determinism, clocks, crashes, clients. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "node/port/clock.h"
 #include "node/port/net.h"
 #include "node/port/random.h"
 #include "simnet/world/sim.h"
+#include "tests/unit/test.h"
 
 #define HOSTS 4
 #define TICK_MS 50
@@ -32,8 +27,7 @@ static void record(struct event *e) {
     n->order[(*n->count)++] = n->number;
 }
 
-static void events_come_by_time_then_by_order_of_scheduling(void **state) {
-    (void)state;
+TEST(events_come_by_time_then_by_order_of_scheduling) {
     struct events q;
     events_init(&q);
     struct numbered n[300];
@@ -63,8 +57,7 @@ static void events_come_by_time_then_by_order_of_scheduling(void **state) {
     events_release(&q);
 }
 
-static void random_streams_are_independent_and_fair(void **state) {
-    (void)state;
+TEST(random_streams_are_independent_and_fair) {
     struct prng a, b, c, again;
     prng_init(&a, 7, PRNG_DELAY, 1);
     prng_init(&b, 7, PRNG_DELAY, 2);
@@ -245,8 +238,7 @@ static uint64_t run_world(uint64_t seed) {
     return hash;
 }
 
-static void the_same_seed_gives_the_same_run(void **state) {
-    (void)state;
+TEST(the_same_seed_gives_the_same_run) {
     uint64_t hashes[4];
     for (uint64_t seed = 0; seed < 4; seed++) {
         hashes[seed] = run_world(seed);
@@ -259,8 +251,7 @@ static void the_same_seed_gives_the_same_run(void **state) {
     }
 }
 
-static void one_byte_changes_the_hash(void **state) {
-    (void)state;
+TEST(one_byte_changes_the_hash) {
     uint64_t hashes[2];
     for (int i = 0; i < 2; i++) {
         struct world w;
@@ -274,8 +265,7 @@ static void one_byte_changes_the_hash(void **state) {
 
 /* ---- clocks ------------------------------------------------------------------------------------------------------ */
 
-static void clocks_drift_and_wake_on_time(void **state) {
-    (void)state;
+TEST(clocks_drift_and_wake_on_time) {
     struct world w;
     open_world(&w, 3);
     uint64_t started[HOSTS + 1], walls[HOSTS + 1];
@@ -302,8 +292,7 @@ static void clocks_drift_and_wake_on_time(void **state) {
     sim_free(w.sim);
 }
 
-static void a_clock_that_changes_its_rate_goes_on_from_where_it_was(void **state) {
-    (void)state;
+TEST(a_clock_that_changes_its_rate_goes_on_from_where_it_was) {
     struct world w;
     open_world(&w, 3);
     struct sim_host *h = sim_host(w.sim, 1);
@@ -321,8 +310,7 @@ static void a_clock_that_changes_its_rate_goes_on_from_where_it_was(void **state
     sim_free(w.sim);
 }
 
-static void a_pause_delays_every_event_of_the_host_only(void **state) {
-    (void)state;
+TEST(a_pause_delays_every_event_of_the_host_only) {
     struct world w;
     open_world(&w, 3);
     sim_run_until(w.sim, SIM_SECOND);
@@ -339,8 +327,7 @@ static void a_pause_delays_every_event_of_the_host_only(void **state) {
 }
 
 /* A pending wake-up is delayed by the time of the sleep, and the host's clocks include that time. */
-static void a_machine_that_slept_knows_for_how_long(void **state) {
-    (void)state;
+TEST(a_machine_that_slept_knows_for_how_long) {
     struct world w;
     open_world(&w, 3);
     sim_run_until(w.sim, SIM_SECOND);
@@ -355,8 +342,7 @@ static void a_machine_that_slept_knows_for_how_long(void **state) {
     sim_free(w.sim);
 }
 
-static void events_wait_for_a_slow_processor(void **state) {
-    (void)state;
+TEST(events_wait_for_a_slow_processor) {
     struct world w;
     open_world(&w, 3);
     sim_run_until(w.sim, SIM_SECOND);
@@ -408,8 +394,7 @@ static void user_open(struct user *u, struct sim_host *h) {
     u->client = sim_client_open(h, &events);
 }
 
-static void a_client_talks_to_its_host(void **state) {
-    (void)state;
+TEST(a_client_talks_to_its_host) {
     struct world w;
     open_world(&w, 3);
     struct user u;
@@ -431,8 +416,7 @@ static void a_client_talks_to_its_host(void **state) {
     sim_free(w.sim);
 }
 
-static void a_client_is_notified_when_its_host_stops(void **state) {
-    (void)state;
+TEST(a_client_is_notified_when_its_host_stops) {
     struct world w;
     open_world(&w, 3);
     struct user killed, cut, late;
@@ -449,21 +433,4 @@ static void a_client_is_notified_when_its_host_stops(void **state) {
     assert_int_equal(late.connected, 0);
     assert_int_equal(late.status, ERR_UNREACHABLE);
     sim_free(w.sim);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(events_come_by_time_then_by_order_of_scheduling),
-        cmocka_unit_test(random_streams_are_independent_and_fair),
-        cmocka_unit_test(the_same_seed_gives_the_same_run),
-        cmocka_unit_test(one_byte_changes_the_hash),
-        cmocka_unit_test(clocks_drift_and_wake_on_time),
-        cmocka_unit_test(a_clock_that_changes_its_rate_goes_on_from_where_it_was),
-        cmocka_unit_test(a_pause_delays_every_event_of_the_host_only),
-        cmocka_unit_test(a_machine_that_slept_knows_for_how_long),
-        cmocka_unit_test(events_wait_for_a_slow_processor),
-        cmocka_unit_test(a_client_talks_to_its_host),
-        cmocka_unit_test(a_client_is_notified_when_its_host_stops),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,11 @@
 /* Tests the checker of long histories on fixed cases, and against the other checker on small random histories. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "simnet/judges/register.h"
 #include "simnet/judges/zones.h"
 #include "simnet/world/prng.h"
+#include "tests/unit/test.h"
 
 static struct zones_op put(uint64_t call, uint64_t ret, uint64_t value) {
     return (struct zones_op){.call = call, .ret = ret, .value = value, .writes = true};
@@ -31,13 +26,11 @@ static struct zones_op get(uint64_t call, uint64_t ret, uint64_t value) {
         assert_int_equal(CHECKED(&ignored, __VA_ARGS__), verdict); \
     } while (0)
 
-static void an_empty_history_is_fine(void **state) {
-    (void)state;
+TEST(an_empty_history_is_fine) {
     assert_int_equal(zones_check(NULL, 0, NULL), ZONES_LINEARIZABLE);
 }
 
-static void reads_see_the_last_write(void **state) {
-    (void)state;
+TEST(reads_see_the_last_write) {
     EXPECT(ZONES_LINEARIZABLE, get(1, 2, 0), put(3, 4, 7), get(5, 6, 7), put(7, 8, 9), get(9, 10, 9), get(11, 12, 9));
     EXPECT(ZONES_OUT_OF_ORDER, put(3, 4, 7), get(5, 6, 0));               /* lost */
     EXPECT(ZONES_OUT_OF_ORDER, put(3, 4, 7), put(5, 6, 8), get(7, 8, 7)); /* stale */
@@ -46,8 +39,7 @@ static void reads_see_the_last_write(void **state) {
     EXPECT(ZONES_WRITTEN_TWICE, put(3, 4, 7), put(5, 6, 7));
 }
 
-static void overlapping_operations_may_come_in_any_order(void **state) {
-    (void)state;
+TEST(overlapping_operations_may_come_in_any_order) {
     EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), put(1, 10, 2), get(11, 12, 1));
     EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), put(1, 10, 2), get(11, 12, 2));
     EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), get(2, 3, 0), get(4, 5, 1));
@@ -56,8 +48,7 @@ static void overlapping_operations_may_come_in_any_order(void **state) {
     EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), get(10, 12, 0)); /* touching intervals overlap */
 }
 
-static void an_unknown_outcome_may_take_effect_late_or_never(void **state) {
-    (void)state;
+TEST(an_unknown_outcome_may_take_effect_late_or_never) {
     EXPECT(ZONES_LINEARIZABLE, lost(1, 1), get(2, 3, 0));
     EXPECT(ZONES_LINEARIZABLE, lost(1, 1), put(2, 3, 2), get(4, 5, 2), get(6, 7, 1), get(8, 9, 1));
     EXPECT(ZONES_OUT_OF_ORDER, lost(1, 1), get(2, 3, 1), get(4, 5, 0));               /* it cannot be undone */
@@ -65,8 +56,7 @@ static void an_unknown_outcome_may_take_effect_late_or_never(void **state) {
     EXPECT(ZONES_FROM_FUTURE, get(1, 2, 1), lost(3, 1));
 }
 
-static void the_culprit_is_named(void **state) {
-    (void)state;
+TEST(the_culprit_is_named) {
     struct zones_fault f;
     assert_int_equal(CHECKED(&f, put(3, 4, 7), put(5, 6, 8), get(7, 8, 7)), ZONES_OUT_OF_ORDER);
     assert_int_equal(f.culprit, 2);
@@ -136,8 +126,7 @@ static enum linear_verdict other_opinion(const struct zones_op *ops, size_t coun
     return register_check(same, count, 10000000, NULL);
 }
 
-static void both_checkers_agree_on_random_histories(void **state) {
-    (void)state;
+TEST(both_checkers_agree_on_random_histories) {
     struct prng p;
     size_t good = 0;
     prng_init(&p, 7, PRNG_SCENARIO, 0);
@@ -158,8 +147,7 @@ static void both_checkers_agree_on_random_histories(void **state) {
 #define LONG_OPS 500000
 
 /* A long history with many concurrent writers, some with unknown outcomes, and one stale read among half a million. */
-static void half_a_million_operations_are_checked(void **state) {
-    (void)state;
+TEST(half_a_million_operations_are_checked) {
     struct zones_op *ops = calloc(LONG_OPS, sizeof(*ops));
     struct zones_fault fault;
     assert_non_null(ops);
@@ -178,17 +166,4 @@ static void half_a_million_operations_are_checked(void **state) {
     assert_int_equal(zones_check(ops, LONG_OPS, &fault), ZONES_OUT_OF_ORDER);
     assert_int_equal(fault.culprit, LONG_OPS - 1);
     free(ops);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_history_is_fine),
-        cmocka_unit_test(reads_see_the_last_write),
-        cmocka_unit_test(overlapping_operations_may_come_in_any_order),
-        cmocka_unit_test(an_unknown_outcome_may_take_effect_late_or_never),
-        cmocka_unit_test(the_culprit_is_named),
-        cmocka_unit_test(both_checkers_agree_on_random_histories),
-        cmocka_unit_test(half_a_million_operations_are_checked),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

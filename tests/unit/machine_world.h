@@ -2,19 +2,15 @@
 #ifndef SHOAL_MACHINE_WORLD_H
 #define SHOAL_MACHINE_WORLD_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/wire/file_digest.h"
 #include "node/machine/machine.h"
+#include "tests/unit/test.h"
 #include "tests/unit/store_use.h"
 
 #define WORLD_BUF_MAX (8u << 20)

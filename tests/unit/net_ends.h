@@ -6,18 +6,13 @@
 #ifndef SHOAL_TEST_NET_ENDS_H
 #define SHOAL_TEST_NET_ENDS_H
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "crypto/errors.h"
 #include "node/port/net.h"
+#include "tests/unit/test.h"
 
 #define ENDS_MAX 256
 #define RECEIVED_MAX (256 * 1024)

@@ -2,16 +2,12 @@
 #ifndef SHOAL_TEST_SCRATCH_H
 #define SHOAL_TEST_SCRATCH_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/unit/test.h"
 
 #define SCRATCH_TEMPLATE "/tmp/shoal-test-XXXXXX"
 #define SCRATCH_SIZE sizeof(SCRATCH_TEMPLATE)

@@ -2,15 +2,10 @@
 #ifndef SHOAL_TEST_STORE_USE_H
 #define SHOAL_TEST_STORE_USE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "node/store/store.h"
+#include "tests/unit/test.h"
 
 static inline struct slice text(const char *s) {
     return (struct slice){(const uint8_t *)s, strlen(s)};
@@ -31,5 +26,10 @@ static inline struct txn *begin(struct store *s, bool write) {
     assert_int_equal(store_begin(s, write, &t), 0);
     return t;
 }
+
+/* A test that runs on LMDB and in memory. Its file defines setup_lmdb, setup_mem and teardown. */
+#define TEST_ON_BOTH_STORES(function)                                                   \
+    TEST_VARIANTS(function, {"lmdb: " #function, function, setup_lmdb, teardown, NULL}, \
+                  {"mem: " #function, function, setup_mem, teardown, NULL})
 
 #endif
