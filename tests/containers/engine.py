@@ -5,6 +5,7 @@ caller must be root, in mount and network namespaces of its own.
 """
 
 import dataclasses
+import functools
 import itertools
 import json
 import os
@@ -14,10 +15,12 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
-import time
-from collections.abc import Callable
 from typing import Any
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "shared"))
+import waiting
 
 BRIDGE_ADDRESS = "10.74.0.1"
 LIMIT_S = 300
@@ -28,12 +31,7 @@ def run(*command: object, **options: Any) -> str:
     return subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
-def wait_for(what: str, condition: Callable[[], Any]) -> Any:
-    deadline = time.monotonic() + LIMIT_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timeout: {what}"
-        time.sleep(0.5)
-    return result
+wait_for = functools.partial(waiting.wait_for, limit_s=LIMIT_S, poll_s=0.1)
 
 
 class Image:

@@ -8,9 +8,12 @@ import os
 import resource
 import socket
 import sys
-import time
+from pathlib import Path
 
 import cbor2
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "shared"))
+from waiting import wait_for
 
 PUT, DATA, END, GET, HEAD, LS, LIST, STAT, STAT_REPLY, STATUS, STATUS_REPLY, RESULT = 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 14
 TRANSACT, SPACE_REPLY, KEYS, WATCH, CHANGES = 29, 30, 31, 32, 33
@@ -210,10 +213,7 @@ def check_shared_memory():
     assert c.download(c.open(get("shared"))) == body
 
     c.send([FREE_SLOTS, 1 << 31])
-    deadline = time.monotonic() + 60
-    while os.fstat(memory).st_blocks > 0:
-        assert time.monotonic() < deadline, "an idle connection keeps its pages"
-        time.sleep(0.05)
+    wait_for("an idle connection frees its pages", lambda: os.fstat(memory).st_blocks == 0)
 
 
 def check_no_shared_memory():
@@ -342,10 +342,7 @@ def check_plain_only() -> None:
     c.send(*frames)
     c.close()
     c = Connection()
-    deadline = time.monotonic() + 60
-    while (head := c.next(c.open(get("unseen/file"))))[:2] != [HEAD, 20]:
-        assert time.monotonic() < deadline, head
-        time.sleep(0.05)
+    wait_for("the head of the file", lambda: c.next(c.open(get("unseen/file")))[:2] == [HEAD, 20])
 
 
 for check in sys.argv[2:]:

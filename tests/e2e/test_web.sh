@@ -14,7 +14,7 @@ if [ "$(id -u)" -eq 0 ]; then
     start_agent "$agent"
 fi
 
-AGENT=$agent SHOAL=$SHOAL TOOLS=$TOOLS WORK=$work PATIENCE=$patience SANITIZE=${SANITIZE:-} \
+AGENT=$agent SHOAL=$SHOAL TOOLS=$TOOLS WORK=$work SANITIZE=${SANITIZE:-} \
     python3 -B "$e2e/../web/test_routes.py" "$@" || fail "the routes of the dashboard"
 [ -z "$agent" ] || stop_agents
 ok "the routes of the dashboard"

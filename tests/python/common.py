@@ -8,13 +8,15 @@ import subprocess
 import sys
 import textwrap
 import threading
-import time
 import unittest
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import shoal
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "shared"))
+from waiting import wait_for
 
 WORK = Path(os.environ["WORK"])
 LIMIT = 120  # seconds, for anything that must happen
@@ -79,10 +81,7 @@ class Case(unittest.TestCase):
         self.file = f"{self.name}/file"
 
     def wait_for(self, condition):
-        deadline = time.monotonic() + LIMIT
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, "the condition never held")
-            time.sleep(0.02)
+        wait_for("the condition", condition, LIMIT)
 
     def assert_prints(self, result, expected):
         self.assertEqual((result.returncode, result.stderr, result.stdout.strip()), (0, "", expected))

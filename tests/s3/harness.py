@@ -7,31 +7,24 @@ import json
 import os
 import pathlib
 import re
-import signal
 import socket
 import ssl
 import subprocess
-import time
+import sys
 import xml.etree.ElementTree as ElementTree
 
 import boto3
 import botocore.config
 import botocore.exceptions
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "shared"))
+import nodes
 import signing
+from waiting import LIMIT_S
+from waiting import wait_for as wait_for
 
 SHOAL = os.environ["SHOAL"]
-LIMIT_S = 360 if os.environ.get("SANITIZE") else 60
 SESSION = boto3.session.Session()
-
-
-def wait_for(what, condition):
-    """Returns the first true result of condition()."""
-    deadline = time.monotonic() + LIMIT_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timeout: {what}"
-        time.sleep(0.02)
-    return result
 
 
 def error_of(call, *args, **kwargs):
@@ -71,37 +64,12 @@ def read_response(connection, method="GET"):
     return Response(response.status, response.headers, response.read())
 
 
-class Process:
-    """A node or a gateway. The constructor returns when it has printed its ready line."""
+class Process(nodes.Daemon):
+    """A gateway of any kind. The constructor returns when it has printed its ready line."""
 
     def __init__(self, stem, *args):
-        self.out, self.log = stem.with_suffix(".out"), stem.with_suffix(".log")
-        with self.out.open("w") as out, self.log.open("a") as log:
-            self.process = subprocess.Popen([SHOAL, *map(str, args)], stdin=subprocess.DEVNULL, stdout=out, stderr=log)
-        try:
-            self.port = int(wait_for(f"{stem.name} is ready", self.ready)[1])
-        except BaseException:
-            self.kill()
-            raise
-
-    def ready(self):
-        assert self.process.poll() is None, self.log.read_text()
-        return re.search(r"^ready:.*127\.0\.0\.1:(\d+).*\n", self.out.read_text(), re.MULTILINE)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-        self.process.returncode = 0
-
-    def stop(self):
-        """Fails if the process has crashed, or does not stop cleanly."""
-        self.process.send_signal(signal.SIGCONT)
-        self.process.terminate()
-        try:
-            status = self.process.wait(LIMIT_S)
-        finally:
-            self.process.kill()
-        assert status == 0, f"{self.log.name}: exit status {status}\n{self.log.read_text()[-4000:]}"
+        super().__init__(stem, SHOAL, *args)
+        self.await_ready()
 
     def memory_bytes(self):
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
@@ -166,20 +134,16 @@ class Gateway(Process):
         return next((float(line.split()[-1]) for line in text.splitlines() if line.startswith(name + " ")), 0)
 
 
-class Swarm:
-    """Nodes are numbered from 1. As a context manager it stops all of its processes, and fails if one has crashed."""
+class Swarm(nodes.Swarm):
+    """Adds keys and gateways. As a context manager it stops all of its processes, and fails if one has crashed."""
 
     def __init__(self, folder, node_count=1, has_key=True):
-        self.folder, self.node_count, self.has_key = pathlib.Path(folder), node_count, has_key
-        self.nodes, self.gateways = {}, []
+        super().__init__(SHOAL, folder, node_count)
+        self.has_key, self.gateways = has_key, []
 
     def __enter__(self):
         try:
-            self.shoal("init", "--arcs", "4")
-            self.start(1)
-            for n in range(2, self.node_count + 1):
-                self.start(n, "--join", self.shoal("invite").strip())
-            wait_for("the swarm is healthy", self.is_healthy)
+            self.found("--arcs", "4")
             if self.has_key:
                 self.main = self.new_key("main", "--create-buckets")
         except BaseException:
@@ -196,41 +160,9 @@ class Swarm:
             for process in processes:
                 process.kill()
 
-    def data(self, n):
-        return self.folder.with_name(f"{self.folder.name}-{n}")
-
-    def run(self, *args, node=1, stdin=b"", env=None):
-        command = [SHOAL, "-d", self.data(node), *args]
-        env = {**os.environ, **(env or {})}
-        return subprocess.run(command, input=stdin, env=env, capture_output=True, timeout=LIMIT_S, check=False)
-
-    def shoal(self, *args, node=1, stdin=b"", env=None):
-        """Runs a command that must succeed, and returns its output as text."""
-        result = self.run(*args, node=node, stdin=stdin, env=env)
-        assert result.returncode == 0, result.stderr.decode()
-        return result.stdout.decode()
-
-    def is_healthy(self):
-        status = json.loads(self.run("status", "--json", "--all").stdout or "null")
-        up = status and sum(member["alive"] and member["state"] == "up" for member in status["members"])
-        return up == self.node_count and 0 < status["arcs"]["total"] == status["arcs"]["healthy"]
-
     def new_key(self, name, *flags):
         key = json.loads(self.shoal("key", "new", name, *flags, "--json"))
         return Key(name, key["access_key"], key["secret_key"])
-
-    def start(self, n, *options):
-        port = self.nodes[n].port if n in self.nodes else 0
-        self.nodes[n] = Process(self.data(n), "node", "-d", self.data(n), "--listen", f"127.0.0.1:{port}", *options)
-
-    def kill(self, n):
-        self.nodes[n].kill()
-
-    def pause(self, n):
-        self.nodes[n].process.send_signal(signal.SIGSTOP)
-
-    def resume(self, n):
-        self.nodes[n].process.send_signal(signal.SIGCONT)
 
     @functools.cached_property
     def certificate(self):

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 import meter
-from processes import Daemon, Failure, Refused, report, require, retry, run, wait_for
+from processes import Daemon, Failure, Refused, report, require, retry, run, retry_until
 from routes import NOT_FOUND, Site, values_in
 from services import BUCKETS, ETCD_PORT, MIRROR, start_etcd
 from swarm import MIB, Shoal
@@ -58,7 +58,7 @@ def scrub(swarm):
     for machine in swarm.machines:
         machine.shoal("scrub", "--now")
     for machine in swarm.machines:
-        wait_for(f"the scrub of {machine} ends", lambda m=machine: b"completed at" in m.shoal("scrub"))
+        retry_until(f"the scrub of {machine} ends", lambda m=machine: b"completed at" in m.shoal("scrub"))
     return {machine: machine.member() for machine in swarm.machines}
 
 

@@ -8,7 +8,7 @@ import threading
 import time
 
 from ledger import Ledger, value_of
-from processes import Refused, elapsed_s, failures, wait_for
+from processes import Refused, elapsed_s, failures, retry_until
 
 ACTIVE_KEYS = 12
 REMOVE_SHARE = 0.15
@@ -101,7 +101,7 @@ class Load:
             yield
         finally:
             self.stopping.set()
-        wait_for("the writers stop", lambda: not any(thread.is_alive() for thread in threads))
+        retry_until("the writers stop", lambda: not any(thread.is_alive() for thread in threads))
         if failures:
             raise failures[0]
 
@@ -109,4 +109,4 @@ class Load:
         """Errors are allowed during a fault, but every route must work again after it."""
         counts = [(writer, writer.ledger.acknowledged) for writer in self.writers]
         for writer, count in counts:
-            wait_for(f"a write of {writer.name} succeeds", lambda w=writer, c=count: w.ledger.acknowledged > c)
+            retry_until(f"a write of {writer.name} succeeds", lambda w=writer, c=count: w.ledger.acknowledged > c)

@@ -1,10 +1,11 @@
 """Commands, long-running processes, and waits that end as soon as any part of the test has failed."""
 
-import collections
-import signal
 import subprocess
 import time
 from pathlib import Path
+
+import nodes
+from waiting import Failure, wait_for
 
 LIMIT_S = 180  # for one command, one request or one wait
 POLL_S = 0.25
@@ -12,10 +13,6 @@ BEGAN = time.monotonic()
 
 daemons = []  # those that must be running
 failures = []  # raised in other threads
-
-
-class Failure(Exception):
-    """The test has failed."""
 
 
 class Refused(Exception):
@@ -54,7 +51,7 @@ def check_others():
         raise failures[0]
     for daemon in daemons:
         if not daemon.is_running():
-            raise Failure(f"{daemon.name} has exited with status {daemon.process.returncode}: {daemon.last_line()}")
+            raise daemon.exit_failure()
 
 
 def pause(seconds):
@@ -66,18 +63,17 @@ def pause(seconds):
 
 def retry(what, attempt):
     """Returns the result of the first attempt that is not refused."""
-    deadline = time.monotonic() + LIMIT_S
-    interval_s = POLL_S
-    while True:
+
+    def logged_attempt():
+        check_others()
         try:
-            return attempt()
+            return [attempt()]  # true also if the result is not
         except Refused as error:
             with open("logs/waits", "a") as log:
                 log.write(f"{elapsed_s():.3f} {what}: {error}\n")
-            if time.monotonic() > deadline:
-                raise Failure(f"not within {LIMIT_S} s: {what}: {error}") from None
-        pause(interval_s)
-        interval_s = min(1.2 * interval_s, 2)
+            raise
+
+    return wait_for(what, logged_attempt, LIMIT_S, POLL_S, tolerate=Refused)[0]
 
 
 def require(condition, otherwise):
@@ -85,42 +81,28 @@ def require(condition, otherwise):
         raise Refused(otherwise)
 
 
-def wait_for(what, condition):
+def retry_until(what, condition):
     retry(what, lambda: require(condition(), "still waiting"))
 
 
-class Daemon:
-    """A process whose output is appended to logs/NAME. An exit that the test did not cause fails the test."""
+class Daemon(nodes.Daemon):
+    """A process with its output in logs/. An exit that the test did not cause fails the test."""
+
+    limit_s = LIMIT_S
 
     def __init__(self, name, *words):
-        self.name = name
-        self.log = Path("logs", name)
-        with self.log.open("ab") as log:
-            self.log_start = log.tell()
-            self.process = subprocess.Popen(list(map(str, words)), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        super().__init__(Path("logs", name), *words)
         daemons.append(self)
 
-    def is_running(self):
-        return self.process.poll() is None
-
     def last_line(self):
-        with self.log.open(errors="replace") as log:
-            return "".join(collections.deque(log, 1)).strip()
-
-    def await_ready(self):
-        wait_for(f"{self.name} is ready", lambda: b"ready:" in self.log.read_bytes()[self.log_start :])
-        return self
+        return self.log_end().rpartition("\n")[2]
 
     def kill(self):
         check_others()
         daemons.remove(self)
-        self.process.kill()
-        self.process.wait()
+        super().kill()
 
     def stop(self):
         check_others()
         daemons.remove(self)
-        self.process.send_signal(signal.SIGTERM)
-        wait_for(f"{self.name} exits after SIGTERM", lambda: not self.is_running())
-        if self.process.returncode != 0:
-            raise Failure(f"{self.name} has stopped with status {self.process.returncode}: {self.last_line()}")
+        super().stop()

@@ -13,7 +13,7 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
-sys.path += [str(TESTS / "s3"), str(TESTS / "bench/versus")]  # for signing.py and meter.py
+sys.path += [str(TESTS / folder) for folder in ("shared", "s3", "bench/versus")]  # the last two for signing.py and meter.py
 
 import audit  # noqa: E402
 import faults  # noqa: E402

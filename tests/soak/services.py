@@ -4,7 +4,7 @@ import os
 import types
 from pathlib import Path
 
-from processes import Daemon, run, wait_for
+from processes import Daemon, run, retry_until
 
 S3_PORT = 3900
 ETCD_PORT = 2379
@@ -46,7 +46,7 @@ class Services:
         for path, shoal in zip(MOUNTS, (machines[2].shoal, remote), strict=True):
             os.makedirs(path, exist_ok=True)
             self.daemons.append(Daemon(path, *shoal.words("mount", "--foreground", "shared", path)))
-            wait_for(f"{path} is mounted", lambda path=path: os.path.ismount(path))
+            retry_until(f"{path} is mounted", lambda path=path: os.path.ismount(path))
 
     def start_new(self):
         """Starts the services that need the finalized upgrade."""

@@ -3,7 +3,8 @@
 import json
 from pathlib import Path
 
-from processes import Daemon, require, retry, run
+import nodes
+from processes import LIMIT_S, Daemon, require, retry, run
 
 MIB = 1 << 20
 DISKS_MIB = (768, 640, 512, 448, 384)
@@ -69,8 +70,11 @@ class Machine:
         return next(member for member in status["members"] if member["node"] == status["self"])
 
 
-class Swarm:
+class Swarm(nodes.Swarm):
+    limit_s = LIMIT_S
+
     def __init__(self, program, arcs):
+        super().__init__(program, "disks", len(DISKS_MIB))
         run("ip", "link", "add", "lan", "type", "bridge")
         run("ip", "address", "add", "10.0.0.254/24", "dev", "lan")
         run("ip", "link", "set", "lan", "up")
@@ -78,13 +82,16 @@ class Swarm:
         # The first node is not restarted after the upgrade, so that a leak in it adds up.
         self.first, *self.others = self.machines
         self.layout = None
-        self.first.shoal("init", "--arcs", arcs)
-        self.first.launch().await_ready()
-        for machine in self.others:
-            self.join(machine)
+        self.found("--arcs", str(arcs))
         self.await_healthy()
         run(program, "login", "--as", "soak", stdin=self.first.shoal("invite", "--client", "--allow", "admin"))
         self.remote = Shoal(program, "-s", "soak")
+
+    def data(self, n):
+        return self.machines[n - 1].data
+
+    def launch(self, n, *options):
+        return self.machines[n - 1].launch(*options)
 
     def join(self, machine, *options):
         ticket = retry("a ticket", lambda: self.first.shoal("invite")).decode().strip()

@@ -1,17 +1,21 @@
 """Starts `shoal web` on the loopback address, and sends it requests. tests/e2e/test_web.sh provides the swarm."""
 
+import functools
 import http.client
 import json
 import os
 import re
 import subprocess
-import time
+import sys
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "shared"))
+import waiting
+
 TOP = Path(__file__).resolve().parents[2]
 WORK = Path(os.environ["WORK"])
-TIMEOUT = 60 * int(os.environ["PATIENCE"])
+TIMEOUT = waiting.LIMIT_S
 
 
 def shoal(*arguments, stdin=b""):
@@ -32,12 +36,7 @@ def new_client(name, *options):
     return ("-s", name)
 
 
-def wait_for(condition):
-    limit = time.monotonic() + TIMEOUT
-    while not (result := condition()):
-        assert time.monotonic() < limit, "timeout"
-        time.sleep(0.1)
-    return result
+wait_for = functools.partial(waiting.wait_for, "the condition")
 
 
 def route_table():

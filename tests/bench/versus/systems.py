@@ -8,11 +8,13 @@ import secrets
 import ssl
 import subprocess
 import sys
-import time
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "shared"))
+from nodes import Daemon, Swarm
+from waiting import Failure, wait_for
 
 S3_PORT = 19001
 NODE_PORT, LINK_PORT = 7440, 7441
@@ -20,10 +22,6 @@ ALIAS = "192.0.2.1"  # of the loopback interface; in a container, MinIO refuses 
 START_LIMIT_S = 120
 NODES = (1, 2, 3)
 ETCD_ENDPOINTS = tuple(f"127.0.0.1:2379{n}" for n in NODES)
-
-
-class Failure(Exception):
-    pass
 
 
 @dataclasses.dataclass(frozen=True)
@@ -38,17 +36,7 @@ class Setup:
     can_hang_disk: bool = False
 
 
-def wait_for(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + START_LIMIT_S
-    cause = ""
-    while time.monotonic() < deadline:
-        try:
-            if condition():
-                return
-        except (Failure, OSError) as error:
-            cause = f": {error}"
-        time.sleep(0.2)
-    raise Failure(f"timeout while waiting for {what}{cause}")
+await_start = functools.partial(wait_for, limit_s=START_LIMIT_S, poll_s=0.1, tolerate=(Failure, OSError))
 
 
 class System:
@@ -103,15 +91,15 @@ class System:
 
     def spawn_mount(self, *arguments: object) -> Path:
         self.spawn(*arguments)
-        wait_for("the mount", self.mount_point.is_mount)
+        await_start("the mount", self.mount_point.is_mount)
         return self.mount_point
 
     def s3(self, *arguments: object) -> Any:
         return json.loads(self.run(self.build / "bench_s3", S3_PORT, *arguments))
 
     def create_bucket(self, name: str) -> None:
-        wait_for("a bucket", lambda: self.s3("create", name))
-        wait_for("a first put", lambda: self.s3("put", name, 1, 1, 1, 4096))  # some systems allocate space now
+        await_start("a bucket", lambda: self.s3("create", name))
+        await_start("a first put", lambda: self.s3("put", name, 1, 1, 1, 4096))  # some systems allocate space now
 
     def start(self) -> None:
         raise NotImplementedError
@@ -133,6 +121,32 @@ class System:
         raise NotImplementedError
 
 
+class MeasuredSwarm(Swarm):
+    limit_s = START_LIMIT_S
+
+    def __init__(self, system: "Shoal") -> None:
+        super().__init__(system.program, system.data, system.setup.nodes, system.env)
+        self.system = system
+
+    def data(self, n: int) -> Path:
+        return self.folder / str(n)
+
+    def launch(self, n: int, *options: str) -> Daemon:
+        system, env = self.system, {}
+        if system.setup.can_hang_disk:
+            env = {"LD_PRELOAD": str(system.build / "libhang_disk.so"), "HANG_DISK": str(system.folder / "hang")}
+        address = ["--listen", "127.0.0.1:0"]
+        if system.setup.trip_ms:
+            address = ["--listen", f"127.0.0.1:{NODE_PORT}", "--advertise", f"127.0.0.1:{LINK_PORT}"]
+        return system.serve("node", "-d", self.data(n), *address, *options, **env)
+
+    def is_balanced(self) -> bool:
+        if not self.is_healthy():
+            return False
+        leaders = [member["leaders"] for member in self.status()["members"]]
+        return self.system.setup.arcs == 1 or min(leaders) > max(leaders) / 2
+
+
 class Shoal(System):
     bucket_settings: tuple[str, ...] = ()
     link_log: Path | None = None
@@ -140,32 +154,15 @@ class Shoal(System):
     def command(self, *arguments: object, stdout: int = subprocess.PIPE) -> str:
         return self.run(self.program, "-d", self.data / "1", *arguments, stdout=stdout)
 
-    def serve(self, *arguments: object, **env: str) -> None:
-        log = self.spawn(*arguments, **env)
-        wait_for(f"shoal {arguments[0]}", lambda: "ready:" in log.read_text())
-
-    def is_balanced(self) -> bool:
-        command: list[str | Path] = [self.program, "-d", self.data / "1", "status", "--json"]
-        output = subprocess.run(command, env=self.env, capture_output=True).stdout  # A warning sets the exit code.
-        if not output:
-            return False
-        status = json.loads(output)
-        leaders = [member["leaders"] for member in status["members"]]
-        is_even = self.setup.arcs == 1 or min(leaders) > max(leaders) / 2
-        return bool(status["arcs"]["healthy"] == status["arcs"]["total"] and is_even)
+    def serve(self, *arguments: object, **env: str) -> Daemon:
+        daemon = Daemon(self.folder / str(len(self.servers) + 1), self.program, *arguments, env=self.env | env)
+        self.servers.append(daemon.process)
+        return daemon.await_ready()
 
     def start(self) -> None:
-        env = {}
-        if self.setup.can_hang_disk:
-            env = {"LD_PRELOAD": str(self.build / "libhang_disk.so"), "HANG_DISK": str(self.folder / "hang")}
-        address = ["--listen", "127.0.0.1:0"]
-        if self.setup.trip_ms:
-            address = ["--listen", f"127.0.0.1:{NODE_PORT}", "--advertise", f"127.0.0.1:{LINK_PORT}"]
-        self.command("init", *(["--arcs", self.setup.arcs] if self.setup.arcs else []))
-        for n in NODES[: self.setup.nodes]:
-            join = ["--join", self.command("invite").strip()] if n > 1 else []
-            self.serve("node", "-d", self.data / str(n), *address, *join, **env)
-        wait_for("a balanced swarm", self.is_balanced)
+        swarm = MeasuredSwarm(self)
+        swarm.found(*(["--arcs", str(self.setup.arcs)] if self.setup.arcs else []))
+        await_start("a balanced swarm", swarm.is_balanced)
 
         key = json.loads(self.command("key", "new", "bench", "--json"))
         self.command("key", "allow", "bench", "*")
@@ -186,7 +183,7 @@ class Shoal(System):
         if not self.link_log:
             link = Path(__file__).with_name("slow_link.py")
             log = self.spawn_program(sys.executable, "-B", link, LINK_PORT, NODE_PORT, self.setup.trip_ms, rate)
-            wait_for("the link", lambda: "ready" in log.read_text())
+            await_start("the link", lambda: "ready" in log.read_text())
             self.link_log = log
             ticket = self.command("invite", "--client", "--prefix", "files/")
             self.run(self.program, "login", "--as", "bench", stdin=ticket)
@@ -251,7 +248,7 @@ class Minio(System):
         )
         for host in hosts.values():
             url = f"{host}/minio/health/cluster?maintenance=true"
-            wait_for("all drives", functools.partial(self.probe, opener, url))
+            await_start("all drives", functools.partial(self.probe, opener, url))
 
     def probe(self, opener: urllib.request.OpenerDirector, url: str) -> object:
         """A server exits if it reads pool.bin while another one creates that file, and must be started again."""
@@ -288,7 +285,7 @@ class Garage(System):
             self.spawn("-c", self.folder / f"{n}.toml", "server")
 
         def configure(command: str, n: int = 1) -> None:
-            wait_for("Garage", lambda: self.admin(n, command) is not None)
+            await_start("Garage", lambda: self.admin(n, command) is not None)
 
         for n in NODES:
             configure("status", n)
@@ -317,7 +314,7 @@ class Seaweed(System):
         serve(f"filer -port=19320 {master}", "defaultStoreDir")
         syncs = "fs.configure -locationPrefix=/buckets/ -fsync -apply\n"
         shell = ["timeout", 20, self.program, "shell", master]
-        wait_for("the filer", lambda: '"fsync":true' in self.run(*shell, stdin=syncs).replace(" ", ""))
+        await_start("the filer", lambda: '"fsync":true' in self.run(*shell, stdin=syncs).replace(" ", ""))
 
         key = {"accessKey": self.access_key, "secretKey": self.secret_key}
         user = {"name": "bench", "actions": ["Admin", "Read", "Write", "List"], "credentials": [key]}
@@ -327,7 +324,7 @@ class Seaweed(System):
 
         # A new master waits several seconds for more volume servers. Until then, concurrent puts fail.
         self.create_bucket("ready")
-        wait_for("concurrent puts", lambda: self.s3("put", "ready", 64, 1, 640, 4096))
+        await_start("concurrent puts", lambda: self.s3("put", "ready", 64, 1, 640, 4096))
 
     def mount(self) -> Path:
         filer = "-filer=127.0.0.1:19320"
