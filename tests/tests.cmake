@@ -54,8 +54,12 @@ target_link_libraries(test_cli_grpc_json PRIVATE gnutls)
 add_test(NAME test_digest_many_fallback COMMAND test_digest_many)
 set_tests_properties(test_digest_many_fallback PROPERTIES LABELS unit
                      ENVIRONMENT GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2)
-add_test(NAME test_sample COMMAND sh ${tests}/unit/harness/test_sample.sh)
-set_tests_properties(test_sample PROPERTIES LABELS unit)
+file(GLOB harness_tests CONFIGURE_DEPENDS ${tests}/unit/harness/test_*.sh)
+foreach(script ${harness_tests})
+  get_filename_component(name ${script} NAME_WE)
+  add_test(NAME ${name} COMMAND sh ${script})
+  set_tests_properties(${name} PROPERTIES LABELS unit)
+endforeach()
 
 # What the headers of node/port promise: a suite for each port, run in each of the two worlds.
 foreach(port clock random net disk)
@@ -171,6 +175,8 @@ if(TARGET shoal)
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
                          ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
+    # A shell goes on after a misspelt check, and Python after a failed assertion in a thread.
+    set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
     # ctest starts the tests with the highest cost first, so that no long test runs alone at the end.
     if(name MATCHES "^e2e_(slow_.*|addresses|captured_member|crowd|lives|membership|power_cuts|spaces|compat_.*|upgrade.*)$")
       set_tests_properties(${name} PROPERTIES COST 50)

@@ -37,6 +37,7 @@ need_conda() {
 }
 
 go_tests() { # PATTERN [FLAG...]
+    [ -n "$("$work/etcd.test" -test.list "$1")" ] || fail "no test matches $1"
     $inside "$work/etcd.test" -test.v -test.timeout 14m -seed "$seed" -test.run "$@" || fail "$1 with SEED=$seed"
     ok "$1"
 }

@@ -67,7 +67,9 @@ show_logs() {
     done
 }
 
+# In a pipeline, a command substitution or the background, exit leaves only a subshell. The file then fails the test.
 fail() {
+    printf 'FAIL  %s\n' "$*" >>"$work/.failures"
     printf 'FAIL  %s\n' "$*"
     exit 1
 }
@@ -104,6 +106,11 @@ at_exit() {
     status=$?
     trap '' HUP INT TERM
     trap - EXIT
+    if [ -e "$work/.failures" ]; then
+        echo '--- the failed checks:'
+        cat "$work/.failures"
+        status=1
+    fi
     [ "$status" -ne 0 ] || ends_well || status=1
     [ "$status" -eq 0 ] || [ "$status" -eq 77 ] || show_logs
     # shellcheck disable=SC2086 # a list

@@ -62,4 +62,4 @@ compare() { # SUBJECT NUMBER...
         compare "$subject" $numbers
     done
     grep -v '^#' tests/lint/limits.txt | cut -d '|' -f 1 | grep -vxF "$(rows | cut -d '|' -f 1)" | sed 's/^/limits.md lacks the row: /'
-} | fail_if_any
+} 2>&1 | fail_if_any
