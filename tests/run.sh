@@ -1,17 +1,20 @@
 #!/bin/sh
-# run.sh [STAGE...]: installs missing packages, builds and tests. It needs only a shell and apt.
+# run.sh [STAGE|SUBJECT...]: installs missing packages, builds and tests. It needs only a shell and apt.
 #   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
 #   tidy     clang-tidy on the most recently changed files, and then on a sample of all
-#   slow     the tests of the dev build with the label "slow"; of the seeds and the longest tests, a sample
+#   previous the previous release's tests of the commands, S3 and Python, against this build
+#   slow     the scenarios, models and some seeds; then the other tests with the label "slow", for SLOW_SECONDS in all
 #   release  build the release program and check its hardening
 #   asan     the unit tests and a sample of the others under the address and undefined-behaviour sanitizers
 #   tsan     the unit tests that use threads, and a sample of such end-to-end tests, under the thread sanitizer
 #   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
 #   all      the stages above in this order; "rest" is all but dev
 #   coverage the unit, port and simulated tests, and then the branch coverage of each folder of node/
+#   SUBJECT  all tests of one subject of tests/subjects.txt, such as etcd or mount
 # Later stages are built at the lowest priority while the tests of earlier ones run.
 # Environment: JOBS (default: the number of processors), SIM_SEEDS (24) and SIM_MINUTES (5, of simulated time).
-# The commit's hash chooses the samples. SAMPLE_KEY replaces the hash, and SAMPLE_ALL=1 runs everything.
+# Samples take the recently changed subjects first, and the rest by the commit's hash. SAMPLE_KEY replaces the hash, and
+# SAMPLE_ALL=1 runs everything.
 # The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -24,15 +27,17 @@ skipped=0
 SAMPLE_KEY=$(sh tests/sample.sh key)
 export LC_ALL=C SAMPLE_KEY
 
-later_stages='tidy slow release asan tsan fuzz'
+later_stages='tidy previous slow release asan tsan fuzz'
+slow_seconds=${SLOW_SECONDS:-1100}
+subjects=$(sh tests/subjects.sh list | xargs)
 
 build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev
     libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev uthash-dev libcmocka-dev
     libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libjs-chart.js
     libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
-test_packages='g++ python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils zstd jq curl python3 rsync attr acl iproute2 dnsmasq-base bind9-dnsutils lmdb-utils zsh fish mandoc tzdata bubblewrap strace'
+test_packages='g++ git python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils zstd jq curl python3 rsync attr acl iproute2 dnsmasq-base bind9-dnsutils lmdb-utils zsh fish mandoc tzdata bubblewrap strace'
 lint_packages='clang-format shellcheck'
-slow_packages='nftables faketime spin python3-prometheus-client git debootstrap systemd-container procps dpkg-dev file
+slow_packages='nftables faketime spin python3-prometheus-client debootstrap systemd-container procps dpkg-dev file
     rclone restic fuse3 gocryptfs libaio1 chromium musl-dev busybox-static liblua5.3-0 libopentracing-c-wrapper0'
 
 say() {
@@ -90,11 +95,18 @@ install_clang_runtime() {
     fi
 }
 
+kind_of() { # STAGE
+    case " $subjects " in
+    *" $1 "*) say subject ;;
+    *) say "$1" ;;
+    esac
+}
+
 packages_of() { # STAGE
     say "$build_packages" ccache
-    case $1 in
+    case $(kind_of "$1") in
     dev) say "$test_packages $lint_packages" ;;
-    slow | asan)
+    slow | previous | subject | asan)
         say "$test_packages $slow_packages"
         [ "$1" = asan ] || say "$lint_packages" golang-go golang-etcd-server-dev
         # Other builds of Node.js include npm, and conflict with Debian's package of it.
@@ -184,8 +196,8 @@ prepare() {
     for stage; do
         began=$(seconds)
         # Once build/dev is built, tests may be running in it: later stages must not build it again.
-        case $stage in
-        dev | slow) [ -n "$dev_built" ] || { build dev all && dev_built=yes; } ;;
+        case $(kind_of "$stage") in
+        dev | slow | previous | subject) [ -n "$dev_built" ] || { build dev all && dev_built=yes; } ;;
         asan | coverage) build "$stage" all ;;
         release) build release shoal ;;
         tsan) build tsan threaded ;;
@@ -206,7 +218,7 @@ steady() {
     fi
 }
 
-# show_skipped PRESET NAME...: a test that skips itself prints the reason last.
+# show_skipped DIRECTORY NAME...: a test that skips itself prints the reason last.
 show_skipped() {
     outputs=build/$1/Testing/Temporary/LastTest.log
     shift
@@ -232,20 +244,22 @@ sample_tests() { # COUNT PRESET [CTEST-ARGUMENT...]
 }
 
 tests_of() { # STAGE
-    case $1 in
+    case $(kind_of "$1") in
+    subject) list_tests dev -E lint_tidy | sh tests/subjects.sh of | awk -F '\t' -v word=" $1 " 'index(" " $1 " ", word) { print $2 }' ;;
     dev) list_tests dev -LE slow -E lint_tidy ;;
+    previous) list_tests dev -L previous -LE long ;;
     slow)
-        list_tests dev -L slow -LE 'long|seeds|regression'
-        sample_tests 2 dev -L long
         sample_tests 1 dev -L seeds
         sample_tests 2 dev -L regression
+        list_tests dev -L slow -LE 'e2e|long|previous|seeds|regression'
+        { list_tests dev -L long && list_tests dev -L slow -L e2e -LE long; } | sh tests/sample.sh order slow
         ;;
     release) say lint_hardening ;;
     asan)
         list_tests asan -LE 'slow|e2e|scenarios'
         sample_tests 1 asan -L scenarios
         sample_tests 1 asan -L seeds
-        sample_tests 1 asan -L slow -LE 'e2e|scenarios|seeds|long'
+        sample_tests 1 asan -L slow -LE 'e2e|scenarios|seeds|long|previous'
         sample_tests 8 asan -L e2e -LE slow
         sample_tests 4 asan -L e2e -L slow
         ;;
@@ -257,12 +271,13 @@ tests_of() { # STAGE
     esac
 }
 
-# run_ctest PRESET PARALLEL: runs the tests of $stage.
+# run_ctest PRESET PARALLEL [DIRECTORY]: runs the tests of $stage.
 run_ctest() {
     preset=$1
+    directory=${3:-$1}
     log=$logs/$stage-tests.log
     began=$(seconds)
-    steady ctest --test-dir "build/$preset" -j "$2" --output-on-failure --no-tests=error --no-label-summary \
+    steady ctest --test-dir "build/$directory" -j "$2" --output-on-failure --no-tests=error --no-label-summary \
         -R "^($(tests_of "$stage" | paste -s -d '|'))\$" >"$log" 2>&1
     status=$?
     # "97% tests passed, 1 tests failed out of 34", where ctest counts skipped tests as passed.
@@ -275,7 +290,7 @@ run_ctest() {
     set -- $(sed -n 's/^[[:space:]]*[0-9]* - \(.*\) (Skipped)$/\1/p' "$log")
     count $((all - bad - $#)) "$bad" $#
     say "== $stage: $((all - bad - $#)) passed, $bad failed, $# skipped in $(($(seconds) - began)) s"
-    show_skipped "$preset" "$@"
+    show_skipped "$directory" "$@"
     [ "$bad" -gt 0 ] || return 0
     grep -vE '^ *[0-9]+/[0-9]+ Test .* Passed |^ *Start +[0-9]+:|^Internal ctest|^Test project|^Errors while' "$log"
     say "   to repeat one test: $(sample_setting) ctest --test-dir build/$preset --output-on-failure -R '^NAME\$'"
@@ -286,8 +301,23 @@ stage_dev() {
     run_ctest dev $((3 * jobs))
 }
 
-stage_slow() {
+stage_previous() {
+    run_ctest dev $((3 * jobs))
+}
+
+stage_subject() {
     run_ctest dev $((2 * jobs))
+}
+
+# ctest starts the tests with the highest cost first. A directory that wraps build/dev gives them costs in our order.
+stage_slow() {
+    rm -rf build/ordered && mkdir build/ordered
+    tests_of slow | awk -v tree="$root/build/dev" '
+        BEGIN { print "subdirs([[" tree "]])" }
+        { print "set_tests_properties(" $0 " PROPERTIES COST " 10000 - NR ")" }' >build/ordered/CTestTestfile.cmake
+    [ -n "${SAMPLE_ALL:-}" ] || export TEST_DEADLINE=$(($(seconds) + slow_seconds))
+    run_ctest dev $((2 * jobs)) ordered
+    unset TEST_DEADLINE
 }
 
 stage_release() {
@@ -343,7 +373,7 @@ run_prepared() {
         if [ "$status" -eq 0 ]; then
             count 1 0
             say "== $stage: prepared in $took s; $(sample_setting)"
-            "stage_$stage" </dev/null
+            "stage_$(kind_of "$stage")" </dev/null
         else
             count 0 1
             say "== $stage: FAILED"
@@ -360,11 +390,11 @@ main() {
     { mkdir -p "$logs" && [ -w "$logs" ]; } || fatal "cannot write to $logs"
     stages=
     for stage; do
-        case $stage in
+        case $(kind_of "$stage") in
         all) stages="$stages dev $later_stages" ;;
         rest) stages="$stages $later_stages" ;;
-        dev | slow | release | asan | tsan | fuzz | tidy | coverage) stages="$stages $stage" ;;
-        *) fatal "unknown stage '$stage'; use all, rest or any of: dev $later_stages coverage" ;;
+        dev | previous | slow | release | asan | tsan | fuzz | tidy | coverage | subject) stages="$stages $stage" ;;
+        *) fatal "'$stage' is neither a stage (all rest dev $later_stages coverage) nor a subject ($subjects)" ;;
         esac
     done
     # shellcheck disable=SC2086 # a list of words

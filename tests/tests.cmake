@@ -6,7 +6,8 @@
 #   regression         a run from sim/failed_seeds.txt
 #   e2e                real nodes, as processes
 #   slow               left out of the default run; the stage "slow" runs it
-#   long               takes minutes, so the stage "slow" runs only a sample of these
+#   long               takes minutes, so the stage "slow" does not start it near its end
+#   previous           a test of the previous release
 #   threads            has threads: run under the thread sanitizer too
 enable_testing()
 set(tests ${CMAKE_CURRENT_SOURCE_DIR}/tests)
@@ -14,13 +15,28 @@ set(unsampled_timeout 7200) # for a test that takes a sample of its own, which S
 # What has threads, and nothing else, so that the thread sanitizer's build stays small.
 add_custom_target(threaded)
 
+set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 e2e_slow_failover e2e_slow_minio
+    e2e_slow_package e2e_slow_part_time e2e_slow_python e2e_slow_s3 e2e_slow_soak e2e_slow_web_pages
+    e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni
+    previous_slow_python previous_slow_s3)
+
+# Adds a test that skips itself when its stage has run out of time.
+function(add_test_in_time name)
+  set(seconds 0)
+  if(name IN_LIST long_tests)
+    set(seconds 180)
+  endif()
+  add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh ${seconds} ${ARGN})
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+endfunction()
+
 add_library(test_runner STATIC ${tests}/unit/test.c ${tests}/unit/test_main.c)
 target_link_libraries(test_runner PUBLIC shoal_crypto PkgConfig::CMOCKA PRIVATE shoal_options)
 
 function(shoal_test name sources library)
   add_executable(${name} ${sources})
   target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
-  add_test(NAME ${name} COMMAND ${name})
+  add_test_in_time(${name} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}>)
   set_tests_properties(${name} PROPERTIES LABELS "${ARGN}" TIMEOUT 600)
   if("threads" IN_LIST ARGN)
     add_dependencies(threaded ${name})
@@ -166,14 +182,14 @@ if(TARGET shoal)
   foreach(script ${e2e_tests})
     get_filename_component(name ${script} NAME_WLE)
     string(REGEX REPLACE "^test_" "e2e_" name ${name})
-    add_test(NAME ${name} COMMAND sh ${script})
+    add_test_in_time(${name} sh ${script})
     set(labels e2e)
     if(name MATCHES "^e2e_slow_")
       list(APPEND labels slow)
     elseif(name MATCHES "_(bench|damaged_state|full_disk|growth|hostile|library|lives|race|s3|scrub)$")
       list(APPEND labels threads) # together they reach what threads share
     endif()
-    set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
+    set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900
                          ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
     # A shell goes on after a misspelt check, and Python after a failed assertion in a thread.
     set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
@@ -194,6 +210,14 @@ if(TARGET shoal)
   endforeach()
 endif()
 
+# The previous release's tests of the commands, S3 and Python. The two long ones take turns with the other slow tests.
+foreach(name backup coordination file_commands jobs keys leading_options objects python recipes remote_clients s3 slow_cli
+        slow_python slow_s3 slow_submit tree_folders tree_safety trees txns versions)
+  add_test_in_time(previous_${name} sh ${tests}/compat/previous/run.sh ${name})
+  set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 900
+                       ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
+endforeach()
+
 # Besides test_slow_*.sh, the default run leaves out these tests, most of which take over 15 seconds.
 set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce test_sim_repair test_sim_swarm
              e2e_addresses e2e_bench e2e_build e2e_captured_member e2e_compat_backup_kinds e2e_compat_data e2e_crowd
@@ -202,12 +226,8 @@ set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce 
              e2e_reference e2e_renumbering e2e_s3 e2e_service_records e2e_services e2e_space e2e_spaces e2e_supervisor
              e2e_web
              APPEND PROPERTY LABELS slow)
-set(long_tests e2e_slow_part_time
-  test_sim_members test_sim_swarm e2e_large_file e2e_slow_failover e2e_slow_package e2e_slow_python
-    e2e_slow_minio e2e_slow_s3 e2e_slow_web_pages
-    e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni)
 set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
-set_property(TEST ${long_tests} e2e_s3 e2e_web e2e_manual e2e_slow_soak PROPERTY COST 200)
+set_property(TEST ${long_tests} previous_s3 PROPERTY COST 200)
 
 # Without libFuzzer, a fuzzer is a test that replays its seed inputs. The default build thus shows that each one links.
 if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)
@@ -267,9 +287,10 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   add_test(NAME lint_globals COMMAND sh ${tests}/lint/globals.sh ${CMAKE_BINARY_DIR})
   add_test(NAME lint_hardening COMMAND sh ${tests}/lint/hardening.sh $<TARGET_FILE:shoal>
            ${CMAKE_BINARY_DIR}/compile_commands.json)
+  add_test(NAME lint_subjects COMMAND sh ${tests}/lint/subjects.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   add_test(NAME lint_selftest COMMAND sh ${tests}/lint/selftest.sh)
   add_test(NAME lint_tidy COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-  set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals
+  set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals lint_subjects
                        lint_limits lint_shell lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
   set_tests_properties(lint_shell lint_format PROPERTIES COST 50)
   # shellcheck analyses lib.sh again for each script that sources it, so the default run checks only the newest changes.

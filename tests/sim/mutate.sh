@@ -213,8 +213,8 @@ fi
 if [ -n "$only" ]; then
     names=$(printf '%s\n' "$only" | tr ',' '\n')
 elif [ -n "$sample" ]; then
-    names=$(awk '/^= / { name = $2 } /^caught: / && NF == 2 { print name }' "$list" |
-        sh "$here/../sample.sh" pick "$sample" mutations)
+    names=$(awk '/^= / { name = $2 } /^file: / { file = $2 } /^caught: / && NF == 2 { print file, name }' "$list" |
+        sh "$here/../sample.sh" pick "$sample" mutations | cut -d ' ' -f 2)
 else
     names=$all
 fi
