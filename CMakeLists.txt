@@ -168,7 +168,8 @@ shoal_library(shoal_judges simnet/judges shoal_world)
 shoal_library(shoal_swarm simnet/swarm shoal_judges shoal_station)
 shoal_library(shoal_faults simnet/faults shoal_swarm)
 shoal_library(shoal_runner simnet/runner shoal_faults)
-shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
+shoal_library(shoal_disasters simnet/disasters shoal_runner)
+shoal_library(shoal_scenarios simnet/scenarios shoal_disasters)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
 file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)

@@ -9,6 +9,7 @@
 #include "crypto/identity.h"
 #include "crypto/noise.h"
 #include "node/wire/client.h"
+#include "simnet/disasters/disaster.h"
 #include "simnet/runner/minimize.h"
 #include "simnet/runner/options.h"
 #include "simnet/runner/pool.h"
@@ -43,8 +44,14 @@ static void usage(FILE *out) {
           "  --shrink        Search for a smaller run that fails like this seed.\n"
           "  --scenarios     Run all scenarios with the given seeds (default 1).\n"
           "  --list          List the scenarios and what each one tests.\n"
+          "  --disaster NAME Run only this kind of disaster, in a swarm that the seed chooses.\n"
           "  --limit N       Limit --shrink to N seconds of real time (default 600).\n",
           out);
+    fputs("disasters:", out);
+    for (size_t i = 0; disaster_name(i); i++) {
+        fprintf(out, " %s", disaster_name(i));
+    }
+    fputc('\n', out);
 }
 
 static void print_trace(void *ctx, uint64_t now_us, const char *line) {
@@ -109,8 +116,33 @@ static bool report(struct job_options *o, const struct run_options *run, const s
     return r->passed;
 }
 
+/* The disaster has a swarm of its own, so that it replays quickly and leaves the ordinary run as it is. */
+static void add_disaster(const struct run_options *options, struct run_result *result) {
+    struct run_options drawn = *options;
+    struct run_result after;
+    drawn.disaster = disaster_of_seed(options->seed);
+    if (!drawn.disaster || !result->passed) {
+        return;
+    }
+    result->passed = false; /* The process may die. */
+    disaster_play(&drawn, &after);
+    result->hash ^= after.hash;
+    result->passed = after.passed;
+    if (!after.passed) {
+        result->checker = after.checker;
+        snprintf(result->reason, sizeof(result->reason), "--disaster %.24s: %.210s", drawn.disaster, after.reason);
+    }
+}
+
 static void run_once(const struct run_options *options, struct run_result *result) {
-    (options->scenario ? scenario_play : run_seed)(options, result);
+    if (options->scenario) {
+        scenario_play(options, result);
+    } else if (options->disaster) {
+        disaster_play(options, result);
+    } else {
+        run_seed(options, result);
+        add_disaster(options, result);
+    }
 }
 
 static void run_twice(const struct run_options *options, struct run_result *result) {
@@ -191,6 +223,9 @@ static bool take_option(int option, const char *text, struct job_options *o) {
     case 'l':
         o->run.schedule = print_schedule;
         return true;
+    case 'D':
+        o->run.disaster = text;
+        return disaster_exists(text);
     case 'H':
         o->run.history = stdout;
         return true;
@@ -229,6 +264,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
         {"metrics", no_argument, NULL, 'M'},
         {"shrink", no_argument, NULL, 'x'},
         {"scenarios", no_argument, NULL, 'S'},
+        {"disaster", required_argument, NULL, 'D'},
         {"list", no_argument, NULL, 'L'},
         {"limit", required_argument, NULL, 'i'},
         {"help", no_argument, NULL, 'h'},
@@ -251,7 +287,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
         }
         o->scenarios[o->scenario_count++] = argv[optind];
     }
-    bool one = o->first == o->last && o->scenario_count == 0;
+    bool one = o->first == o->last && o->scenario_count == 0 && !o->run.disaster;
     return optind == argc && o->first <= o->last && (one || !o->shrink);
 }
 

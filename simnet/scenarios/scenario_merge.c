@@ -1,18 +1,16 @@
-/* A swarm is rescued from copies of its five disks that were taken at different times (`shoal rescue --from`). The
- * merge runs in a world of its own, which has one host for each copy and one for the target. */
+/* A swarm is rescued from copies of its five disks that were taken at different times (`shoal rescue --from`). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "node/runtime/merge.h"
 #include "node/store/store.h"
+#include "simnet/disasters/combine.h"
 #include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 
 #define NODES 5
-#define TARGET (NODES + 1)
 #define FILES 16
 #define FILE_BYTES 100000            /* Too large to be stored inline. */
 #define MANY_CHUNKS_BYTES (5u << 20) /* With LIST_CHUNKS, this needs a tree of chunk lists. */
@@ -24,118 +22,17 @@
 #define SETTLED_MS 150000 /* Every pending reference is confirmed or dropped. */
 #define SCRUB_MS 10000
 #define CUT_STEP_EVENTS 37
-#define CAPACITY_BYTES ((uint64_t)1 << 32)
 
-/* ---- the merge --------------------------------------------------------------------------------------------------- */
-
-struct merge_fixture {
-    struct sim *sim;
-    struct sim_ports ports[TARGET + 1];
-    struct merge *merge;
-    bool is_done;
-    int status;
-    uint32_t lost;
-};
-
-static void host_booted(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
-    struct merge_fixture *w = ctx;
-    w->ports[sim_host_number(h)] = *ports;
-    sim_disk_make(h);
-}
-
-static void host_died(void *ctx, struct sim_host *h) {
-    (void)ctx;
-    sim_host_abandon_ops(h);
-}
-
-static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
-    (void)name;
-    ((struct merge_fixture *)ctx)->lost += kind == FILE_UNREADABLE;
-}
-
-static bool progress_made(void *ctx, uint64_t size_bytes) {
-    (void)ctx;
-    (void)size_bytes;
-    return true;
-}
-
-static void step_done(void *ctx, int status) {
-    struct merge_fixture *w = ctx;
-    w->is_done = true;
-    w->status = status;
-}
-
-/* Returns false if the step fails or uses up the events. */
-static bool run_step(struct merge_fixture *w, uint64_t *events_left) {
-    w->is_done = false;
-    while (!w->is_done && *events_left > 0 && sim_step(w->sim, SIM_FOREVER)) {
-        --*events_left;
-    }
-    return w->is_done && w->status == 0;
-}
-
-/* Runs the merge, and cuts the power after at most `events` events. Returns whether it completed. */
-static bool attempt_merge(struct merge_fixture *w, const struct identity *identity, uint64_t events) {
-    struct merge_params params = {
-        .source_count = NODES, .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = w}};
-    sim_disk_lose(sim_host(w->sim, TARGET), DISK_LOG);
-    sim_disk_lose(sim_host(w->sim, TARGET), DISK_META);
-    for (uint32_t host = 1; host <= TARGET; host++) {
-        sim_host_start(sim_host(w->sim, host));
-        params.sources[host - 1] = w->ports[host].disk;
-    }
-    params.random = w->ports[TARGET].random;
-    w->lost = 0;
-    CHECK(merge_new(&params, &w->merge) == 0);
-    bool is_complete = run_step(w, &events);
-    if (is_complete) {
-        merge_build(w->merge, w->ports[TARGET].disk, false);
-        is_complete = run_step(w, &events) && merge_commit(w->merge, identity) == 0 && run_step(w, &events);
-    }
-    merge_stop(w->merge);
-    for (uint32_t host = 1; host <= TARGET; host++) {
-        sim_host_crash(sim_host(w->sim, host), SIM_CRASH_POWER);
-    }
-    merge_free(w->merge);
-    return is_complete;
-}
-
-/* Repeats the merge with a later power cut each time, until it completes. Returns a copy of the target's stores. */
-static struct sim_copy *merge_copies(struct script *s, struct sim_copy *const *copies,
-                                     const struct identity *identity) {
-    struct merge_fixture w = {0};
-    uint32_t cuts = 0;
-    w.sim = sim_new(&(const struct sim_options){.seed = s->seed, .hosts = TARGET, .capacity_bytes = CAPACITY_BYTES},
-                    &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &w});
-    for (uint32_t i = 0; i < NODES; i++) {
-        sim_disk_restore(sim_host(w.sim, i + 1), copies[i], SIM_ENVS_ALL);
-    }
-    while (w.status == 0 && !attempt_merge(&w, identity, (uint64_t)(cuts + 1) * CUT_STEP_EVENTS)) {
-        cuts++;
-    }
-    script_expect(s, w.status == 0, "the merge fails: %s", err_name(w.status));
-    script_expect(s, w.lost == 0, "the merge loses %" PRIu32 " files whose chunks are on the disks", w.lost);
-    script_require(s, cuts > 1, "the merge is interrupted");
-    struct sim_copy *merged = sim_disk_copy(sim_host(w.sim, TARGET));
-    sim_free(w.sim);
-    return merged;
-}
-
-/* Starts node 1 from the merged stores. The ledgers are reset, because the new groups share no history with the old. */
+/* Repeats the merge with a later power cut each time, and starts node 1 from its result. */
 static void start_merged(struct sim_fixture *d, struct sim_copy *const *copies) {
-    struct swarm *swarm = &d->stage.swarm;
-    const struct raft_checker old = *swarm->raft_checker;
-    for (uint32_t node = 1; node <= NODES; node++) {
-        swarm_wipe_host(swarm, node);
-    }
-    checker_release(swarm->raft_checker);
-    checker_init(swarm->raft_checker, swarm, swarm->bits);
-    swarm->raft_checker->promoted = old.promoted;
-    swarm->raft_checker->ctx = old.ctx;
-    struct sim_copy *merged = merge_copies(d->script, copies, &swarm_node(swarm, 1)->identity);
-    sim_disk_restore(fixture_host(d, 1), merged, SIM_ENVS_ALL);
-    sim_copy_free(merged);
-    swarm_node(swarm, 1)->key = PARTS_KEY_WHOLE;
+    struct script *s = d->script;
+    const struct combine_params params = {
+        .copies = copies, .count = NODES, .seed = s->seed, .cut_events = CUT_STEP_EVENTS};
+    const struct combine_result merged = combine_into(&d->stage.swarm, &params);
+    script_expect(s, merged.status == 0, "the merge fails: %s", err_name(merged.status));
+    script_expect(s, merged.unreadable_files == 0, "the merge loses %" PRIu32 " files whose chunks are on the disks",
+                  merged.unreadable_files);
+    script_require(s, merged.cuts > 1, "the merge is interrupted");
     fixture_start(d, 1);
     script_expect(d->script, fixture_ready(d, 1, SOON_MS), "the merged node does not start");
 }
@@ -272,30 +169,11 @@ static bool snapshot_notices(struct sim_host *h) {
 }
 
 static bool rescue_notices(struct sim_host *h) {
-    struct merge_fixture w = {0};
     struct sim_copy *copy = sim_disk_copy(h);
-    uint64_t events = UINT64_MAX;
-    w.sim = sim_new(&(const struct sim_options){.seed = 1, .hosts = 2, .capacity_bytes = CAPACITY_BYTES},
-                    &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &w});
-    sim_disk_restore(sim_host(w.sim, 1), copy, SIM_ENVS_ALL);
+    const struct combine_result preview =
+        combine_preview(&(const struct combine_params){.copies = &copy, .count = 1, .seed = 1});
     sim_copy_free(copy);
-    sim_host_start(sim_host(w.sim, 1));
-    sim_host_start(sim_host(w.sim, 2));
-    const struct merge_params params = {
-        .sources = {w.ports[1].disk},
-        .source_count = 1,
-        .random = w.ports[2].random,
-        .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = &w}};
-    CHECK(merge_new(&params, &w.merge) == 0);
-    CHECK(run_step(&w, &events));
-    merge_build(w.merge, w.ports[2].disk, true);
-    const bool notices = run_step(&w, &events) && merge_report(w.merge)->corrupt_count == 1;
-    merge_stop(w.merge);
-    sim_host_crash(sim_host(w.sim, 1), SIM_CRASH_POWER);
-    sim_host_crash(sim_host(w.sim, 2), SIM_CRASH_POWER);
-    merge_free(w.merge);
-    sim_free(w.sim);
-    return notices;
+    return preview.status == 0 && preview.corrupt_arcs == 1;
 }
 
 /* The arc is idle and its replicas are not compared, so only the scrub reads a follower's rows. */

@@ -555,7 +555,7 @@ void checker_check_host(struct raft_checker *w, uint32_t host) {
     const struct node *node = swarm_node(w->swarm, host)->node;
     struct checker_host *h = &w->hosts[host - 1];
     const struct groups *g = node ? node_groups(node) : NULL;
-    if (!g || groups_steps(g) == h->steps || w->swarm->failure[0] != '\0') {
+    if (!g || w->is_suspended || groups_steps(g) == h->steps || w->swarm->failure[0] != '\0') {
         return;
     }
     h->steps = groups_steps(g);
@@ -657,6 +657,9 @@ static bool is_due(struct raft_checker *w, uint32_t host, uint32_t group) {
 }
 
 void checker_sample(struct raft_checker *w) {
+    if (w->is_suspended) {
+        return;
+    }
     uint32_t group = w->next_table;
     w->next_table = (w->next_table + 1) % w->groups;
     for (uint32_t host = 1; host <= w->swarm->count; host++) {

@@ -79,6 +79,7 @@ struct raft_checker {
     struct checker_host *hosts;    /* Indexed by host number - 1. */
     uint32_t next_table;           /* The next group for checker_sample. */
     uint64_t lost_us;              /* Time of the last checker_lost, or 0. */
+    bool is_suspended;             /* A disaster has forked the logs, so violations are expected. */
     /* Optional. Called when a committed configuration promotes a learner. */
     void (*promoted)(void *ctx, uint32_t group, uint32_t node);
     void (*configured)(void *ctx, uint32_t group); /* Optional. Called for each committed configuration. */

@@ -82,6 +82,10 @@ static struct client_message swarm_request(const struct user_request *q) {
     case USER_STATUS_DETAILS:
         m.kind = CLIENT_STATUS_DETAILS;
         break;
+    case USER_SCRUB:
+        m.kind = CLIENT_SCRUB;
+        m.u.scrub.now = true;
+        break;
     case USER_INVITE:
         m.kind = CLIENT_INVITE;
         m.u.invite.expires_ms = q->lasts_ms > 0 ? q->lasts_ms : 3600 * 1000;

@@ -27,7 +27,8 @@ enum user_kind {
     USER_REPLICAS,
     USER_BUCKET,  /* Changes the settings of the bucket that contains `name`. */
     USER_STORAGE, /* Changes that bucket's storage policy. */
-    USER_STATUS_DETAILS
+    USER_STATUS_DETAILS,
+    USER_SCRUB /* Starts a scrub. */
 };
 
 struct user_request {

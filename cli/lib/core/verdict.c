@@ -770,7 +770,7 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
     }
 
     if (!worst) {
-        out->advice.kind = REMEDY_REMOVE_FILES;
+        out->advice = (struct remedy){.kind = REMEDY_REMOVE_FILES, .nodes = list_members(s, disk_is_full)};
         return true;
     }
     out->advice.kind = worst->value > 0 ? REMEDY_FREE_FILE_SYSTEM : REMEDY_REMOVE_FILES_UNDER;

@@ -1,0 +1,140 @@
+#include "simnet/disasters/combine.h"
+
+#include "crypto/check.h"
+#include "simnet/swarm/checker.h"
+
+#define CAPACITY_BYTES ((uint64_t)1 << 32)
+
+struct combining {
+    const struct combine_params *params;
+    struct sim *sim;
+    struct sim_host *target;
+    struct sim_ports ports[MERGE_SOURCES_MAX + 1]; /* Indexed by host number - 1. */
+    uint64_t events_left;
+    bool is_step_done;
+    struct combine_result result;
+};
+
+static void host_booted(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
+    struct combining *c = ctx;
+    c->ports[sim_host_number(h) - 1] = *ports;
+    sim_disk_make(h);
+}
+
+static void host_died(void *ctx, struct sim_host *h) {
+    (void)ctx;
+    sim_host_abandon_ops(h);
+}
+
+static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
+    struct combining *c = ctx;
+    c->result.unreadable_files += kind == FILE_UNREADABLE;
+    if (c->params->lost) {
+        c->params->lost(c->params->ctx, kind, name);
+    }
+}
+
+static bool progress_made(void *ctx, uint64_t size_bytes) {
+    (void)ctx;
+    (void)size_bytes;
+    return true;
+}
+
+static void step_done(void *ctx, int status) {
+    struct combining *c = ctx;
+    c->is_step_done = true;
+    c->result.status = status;
+}
+
+/* Returns false if the step fails or uses up the events. */
+static bool run_step(struct combining *c) {
+    for (c->is_step_done = false; !c->is_step_done && c->events_left > 0; c->events_left--) {
+        CHECK(sim_step(c->sim, SIM_FOREVER));
+    }
+    return c->is_step_done && c->result.status == 0;
+}
+
+static bool run_steps(struct combining *c, struct merge *merge, const struct identity *identity) {
+    if (!run_step(c)) {
+        return false;
+    }
+    merge_build(merge, c->ports[c->params->count].disk, identity == NULL);
+    if (!run_step(c)) {
+        return false;
+    }
+    c->result.corrupt_arcs = merge_report(merge)->corrupt_count;
+    if (!identity) {
+        return true;
+    }
+    CHECK(merge_commit(merge, identity) == 0);
+    return run_step(c);
+}
+
+/* Returns whether the merge has completed before the power cut. */
+static bool attempt(struct combining *c, const struct identity *identity) {
+    const uint32_t count = c->params->count;
+    struct merge_params params = {
+        .source_count = count, .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = c}};
+    struct merge *merge;
+    sim_disk_lose(c->target, DISK_LOG);
+    sim_disk_lose(c->target, DISK_META);
+    for (uint32_t i = 0; i < count; i++) {
+        sim_host_start(sim_host(c->sim, i + 1));
+        params.sources[i] = c->ports[i].disk;
+    }
+    sim_host_start(c->target);
+    params.random = c->ports[count].random;
+    c->result.unreadable_files = 0;
+    c->events_left = c->params->cut_events > 0 ? (c->result.cuts + 1) * c->params->cut_events : UINT64_MAX;
+
+    CHECK(merge_new(&params, &merge) == 0);
+    const bool is_complete = run_steps(c, merge, identity);
+    merge_stop(merge);
+    for (uint32_t host = 1; host <= count + 1; host++) {
+        sim_host_crash(sim_host(c->sim, host), SIM_CRASH_POWER);
+    }
+    merge_free(merge);
+    return is_complete;
+}
+
+/* `heir` receives the result; NULL for a dry run. */
+static struct combine_result combine(const struct combine_params *params, struct swarm_node *heir) {
+    struct combining c = {.params = params};
+    const struct sim_options options = {
+        .seed = params->seed, .hosts = params->count + 1, .capacity_bytes = CAPACITY_BYTES};
+    CHECK(params->count > 0 && params->count <= MERGE_SOURCES_MAX);
+    c.sim = sim_new(&options, &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &c});
+    c.target = sim_host(c.sim, params->count + 1);
+    for (uint32_t i = 0; i < params->count; i++) {
+        sim_disk_restore(sim_host(c.sim, i + 1), params->copies[i], SIM_ENVS_ALL);
+    }
+    while (c.result.status == 0 && !attempt(&c, heir ? &heir->identity : NULL)) {
+        c.result.cuts++;
+    }
+
+    if (heir) {
+        struct sim_copy *merged = sim_disk_copy(c.target);
+        sim_disk_restore(heir->host, merged, SIM_ENVS_ALL);
+        sim_copy_free(merged);
+        heir->key = PARTS_KEY_WHOLE;
+    }
+    sim_free(c.sim);
+    return c.result;
+}
+
+struct combine_result combine_preview(const struct combine_params *params) {
+    return combine(params, NULL);
+}
+
+/* The ledgers are reset, because the new groups share no history with the old. */
+struct combine_result combine_into(struct swarm *w, const struct combine_params *params) {
+    const struct raft_checker old = *w->raft_checker;
+    for (uint32_t host = 1; host <= w->count; host++) {
+        swarm_wipe_host(w, host);
+    }
+    checker_release(w->raft_checker);
+    checker_init(w->raft_checker, w, w->bits);
+    w->raft_checker->promoted = old.promoted;
+    w->raft_checker->ctx = old.ctx;
+    return combine(params, swarm_node(w, 1));
+}

@@ -1,0 +1,127 @@
+/* The commands through which an operator sees the swarm. They run the shipped client. */
+#include <fnmatch.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "cli/lib/core/admin.h"
+#include "crypto/errors.h"
+#include "simnet/disasters/internal.h"
+#include "simnet/world/driver.h"
+
+void console_log(struct disaster *d, const char *format, ...) {
+    char line[3 * PHRASE_SIZE];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(line, sizeof(line), format, args);
+    va_end(args);
+    sim_remark(d->stage.swarm.sim, "%s", line);
+    if (d->options->schedule) {
+        d->options->schedule(d->options->trace_ctx, sim_now_us(d->stage.swarm.sim), line);
+    }
+}
+
+uint32_t console_host(struct disaster *d) {
+    uint32_t chosen = 0, count = 0;
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        if (swarm_node(&d->stage.swarm, host)->ready && prng_below(&d->prng, ++count) == 0) {
+            chosen = host;
+        }
+    }
+    return chosen;
+}
+
+bool console_wait(struct disaster *d, uint64_t seconds) {
+    return stage_run_until(&d->stage, seconds * SIM_SECOND, NULL, NULL);
+}
+
+bool console_request(struct disaster *d, struct user_request request) {
+    const uint32_t host = console_host(d);
+    if (host == 0) {
+        return stage_fail(&d->stage, "no node serves");
+    }
+    return stage_request(&d->stage, host, &request, &d->response);
+}
+
+bool console_require(struct disaster *d, struct user_request request) {
+    if (!console_request(d, request)) {
+        return false;
+    }
+    if (d->response.status != 0) {
+        return stage_fail(&d->stage, "a request fails with %s: %s", err_name(d->response.status), d->response.message);
+    }
+    return true;
+}
+
+static bool has_finished(const void *ctx) {
+    return ((const struct client_op *)ctx)->status != CLIENT_PENDING;
+}
+
+bool console_status(struct disaster *d, uint32_t host, struct swarm_verdict *out) {
+    const struct sim_driver_params params = {.hosts = &host, .host_count = 1};
+    struct sim_driver *driver = sim_driver_new(d->stage.swarm.sim, &params);
+    const struct client_op *op = client_status(sim_driver_client(driver), NULL, true);
+    CHECK(op);
+    bool good = stage_run_until(&d->stage, STAGE_CALL_US, has_finished, op);
+    if (op->status != 0) {
+        good = stage_fail(&d->stage, "the status fails: %s", client_op_error(op));
+        goto done;
+    }
+    *out = *client_status_result(op)->verdict;
+    for (uint32_t i = 0; i < out->count; i++) {
+        out->reasons[i].advice.text = NULL;
+    }
+done:
+    sim_driver_free(driver);
+    return good;
+}
+
+static void lost_rows_received(void *ctx, struct client_op *op) {
+    struct lost_row row;
+    while (op->status == CLIENT_PENDING && client_list_lost_next(op, &row) == 0) {
+        inventory_report(ctx, row.name);
+    }
+}
+
+static bool list_lost_of(struct disaster *d, uint32_t host) {
+    const struct sim_driver_params params = {.hosts = &host, .host_count = 1, .ready = lost_rows_received, .ctx = d};
+    struct sim_driver *driver = sim_driver_new(d->stage.swarm.sim, &params);
+    const uint32_t node = swarm_node(&d->stage.swarm, host)->number;
+    const struct client_op *op = client_list_lost(sim_driver_client(driver), NULL, node);
+    CHECK(op);
+    const bool good = stage_run_until(&d->stage, STAGE_CALL_US, has_finished, op);
+    sim_driver_free(driver);
+    return good;
+}
+
+bool console_list_lost(struct disaster *d) {
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        if (!list_lost_of(d, host)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool ends_with_remedy(const char *message, enum remedy_kind kind) {
+    char pattern[PHRASE_SIZE] = "*";
+    for (const char *at = remedy_template(kind); *at != '\0'; at++) {
+        if (*at == '{') {
+            phrase_add(pattern, "*");
+            at += strcspn(at, "}");
+        } else {
+            phrase_add(pattern, "%c", *at);
+        }
+    }
+    return fnmatch(pattern, message, 0) == 0;
+}
+
+/* One remedy may end with the words of another, so the longest wins. */
+enum remedy_kind console_remedy_in(const char *message) {
+    enum remedy_kind found = REMEDY_NONE;
+    for (enum remedy_kind kind = 0; kind < REMEDY_KINDS; kind++) {
+        if (strlen(remedy_template(kind)) > strlen(remedy_template(found)) && ends_with_remedy(message, kind)) {
+            found = kind;
+        }
+    }
+    return found;
+}

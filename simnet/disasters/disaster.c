@@ -1,0 +1,138 @@
+/* One run: store files, strike, assess the disks, follow the advice, and check the files. */
+#include "simnet/disasters/disaster.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "simnet/disasters/internal.h"
+
+#define SEED_EVERY 3
+#define KIND_STREAM 71
+#define RUN_STREAM 72
+#define CAPACITY_BYTES ((uint64_t)1 << 30)
+#define HASTE_CHANCE (PRNG_MILLION / 2)
+#define SPARE_HOSTS 2
+#define FIRST_FILES 30
+#define LAST_FILES 12
+#define OUT_AFTER_MS_MIN 20000
+#define OUT_AFTER_MS_MAX 120000
+#define SETTLED_SECONDS 30
+#define SWEPT_SECONDS 660 /* A sweep has then deleted the chunks that lack a reference. */
+
+const char *disaster_name(size_t index) {
+    const struct disaster_kind *kind = disaster_kind_at(index);
+    return kind ? kind->name : NULL;
+}
+
+static const struct disaster_kind *find_kind(const char *name) {
+    for (size_t i = 0; disaster_kind_at(i); i++) {
+        if (strcmp(disaster_kind_at(i)->name, name) == 0) {
+            return disaster_kind_at(i);
+        }
+    }
+    return NULL;
+}
+
+bool disaster_exists(const char *name) {
+    return find_kind(name) != NULL;
+}
+
+const char *disaster_of_seed(uint64_t seed) {
+    const char *chosen = NULL;
+    struct prng prng;
+    if (seed % SEED_EVERY != 0) {
+        return NULL;
+    }
+    prng_init(&prng, seed, PRNG_SCENARIO, KIND_STREAM);
+    for (size_t i = 0, count = 0; disaster_kind_at(i); i++) {
+        if (disaster_kind_at(i)->is_drawn && prng_below(&prng, ++count) == 0) {
+            chosen = disaster_name(i);
+        }
+    }
+    return chosen;
+}
+
+static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
+    struct swarm_options options = {.seed = d->options->seed,
+                                    .bits = 3,
+                                    .replicas = 3,
+                                    .capacity = CAPACITY_BYTES,
+                                    .out_after_ms = prng_range(&d->prng, OUT_AFTER_MS_MIN, OUT_AFTER_MS_MAX),
+                                    .trace = d->options->trace,
+                                    .trace_ctx = d->options->trace_ctx};
+    kind->shape(&d->prng, &options);
+    d->stage.founders = options.nodes;
+    options.nodes += SPARE_HOSTS;
+    swarm_init(&d->stage.swarm, &options);
+    history_init(&d->stage.history, d->stage.swarm.sim);
+    workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
+}
+
+static bool prepare(struct disaster *d) {
+    const struct user_request code = {
+        .kind = USER_STORAGE, .name = INVENTORY_CODED "/", .storage.storage_class = STORAGE_CODED};
+    if (!stage_form_swarm(&d->stage, &d->response) || !stage_wait_healthy(&d->stage, &d->response)) {
+        return false;
+    }
+    d->stage.checking = RUN_WRITING;
+    if (d->stage.swarm.replicas >= 3 && !console_require(d, code)) {
+        return false;
+    }
+    return inventory_store(d, FIRST_FILES) && console_wait(d, SETTLED_SECONDS);
+}
+
+/* No advice leads here, but it must lead on from here. A removal fails if the root group has no quorum. */
+static bool force_dead_members_out(struct disaster *d) {
+    for (uint32_t node = 1; node <= d->stage.founders && console_host(d) != 0; node++) {
+        const struct user_request request = {
+            .kind = USER_MEMBER, .action = CLIENT_DISMISS, .member = node, .force = true};
+        if (swarm_present(&d->stage.swarm, node)) {
+            continue;
+        }
+        console_log(d, "in haste: shoal remove --force %" PRIu32, node);
+        if (!console_request(d, request)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool run_phases(struct disaster *d, const struct disaster_kind *kind) {
+    if (!prepare(d) || !kind->strike(d)) {
+        return false;
+    }
+    inventory_assess(d);
+    if (prng_chance(&d->prng, HASTE_CHANCE) && !force_dead_members_out(d)) {
+        return false;
+    }
+    if (!obedient_recover(d) || !inventory_check(d)) {
+        return false;
+    }
+    d->stage.checking = RUN_WRITING;
+    if (!inventory_store(d, LAST_FILES) || !console_require(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
+        return false;
+    }
+    return console_wait(d, SWEPT_SECONDS) && inventory_check(d);
+}
+
+void disaster_play(const struct run_options *options, struct run_result *result) {
+    const struct disaster_kind *kind = find_kind(options->disaster);
+    struct disaster *d = calloc(1, sizeof(*d));
+    CHECK(kind && d);
+    *result = (struct run_result){0};
+    d->options = options;
+    d->stage.result = result;
+    prng_init(&d->prng, options->seed, PRNG_SCENARIO, RUN_STREAM);
+    create_hosts(d, kind);
+
+    result->passed = run_phases(d, kind);
+    CHECK(result->passed == (result->reason[0] == '\0'));
+    result->hash = sim_hash(d->stage.swarm.sim);
+    result->events = sim_events_count(d->stage.swarm.sim);
+    swarm_metrics(&d->stage.swarm, &result->metrics);
+    swarm_release(&d->stage.swarm);
+    history_release(&d->stage.history);
+    free(d);
+}

@@ -1,0 +1,69 @@
+/* State and functions shared by the files of simnet/disasters. As in stage.h, a function that returns bool returns
+ * false if the run has failed. */
+#ifndef SHOAL_DISASTERS_INTERNAL_H
+#define SHOAL_DISASTERS_INTERNAL_H
+
+#include "cli/lib/core/verdict.h"
+#include "simnet/runner/stage.h"
+
+#define INVENTORY_MAX 96
+#define INVENTORY_PLAIN "plain" /* The two buckets. */
+#define INVENTORY_CODED "coded"
+
+struct inventory_file { /* An acknowledged put. */
+    char name[USER_NAME_SIZE];
+    uint64_t content, size;
+    bool has_name, has_content; /* On the disks that the disaster has left. */
+    bool is_reported;           /* The operator was shown its name as a loss. */
+    bool is_removed;            /* By the operator, as advised. */
+};
+
+struct disaster {
+    const struct run_options *options;
+    struct stage stage;
+    struct prng prng;
+    struct user_result response;
+    struct inventory_file files[INVENTORY_MAX];
+    uint32_t file_count;
+    uint64_t delivery_us; /* The operator has no new machines or disks before this time. */
+    bool has_forked;      /* The disks hold two histories, of which a rescue keeps one. */
+    bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
+};
+
+/* kinds.c */
+struct disaster_kind {
+    const char *name;
+    /* Chooses the number of nodes, and may change other options. */
+    void (*shape)(struct prng *prng, struct swarm_options *out);
+    bool (*strike)(struct disaster *d);
+    bool is_drawn; /* Ordinary seeds draw it. Otherwise it runs only by its name. */
+};
+const struct disaster_kind *disaster_kind_at(size_t index); /* NULL after the last one. */
+
+/* inventory.c: the files, and the checker of their fate */
+bool inventory_store(struct disaster *d, uint32_t count);
+struct digest inventory_chunk(const struct inventory_file *file);
+/* Works out from the disks which files can still be rebuilt. */
+void inventory_assess(struct disaster *d);
+void inventory_report(struct disaster *d, const char *name);
+/* Checks that each file that could be rebuilt is readable, and that every loss was reported. */
+bool inventory_check(struct disaster *d);
+
+/* console.c: the commands through which an operator sees the swarm */
+void console_log(struct disaster *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+uint32_t console_host(struct disaster *d); /* A random host whose node serves, or 0. */
+bool console_wait(struct disaster *d, uint64_t seconds);
+/* Sends the request to any node, and leaves the result in d->response. console_require also demands success. */
+bool console_request(struct disaster *d, struct user_request request);
+bool console_require(struct disaster *d, struct user_request request);
+/* `shoal status`. The remedies lose their `text`. */
+bool console_status(struct disaster *d, uint32_t host, struct swarm_verdict *out);
+/* `shoal lost`. It marks the listed files as reported. */
+bool console_list_lost(struct disaster *d);
+/* Recognizes the remedy at the end of an error message. */
+enum remedy_kind console_remedy_in(const char *message);
+
+/* obedient.c: follows the advice until the verdict is ok */
+bool obedient_recover(struct disaster *d);
+
+#endif

@@ -1,0 +1,159 @@
+/* The files of a run, and the checker of their fate. It reads the disks, and trusts no node's opinion of them. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/store/chunks.h"
+#include "node/store/store.h"
+#include "simnet/disasters/internal.h"
+#include "simnet/swarm/holdings.h"
+#include "simnet/world/content.h"
+
+#define INLINE_SIZE 200
+#define CHUNKED_SIZE 140000 /* One chunk that is large enough to be coded. */
+#define INLINE_EVERY 3
+
+bool inventory_store(struct disaster *d, uint32_t count) {
+    CHECK(count <= INVENTORY_MAX - d->file_count);
+    for (; count > 0; count--) {
+        const uint32_t index = d->file_count++;
+        struct inventory_file *file = &d->files[index];
+        *file = (struct inventory_file){.content = prng_u64(&d->prng),
+                                        .size = index % INLINE_EVERY == 0 ? INLINE_SIZE : CHUNKED_SIZE,
+                                        .has_name = true,
+                                        .has_content = true};
+        snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
+                 index);
+        struct user_request put = {.kind = USER_PUT, .content = file->content, .size = file->size};
+        memcpy(put.name, file->name, sizeof(put.name));
+        if (!console_require(d, put)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct digest inventory_chunk(const struct inventory_file *file) {
+    struct digest digest;
+    uint8_t *stored = malloc(CHUNK_HEADER_SIZE + file->size);
+    CHECK(stored);
+    chunk_header_encode(stored, 0, file->size);
+    content_fill(file->content, 0, stored + CHUNK_HEADER_SIZE, file->size);
+    digest_of(stored, CHUNK_HEADER_SIZE + file->size, &digest);
+    free(stored);
+    return digest;
+}
+
+void inventory_report(struct disaster *d, const char *name) {
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        d->files[i].is_reported |= strcmp(d->files[i].name, name) == 0;
+    }
+}
+
+/* ---- the disks ----------------------------------------------------------------------------------------------------
+ */
+
+/* Keys are unique across the buckets. */
+static void note_name(struct disaster *d, const struct name_row *row) {
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        const char *key = strchr(d->files[i].name, '/') + 1;
+        d->files[i].has_name |= strlen(key) == row->key_size && memcmp(key, row->key, row->key_size) == 0;
+    }
+}
+
+static void read_names(struct disaster *d, struct sim_host *host) {
+    struct chunk_ref *chunks = calloc(COMMAND_CHUNKS_MAX, sizeof(*chunks));
+    struct slice key, value;
+    struct txn *txn;
+    CHECK(chunks && store_begin(sim_host_store(host, DISK_META), false, &txn) == 0);
+    int rc = txn_seek(txn, TABLE_NAMES, (struct slice){0}, &key, &value);
+    while (rc == 0 || rc == ERR_DAMAGED) {
+        struct name_row row;
+        uint8_t last[TXN_KEY_MAX];
+        if (rc == 0 && name_row_decode(value.bytes, value.size, chunks, &row) == 0) {
+            note_name(d, &row);
+        }
+        memcpy(last, key.bytes, key.size);
+        rc = txn_next(txn, TABLE_NAMES, (struct slice){last, key.size}, &key, &value);
+    }
+    store_abort(txn);
+    free(chunks);
+}
+
+static bool can_rebuild_chunk(struct swarm *w, const struct inventory_file *file) {
+    const struct digest digest = inventory_chunk(file);
+    uint8_t *chunk = malloc(CHUNK_STORED_MAX);
+    size_t size;
+    CHECK(chunk);
+    const bool is_rebuilt = holdings_rebuild(w, &digest, chunk, &size);
+    free(chunk);
+    return is_rebuilt;
+}
+
+void inventory_assess(struct disaster *d) {
+    struct swarm *w = &d->stage.swarm;
+    uint32_t whole = 0;
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        d->files[i].has_name = false;
+    }
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        read_names(d, sim_host(w->sim, host));
+    }
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        struct inventory_file *file = &d->files[i];
+        file->has_content = file->size <= INLINE_MAX ? file->has_name : can_rebuild_chunk(w, file);
+        whole += file->has_name && file->has_content;
+    }
+    d->stage.result->lost_files = d->file_count - whole;
+    console_log(d, "the disks can rebuild %" PRIu32 " of %" PRIu32 " files", whole, d->file_count);
+}
+
+/* ---- the judgement ------------------------------------------------------------------------------------------------
+ */
+
+/* Returns the rule that the loss of this file violates, or NULL. */
+static const char *judge_loss(const struct disaster *d, const struct inventory_file *file) {
+    if (file->has_name && file->has_content && !d->has_forked) {
+        return "had survived on the disks, and is lost";
+    }
+    if (d->response.status != ERR_NOT_FOUND) {
+        return "is unreadable under the verdict ok";
+    }
+    if (file->is_reported) {
+        return NULL;
+    }
+    if (file->has_name) {
+        return "has vanished, and no report has named it";
+    }
+    return d->has_consented ? NULL : "has vanished without the operator's consent";
+}
+
+static bool check_file(struct disaster *d, const struct inventory_file *file) {
+    struct user_request get = {.kind = USER_GET};
+    const char *violation = NULL;
+    memcpy(get.name, file->name, sizeof(get.name));
+    if (!console_request(d, get)) {
+        return false;
+    }
+    if (d->response.status != 0) {
+        violation = judge_loss(d, file);
+    } else if (d->response.content != content_identity(file->content, file->size)) {
+        violation = "has the wrong content";
+    }
+    if (violation) {
+        return stage_fail(&d->stage, "%s %s (%s)", file->name, violation, err_name(d->response.status));
+    }
+    return true;
+}
+
+bool inventory_check(struct disaster *d) {
+    d->stage.checking = RUN_READING;
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        if (!check_file(d, &d->files[i])) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,190 @@
+/* The kinds of disaster. Each strikes a healthy swarm that holds files. */
+#include <inttypes.h>
+
+#include "simnet/disasters/internal.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/swarm/rot.h"
+
+#define HALF (PRNG_MILLION / 2)
+#define LATER_FILES 12
+#define DURABLE_SECONDS 20 /* The states of all running replicas then have the earlier files. */
+#define MOMENT_BITS_MAX 24 /* In microseconds: about 17 seconds. */
+
+/* ---- steps --------------------------------------------------------------------------------------------------------
+ */
+
+static void switch_off(struct disaster *d, uint32_t host) {
+    console_log(d, "host %" PRIu32 " loses power", host);
+    sim_host_crash(sim_host(d->stage.swarm.sim, host), SIM_CRASH_POWER);
+}
+
+static void destroy_disk(struct disaster *d, uint32_t host) {
+    console_log(d, "the disk of host %" PRIu32 " dies", host);
+    sim_host_crash(sim_host(d->stage.swarm.sim, host), SIM_CRASH_POWER);
+    swarm_wipe_host(&d->stage.swarm, host);
+}
+
+/* The steps of a change take from milliseconds to seconds, so every order of magnitude is equally likely. A node at its
+ * capacity limit draws the change out, as much data would. */
+static bool destroy_disk_soon(struct disaster *d) {
+    if (prng_chance(&d->prng, HALF)) {
+        const uint32_t host = console_host(d);
+        console_log(d, "host %" PRIu32 " reaches its capacity", host);
+        sim_disk_allow(sim_host(d->stage.swarm.sim, host), 0);
+    }
+    const uint64_t limit_us = UINT64_C(1) << prng_range(&d->prng, MOMENT_BITS_MAX / 2, MOMENT_BITS_MAX);
+    if (!stage_run_until(&d->stage, prng_below(&d->prng, limit_us), NULL, NULL)) {
+        return false;
+    }
+    destroy_disk(d, console_host(d));
+    return true;
+}
+
+static bool store_later_files(struct disaster *d) {
+    return console_wait(d, DURABLE_SECONDS) && inventory_store(d, LATER_FILES) && console_wait(d, DURABLE_SECONDS);
+}
+
+/* A node cannot report corruption before something reads the data. */
+static bool scrub_all(struct disaster *d) {
+    for (uint32_t host = 1; host <= d->stage.founders; host++) {
+        if (!stage_request(&d->stage, host, &(struct user_request){.kind = USER_SCRUB}, &d->response)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool set_role(struct disaster *d, uint32_t host, enum member_role role) {
+    console_log(d, "host %" PRIu32 " gets the role %s", host, member_role_name(role));
+    return console_require(d, (struct user_request){.kind = USER_MEMBER,
+                                                    .action = CLIENT_SET,
+                                                    .member = swarm_node(&d->stage.swarm, host)->number,
+                                                    .settings = {.which = SETTING_ROLE, .role = role}});
+}
+
+/* ---- shapes -------------------------------------------------------------------------------------------------------
+ */
+
+static void shape_large(struct prng *prng, struct swarm_options *out) {
+    out->nodes = (uint32_t)prng_range(prng, 12, 16);
+    out->machines = prng_chance(prng, HALF) ? 4 : 0;
+    out->bits = (unsigned)prng_range(prng, 2, 5);
+}
+
+static void shape_small(struct prng *prng, struct swarm_options *out) {
+    out->nodes = (uint32_t)prng_range(prng, 3, 6);
+    out->replicas = (unsigned)prng_range(prng, 1, 3);
+}
+
+static void shape_three(struct prng *prng, struct swarm_options *out) {
+    (void)prng;
+    out->nodes = 3;
+}
+
+static void shape_pair(struct prng *prng, struct swarm_options *out) {
+    (void)prng;
+    out->nodes = out->replicas = 2;
+}
+
+static void shape_unreplicated(struct prng *prng, struct swarm_options *out) {
+    out->nodes = (uint32_t)prng_range(prng, 1, 2);
+    out->replicas = 1;
+}
+
+/* ---- strikes ------------------------------------------------------------------------------------------------------
+ */
+
+/* A node that was switched off before may be the only, stale survivor of an arc. */
+static bool strike_disks(struct disaster *d) {
+    if (d->stage.swarm.replicas >= 3 && prng_chance(&d->prng, HALF)) {
+        switch_off(d, console_host(d));
+    }
+    if (!store_later_files(d)) {
+        return false;
+    }
+    for (uint64_t left = prng_range(&d->prng, 2, 2 + d->stage.founders / 6); left > 0; left--) {
+        destroy_disk(d, console_host(d));
+    }
+    return true;
+}
+
+static bool strike_role_change(struct disaster *d) {
+    const enum member_role role = prng_chance(&d->prng, HALF / 2) ? MEMBER_PART_TIME : MEMBER_WITNESS;
+    return set_role(d, console_host(d), role) && destroy_disk_soon(d);
+}
+
+static bool strike_coding_change(struct disaster *d) {
+    const struct user_request code = {
+        .kind = USER_STORAGE, .name = INVENTORY_PLAIN "/", .storage.storage_class = STORAGE_CODED};
+    const struct user_request decode = {.kind = USER_STORAGE, .name = INVENTORY_CODED "/"};
+    const struct user_request shrink = {.kind = USER_REPLICAS, .replicas = 2};
+    if (prng_chance(&d->prng, HALF)) {
+        console_log(d, "the replica count falls to 2");
+        return console_require(d, shrink) && destroy_disk_soon(d);
+    }
+    console_log(d, "the buckets swap their storage classes");
+    return console_require(d, code) && console_require(d, decode) && destroy_disk_soon(d);
+}
+
+static bool strike_chunks(struct disaster *d) {
+    for (uint64_t left = prng_range(&d->prng, 2, 6); left > 0; left--) {
+        const struct digest chunk = inventory_chunk(&d->files[prng_below(&d->prng, d->file_count)]);
+        for (uint32_t host = 1; host <= d->stage.founders; host++) {
+            (void)sim_disk_rot(sim_host(d->stage.swarm.sim, host), &chunk, prng_u64(&d->prng));
+        }
+    }
+    return scrub_all(d);
+}
+
+static bool strike_rows(struct disaster *d) {
+    const char *name = d->files[prng_below(&d->prng, d->file_count)].name;
+    console_log(d, "the row of %s rots", name);
+    for (uint32_t host = 1; host <= d->stage.founders; host++) {
+        (void)rot_name(&d->stage.swarm, host, name, CHECKER_CORRUPT);
+    }
+    return scrub_all(d);
+}
+
+/* While its laptop is away, a server is restored from an old copy, accepts files and may restart. */
+static bool strike_sole_voter(struct disaster *d) {
+    enum { SERVER = 1, LAPTOP };
+    struct swarm *w = &d->stage.swarm;
+    if (!set_role(d, LAPTOP, MEMBER_PART_TIME) || !console_wait(d, DURABLE_SECONDS)) {
+        return false;
+    }
+    struct sim_copy *old = sim_disk_copy(sim_host(w->sim, SERVER));
+    if (!store_later_files(d)) {
+        sim_copy_free(old);
+        return false;
+    }
+    switch_off(d, LAPTOP);
+    switch_off(d, SERVER);
+    swarm_roll_back(w, SERVER, old, SIM_ENVS_ALL);
+    sim_copy_free(old);
+    d->has_forked = w->raft_checker->is_suspended = true;
+
+    for (uint64_t starts = prng_range(&d->prng, 1, 3); starts > 0; starts--) {
+        if (!stage_start_node(&d->stage, SERVER) || !store_later_files(d)) {
+            return false;
+        }
+        if (starts > 1) {
+            switch_off(d, SERVER);
+        }
+    }
+    sim_host_start(sim_host(w->sim, LAPTOP));
+    return true;
+}
+
+static const struct disaster_kind kinds[] = {
+    {"dead-disks", shape_large, strike_disks, .is_drawn = false},
+    {"dead-majority", shape_small, strike_disks, .is_drawn = false},
+    {"role-change", shape_three, strike_role_change, .is_drawn = false},
+    {"coding-change", shape_three, strike_coding_change, .is_drawn = false},
+    {"rotten-chunks", shape_small, strike_chunks, .is_drawn = true},
+    {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = false},
+    {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = false},
+};
+
+const struct disaster_kind *disaster_kind_at(size_t index) {
+    return index < sizeof(kinds) / sizeof(kinds[0]) ? &kinds[index] : NULL;
+}

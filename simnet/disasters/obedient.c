@@ -1,0 +1,265 @@
+/* The obedient operator. It does what the status and the refusals advise, and nothing else. Beyond their text, it knows
+ * only which machines can still be switched on. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "simnet/disasters/combine.h"
+#include "simnet/disasters/internal.h"
+#include "simnet/swarm/copies.h"
+
+#define ROUNDS_MAX 40
+#define ROUND_SECONDS 30
+#define DELIVERY_US (300 * (uint64_t)SIM_SECOND)
+
+/* ACTION_NONE: the advice is to wait, or it cannot be carried out now. */
+enum action_outcome { ACTION_NONE, ACTION_TAKEN, ACTION_FAILED };
+
+static enum action_outcome follow(struct disaster *d, const struct remedy *remedy);
+
+static enum action_outcome taken_if(bool good) {
+    return good ? ACTION_TAKEN : ACTION_FAILED;
+}
+
+/* ---- machines -----------------------------------------------------------------------------------------------------
+ */
+
+static bool start_stopped_nodes(struct disaster *d) {
+    bool has_started = false;
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        struct sim_host *h = sim_host(d->stage.swarm.sim, host);
+        if (!sim_host_up(h)) {
+            console_log(d, "operator: starts host %" PRIu32, host);
+            sim_host_start(h);
+            has_started = true;
+        }
+    }
+    return has_started;
+}
+
+static bool has_hardware(const struct disaster *d) {
+    return sim_now_us(d->stage.swarm.sim) >= d->delivery_us;
+}
+
+static uint32_t find_spare_host(struct swarm *w) {
+    for (uint32_t host = w->count; host > 0; host--) {
+        if (!swarm_node(w, host)->belongs) {
+            return host;
+        }
+    }
+    return 0;
+}
+
+static enum action_outcome add_node(struct disaster *d, const struct remedy *remedy) {
+    const uint32_t host = find_spare_host(&d->stage.swarm);
+    (void)remedy;
+    if (host == 0 || !has_hardware(d)) {
+        return ACTION_NONE;
+    }
+    console_log(d, "operator: invites host %" PRIu32, host);
+    if (!console_require(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
+        return ACTION_FAILED;
+    }
+    struct swarm_node *n = swarm_node(&d->stage.swarm, host);
+    CHECK(ticket_decode(d->response.ticket, strlen(d->response.ticket), &n->ticket) == 0);
+    return taken_if(stage_start_node(&d->stage, host));
+}
+
+static enum action_outcome raise_capacity(struct disaster *d, const struct remedy *remedy) {
+    const uint32_t host = copies_host(&d->stage.swarm, remedy->nodes.first[0]);
+    if (host == 0 || !has_hardware(d)) {
+        return ACTION_NONE;
+    }
+    console_log(d, "operator: raises the capacity of host %" PRIu32, host);
+    sim_disk_allow(sim_host(d->stage.swarm.sim, host), SIM_DISK_EMPTY);
+    return ACTION_TAKEN;
+}
+
+/* Removes the first of the nodes, unless it runs. A refusal has its own remedy. */
+static enum action_outcome request_removal(struct disaster *d, struct node_list nodes, bool force) {
+    const struct user_request request = {
+        .kind = USER_MEMBER, .action = CLIENT_DISMISS, .member = nodes.first[0], .force = force};
+    CHECK(nodes.count > 0);
+    if (copies_host(&d->stage.swarm, request.member) != 0) {
+        return ACTION_NONE;
+    }
+    console_log(d, "operator: shoal remove %s%" PRIu32, force ? "--force " : "", request.member);
+    if (force) {
+        return taken_if(console_require(d, request));
+    }
+    if (!console_request(d, request)) {
+        return ACTION_FAILED;
+    }
+    if (d->response.status == 0) {
+        return ACTION_TAKEN;
+    }
+    console_log(d, "%s", d->response.message);
+    return follow(d, &(const struct remedy){.kind = console_remedy_in(d->response.message), .nodes = nodes});
+}
+
+static enum action_outcome remove_node(struct disaster *d, const struct remedy *remedy) {
+    return request_removal(d, remedy->nodes, false);
+}
+
+static enum action_outcome force_removal(struct disaster *d, const struct remedy *remedy) {
+    return request_removal(d, remedy->nodes, true);
+}
+
+static enum action_outcome replace_node(struct disaster *d, const struct remedy *remedy) {
+    const enum action_outcome added = add_node(d, remedy);
+    if (added != ACTION_TAKEN) {
+        return added;
+    }
+    return remove_node(d, remedy);
+}
+
+/* ---- data ---------------------------------------------------------------------------------------------------------
+ */
+
+static void loss_printed(void *ctx, enum file_loss kind, const struct name *name) {
+    char text[USER_NAME_SIZE];
+    (void)kind;
+    snprintf(text, sizeof(text), "%.*s/%.*s", (int)name->bucket_size, name->bucket, (int)name->key_size, name->key);
+    inventory_report(ctx, text);
+}
+
+static enum action_outcome combine_directories(struct disaster *d, const struct remedy *remedy) {
+    struct swarm *w = &d->stage.swarm;
+    struct sim_copy *copies[MERGE_SOURCES_MAX];
+    struct combine_params params = {.copies = copies, .seed = w->seed, .lost = loss_printed, .ctx = d};
+    (void)remedy;
+    CHECK(w->count <= MERGE_SOURCES_MAX);
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        struct sim_host *h = sim_host(w->sim, host);
+        if (sim_host_up(h)) {
+            sim_host_crash(h, SIM_CRASH_PROCESS);
+        }
+        copies[params.count++] = sim_disk_copy(h);
+    }
+
+    console_log(d, "operator: shoal rescue --from, with %" PRIu32 " directories", params.count);
+    const int status = combine_into(w, &params).status;
+    for (uint32_t i = 0; i < params.count; i++) {
+        sim_copy_free(copies[i]);
+    }
+    if (status != 0) {
+        return taken_if(stage_fail(&d->stage, "the advised rescue fails: %s", err_name(status)));
+    }
+    d->has_consented = true;
+    return taken_if(stage_start_node(&d->stage, 1));
+}
+
+/* The operator has no backup. */
+static enum action_outcome remove_reported_files(struct disaster *d, const struct remedy *remedy) {
+    enum action_outcome outcome = ACTION_NONE;
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        struct inventory_file *file = &d->files[i];
+        struct user_request request = {.kind = USER_REMOVE, .now = remedy->kind == REMEDY_REPLACE_LOST};
+        if (!file->is_reported || file->is_removed) {
+            continue;
+        }
+        console_log(d, "operator: shoal rm '%s'", file->name);
+        memcpy(request.name, file->name, sizeof(request.name));
+        if (!console_request(d, request)) {
+            return ACTION_FAILED;
+        }
+        if (d->response.status == 0 || d->response.status == ERR_NOT_FOUND) {
+            file->is_removed = true;
+            outcome = ACTION_TAKEN;
+        }
+    }
+    return outcome;
+}
+
+static enum action_outcome remove_lost_files(struct disaster *d, const struct remedy *remedy) {
+    if (!console_list_lost(d)) {
+        return ACTION_FAILED;
+    }
+    return remove_reported_files(d, remedy);
+}
+
+/* ---- following the advice -----------------------------------------------------------------------------------------
+ */
+
+/* The operator waits on any other remedy. If waiting does not help, the run fails with that remedy's sentence. */
+static const struct obedient_action {
+    bool starts_nodes; /* `act` is then the alternative for nodes that are lost. */
+    enum action_outcome (*act)(struct disaster *d, const struct remedy *remedy);
+} actions[REMEDY_KINDS] = {
+    [REMEDY_START_QUORUM] = {.starts_nodes = true},
+    [REMEDY_START_OTHERS] = {.starts_nodes = true},
+    [REMEDY_START_SHARD_HOLDERS] = {.starts_nodes = true},
+    [REMEDY_START_OR_AWAIT_OUT] = {.starts_nodes = true},
+    [REMEDY_START_OR_READDRESS] = {.starts_nodes = true},
+    [REMEDY_START_OR_REPLACE] = {.starts_nodes = true, .act = replace_node},
+    [REMEDY_START_OR_REMOVE] = {.starts_nodes = true, .act = remove_node},
+    [REMEDY_START_OR_COMBINE] = {.starts_nodes = true, .act = combine_directories},
+    [REMEDY_START_OR_FORCE] = {.starts_nodes = true, .act = force_removal},
+    [REMEDY_REPAIR_OR_FORCE] = {.act = force_removal},
+    [REMEDY_COMBINE] = {.act = combine_directories},
+    [REMEDY_REPLACE_UNREADABLE] = {.act = remove_reported_files},
+    [REMEDY_REPLACE_LOST] = {.act = remove_lost_files},
+    [REMEDY_REMOVE_FILES] = {.act = raise_capacity},
+    [REMEDY_REMOVE_FILES_UNDER] = {.act = raise_capacity},
+    [REMEDY_ADD_NODES] = {.act = add_node},
+    [REMEDY_ADD_STEADY_NODE] = {.act = add_node},
+};
+
+static enum action_outcome follow(struct disaster *d, const struct remedy *remedy) {
+    const struct obedient_action *action = &actions[remedy->kind];
+    if (action->starts_nodes && start_stopped_nodes(d)) {
+        return ACTION_TAKEN;
+    }
+    if (!action->act) {
+        return ACTION_NONE;
+    }
+    return action->act(d, remedy);
+}
+
+/* Takes one step, because that outdates the status. It begins at a random line: each must be safe to follow. */
+static enum action_outcome follow_verdict(struct disaster *d, const struct swarm_verdict *verdict) {
+    const uint64_t first = prng_below(&d->prng, verdict->count);
+    enum action_outcome outcome = ACTION_NONE;
+    for (uint32_t i = 0; i < verdict->count; i++) {
+        const struct verdict_reason *reason = &verdict->reasons[i];
+        console_log(d, "%s: %s; %s", verdict_name(reason->state), reason->problem, reason->remedy);
+    }
+    for (uint32_t i = 0; i < verdict->count && outcome == ACTION_NONE; i++) {
+        outcome = follow(d, &verdict->reasons[(first + i) % verdict->count].advice);
+    }
+    return outcome;
+}
+
+bool obedient_recover(struct disaster *d) {
+    struct swarm_verdict verdict = {0};
+    d->stage.checking = RUN_HEALTH;
+    if (prng_chance(&d->prng, PRNG_MILLION / 2)) {
+        d->delivery_us = sim_now_us(d->stage.swarm.sim) + DELIVERY_US;
+    }
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        if (!console_wait(d, ROUND_SECONDS)) {
+            return false;
+        }
+        const uint32_t host = console_host(d);
+        if (host == 0) {
+            (void)start_stopped_nodes(d);
+            continue;
+        }
+        if (!console_status(d, host, &verdict)) {
+            return false;
+        }
+        if (verdict.state == VERDICT_OK) {
+            console_log(d, "the verdict is ok");
+            return true;
+        }
+        if (follow_verdict(d, &verdict) == ACTION_FAILED) {
+            return false;
+        }
+    }
+    if (verdict.count == 0) {
+        return stage_fail(&d->stage, "no node serves");
+    }
+    return stage_fail(&d->stage, "the advice does not help: %s; %s", verdict.reasons[0].problem,
+                      verdict.reasons[0].remedy);
+}
