@@ -285,6 +285,97 @@ void scenario_coded_lost_node(struct script *s) {
     fixture_end(d);
 }
 
+static void expect_readable(const struct coded_file *f, const char *when) {
+    const int rc = f->put ? fixture_get(f->sim_fixture, 1, f->put->request.name) : 0;
+    script_expect(f->sim_fixture->script, rc == 0, "%s: a get fails with %s", when, err_name(rc));
+}
+
+/* Node 2 becomes a witness, but node 1 cannot decode. If node 3 loses its vote, node 2 loses its own too. */
+static struct coded_file make_witness_with_shard(struct sim_fixture *d) {
+    const struct member_settings witness = {.which = SETTING_ROLE, .role = MEMBER_WITNESS};
+    const struct coded_file f = coded_put_shards(d, 3);
+    await_walk(d);
+    script_expect(d->script, fixture_set(d, 1, 2, &witness) == 0, "a role is refused");
+    coded_fill_disk(d, 1, true);
+    return f;
+}
+
+void scenario_coded_witness_removal(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
+    const struct coded_file f = make_witness_with_shard(d);
+    coded_lose_chunks(d, 3);
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, 3, true) == 0, "a lost node cannot be removed");
+    coded_expect_kept(&f, (struct coded_count){.shards = 2}, "before node 1 has decoded");
+    script_expect(s, !is_joint(&f), "the group waits where it cannot add a voter");
+    expect_readable(&f, "before node 1 has decoded");
+    coded_fill_disk(d, 1, false);
+    coded_await(&f, (struct coded_count){.copies = 1}, "with the space to decode");
+    fixture_end(d);
+}
+
+void scenario_coded_witness_rebuild(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
+    struct sim_copy *empty = fixture_copy(d, 3);
+    const struct coded_file f = make_witness_with_shard(d);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_roll_back(d, 3, empty, SIM_ENVS_ALL);
+    sim_copy_free(empty);
+    fixture_start(d, 3);
+    script_require(s, fixture_run_until(d, CHANGE_MS, is_joint, &f), "the group drops the retired replica");
+    coded_expect_kept(&f, (struct coded_count){.shards = 2}, "before node 1 has decoded");
+    expect_readable(&f, "before node 1 has decoded");
+    coded_fill_disk(d, 1, false);
+    coded_await(&f, (struct coded_count){.copies = 2}, "with the space to decode");
+    fixture_end(d);
+}
+
+/* Three voters are left of a code with k = 3, so a majority of them cannot rebuild a chunk. */
+static struct coded_file begin_move_without_parity(struct sim_fixture *d) {
+    struct script *s = d->script;
+    const struct coded_file f = coded_put_shards(d, 4);
+    coded_fill_disk(d, 1, true);
+    lose_node(d, 4);
+    fixture_run_for(d, CODED_PASSES_MS);
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 3, true) == 0, "a forced drain is refused");
+    fixture_join(d, 5, 1);
+    script_require(s, fixture_run_until(d, CHANGE_MS, is_joint, &f), "a new voter replaces another");
+    return f;
+}
+
+void scenario_coded_last_shards(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 5, 4);
+    const struct coded_file f = begin_move_without_parity(d);
+    take_shard(d, 2);
+    coded_expect_kept(&f, (struct coded_count){.shards = 3}, "while a voter that stays lacks its shard");
+    expect_readable(&f, "while a voter that stays lacks its shard");
+    coded_fill_disk(d, 1, false);
+    coded_fill_disk(d, 2, false);
+    script_expect(s, fixture_run_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 3)),
+                  "the drain does not end");
+    fixture_end(d);
+}
+
+void scenario_coded_successor_lost(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, 7, 4);
+    const struct coded_file f = begin_move_without_parity(d);
+    coded_lose_chunks(d, 5);
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, 5, true) == 0, "a lost node cannot be removed");
+    coded_expect_kept(&f, (struct coded_count){.shards = 3}, "after the loss of the new voter");
+    expect_readable(&f, "after the loss of the new voter");
+
+    /* The placement has k = 3 again, but the move can end only with full copies. */
+    for (uint32_t host = 6; host <= 7; host++) {
+        fixture_join(d, host, 1);
+        script_require(s, fixture_ready(d, host, CHANGE_MS), "a node joins");
+    }
+    fixture_run_for(d, CODED_PASSES_MS);
+    coded_fill_disk(d, 1, false);
+    coded_await(&f, (struct coded_count){.shards = 4}, "with the space to decode");
+    fixture_end(d);
+}
+
 /* Node 3 votes and keeps up with the log, but its shard is still on the way. */
 void scenario_coded_may_stop(struct script *s) {
     struct sim_fixture *d = coded_fixture_new(s, 3, 3);

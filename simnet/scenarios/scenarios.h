@@ -532,6 +532,10 @@
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                 \
     X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")           \
     X(coded_new_leader, "coded-new-leader", "the leader changes while a group decodes in order to shrink")             \
+    X(coded_witness_removal, "coded-witness-removal", "a node is removed while a new witness still has shards")        \
+    X(coded_witness_rebuild, "coded-witness-rebuild", "a disk is lost while a new witness still has shards")           \
+    X(coded_last_shards, "coded-last-shards", "a code without parity moves while a voter that stays lacks a shard")    \
+    X(coded_successor_lost, "coded-successor-lost", "a code without parity loses the new voter of a move")             \
     X(coded_lost_node, "coded-lost-node", "one of three nodes is lost, without and with space to decode")              \
     X(lost_replaced, "lost-replaced", "I18, a chunk is lost with a node; later drains keep its last shard")            \
     X(lost_only_copy, "lost-only-copy", "I18, the only copy is corrupt when the replica count rises")                  \

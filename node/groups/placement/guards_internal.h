@@ -9,8 +9,8 @@ void shard_guard_note_effects(struct replica *r, const struct machine_effects *e
 bool shard_guard_ready(struct replica *r); /* Whether the marks were read in the current configuration. */
 /* The widest code with which the group may leave its configuration. */
 unsigned shard_guard_k_max(const struct replica *r);
-/* Whether the voter may leave without a replacement. */
-bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving);
+/* Whether the group may enter a joint configuration that only removes voters. */
+bool shard_guard_may_drop(struct replica *r, const struct raft_config *joint);
 bool shard_guard_may_promote(struct replica *r, const struct raft_replica *learner);
 bool replica_is_given_up(const struct replica *r, const struct raft_replica *row);
 bool replica_is_destroyed(const struct replica *r, const struct raft_replica *row); /* Its chunks are lost for good. */

@@ -255,9 +255,10 @@ static bool drop_learner(struct replica *r, const struct raft_config *now, const
     return true;
 }
 
-/* Proposes the joint configuration in which `learner` becomes a voter and `leaving` stops being one. Either may be
- * 0. */
-static bool swap_voters(struct replica *r, const struct raft_config *now, uint64_t learner, uint64_t leaving) {
+/* Returns the joint configuration in which `learner` becomes a voter and `leaving` stops being one. Either may be 0.
+ * Witnesses may leave too, so every guard must judge the result and not the arguments. */
+static struct raft_config plan_joint(const struct replica *r, const struct raft_config *now, uint64_t learner,
+                                     uint64_t leaving) {
     struct raft_config config = *now;
     for (uint32_t i = 0; i < config.count; i++) {
         struct raft_replica *row = &config.replicas[i];
@@ -271,13 +272,16 @@ static bool swap_voters(struct replica *r, const struct raft_config *now, uint64
         }
     }
     roles_drop_witnesses(r->groups, &config);
-    if (!propose(r, &config)) {
+    return config;
+}
+
+static bool swap_voters(struct replica *r, const struct raft_config *joint) {
+    if (!propose(r, joint)) {
         return false;
     }
-
-    for (uint32_t i = 0; i < config.count; i++) {
-        if (config.replicas[i].flags == RAFT_VOTER_OLD) {
-            note_removed(r, &config.replicas[i]);
+    for (uint32_t i = 0; i < joint->count; i++) {
+        if (joint->replicas[i].flags == RAFT_VOTER_OLD) {
+            note_removed(r, &joint->replicas[i]);
         }
     }
     return true;
@@ -403,7 +407,8 @@ static void advance_learner(struct replica *r, const struct raft_status *status,
         return;
     }
     const struct raft_replica *leaving = replaced_voter(r, config, goal, learner->node);
-    (void)swap_voters(r, config, learner->id, leaving ? leaving->id : 0);
+    const struct raft_config joint = plan_joint(r, config, learner->id, leaving ? leaving->id : 0);
+    (void)swap_voters(r, &joint);
 }
 
 /* Decides when to leave a joint configuration (I6). A chunk referenced before it is on a majority of the old voters,
@@ -468,12 +473,11 @@ static void send_removals(struct replica *r, const struct raft_config *config) {
 /* READY means that the next step can start as soon as the node's repair budget allows. */
 enum replica_progress { SETTLED, WAITING, READY, MOVING };
 
-static enum replica_progress begin_removal(struct replica *r, const struct raft_config *config, uint64_t voter,
-                                           bool may_start) {
+static enum replica_progress begin_removal(struct replica *r, const struct raft_config *joint, bool may_start) {
     if (!may_start) {
         return READY;
     }
-    if (!swap_voters(r, config, 0, voter)) {
+    if (!swap_voters(r, joint)) {
         return WAITING;
     }
     return MOVING;
@@ -516,7 +520,7 @@ static bool is_full(const struct groups *g, uint32_t node) {
 /* A joint configuration cannot be undone. If full disks keep the voters that stay from storing a chunk on a majority,
  * it would refuse every put and might never end, even after the drain or the change of role is undone. A steady
  * voter that does not drain leaves for a lower replica count, which is a way out of a full swarm. */
-static bool removal_lacks_space(const struct replica *r, const struct raft_config *config,
+static bool removal_lacks_space(const struct replica *r, const struct raft_config *joint,
                                 const struct raft_replica *leaving) {
     const bool drains = groups_member_state(r->groups, leaving->node) == MEMBER_DRAINING;
     const bool is_steady = groups_member_role(r->groups, leaving->node) == MEMBER_STEADY;
@@ -524,8 +528,8 @@ static bool removal_lacks_space(const struct replica *r, const struct raft_confi
     if ((is_steady && !drains) || replica_is_given_up(r, leaving)) {
         return false;
     }
-    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
-        if (row == leaving || !(row->flags & RAFT_VOTER)) {
+    for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
+        if (!(row->flags & RAFT_VOTER)) {
             continue;
         }
         staying++;
@@ -553,7 +557,8 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
 
     const struct raft_replica *dead = dead_voter(r, config);
     if (dead) {
-        return begin_removal(r, config, dead->id, may_start);
+        const struct raft_config joint = plan_joint(r, config, 0, dead->id);
+        return begin_removal(r, &joint, may_start);
     }
     if (learner) {
         advance_learner(r, status, config, learner, &goal);
@@ -571,10 +576,11 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
 
     const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
-        if (!shard_guard_may_drop(r, extra) || removal_lacks_space(r, config, extra)) {
+        const struct raft_config joint = plan_joint(r, config, 0, extra->id);
+        if (!shard_guard_may_drop(r, &joint) || removal_lacks_space(r, &joint, extra)) {
             return WAITING;
         }
-        return begin_removal(r, config, extra->id, may_start);
+        return begin_removal(r, &joint, may_start);
     }
     return r->move.removed_count ? WAITING : SETTLED;
 }

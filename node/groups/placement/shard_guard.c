@@ -1,7 +1,9 @@
-/* Keeps a configuration change from lowering the number of shards of a coded chunk (node/chunks/CODING.md). A majority
- * of the new voters is enough for whole copies, but would leave exactly k shards. */
+/* Keeps a configuration change from losing coded chunks (node/chunks/CODING.md). One rule holds for every change of
+ * voters: those that stay can rebuild each chunk. A change also keeps the parity, unless the swarm has given up on a
+ * node that would have to hold it. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/guards_internal.h"
@@ -104,55 +106,66 @@ bool replica_is_given_up(const struct replica *r, const struct raft_replica *row
            (member && member->state != MEMBER_UP && !peers_alive(r->groups->params.peers, row->node));
 }
 
-/* The voter that leaves a joint configuration without a replacement, or NULL. */
-static const struct raft_replica *dropped_voter(const struct raft_config *joint) {
-    const struct raft_replica *leaving = NULL;
-    for (uint32_t i = 0; i < joint->count; i++) {
-        if (joint->replicas[i].flags == RAFT_VOTER) {
-            return NULL;
-        }
-        if ((joint->replicas[i].flags & ~RAFT_LEARNER) == RAFT_VOTER_OLD) {
-            leaving = &joint->replicas[i];
-        }
-    }
-    return leaving;
+/* The effect of a joint configuration. Any number of voters may arrive and leave. */
+struct voter_change {
+    uint32_t voters;          /* after the change */
+    uint32_t holders;         /* those of them that are not given up */
+    uint32_t arriving;        /* those of them that are new */
+    uint32_t leaving;         /* the voters that leave, and whose shards may still exist */
+    uint32_t leaving_holders; /* those of them that are not given up */
+};
+
+static bool is_holder(const struct replica *r, const struct raft_replica *row) {
+    return (row->flags & RAFT_VOTER) && !replica_is_given_up(r, row);
 }
 
-/* Returns the widest code with which the voter may leave. */
-static unsigned k_without(const struct replica *r, const struct raft_config *config,
-                          const struct raft_replica *leaving) {
-    uint32_t voters = 0;
-    if (replica_is_destroyed(r, leaving)) {
-        return SHARD_K_MAX;
-    }
-    for (uint32_t i = 0; i < config->count; i++) {
-        if ((config->replicas[i].flags & RAFT_VOTER) && config->replicas[i].id != leaving->id) {
-            voters++;
+static struct voter_change change_of(const struct replica *r, const struct raft_config *joint) {
+    struct voter_change change = {0};
+    for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
+        if (row->flags & RAFT_VOTER) {
+            change.voters++;
+            change.holders += is_holder(r, row);
+            change.arriving += row->flags == RAFT_VOTER;
+        } else if (row->flags & RAFT_VOTER_OLD) {
+            change.leaving += !replica_is_destroyed(r, row);
+            change.leaving_holders += !replica_is_given_up(r, row);
         }
     }
-    return shard_k(voters);
+    return change;
 }
 
-static bool needs_decoding(const struct replica *r, const struct raft_config *config,
-                           const struct raft_replica *leaving) {
-    return r->move.marks_k > k_without(r, config, leaving);
+/* Returns the widest code with which the change may end; 0 if it needs whole copies. */
+static unsigned widest_code(struct voter_change change) {
+    if (change.leaving == 0) {
+        return SHARD_K_MAX; /* The change deletes no shard. */
+    }
+    unsigned k = SHARD_K_MAX;
+    if (change.leaving > change.arriving) {
+        k = shard_k(change.voters);
+    }
+    k = MIN(k, change.holders);
+    return k < SHARD_K_MIN ? 0 : k;
 }
 
 unsigned shard_guard_k_max(const struct replica *r) {
-    const struct raft_config *config = raft_config(r->raft);
-    const struct raft_replica *dropped = dropped_voter(config);
-    if (!dropped) {
-        return SHARD_K_MAX;
-    }
-    return k_without(r, config, dropped);
+    return widest_code(change_of(r, raft_config(r->raft)));
 }
 
-static void request_decoding(struct replica *r) {
+static bool code_fits(const struct replica *r, unsigned k) {
+    return r->move.marks_k <= k;
+}
+
+/* Returns whether the arc has no code wider than `k`. If it has one, this starts the decoding. */
+static bool narrow_code_to(struct replica *r, unsigned k) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
+    if (code_fits(r, k)) {
+        return true;
+    }
     if (!r->move.decoding_requested && hooks->must_decode) {
         hooks->must_decode(hooks->ctx, r->group);
     }
     r->move.decoding_requested = true;
+    return false;
 }
 
 /* Every replica records this, because a new leader would find no marks and could not know that they were just
@@ -170,22 +183,16 @@ void shard_guard_note_effects(struct replica *r, const struct machine_effects *e
 
 /* Decoding may take long or run out of space. It therefore happens before the joint configuration, in which the group
  * could not replace a failed voter. */
-bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving) {
-    const struct raft_config *config = raft_config(r->raft);
+bool shard_guard_may_drop(struct replica *r, const struct raft_config *joint) {
     if (!shard_guard_ready(r)) {
         return false;
     }
-    if (needs_decoding(r, config, leaving)) {
-        request_decoding(r);
+    if (!narrow_code_to(r, widest_code(change_of(r, joint)))) {
         return false;
     }
-    for (uint32_t i = 0; r->decoding && i < config->count; i++) {
-        const struct raft_replica *row = &config->replicas[i];
-        if (row->flags == RAFT_LEARNER) {
-            continue;
-        }
-        if (row->id != leaving->id && !replica_is_given_up(r, row) &&
-            missing_chunks_at(r->groups, row->node, r->group)) {
+    for (uint32_t i = 0; r->decoding && i < joint->count; i++) {
+        const struct raft_replica *row = &joint->replicas[i];
+        if (is_holder(r, row) && missing_chunks_at(r->groups, row->node, r->group)) {
             return false;
         }
     }
@@ -200,38 +207,34 @@ bool shard_guard_may_promote(struct replica *r, const struct raft_replica *learn
     if (!shard_guard_ready(r)) {
         return false;
     }
-    if (r->move.marks_k > 0) {
-        request_decoding(r);
-        return false;
-    }
-    return true;
+    return narrow_code_to(r, 0);
 }
 
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx) {
     const struct raft_config *config = raft_config(r->raft);
-    const struct raft_replica *dropped = dropped_voter(config);
+    const struct voter_change change = change_of(r, config);
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     CHECK(raft_config_joint(config) && r->move.marks_for == config->index);
     /* A lost chunk keeps its shards after its mark is gone, and a replica that stays must take over the leaving one. */
     if (r->move.marks_k == 0 && !(hooks->has_lost && hooks->has_lost(hooks->ctx, r->group))) {
         return true;
     }
-    if (dropped && needs_decoding(r, config, dropped)) {
-        return false;
+    if (!code_fits(r, widest_code(change))) {
+        return false; /* The next walk decodes the arc, because of shard_guard_k_max. */
     }
 
-    for (uint32_t i = 0; i < config->count; i++) {
-        const struct raft_replica *row = &config->replicas[i];
-        if (witness_guard_spares(r, row)) {
+    const bool shrinks = change.leaving_holders > change.arriving;
+    uint32_t complete = 0;
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        if (!is_holder(r, row) || witness_guard_spares(r, row)) {
             continue;
         }
-        /* A new voter must be complete. If the group shrinks, so must all that stay, unless the leaving one is given
-         * up. */
         const bool arrives = row->flags == RAFT_VOTER;
-        const bool needed = arrives || ((row->flags & RAFT_VOTER) && dropped && !replica_is_given_up(r, dropped));
-        if (needed && !replica_is_given_up(r, row) && !is_complete(ctx, row->id)) {
-            return false;
+        if (is_complete(ctx, row->id)) {
+            complete++;
+        } else if (arrives || shrinks) {
+            return false; /* The change would cost a chunk some of its parity. */
         }
     }
-    return true;
+    return change.leaving == 0 || complete >= r->move.marks_k;
 }
