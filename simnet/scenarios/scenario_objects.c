@@ -258,6 +258,44 @@ void scenario_clock_recovers(struct script *s) {
     fixture_end(d);
 }
 
+static void upgrade_after_idle_days(struct script *s, uint32_t nodes, bool restarts_again) {
+    const struct fixture_options options = {
+        .nodes = nodes, .bits = 1, .protocol_cap = feature_version(FEATURE_CLOCK_JUMPS) - 1};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    lock_bucket_for_a_day(d);
+    put(d, 1, 0, NULL);
+    expect_purge(d, ERR_LOCKED);
+    fixture_run_for(d, EXPIRED_MS);
+    set_clocks(d, 2 * DAY_MS); /* Like two idle days, this leaves no trace in the logs. */
+
+    for (uint32_t node = 1; node <= nodes; node++) {
+        fixture_crash(d, node, SIM_CRASH_PROCESS);
+        swarm_node(&d->stage.swarm, node)->protocol_cap = 0;
+        fixture_start(d, node);
+        fixture_run_for(d, BOOT_MS);
+    }
+    fixture_run_for(d, BOOT_MS);
+    script_require(
+        s, s->failed || groups_has_feature(node_groups(swarm_node(&d->stage.swarm, 1)->node), FEATURE_CLOCK_JUMPS),
+        "the upgrade is finalized");
+    if (restarts_again) {
+        boot_all(d, 2 * DAY_MS);
+    }
+    expect_purge(d, 0);
+
+    put(d, 1, 1, NULL);
+    boot_all(d, YEAR_MS);
+    expect_purge(d, ERR_LOCKED);
+    fixture_end(d);
+}
+
+/* The lock stays expired, and the next one outlasts a jump of the clocks. */
+void scenario_clock_upgrade(struct script *s) {
+    upgrade_after_idle_days(s, 3, false);
+    upgrade_after_idle_days(s, 3, true);
+    upgrade_after_idle_days(s, 1, true);
+}
+
 /* With one replica, the restarted node sees no entry of the leaders that date the references of a put. */
 void scenario_clock_doubts_alone(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3, .replicas = 1});

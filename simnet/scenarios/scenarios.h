@@ -41,6 +41,7 @@
     X(clock_before_log, "clock-before-log", "I10, all nodes boot 100 days behind their logs, and are corrected")       \
     X(clock_years_ahead, "clock-years-ahead", "I10, all nodes boot five years ahead, and are corrected")               \
     X(clock_recovers, "clock-recovers", "old versions still expire after a boot five years ahead")                     \
+    X(clock_upgrade, "clock-upgrade", "an object lock has expired in an idle arc before the upgrade to protocol 11")   \
     X(clock_doubts_alone, "clock-doubts-alone", "one leader distrusts the clocks that the others follow")              \
     X(ticket_lasts, "ticket-lasts", "tickets keep their lifetime while all clocks are stepped")                        \
     X(never_up, "never-up", "a joining node crashes after its admission and never returns")                            \

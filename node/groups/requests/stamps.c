@@ -8,6 +8,9 @@
  * safe error, and records the jump of its date (node/machine/jumps.h). For the root group's tickets and clients, an
  * early end is the safe error, so the wall clock fills the gap there if a majority of the members' clocks agree.
  *
+ * Before FEATURE_CLOCK_JUMPS, an idle arc does not save its time, so the gap after its last entry may be months of
+ * uptime. Its first entry after the upgrade therefore still follows the wall clock, or expired locks would hold again.
+ *
  * The wall time gives dates. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there is
  * such a majority, and while dates.c distrusts it, it is the last wall time in the logs plus the elapsed time. */
 #include "crypto/minmax.h"
@@ -52,6 +55,10 @@ uint32_t stamp_read(const struct raft_entry *entry, struct machine_time *out) {
     return MIN(entry->size, STAMP_SIZE);
 }
 
+static bool lacks_jumps(const struct replica *r) {
+    return !groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS);
+}
+
 /* Records a stamp from the log or the state. `timed` means that it arrived just now; at startup its age is unknown. */
 static void note_stamp(struct replica *r, struct machine_time at, bool timed) {
     struct replica_time *t = &r->time;
@@ -65,12 +72,14 @@ static void note_stamp(struct replica *r, struct machine_time at, bool timed) {
     if (replaces || stamp_follows(t->last.stamp_ms, at.stamp_ms)) {
         t->last = at;
         t->timed = timed;
+        t->predates_jumps = lacks_jumps(r);
         t->at_ms = clock_now_ms(r->groups->params.clock);
     }
 }
 
 void stamps_loaded(struct replica *r, struct machine_time applied) {
-    r->time = (struct replica_time){.last = applied, .at_ms = clock_now_ms(r->groups->params.clock)};
+    r->time = (struct replica_time){
+        .last = applied, .at_ms = clock_now_ms(r->groups->params.clock), .predates_jumps = lacks_jumps(r)};
     uint64_t base, term;
     const struct raft_config *config;
     struct raft_status status;
@@ -120,7 +129,7 @@ static uint64_t add_saturating(uint64_t a, uint64_t b) {
 
 /* A group's first stamp has nothing to measure from. */
 static bool leaves_out_downtime(const struct replica *r) {
-    return r->group != GROUPS_ROOT && r->time.last.wall_ms != 0 && groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS);
+    return r->group != GROUPS_ROOT && r->time.last.wall_ms != 0 && !r->time.predates_jumps;
 }
 
 struct machine_time stamps_now(const struct replica *r) {
@@ -136,7 +145,7 @@ struct machine_time stamps_now(const struct replica *r) {
 
     bool known = peers_clocks(r->groups->params.peers)->was_sure || t->last.wall_ms == 0;
     const uint64_t by_group_ms = add_saturating(t->last.wall_ms, passed_ms);
-    if (!groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS)) {
+    if (t->predates_jumps) {
         /* No jump is recorded, so a date that was once ahead in another group would end this group's object locks. */
         if (!known || wall_ms < DATE_EARLIEST_MS) {
             wall_ms = MAX(by_group_ms, DATE_EARLIEST_MS);
@@ -154,7 +163,8 @@ struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]) {
     const uint64_t measured = leaves_out_downtime(r) ? STAMP_MEASURED : 0;
     put_u64(out, now.stamp_ms);
     put_u64(out + sizeof(now.stamp_ms), now.wall_ms | guessed | measured);
-    r->time = (struct replica_time){.last = now, .timed = true, .at_ms = clock_now_ms(r->groups->params.clock)};
+    r->time = (struct replica_time){
+        .last = now, .timed = true, .at_ms = clock_now_ms(r->groups->params.clock), .predates_jumps = lacks_jumps(r)};
     return now;
 }
 

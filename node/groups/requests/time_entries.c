@@ -9,6 +9,7 @@
 #define ROUND_MS_MAX (24 * ROUND_MS_MIN)
 #define ROUND_UPTIME_SHARE 16
 #define CHECK_MS 30000
+#define UPGRADE_CHECK_MS 1000 /* A restart after the upgrade loses all idle time that is not yet saved. */
 #define CHECK_ENTRIES_MAX 1024
 #define NO_COMMAND 0xf6 /* CBOR's null. An entry without any byte would start a comparison. */
 
@@ -30,6 +31,9 @@ static bool needs_entry(const struct replica *r) {
     }
     if (replica_backpressured(r)) {
         return false;
+    }
+    if (r->time.predates_jumps && peers_clocks(r->groups->params.peers)->was_sure) {
+        return true;
     }
     return r->time.at_ms < r->groups->dates.round_ms || r->time.last.wall_ms > stamps_now(r).wall_ms + DATES_BEHIND_MS;
 }
@@ -65,6 +69,7 @@ static void check_fire(struct timer *timer) {
 }
 
 void time_entries_start(struct groups *g) {
+    const uint64_t delay_ms = groups_has_feature(g, FEATURE_CLOCK_JUMPS) ? CHECK_MS : UPGRADE_CHECK_MS;
     g->dates.timer.fire = check_fire;
-    timer_start(g->params.timers, &g->dates.timer, clock_now_ms(g->params.clock) + CHECK_MS);
+    timer_start(g->params.timers, &g->dates.timer, clock_now_ms(g->params.clock) + delay_ms);
 }
