@@ -166,8 +166,10 @@ struct shoal_get_options {
     uint64_t length; /* 0: to the end */
     bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
-    uint32_t window; /* bytes that the node may send ahead of shoal_read; the default is 4 MiB */
-    bool raw;        /* return the ciphertext of an object with server-side encryption, and its size */
+    /* The bytes that the node may send ahead of shoal_read; the default is 4 MiB. With 1 and a `version`, the get is a
+     * pin, which may stay unread to keep that version. A node with too many pins gives SHOAL_ERR_BUSY at once. */
+    uint32_t window;
+    bool raw; /* return the ciphertext of an object with server-side encryption, and its size */
     /* With a `window` below 4 MiB, the node verifies each chunk. This skips the file's digest then, as for a range. */
     bool hash_once;
     uint8_t padding[6];

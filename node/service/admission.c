@@ -45,8 +45,13 @@ int stream_admit(struct channel *channel, const struct client_message *message, 
     if (message->kind == CLIENT_WATCH) {
         return admit_watch(s, why, why_size);
     }
-    if (s->charges[RESOURCE_REQUESTS] > 0) {
+    if (s->charges[RESOURCE_REQUESTS] > 0 || s->charges[RESOURCE_PINS] > 0) {
         return 0; /* it was admitted before it was deferred */
+    }
+    if (channel->is_pin) {
+        TRY(check(c, RESOURCE_PINS, 1, why, why_size));
+        account_charge(&c->account, RESOURCE_PINS, &s->charges[RESOURCE_PINS], 1);
+        return 0;
     }
 
     bool reserved = may_use_reserve(op, c->params.principal) &&

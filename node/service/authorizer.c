@@ -23,6 +23,7 @@
 /* Limits for one client, over all its connections to this node. */
 #define CLIENT_REQUESTS_MAX 1024
 #define CLIENT_WATCHES_MAX 16384
+#define CLIENT_PINS_MAX 4096
 #define CLIENT_BODY_BYTES_MAX (SERVICE_BODY_BYTES_MAX / 2)
 #define CLIENT_UNSENT_BYTES_MAX (SERVICE_UNSENT_BYTES_MAX / 2)
 
@@ -265,6 +266,7 @@ static struct authorized_client *client_new(struct authorizer *authorizer, const
                                            .rights = record->grant.rights,
                                            .usage.limit = {[RESOURCE_REQUESTS] = CLIENT_REQUESTS_MAX,
                                                            [RESOURCE_WATCHES] = CLIENT_WATCHES_MAX,
+                                                           [RESOURCE_PINS] = CLIENT_PINS_MAX,
                                                            [RESOURCE_BODY_BYTES] = CLIENT_BODY_BYTES_MAX,
                                                            [RESOURCE_UNSENT_BYTES] = CLIENT_UNSENT_BYTES_MAX}};
     memcpy(client->principal.id, record->key, sizeof(client->principal.id));

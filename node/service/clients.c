@@ -95,6 +95,7 @@ void clients_init(struct clients *c, const struct service_params *node) {
     *c = (struct clients){.node = node, .timer = {.fire = clients_fire}};
     c->usage.limit[RESOURCE_REQUESTS] = SERVICE_REQUESTS_MAX - SERVICE_REQUESTS_KEPT;
     c->usage.limit[RESOURCE_WATCHES] = SERVICE_WATCHES_MAX;
+    c->usage.limit[RESOURCE_PINS] = SERVICE_PINS_MAX;
     c->usage.limit[RESOURCE_BODY_BYTES] = SERVICE_BODY_BYTES_MAX;
     c->usage.limit[RESOURCE_UNSENT_BYTES] = SERVICE_UNSENT_BYTES_MAX;
     intake_init(&c->intake, node->tuning.intake_bytes, CLIENTS_SPARE, CHUNK_STORED_MAX);

@@ -74,7 +74,7 @@ struct authorizer *service_authorizer(struct service *s);
 
 struct requests {
     TAILQ_HEAD(, service_request) list;
-    uint32_t count;        /* other than watches; at most SERVICE_REQUESTS_MAX */
+    uint32_t count;        /* other than watches and pins; at most SERVICE_REQUESTS_MAX */
     uint32_t attestations; /* issued so far */
 };
 
@@ -87,6 +87,7 @@ struct service_request {
     void *work;               /* state of the operation */
     struct requests *all;     /* the requests in progress, including this one */
     struct channel *channel;  /* NULL if the client is gone; responses are then dropped */
+    bool is_counted;          /* in all->count */
     bool offered;             /* PUT: `work` is a struct offered_put */
     bool checks_body;         /* `body` collects the body for the rights check */
     bool may_change_space;    /* TRANSACT: the rights allow steps that write */

@@ -19,7 +19,7 @@ static void respond(struct channel *channel, const struct client_message *messag
 
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
                 struct channel *channel, struct service_request **ret_request) {
-    bool counts = operation->request_kind != CLIENT_WATCH;
+    bool counts = operation->request_kind != CLIENT_WATCH && !channel->is_pin;
     uint32_t count_max = SERVICE_REQUESTS_MAX;
     if (!may_use_reserve(operation, channel->principal)) {
         count_max -= SERVICE_REQUESTS_KEPT;
@@ -37,6 +37,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .operation = operation,
                                   .began_us = clock_exact_us(node->clock),
                                   .all = all,
+                                  .is_counted = counts,
                                   .staleness = channel->staleness,
                                   .channel = channel};
     buf_init(&r->body, RIGHTS_BODY_MAX);
@@ -101,7 +102,7 @@ void request_end(struct service_request *r) {
     }
     record_metrics(r);
     TAILQ_REMOVE(&r->all->list, r, link);
-    if (r->operation->request_kind != CLIENT_WATCH) {
+    if (r->is_counted) {
         CHECK(r->all->count > 0);
         r->all->count--;
     }

@@ -16,11 +16,12 @@
 #include "node/swarm/roster.h"
 #include "node/wire/client.h"
 
-/* Requests in progress, other than watches, including those of closed connections. The last ones are the operator's. */
+/* Requests in progress, without watches and pins, also of closed connections. The last ones are the operator's. */
 #define SERVICE_REQUESTS_MAX 4096
 #define SERVICE_REQUESTS_KEPT 64
 /* Limits for all connections together; one connection gets at most half of each (usage.h). */
 #define SERVICE_WATCHES_MAX 32768
+#define SERVICE_PINS_MAX 8192
 #define SERVICE_BODY_BYTES_MAX ((size_t)32 * 1024 * 1024)
 #define SERVICE_UNSENT_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
@@ -77,6 +78,7 @@ struct channel { /* embedded in its carrier */
     bool streams;                    /* more of the request's body is to come */
     bool skips_stream;               /* its last request was unknown, and may have a body */
     bool crowded;                    /* it has one of the operator's connection slots */
+    bool is_pin;                     /* its request is a get that stays unread (multiplex.h) */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
     bool trusts_checksums;           /* its client needs no digests for this node's whole copies */

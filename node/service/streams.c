@@ -316,6 +316,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
     s->channel.connection = c->plain.channel.connection;
     s->channel.crowded = c->params.crowded;
+    s->channel.is_pin = multiplex_is_pin(message, open.window);
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
     s->channel.trusts_checksums = open.trusts_checksums;

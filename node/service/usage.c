@@ -35,6 +35,7 @@ void account_explain(const struct account *a, enum resource resource, enum accou
                      size_t size) {
     static const char *const names[RESOURCES] = {[RESOURCE_REQUESTS] = "requests in progress",
                                                  [RESOURCE_WATCHES] = "watches",
+                                                 [RESOURCE_PINS] = "pins of open files",
                                                  [RESOURCE_BODY_BYTES] = "bytes of uploads in progress",
                                                  [RESOURCE_UNSENT_BYTES] = "bytes of unread responses"};
     CHECK(resource < RESOURCES && verdict != ACCOUNT_FITS);

@@ -9,8 +9,9 @@
 #include <stddef.h>
 
 enum resource {
-    RESOURCE_REQUESTS,     /* in progress, other than watches */
+    RESOURCE_REQUESTS,     /* in progress, other than watches and pins */
     RESOURCE_WATCHES,      /* open */
+    RESOURCE_PINS,         /* gets that stay unread (multiplex.h) */
     RESOURCE_BODY_BYTES,   /* of request bodies that need no intake turn: the initial credit, and transactions */
     RESOURCE_UNSENT_BYTES, /* of responses that wait for the client to read them */
     RESOURCES

@@ -18,6 +18,9 @@
  * - The node may send the `window` of OPEN, plus the bytes that CREDIT has granted. It counts the encoded size of every
  *   response frame. It may finish the chunk or message that uses up the credit, and may always send the last response.
  *
+ * A GET of a given version with MULTIPLEX_PIN_WINDOW is a pin: its client leaves it unread, to keep that version
+ * readable. Pins have a limit of their own, so that they displace no other request.
+ *
  * A request with a `key` is applied at most once in its session, through whichever nodes it is sent (I5).
  * client_request_is_keyed() lists the requests for which nodes guarantee that. A retry returns the first result for a
  * day. A retried PUT that fails early for a reason of its own may return that result, a success, before END.
@@ -52,7 +55,8 @@
 
 #define MULTIPLEX_SESSION_SIZE 16
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
-#define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20)    /* a client with a smaller one has no memory for whole chunks */
+#define MULTIPLEX_PIN_WINDOW 1
+#define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20) /* a client with a smaller one has no memory for whole chunks */
 #define MULTIPLEX_KEY_MAX (UINT64_MAX >> 4)
 #define MULTIPLEX_SLOTS 32
 #define MULTIPLEX_ALL_SLOTS UINT32_MAX
@@ -72,5 +76,9 @@ struct multiplex_open {
     bool trusts_checksums;
     bool stale;
 };
+
+struct client_message;
+/* `window` is that of the request's OPEN. */
+bool multiplex_is_pin(const struct client_message *request, uint64_t window);
 
 #endif

@@ -267,6 +267,14 @@ static void retry_after(struct client_call *call, uint64_t delay_ms) {
     }
 }
 
+static bool is_pin(const struct client_call *call) {
+    struct client_message request;
+    if (call->kind != CLIENT_GET || decode_request(call, &request) != 0) {
+        return false;
+    }
+    return multiplex_is_pin(&request, call->params.window);
+}
+
 /* Schedules another attempt, or fails the call if a retry is unsafe or cannot help. */
 static void attempt_failed(struct client_call *call, int status, const char *message) {
     struct client *client = call->op.client;
@@ -274,6 +282,11 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
     bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
     if (call->params.optional && status == ERR_CLOSED && is_unknown_to_node(call)) {
         give_up(call, status, NULL);
+        return;
+    }
+    /* The other pins may stay for hours, and the node still serves this client's reads. */
+    if (status == ERR_BUSY && is_pin(call)) {
+        give_up(call, status, message);
         return;
     }
     if (status == ERR_NO_SPACE && client->now_ms < call->params.space_due_ms && may_repeat(call)) {

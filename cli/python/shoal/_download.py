@@ -81,7 +81,7 @@ class Download(io.RawIOBase):
         self._pin = Pin(op, self.info.size)
         try:
             take_info(op)
-        except (NotFoundError, UnavailableError):  # the first request may still deliver the file
+        except (NotFoundError, UnavailableError):  # the version is gone, or the node has too many pins
             self._unpin()
 
     def _unpin(self) -> None:
