@@ -45,32 +45,24 @@ static const struct field details_fields[] = {F_OWN(struct s3_record_details, he
                                               F_ANY_BYTES(struct s3_record_details, part_table)};
 static const struct schema details_schema = {SCHEMA(struct s3_record_details, details_fields)};
 
-/* The number `appended` follows the schema's items, unless it is 0. */
-static void encode(const struct schema *schema, const void *value, uint64_t appended, struct buf *out) {
-    cbor_put_array(out, 1 + schema_items(schema) + (appended != 0 ? 1 : 0));
+/* The caller appends `appended_count` further items. */
+static void encode(const struct schema *schema, const void *value, size_t appended_count, struct buf *out) {
+    cbor_put_array(out, 1 + schema_items(schema) + appended_count);
     cbor_put_uint(out, FORMAT);
     schema_put(schema, value, out);
-    if (appended != 0) {
-        cbor_put_uint(out, appended);
-    }
 }
 
-/* An appended item never causes an error, so that nodes of all releases accept the same records. */
-static int decode(const struct schema *schema, const uint8_t *bytes, size_t size, void *out, uint64_t *ret_appended) {
-    struct cbor_reader reader;
-    cbor_reader_init(&reader, bytes, size);
-    const uint64_t items = cbor_get_array(&reader, size);
-    if (cbor_get_uint(&reader, UINT64_MAX) > FORMAT) {
+/* Leaves the reader before the appended items. */
+static int decode(const struct schema *schema, struct cbor_reader *reader, void *out, uint64_t *ret_appended_count) {
+    const uint64_t items = cbor_get_array(reader, reader->size);
+    if (cbor_get_uint(reader, UINT64_MAX) > FORMAT) {
         return ERR_VERSION;
     }
-    schema_get(schema, &reader, out);
-    if (reader.error || items < 1 + schema_items(schema)) {
+    schema_get(schema, reader, out);
+    if (reader->error || items < 1 + schema_items(schema)) {
         return ERR_CORRUPT;
     }
-    *ret_appended = 0;
-    if (items > 1 + schema_items(schema)) {
-        *ret_appended = cbor_get_uint(&reader, UINT64_MAX);
-    }
+    *ret_appended_count = items - 1 - schema_items(schema);
     return 0;
 }
 
@@ -103,7 +95,13 @@ static bool append_without(const struct schema *schema, size_t offset, void *scr
 }
 
 void s3_record_summary_encode(const struct s3_record_summary *summary, struct buf *out) {
-    encode(&summary_schema, summary, summary->copy_mark, out);
+    if (summary->copy_mark == 0) {
+        encode(&summary_schema, summary, 0, out);
+        return;
+    }
+    encode(&summary_schema, summary, 2, out);
+    cbor_put_uint(out, summary->copy_mark);
+    cbor_put_bool(out, summary->copies_content);
 }
 
 void s3_record_details_encode(const struct s3_record_details *details, struct buf *out) {
@@ -111,11 +109,27 @@ void s3_record_details_encode(const struct s3_record_details *details, struct bu
 }
 
 int s3_record_summary_decode(const uint8_t *bytes, size_t size, struct s3_record_summary *out) {
-    return decode(&summary_schema, bytes, size, out, &out->copy_mark);
+    struct cbor_reader reader;
+    uint64_t appended_count;
+    cbor_reader_init(&reader, bytes, size);
+    TRY(decode(&summary_schema, &reader, out, &appended_count));
+
+    /* An appended item never causes an error, so that nodes of all releases accept the same records. */
+    out->copy_mark = 0;
+    out->copies_content = false;
+    if (appended_count >= 1) {
+        out->copy_mark = cbor_get_uint(&reader, UINT64_MAX);
+    }
+    if (appended_count >= 2) {
+        out->copies_content = cbor_get_bool(&reader);
+    }
+    return 0;
 }
 
 int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record_details *out) {
-    return decode(&details_schema, bytes, size, out, &(uint64_t){0});
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, bytes, size);
+    return decode(&details_schema, &reader, out, &(uint64_t){0});
 }
 
 void s3_record_renew(struct s3_record_summary *summary, struct s3_record_details *details, struct s3_record_bytes etag,

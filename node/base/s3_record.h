@@ -27,7 +27,8 @@ struct s3_record_summary {
     struct s3_record_bytes owner; /* UTF-8 */
     bool encrypted;
     uint64_t size;
-    uint64_t copy_mark; /* appended after release 0.4.0, and stored only if it is not 0 */
+    uint64_t copy_mark;  /* appended after release 0.4.0, and stored only if it is not 0 */
+    bool copies_content; /* appended after release 0.5.0, and stored only with `copy_mark` */
 };
 
 struct s3_record_details {

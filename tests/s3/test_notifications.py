@@ -229,6 +229,26 @@ def test_stored_rules_start_their_feed(swarm: Swarm, receiver: Receiver, notifie
     receiver.expect(bucket, {"a": [PUT]})
 
 
+@pytest.mark.parametrize("is_old", [False, True])
+def test_only_an_old_rule_for_puts_gets_copies(
+    swarm: Swarm, receiver: Receiver, notifier: Gateway, s3: Any, bucket: str, is_old: bool
+) -> None:
+    set_rules(notifier, bucket, rule("one", [PUT]), rule("two"))
+    if is_old:  # release 0.4.0 stored exactly the document that it returned
+        (row,) = re.findall(rf"notify/{bucket}/\d+", swarm.shoal("kv", "ls", "s3-system/config", "notify/"))
+        document = notifier.raw("GET", f"/{bucket}?notification").body.decode()
+        assert document.endswith("</NotificationConfiguration>")
+        swarm.shoal("kv", "put", "s3-system/config", row, document)
+    s3.put_object(Bucket=bucket, Key="a")
+    receiver.expect(bucket, {"a": [PUT]})
+    s3.copy_object(Bucket=bucket, Key="b", CopySource=f"{bucket}/a")
+    s3.copy_object(Bucket=bucket, Key="b", CopySource=f"{bucket}/b", MetadataDirective="REPLACE")
+    s3.put_object(Bucket=bucket, Key="b", Body=b"last")
+    wait_for("the last event", lambda: receiver.records(bucket)[-1]["s3"]["object"]["size"] > 0)
+    assert receiver.events(bucket) == {"a": [PUT], "b": [PUT, PUT] if is_old else [PUT]}
+    receiver.expect(bucket, {"a": [PUT], "b": ["s3:ObjectCreated:Copy"] * 2 + [PUT]}, "two")
+
+
 @pytest.mark.slow
 def test_every_change_is_notified_while_gateways_and_a_node_are_killed(own_swarm: Swarm, receiver: Receiver) -> None:
     bucket, keys = "faults", [f"key-{n}" for n in range(CHANGES // 4)]

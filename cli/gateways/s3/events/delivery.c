@@ -394,7 +394,11 @@ static bool read_row(struct subscription *subscription, const struct shoal_key *
     if (!root) {
         return false;
     }
-    return s3_event_rules_parse(&subscription->arena, root, &subscription->rules, &why);
+    if (!s3_event_rules_parse(&subscription->arena, root, &subscription->rules, &why)) {
+        return false;
+    }
+    subscription->rules.takes_copies_as_puts = s3_event_document_size(row) == row->value_size;
+    return true;
 }
 
 static struct subscription *subscription_new(struct s3_delivery *d, const struct shoal_key *row,

@@ -73,21 +73,21 @@ static void put_content(struct json_writer *writer, struct http_arena *arena, co
 }
 
 /* A change has no request, so the members that describe one are present but empty. */
-static void put_record(struct json_writer *writer, struct http_arena *arena, const char *bucket, const char *rule_id,
-                       const struct shoal_change *change) {
+static void put_record(struct json_writer *writer, struct http_arena *arena, const char *bucket,
+                       const struct s3_event_rule *rule, const struct shoal_change *change) {
     const struct shoal_file *file = change->file;
     struct s3_object object;
     char time[HTTP_DATE_SIZE];
     const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(arena, file, &object) == 0;
     http_format_iso_date(change->time_ms, time);
-    JSON_PUT(writer, json_text("eventTime", time), json_text("eventName", s3_event_name(change)));
+    JSON_PUT(writer, json_text("eventTime", time), json_text("eventName", s3_event_name(rule, change)));
     JSON_PUT_OBJECT(writer, "userIdentity", json_text("principalId", has_content ? object.summary.owner : ""));
     JSON_PUT_OBJECT(writer, "requestParameters", json_text("sourceIPAddress", ""));
     JSON_PUT_OBJECT(writer, "responseElements", json_text("x-amz-request-id", ""), json_text("x-amz-id-2", ""));
     JSON_PUT_OBJECT(writer, "source", json_text("host", ""), json_text("port", ""), json_text("userAgent", ""));
 
     json_open_object(writer, "s3");
-    JSON_PUT(writer, json_text("s3SchemaVersion", "1.0"), json_text("configurationId", rule_id));
+    JSON_PUT(writer, json_text("s3SchemaVersion", "1.0"), json_text("configurationId", rule->id));
     json_open_object(writer, "bucket");
     JSON_PUT(writer, json_text("name", bucket), json_text("arn", http_arena_printf(arena, "arn:aws:s3:::%s", bucket)));
     JSON_PUT_OBJECT(writer, "ownerIdentity", json_text("principalId", ""));
@@ -111,13 +111,13 @@ char *s3_event_json(const char *region, const char *bucket, const struct s3_even
     CHECK(out);
 
     struct json_writer writer = json_begin_object(out);
-    JSON_PUT(&writer, json_text("EventName", s3_event_name(change)),
+    JSON_PUT(&writer, json_text("EventName", s3_event_name(rule, change)),
              json_text("Key", http_arena_printf(&arena, "%s/%s", bucket, change->file->key)));
     json_open_array(&writer, "Records");
     json_open_object(&writer, NULL);
     JSON_PUT(&writer, json_text("eventVersion", "2.0"), json_text("eventSource", "minio:s3"),
              json_text("awsRegion", region));
-    put_record(&writer, &arena, bucket, rule->id, change);
+    put_record(&writer, &arena, bucket, rule, change);
     json_end(&writer);
 
     const bool written = !ferror(out);

@@ -17,7 +17,7 @@ static void row_read(struct s3_request *r, struct shoal_op *op, int status) {
     status = shoal_key_next(op, &row);
     if (status == 0) {
         s3_add_header(r, "Content-Type", "application/xml");
-        s3_send_bytes(r, 200, row->value, row->value_size);
+        s3_send_bytes(r, 200, row->value, s3_event_document_size(row));
     } else if (status == SHOAL_ERR_NOT_FOUND) {
         (void)s3_begin_xml(r, S3_NOTIFY_ROOT);
         s3_send_xml(r, 200);
@@ -134,6 +134,8 @@ static bool read_rules(struct s3_request *r, const struct s3_element *root, stru
     struct s3_xml xml;
     s3_xml_init(&xml, S3_NOTIFY_ROOT);
     s3_copy_children(&xml, root);
+    s3_xml_finish(&xml);
+    buf_append(&xml.text, S3_NOTIFY_EXACT, strlen(S3_NOTIFY_EXACT));
     c->document = s3_finish_document(&r->arena, &xml, S3_NOTIFY_ROOT, why);
     return c->document != NULL;
 }

@@ -38,8 +38,25 @@ static int row_of(const struct shoal_change *change) {
     return summary.copy_mark == s3_copy_mark(change->file->name) ? COPY_ROW : change->kind;
 }
 
-const char *s3_event_name(const struct shoal_change *change) {
-    return event_types[row_of(change)].name;
+static bool copies_content(const struct shoal_change *change) {
+    struct s3_summary summary;
+    return s3_summary_decode(change->file, &summary) == 0 && summary.copies_content;
+}
+
+const char *s3_event_name(const struct s3_event_rule *rule, const struct shoal_change *change) {
+    const int row = row_of(change);
+    if (row == COPY_ROW && !(rule->kinds & COPIED)) {
+        return event_types[SHOAL_CHANGE_STORED].name;
+    }
+    return event_types[row].name;
+}
+
+size_t s3_event_document_size(const struct shoal_key *row) {
+    const size_t mark_size = strlen(S3_NOTIFY_EXACT);
+    if (row->value_size >= mark_size && strcmp(row->value + row->value_size - mark_size, S3_NOTIFY_EXACT) == 0) {
+        return row->value_size - mark_size;
+    }
+    return row->value_size;
 }
 
 static unsigned kinds_of(const char *name) {
@@ -163,15 +180,24 @@ static bool passes_filter(const struct s3_event_rule *rule, const char *key) {
     return has_suffix && http_starts_with(key, rule->prefix);
 }
 
-const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
-                                                 const struct shoal_change *change) {
-    const unsigned kind = 1U << row_of(change);
+static const struct s3_event_rule *find_rule(const struct s3_event_rules *rules, const char *webhook, unsigned kind,
+                                             const char *key) {
     for (size_t i = 0; i < rules->count; i++) {
         const struct s3_event_rule *rule = &rules->rules[i];
         const bool has_kind = (rule->kinds & kind) != 0;
-        if (has_kind && strcmp(rule->webhook, webhook) == 0 && passes_filter(rule, change->file->key)) {
+        if (has_kind && strcmp(rule->webhook, webhook) == 0 && passes_filter(rule, key)) {
             return rule;
         }
     }
     return NULL;
+}
+
+const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
+                                                 const struct shoal_change *change) {
+    const unsigned kind = 1U << row_of(change);
+    const struct s3_event_rule *rule = find_rule(rules, webhook, kind, change->file->key);
+    if (!rule && kind == COPIED && rules->takes_copies_as_puts && copies_content(change)) {
+        return find_rule(rules, webhook, KIND(STORED), change->file->key);
+    }
+    return rule;
 }

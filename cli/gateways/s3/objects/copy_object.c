@@ -395,11 +395,10 @@ static bool parse_directive(struct s3_request *r, const char *header, bool *ret_
 }
 
 static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
-    const bool is_onto_itself = strcmp(c->from.name, r->name) == 0 && !c->from.has_version;
     const bool changes_attributes = c->replaces_metadata || c->replaces_tags || s3_header(r, S3_REDIRECT_HEADER);
     const bool changes_key = !s3_copy_keeps_key(r) || s3_has_master_key(&c->target.object);
     const bool changes_storage = s3_header(r, "x-amz-storage-class") || s3_header(r, "x-amz-checksum-algorithm");
-    return is_onto_itself && !changes_attributes && !changes_key && !changes_storage;
+    return c->target.is_own_source && !changes_attributes && !changes_key && !changes_storage;
 }
 
 void s3_copy_object(struct s3_request *r) {
@@ -420,6 +419,7 @@ void s3_copy_object(struct s3_request *r) {
         return;
     }
 
+    c->target.is_own_source = strcmp(c->from.name, r->name) == 0 && !c->from.has_version;
     if (changes_nothing(r, c)) {
         s3_failf(r, S3_InvalidRequest,
                  "A copy of an object onto itself must change something; set x-amz-metadata-directive to REPLACE.");

@@ -80,7 +80,8 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
                                .checksum.algorithm = (enum s3_algorithm)stored.algorithm,
                                .composite = stored.composite,
                                .encrypted = stored.encrypted,
-                               .copy_mark = stored.copy_mark};
+                               .copy_mark = stored.copy_mark,
+                               .copies_content = stored.copies_content};
     copy_bytes(out->md5, stored.md5);
     copy_bytes(out->checksum.bytes, stored.checksum);
     copy_bytes(out->owner, stored.owner);
@@ -182,7 +183,8 @@ static void encode_summary(struct buf *buf, const struct s3_summary *summary) {
         .owner = {(const uint8_t *)summary->owner, strlen(summary->owner)},
         .encrypted = summary->encrypted,
         .size = summary->size,
-        .copy_mark = summary->copy_mark};
+        .copy_mark = summary->copy_mark,
+        .copies_content = summary->copies_content};
     s3_record_summary_encode(&record, buf);
 }
 

@@ -22,6 +22,7 @@ struct s3_summary {
     bool encrypted;
     char owner[SHOAL_OWNER_MAX + 1]; /* empty: the owner of the bucket */
     uint64_t copy_mark;              /* see s3_copy_mark; 0 unless CopyObject has stored the object */
+    bool copies_content;             /* that copy did not only change the attributes of an object */
 };
 
 struct s3_object {

@@ -12,6 +12,7 @@ struct s3_target {
     struct s3_object object; /* its checksum is not masked */
     struct s3_cipher *cipher;
     struct shoal_change_options options;
+    bool is_own_source; /* of a CopyObject */
     /* private: */
     s3_step *next;
     unsigned attempts;
