@@ -2,13 +2,17 @@
  * the agent. That identity belongs to a thread, and the engine's workers inherit it. */
 #include "cli/jobs/task_trees.h"
 
+#include <elf.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/jobs/output_links.h"
 #include "cli/tree/kind.h"
+#include "cli/tree/safe_path.h"
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
 #include "node/system/libc.h"
@@ -19,6 +23,10 @@
 
 static const struct job_account *account_of(const struct task_files *t) {
     return &t->launch->workspace->site->account;
+}
+
+static bool starts_with(const char *text, const char *start) {
+    return strncmp(text, start, strlen(start)) == 0;
 }
 
 /* The policy leaves out owners, extended attributes and set-ID bits. */
@@ -74,15 +82,53 @@ static int open_input(struct tree_file *file) {
     return *source->status == 0 ? CLI_DONE : CLI_FAILED; /* one failure ends the attempt */
 }
 
+static bool is_named_as_program(const struct tree_file *file) {
+    const struct input_source *source = file->side->tree->ctx;
+    const char *root = file->side->tree->root, *extension = strrchr(file->entry->path, '.');
+    const char *command = source->files->attempt->spec->command[0];
+    if (extension && strcmp(extension, ".sh") == 0) {
+        return true;
+    }
+    if (starts_with(command, "./")) {
+        command += strlen("./");
+    }
+    return starts_with(command, root) && strcmp(command + strlen(root), file->entry->path) == 0;
+}
+
+struct input_reading {
+    tree_sink *sink;
+    void *ctx;
+    char head[SELFMAG + 1]; /* the first bytes of the file */
+    size_t head_size;
+};
+
+static int pass_input(void *ctx, const uint8_t *bytes, size_t size) {
+    struct input_reading *reading = ctx;
+    for (size_t i = 0; i < size && reading->head_size < SELFMAG; i++) {
+        reading->head[reading->head_size++] = (char)bytes[i];
+    }
+    return reading->sink(reading->ctx, bytes, size);
+}
+
+/* Jobs of release 0.4.0 run their inputs whatever the stored modes are. The target applies the mode after the content.
+ */
+static void let_program_run(struct tree_file *file, const char *head) {
+    if (starts_with(head, "#!") || starts_with(head, ELFMAG) || is_named_as_program(file)) {
+        file->metadata.mode |= S_IXUSR;
+    }
+}
+
 static int read_input(struct tree_file *file, tree_sink *sink, void *ctx) {
     const struct input_source *source = file->side->tree->ctx;
     struct input_member *member = &source->listing->members[file->entry->inode];
+    struct input_reading reading = {.sink = sink, .ctx = ctx};
     char error[INPUT_ERROR_SIZE] = "";
     account_leave(account_of(source->files));
-    const int rc =
-        input_read(source->files->shoal, member->name, (struct shoal_version){0}, sink, ctx, &member->digest, error);
+    const int rc = input_read(source->files->shoal, member->name, (struct shoal_version){0}, pass_input, &reading,
+                              &member->digest, error);
     account_enter(account_of(source->files));
     if (rc == 0) {
+        let_program_run(file, reading.head);
         return CLI_DONE;
     }
     if (error[0] != '\0') {
@@ -130,17 +176,39 @@ static bool is_implied(const struct tree_entries *entries, size_t index) {
     return !entry->parent || (has_entries && entry->metadata.mode == (S_IFDIR | DEFAULT_PERMISSIONS));
 }
 
+static int check_link(const struct tree_side *side, const struct tree_entry *entry) {
+    const struct task_files *t = side->tree->ctx;
+    const char *root = side->tree->root;
+    char target[PATH_MAX + 1] = "";
+    account_enter(account_of(t));
+    const ssize_t size = safe_read_link(side->root, entry->path, target, PATH_MAX);
+    const int error = errno;
+    account_leave(account_of(t));
+    if (size < 0) {
+        return transfer_error(side->transfer, root, entry->path, strerror(error));
+    }
+    if (output_link_would_dangle(t, root, entry->path, target)) {
+        return transfer_error(
+            side->transfer, root, entry->path,
+            "it is a symbolic link into the attempt's directory, which is removed; copy its target instead");
+    }
+    return CLI_DONE;
+}
+
 static int list_output(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
     const char *root = side->tree->root;
     const bool is_root_escaped = !cbor_is_text((const uint8_t *)root, strlen(root));
-    account_enter(side->tree->ctx);
+    account_enter(account_of(side->tree->ctx));
     const int exit_code = tree_directory_kind.list(side, scope, out);
-    account_leave(side->tree->ctx);
+    account_leave(account_of(side->tree->ctx));
 
     for (size_t i = 0; i < out->count; i++) {
         struct tree_entry *entry = out->all[i];
         if (entry->state == ENTRY_SPECIAL) {
             return transfer_error(side->transfer, root, entry->path, "it is not a regular file, directory or link");
+        }
+        if (S_ISLNK(entry->metadata.mode)) {
+            TRY(check_link(side, entry));
         }
         entry->is_implied = is_implied(out, i);
         if (is_root_escaped) {
@@ -151,9 +219,9 @@ static int list_output(struct tree_side *side, const struct tree_scope *scope, s
 }
 
 static int open_output(struct tree_file *file) {
-    account_enter(file->side->tree->ctx);
+    account_enter(account_of(file->side->tree->ctx));
     const int exit_code = tree_directory_kind.open(file);
-    account_leave(file->side->tree->ctx);
+    account_leave(account_of(file->side->tree->ctx));
     return exit_code;
 }
 
@@ -161,7 +229,7 @@ int task_tree_store(const struct task_files *t, int fd, const char *path, const 
                     char message[JOB_MESSAGE_SIZE]) {
     const struct tree_kind_ops kind = {
         .begin = tree_directory_kind.begin, .list = list_output, .open = open_output, .read = tree_directory_kind.read};
-    const struct tree source = {.kind = &kind, .root = path, .ctx = account_of(t), .is_scratch = true, .fd = fd};
+    const struct tree source = {.kind = &kind, .root = path, .ctx = t, .is_scratch = true, .fd = fd};
     const struct tree target = {.kind = &tree_folder_kind, .root = folder, .shoal = t->shoal};
     struct tree_options options = options_for(PLAN_STORE);
     struct tree_pass pass = {.interrupt_fd = -1};

@@ -1,0 +1,10 @@
+/* Finds the symbolic links of an output directory that work only during the attempt. */
+#ifndef SHOAL_JOB_OUTPUT_LINKS_H
+#define SHOAL_JOB_OUTPUT_LINKS_H
+
+#include "cli/jobs/task_files.h"
+
+/* Judges the link at `path` below `output`, which ends with a slash. It follows no link. */
+bool output_link_would_dangle(const struct task_files *t, const char *output, const char *path, const char *target);
+
+#endif
