@@ -36,7 +36,7 @@ install_into() { # ENVIRONMENT ARGUMENT...
 }
 install_into git built/shoal-*.whl
 install_into wheel repaired/shoal-*-py3-none-manylinux*.whl fsspec==2026.9.0 pyarrow==27.0.0 pytest \
-    boto3 pandas==3.1.2 polars==2.2.0 fastexcel==0.22.0 xlsxwriter==3.3.7
+    boto3 pandas==3.1.2 polars==2.2.0 fastexcel==0.22.0 xlsxwriter==3.3.7 zarr==3.1.6
 install_into system --config-settings wheel.cmake=false ./clone/cli/python
 rm -rf clone built repaired
 ok "the package is built and installed"

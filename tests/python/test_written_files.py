@@ -76,6 +76,12 @@ def open_bz2(file):
     return binary
 
 
+def open_bz2_text(file):
+    text = bz2.open(file, "wt")
+    text.write("new")
+    return text
+
+
 def open_zip(file):
     member = zipfile.ZipFile(file, "w").open("member", "w")
     member.write(b"new")
@@ -101,6 +107,7 @@ def drop_in_a_cycle(wrapper):
 LEFT_OPEN = [
     (open_gzip, lambda content: gzip.decompress(content) == b"new"),
     (open_bz2, lambda content: bz2.decompress(content) == b"new"),
+    (open_bz2_text, lambda content: bz2.decompress(content) == b"new"),
     (open_zip, lambda content: zipfile.ZipFile(io.BytesIO(content)).read("member") == b"new"),
     (open_tar, lambda content: len(gzip.decompress(content)) == tarfile.RECORDSIZE),
     (open_layers, lambda content: content == b"new"),
@@ -244,21 +251,48 @@ class WrittenFiles(Case):
             raise KeyError
         self.assert_holds(b"report")
 
-    def test_close_during_a_new_exception_warns(self):
-        def write(error):
-            file = self.open()
+    def test_an_explicit_close_stores_during_an_exception(self):
+        for mode, content in (("w", "new"), ("wb", b"new")):
+            for error in (KeyError, KeyboardInterrupt, SystemExit(1), SystemExit(0)):
+                self.client.put(self.file, b"old")
+                file = self.open(mode)
+                with contextlib.suppress(KeyError, KeyboardInterrupt, SystemExit):
+                    try:
+                        file.write(content)
+                        raise error
+                    finally:
+                        file.close()
+                self.assert_holds(b"new")
+
+    def test_close_in_a_handler(self):
+        queue = self.client.queue(self.name)
+        for block in (contextlib.nullcontext, lambda file: file):
+            self.client.put(self.file, b"old")
+            with block(self.open("w")) as file:
+                try:
+                    file.write("new")
+                    queue.pop(timeout=0)
+                except shoal.EmptyError:
+                    file.close()
+            self.assert_holds(b"new")
+
+    def test_close_while_an_exception_leaves_the_block(self):
+        with self.assertRaises(KeyError), self.open() as file:
             try:
                 file.write(b"new")
-                raise error
+                raise KeyError
             finally:
                 file.close()
+        self.assert_holds(b"old")
 
-        for error in (KeyError, KeyboardInterrupt, SystemExit(1)):
-            with self.assertWarnsRegex(RuntimeWarning, "not stored"), contextlib.suppress(BaseException):
-                write(error)
-            self.assert_holds(b"old")
-        self.assertRaises(SystemExit, write, SystemExit(0))
-        self.assert_holds(b"new")
+    def test_open_wrapper_after_other_content(self):
+        for wrap, is_whole in LEFT_OPEN:
+            with self.subTest(wrap.__name__):
+                with self.open() as file:
+                    file.write(b"head")
+                    wrapper = wrap(file)
+                KEPT.append(wrapper)
+                self.assertTrue(is_whole(self.client.get(self.file).removeprefix(b"head")))
 
     def test_close_after_a_wrapper_was_collected(self):
         file = self.open()

@@ -1,5 +1,6 @@
 """The fsspec file system, under fsspec's own suite and with pyarrow. tests/e2e/test_slow_python.sh runs it in pytest."""
 
+import contextlib
 import gzip
 import json
 import os
@@ -20,7 +21,8 @@ import pyarrow.fs
 import pyarrow.parquet
 import pytest
 import shoal
-from common import MIB, WORK, command, python, received_bytes, remote_credentials
+import zarr
+from common import MIB, WORK, command, frozen_node, python, received_bytes, remote_credentials
 from fsspec.tests import abstract
 
 
@@ -57,15 +59,21 @@ class TestShoal(Fixtures):
             assert not fs.exists(fs_path)
         assert fs.cat(f"{fs_path}/*") == {f"{fs_path}/a": b"", f"{fs_path}/b": b"2"}
 
-    def test_a_nested_transaction_is_refused(self, fs, fs_path):
-        with pytest.raises(shoal.InvalidError, match="nested"), fs.transaction:
-            fs.pipe(f"{fs_path}/outer", b"1")
+    def test_a_nested_transaction_joins_the_outer_one(self, fs, fs_path):
+        with pytest.raises(KeyError), fs.transaction:
             with fs.transaction:
-                fs.pipe(f"{fs_path}/inner", b"2")
-        assert not fs.exists(fs_path)
+                fs.pipe(f"{fs_path}/discarded", b"")
+            raise KeyError
         with fs.transaction:
-            fs.pipe(fs_path, b"later")
-        assert fs.cat(fs_path) == b"later"
+            fs.pipe(f"{fs_path}/a", b"")
+            with fs.transaction:
+                fs.pipe(f"{fs_path}/b", b"")
+            with pytest.raises(KeyError), fs.transaction:
+                fs.pipe(f"{fs_path}/failed", b"")
+                raise KeyError
+            fs.pipe(f"{fs_path}/c", b"")
+            assert not fs.exists(fs_path)
+        assert fs.find(fs_path) == [f"{fs_path}/{name}" for name in "abc"]
 
     def test_a_failed_write_discards_its_transaction(self, fs, fs_path):
         with pytest.raises(shoal.InvalidError, match="not stored"), fs.transaction:
@@ -135,6 +143,37 @@ class TestShoal(Fixtures):
         assert fs.cat(fs.find(fs_path)) == others
         fs.rm(f"{own}/a")  # the folder is gone, so this is a pattern
         assert fs.find(fs_path) == [f"{fs_path}/run1/b"]
+
+    @pytest.mark.parametrize("name", ["run[1]", "run[12]", "run?", "run*"])
+    def test_a_new_name_from_a_library_is_no_pattern(self, fs, fs_path, name):
+        zarr.create_array(f"shoal://{fs_path}/run1", shape=(2,), dtype="i4")[:] = 1
+        others, url = fs.cat(fs.find(fs_path)), f"shoal://{fs_path}/{name}"
+        for store in (url, fs.get_mapper(url), fsspec.get_mapper(url)):
+            zarr.create_array(store, shape=(2,), dtype="i4", overwrite=True)[:] = 2
+            assert list(zarr.open_array(store)[:]) == [2, 2]
+            fs.rm(url, recursive=True)
+            assert fs.cat(fs.find(fs_path)) == others
+        assert fs.get_mapper(url).get("zarr.json") is None
+        with pytest.raises(FileNotFoundError):
+            pyarrow.fs.PyFileSystem(pyarrow.fs.FSSpecHandler(fs)).delete_dir(f"{fs_path}/{name}")
+        assert fs.cat(fs.find(fs_path)) == others
+        fs.rm(url, recursive=True)  # the program's own call takes a pattern
+        assert fs.find(fs_path) == []
+
+    def test_walk_reports_an_outage(self, fs_path):
+        fs, errors = fsspec.filesystem("shoal", skip_instance_cache=True), []
+        fs.pipe(f"{fs_path}/folder/file", b"")
+        assert list(fs.walk(f"{fs_path}/missing")) == []
+        begun, tolerant = fs.walk(fs_path), fs.walk(fs_path, on_error=errors.append)
+        assert next(begun) == next(tolerant) == (fs_path, ["folder"], [])
+        fs.client._handle.stall_timeout = 0.1
+        with frozen_node():
+            for walk in (fs.walk(fs_path), begun):
+                with pytest.raises(shoal.TimedOutError):
+                    next(walk)
+            assert (list(tolerant), len(errors)) == ([], 1)
+        with pytest.raises(shoal.UnreachableError):
+            next(fsspec.filesystem("shoal", dirs=WORK / "none").walk(fs_path))
 
     @pytest.mark.parametrize("key", ["../outside", "a/../b", "./b", "a//b"])
     def test_get_refuses_unsafe_names(self, fs, fs_path, tmp_path, key):
@@ -283,6 +322,18 @@ class TestShoal(Fixtures):
                 for offset in (size - 8, 0):
                     file.seek(offset)
                     assert file.read() == content[offset:]
+
+    @pytest.mark.parametrize("is_remote", [False, True])
+    def test_many_workers_keep_many_files_open(self, fs, fs_path, is_remote):
+        fs.pipe(fs_path, content := os.urandom(300_000))
+        options = {"credentials": remote_credentials()} if is_remote else {}
+        count = 17 if is_remote else 16  # 17 exceed the pins of one login, and must not wait for a free one
+        workers = [fsspec.filesystem("shoal", skip_instance_cache=True, **options) for _ in range(count)]
+        with contextlib.ExitStack() as stack:
+            files = [stack.enter_context(worker.open(fs_path)) for _ in range(260) for worker in workers]
+            for file in files[1::7]:
+                file.seek(-10, os.SEEK_END)
+                assert file.read() == content[-10:]
 
     def test_a_hundred_partitions(self, fs, fs_path):
         rows = range(200_000)

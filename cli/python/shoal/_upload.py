@@ -2,6 +2,7 @@
 
 import codecs
 import ctypes
+import dis
 import functools
 import gc
 import io
@@ -76,11 +77,17 @@ def _current_exceptions() -> list[BaseException]:
     return errors
 
 
+def _leaves_block(error: BaseException) -> bool:
+    """Whether a `with` statement is calling __exit__ for this exception. The io classes do not pass that to close()."""
+    frame = error.__traceback__.tb_frame if error.__traceback__ else None
+    return frame is not None and dis.opname[frame.f_code.co_code[frame.f_lasti]] == "WITH_EXCEPT_START"
+
+
 class Writer(io.BufferedIOBase):
     """A binary file that appears atomically when it is closed; `info` then describes it.
 
-    A close during an exception that was raised since the file was opened abandons it. So do abort(), a failed write
-    and garbage collection.
+    An exception that leaves a `with` block of the open file, or of its wrapper, abandons it. So do abort(), a failed
+    write and garbage collection.
     """
 
     mode = "wb"
@@ -167,6 +174,11 @@ class Writer(io.BufferedIOBase):
         return True
 
     @property
+    def read(self) -> Any:  # type: ignore[override]
+        self._wrappers.note_use("read")
+        return super().read
+
+    @property
     def closed(self) -> bool:
         self._wrappers.note_use("closed")
         return self._op is None or self._seems_closed
@@ -177,18 +189,23 @@ class Writer(io.BufferedIOBase):
         return None if is_success or error in self._earlier_exceptions else error
 
     def close(self) -> None:
-        """Stores the file, and returns when it is durable. During a new exception it abandons the file."""
+        """Stores the file, and returns when it is durable.
+
+        During an exception inside the file's `with` block, the end of that block stores or abandons it.
+        """
         self._seems_closed = True
         if self._op is None or self._ignores_close:
             self._ignores_close = False
             return
         if (error := self._new_exception()) is None:
             self._store(finish_wrappers=self._blocks > 0)
-            return
-        self._abandon()
-        if not self._failure:  # the caller may go on to handle the exception
-            message = f"{self.name} was not stored, because it was closed during a {type(error).__name__}"
-            warnings.warn(message, RuntimeWarning, stacklevel=2)
+        elif _leaves_block(error):
+            self._abandon()
+            if not self._failure:  # the caller may go on to handle the exception
+                message = f"{self.name} was not stored, because it was closed during a {type(error).__name__}"
+                warnings.warn(message, RuntimeWarning, stacklevel=2)
+        elif not self._blocks:
+            self._store(finish_wrappers=False)
 
     def _store(self, *, finish_wrappers: bool) -> None:
         self._seems_closed = False
@@ -227,6 +244,7 @@ class Writer(io.BufferedIOBase):
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         self._blocks = max(0, self._blocks - 1)
         if kind is None:
+            self._wrappers.note_variables(sys._getframe().f_back)
             self._store(finish_wrappers=True)
         else:
             self._abandon()

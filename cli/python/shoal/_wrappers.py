@@ -56,12 +56,14 @@ class Wrappers:
         self._has_buffer = False
         self._is_flushed = True
         self.lost_data = False  # the collector closes the wrappers in a reference cycle in any order
-        self._has_output = False  # a compressor may hold all of it
+        self._has_output = False  # since the last compressor was created, which may hold all of its own
         self._archives: weakref.WeakSet[Any] = weakref.WeakSet()
 
     def note_use(self, attribute: str) -> None:
         self._has_buffer |= (self._last_use, attribute) in _BUFFER_CREATIONS
         self._last_use = attribute
+        if attribute == "read":  # the constructors of BZ2File and LZMAFile look it up
+            self._has_output = False
         if attribute in ("flush", "closed"):  # a buffer reads `closed` for each write
             self._is_flushed = attribute == "flush"
 
@@ -72,6 +74,11 @@ class Wrappers:
         if _is_archive(archive := caller.f_locals.get("self")):
             self._archives.add(archive)
             self.lost_data |= gc.is_finalized(archive)
+
+    def note_variables(self, caller: FrameType | None) -> None:
+        """A streaming TarFile leaves no sign before its first block is full."""
+        variables = list(caller.f_locals.values()) if caller else []
+        self._archives.update(value for value in variables if type(value).__name__ == "TarFile")
 
     def finish(self, file: object) -> None:
         """Flushes or closes the wrappers that were left open, the outermost first."""

@@ -16,8 +16,9 @@ import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from . import _convert
 from ._block_cache import BlockCachedFile
 from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
+from ._literal_paths import LiteralForLibraries, paths_are_literal
 from .client import Client, connect
-from .errors import DeniedError, ExistsError, InvalidError, NotFoundError
+from .errors import AuthError, DeniedError, ExistsError, InvalidError, NotFoundError
 from .file_info import FileInfo, change_options, take_info
 
 Entry = dict[str, Any]
@@ -39,6 +40,11 @@ def _entry(info: FileInfo) -> Entry:
 
 def _os_error(number: int, path: str) -> OSError:
     return OSError(number, os.strerror(number), path)
+
+
+def _raise_unless_invisible(error: OSError) -> None:
+    if isinstance(error, AuthError) or not isinstance(error, FileNotFoundError | DeniedError):
+        raise error
 
 
 def _refuse_unsafe_path(name: str, path: _convert.FilePath) -> None:
@@ -68,18 +74,27 @@ def _folders_of(pairs: list[tuple[str, str]], top: str) -> list[tuple[str, str]]
 
 
 class _Transaction(fsspec.transaction.Transaction):  # type: ignore[misc]
-    _is_entered = False
+    _inner_starts: tuple[int, ...] | None = None  # the number of files before each nested block; None outside a block
 
     def __enter__(self) -> Any:
-        """The base class would drop the files of the outer block, and store its later ones at once."""
-        if self._is_entered:
-            raise InvalidError("transactions cannot be nested; write the files in the outer one")
-        self._is_entered = True
+        """A nested block joins the outer one, whose files the base class would drop."""
+        if self._inner_starts is not None:
+            self._inner_starts += (len(self.files),)
+            return self
+        self._inner_starts = ()
         return super().__enter__()
+
+    def __exit__(self, kind: type[BaseException] | None, *details: object) -> None:
+        if not self._inner_starts:
+            super().__exit__(kind, *details)
+            return
+        start, self._inner_starts = self._inner_starts[-1], self._inner_starts[:-1]
+        while kind is not None and len(self.files) > start:
+            self.files.pop().discard()
 
     def complete(self, commit: bool = True) -> None:
         """No file appears unless the content of all has arrived."""
-        self._is_entered = False
+        self._inner_starts = None
         try:
             for file in self.files if commit else ():
                 file.prepare()
@@ -202,6 +217,18 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             entries = [entry]
         return entries if detail else [entry["name"] for entry in entries]
 
+    def walk(
+        self,
+        path: str,
+        maxdepth: int | None = None,
+        topdown: bool = True,
+        on_error: Any = _raise_unless_invisible,
+        **options: Any,
+    ) -> Iterator[Any]:
+        """Omits only missing and forbidden folders. The base class would omit a folder after any error."""
+        on_error = options.setdefault("inherited_on_error", on_error)  # it passes only the options on to subfolders
+        yield from super().walk(path, maxdepth, topdown, on_error, **options)
+
     def _descend(self, name: str, depth: int | None) -> Iterator[Entry]:
         """Without a depth, one listing covers all of a folder."""
         by_level = depth is not None or not name
@@ -232,9 +259,11 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     # Patterns
 
     def _only_resembles_pattern(self, name: str) -> bool:
-        """True if the part up to the last special character is a file or folder. pyarrow and zarr escape no names."""
+        """True if the part up to the last special character is a file or folder, or if a library passed the name."""
         if not fsspec.core.has_magic(name):
             return False
+        if paths_are_literal.get():
+            return True
         while not fsspec.core.has_magic(posixpath.basename(name)):
             name = posixpath.dirname(name)
         with suppress(InvalidError, DeniedError):
@@ -317,6 +346,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         if autocommit and not base:
             return WriteFile(handle, name, change_options(if_absent=if_absent))
         return StagedFile(handle, name, base=base, if_absent=if_absent, autocommit=autocommit)
+
+    cat = LiteralForLibraries(fsspec.AbstractFileSystem.cat)
 
     def cat_file(
         self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **_: Any
@@ -475,6 +506,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     def rm_file(self, path: str) -> None:
         self.client.remove(self._file_name(path))
 
+    @LiteralForLibraries
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """A bucket itself stays; rmdir() removes it."""
         names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
