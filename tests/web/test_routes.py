@@ -585,7 +585,8 @@ class S3Keys(Case):
         own = {**name, "version": second.ok("PUT /api/content", b"own", **name)["version"]}
         for parameters in (name, own):
             second.ok("DELETE /api/file", **name)
-            self.assertEqual(len(second.ok("GET /api/files", prefix="reused/", removed=1)["files"]), 1)
+            (listed,) = second.ok("GET /api/files", prefix="reused/", removed=1)["files"]
+            self.assertGreaterEqual(listed["removed"], listed["modified"])
             second.ok("POST /api/undo", **parameters)
             self.assertEqual(second.send("GET /api/content", own).body, b"own")
         self.expect(404, second.send("GET /api/content", theirs))

@@ -12,12 +12,16 @@
 struct web_listing {
     uint64_t limit, scanned;
     bool removed;
+    uint64_t marked_ms; /* the date of the last delete marker, which has ended the version that follows it */
     char last[SHOAL_FILE_KEY_MAX + 1]; /* the key of the last name */
 };
 
 /* Returns false if the page is full. */
 static bool take_entry(struct web_request *r, struct web_listing *listing, const struct shoal_file *file) {
     const bool is_further_version = listing->removed && strcmp(file->key, listing->last) == 0;
+    if (file->is_marker) {
+        listing->marked_ms = file->modified_ms;
+    }
     if (is_further_version || file->is_marker || !web_s3_may_list(r, file)) {
         return true; /* a further version, one without content, or a hidden name */
     }
@@ -33,9 +37,10 @@ static bool take_entry(struct web_request *r, struct web_listing *listing, const
     if (!listing->removed) {
         file_json_entry(&r->json, file, file->is_folder, false);
     } else if (file->is_old) {
+        const uint64_t removed_ms = r->s3 ? listing->marked_ms : file->ended_ms; /* S3's view has no end times */
         json_open_object(&r->json, NULL);
         file_json_version(&r->json, file);
-        JSON_PUT(&r->json, json_or_null(file->ended_ms != 0, json_time("removed", file->ended_ms)));
+        JSON_PUT(&r->json, json_or_null(removed_ms != 0, json_time("removed", removed_ms)));
         json_close(&r->json);
     }
     return true;
