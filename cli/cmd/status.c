@@ -225,7 +225,7 @@ const struct cli_command command_status = {
         "In JSON, used, disk, clock_ms, damage and scrub are null for an unreachable member, and silent_ms\n"
         "and out_ms are null for a reachable one; out_ms is also null if the member will not be marked out.\n"
         "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
-        "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
+        "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
         "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones,\n"
         "omitted, small, away, absences, witness and idle. host, usable and tolerance are null if unknown.\n",

@@ -70,6 +70,19 @@ void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const stru
     print_unreachable(out, swarm, leaving);
 }
 
+const char *removal_danger(const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
+    if (leaving->state == SHOAL_NODE_GONE) {
+        return NULL;
+    }
+    if (!leaving->reachable && swarm->health == SHOAL_UNAVAILABLE) {
+        return "the arcs that need it for a quorum stay unavailable until the swarm is rescued";
+    }
+    if (leaving->is_needed) {
+        return "the swarm cannot spare it, so some arcs become unavailable and may need a rescue";
+    }
+    return NULL;
+}
+
 void removal_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving, bool force) {
     uint32_t remaining = count_remaining(swarm, leaving);
     if (leaving->state == SHOAL_NODE_GONE) {
@@ -77,7 +90,10 @@ void removal_print_forecast(FILE *out, const struct shoal_swarm *swarm, const st
         return;
     }
     fprintf(out, "node %" PRIu32 " would be removed permanently, and ", leaving->number);
-    if (remaining >= swarm->replicas) {
+    const char *danger = removal_danger(swarm, leaving);
+    if (force && danger) {
+        fputs(danger, out);
+    } else if (remaining >= swarm->replicas) {
         fputs("other nodes would rebuild its replicas", out);
     } else {
         fprintf(out, "every arc would have %" PRIu32 " of %" PRIu32 " replicas until you add a node", remaining,

@@ -12,5 +12,7 @@ void peer_print_json(struct json_writer *w, const struct shoal_peer *peer);
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving);
 /* The same for a removal. */
 void removal_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving, bool force);
+/* The harm that a forced removal does to the quorums, or NULL. It needs a status with the health. */
+const char *removal_danger(const struct shoal_swarm *swarm, const struct shoal_node *leaving);
 
 #endif

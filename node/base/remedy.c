@@ -7,6 +7,9 @@
 
 #include "crypto/check.h"
 
+#define COMBINE "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'"
+#define IF_LOST_COMBINE ". Only if {it is|they are} permanently lost, " COMBINE
+
 static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_NONE] = "",
 
@@ -25,9 +28,9 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_START_FIRST] = "{nodes} is unreachable: start it first",
     [REMEDY_START_QUORUM] = "check that {nodes} {is|are} running and reachable; until then these arcs have no quorum, "
-                            "and their files cannot be read or written",
-    [REMEDY_START_OTHERS] =
-        "check that they are running and that this machine's network works; they may continue without this node",
+                            "and their files cannot be read or written" IF_LOST_COMBINE,
+    [REMEDY_START_OTHERS] = "check that they are running and that this machine's network works; they may continue "
+                            "without this node" IF_LOST_COMBINE,
     [REMEDY_START_RELAYS] =
         "check this machine's network, and start {nodes}, through which the nodes behind NAT connect",
     [REMEDY_START_SHARD_HOLDERS] =
@@ -40,14 +43,12 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_START_OR_REMOVE] = "start it again, or remove it with 'shoal remove'",
     [REMEDY_START_OR_READDRESS] =
         "check that {nodes} {is|are} running; if {its address has|their addresses have} changed, stop this node, run "
-        "'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again",
+        "'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again" IF_LOST_COMBINE,
     [REMEDY_START_OR_VOUCH] = "start {nodes}; or, if the original directory has not run since it was copied and never "
                               "will, run 'shoal vouch' on {others}",
-    [REMEDY_START_OR_COMBINE] = "start {nodes}; if that is impossible, stop all nodes and combine their directories "
-                                "with 'shoal rescue -d NEW_DIR --from DIR...'",
+    [REMEDY_START_OR_COMBINE] = "start {nodes}; if that is impossible, " COMBINE,
 
-    [REMEDY_COMBINE] = "if this persists, waiting will not help: stop all nodes and combine their directories with "
-                       "'shoal rescue -d NEW_DIR --from DIR...'",
+    [REMEDY_COMBINE] = "if this persists, waiting will not help: " COMBINE,
     [REMEDY_REPLACE_UNREADABLE] = "put each file again, or remove it with 'shoal rm'",
     [REMEDY_REPLACE_LOST] =
         "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it",
@@ -55,7 +56,8 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_CHECK_STATUS] = "check with 'shoal status' that enough nodes are running",
     [REMEDY_DRAIN_OR_FORCE] = "run 'shoal drain {number}' to move its data first, or use --force to remove it now",
     [REMEDY_REPAIR_OR_FORCE] = "start the node so that the others can repair, or use --force if it is lost",
-    [REMEDY_START_OR_FORCE] = "start the nodes that are down, or use --force if they are lost",
+    [REMEDY_RESTORE_QUORUM] =
+        "start the nodes that are down; if they are lost, follow 'shoal status', because no removal restores a quorum",
 
     [REMEDY_READ_LOG] = "read the node's log before you stop it",
     [REMEDY_CHECK_DISK] = "check the disk, and restart the node when the disk works",

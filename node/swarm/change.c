@@ -336,13 +336,14 @@ static void refuse_unreadable(struct change *c, uint32_t arcs) {
            c->subject, arcs, arcs == 1 ? "arc" : "arcs", remedy);
 }
 
+/* --force is no remedy: it would restore no quorum, and would shut out a node that may yet return (I23). */
 static void refuse_no_quorum(struct change *c, const struct census_sum *sum) {
     char names[GROUP_NAMES_SIZE];
     char remedy[PHRASE_SIZE] = "";
     if (c->action == CLIENT_MAY_STOP) {
         tolerance_remedy(c->roster, domain_of(c), remedy);
     } else {
-        remedy_print(remedy, (struct remedy){.kind = REMEDY_START_OR_FORCE});
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_RESTORE_QUORUM});
     }
     finish(c, ERR_REFUSED, "without %s, there would be no quorum for %s%s; %s", c->subject,
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);

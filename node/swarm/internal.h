@@ -313,6 +313,10 @@ bool tolerance_of_placement(const struct roster *r, char text[PHRASE_SIZE]);
 /* Appends the reason why the swarm cannot spare these members, with the step that would help. */
 void tolerance_remedy(const struct roster *r, struct member_domain about, char text[PHRASE_SIZE]);
 
+/* lost_quorum.c: the groups that cannot elect a leader */
+void lost_quorum_add_own_facts(const struct roster *r, struct facts *out);
+void lost_quorum_add_facts(const struct roster *r, struct facts *facts); /* it replaces the members' own facts */
+
 /* advice.c */
 void advice_run(struct roster *r); /* periodically */
 void advice_add_facts(const struct roster *r, struct facts *out);

@@ -156,9 +156,8 @@ static void add_coded(const struct roster *r, struct facts *out) {
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {
-    add_usable, nat_add_facts,        host_check_add_facts, incarnations_add_facts,
-    add_coded,  unreadable_add_facts, add_lost_chunks,      add_full_stores,
-    add_clocks};
+    add_usable, lost_quorum_add_own_facts, nat_add_facts,   host_check_add_facts, incarnations_add_facts,
+    add_coded,  unreadable_add_facts,      add_lost_chunks, add_full_stores,      add_clocks};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact,
                                             add_refused_peers,
@@ -217,6 +216,7 @@ static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     forecast_add_files_fit(p->roster, &p->facts);
     add_roles(p->roster, &p->facts);
+    lost_quorum_add_facts(p->roster, &p->facts);
     tolerance_add_facts(p->roster, &p->facts);
     add_hosts(p->roster, &p->facts); /* last, so that they displace no warning */
     facts_note_omissions(&p->facts, status_rows_omitted(p->roster));

@@ -45,6 +45,8 @@ bool inventory_store(struct disaster *d, uint32_t count);
 struct digest inventory_chunk(const struct inventory_file *file);
 /* Works out from the disks which files can still be rebuilt. */
 void inventory_assess(struct disaster *d);
+/* Returns whether the disks justify a rescue, which stops the whole swarm. */
+bool inventory_needs_rescue(struct disaster *d);
 void inventory_report(struct disaster *d, const char *name);
 /* Checks that each file that could be rebuilt is readable, and that every loss was reported. */
 bool inventory_check(struct disaster *d);

@@ -8,6 +8,8 @@
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "simnet/disasters/internal.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/swarm/copies.h"
 #include "simnet/swarm/holdings.h"
 #include "simnet/world/content.h"
 
@@ -108,6 +110,47 @@ void inventory_assess(struct disaster *d) {
     }
     d->stage.result->lost_files = d->file_count - whole;
     console_log(d, "the disks can rebuild %" PRIu32 " of %" PRIu32 " files", whole, d->file_count);
+}
+
+static bool has_intact_majority(struct swarm *w, uint32_t group, const struct raft_config *config, uint8_t flag) {
+    uint32_t voters = 0, intact = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        const uint32_t host = copies_host(w, config->replicas[i].node);
+        if (config->replicas[i].flags & flag) {
+            voters++;
+            intact += host != 0 && checker_state_good(w->raft_checker, host, group);
+        }
+    }
+    return voters == 0 || 2 * intact > voters;
+}
+
+static bool has_intact_quorum(struct swarm *w, uint32_t group, const struct raft_config *config) {
+    return has_intact_majority(w, group, config, RAFT_VOTER) && has_intact_majority(w, group, config, RAFT_VOTER_OLD);
+}
+
+/* A configuration takes effect before it is committed, so those of the running replicas count too. */
+static bool can_continue(struct swarm *w, uint32_t group) {
+    const struct raft_config *committed = checker_config(w->raft_checker, group);
+    for (uint32_t i = 0; i < w->count; i++) {
+        struct groups_info info = {0};
+        if (w->nodes[i].ready) {
+            groups_info(node_groups(w->nodes[i].node), group, &info);
+        }
+        if (info.config.index > committed->index && !has_intact_quorum(w, group, &info.config)) {
+            return false;
+        }
+    }
+    return has_intact_quorum(w, group, committed);
+}
+
+bool inventory_needs_rescue(struct disaster *d) {
+    struct swarm *w = &d->stage.swarm;
+    for (uint32_t group = 0; group < w->raft_checker->groups; group++) {
+        if (!can_continue(w, group)) {
+            return true;
+        }
+    }
+    return d->has_forked;
 }
 
 /* ---- the judgement ------------------------------------------------------------------------------------------------

@@ -177,9 +177,9 @@ static bool strike_sole_voter(struct disaster *d) {
 
 static const struct disaster_kind kinds[] = {
     {"dead-disks", shape_large, strike_disks, .is_drawn = false},
-    {"dead-majority", shape_small, strike_disks, .is_drawn = false},
-    {"role-change", shape_three, strike_role_change, .is_drawn = false},
-    {"coding-change", shape_three, strike_coding_change, .is_drawn = false},
+    {"dead-majority", shape_small, strike_disks, .is_drawn = true},
+    {"role-change", shape_three, strike_role_change, .is_drawn = true},
+    {"coding-change", shape_three, strike_coding_change, .is_drawn = true},
     {"rotten-chunks", shape_small, strike_chunks, .is_drawn = true},
     {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = false},
     {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = false},

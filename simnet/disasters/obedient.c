@@ -58,8 +58,11 @@ static enum action_outcome add_node(struct disaster *d, const struct remedy *rem
         return ACTION_NONE;
     }
     console_log(d, "operator: invites host %" PRIu32, host);
-    if (!console_require(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
+    if (!console_request(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
         return ACTION_FAILED;
+    }
+    if (d->response.status != 0) {
+        return ACTION_NONE;
     }
     struct swarm_node *n = swarm_node(&d->stage.swarm, host);
     CHECK(ticket_decode(d->response.ticket, strlen(d->response.ticket), &n->ticket) == 0);
@@ -130,6 +133,9 @@ static enum action_outcome combine_directories(struct disaster *d, const struct 
     struct combine_params params = {.copies = copies, .seed = w->seed, .lost = loss_printed, .ctx = d};
     (void)remedy;
     CHECK(w->count <= MERGE_SOURCES_MAX);
+    if (!inventory_needs_rescue(d)) {
+        return taken_if(stage_fail(&d->stage, "a rescue is advised, although every group has a quorum"));
+    }
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
         struct sim_host *h = sim_host(w->sim, host);
         if (sim_host_up(h)) {
@@ -187,15 +193,15 @@ static const struct obedient_action {
     bool starts_nodes; /* `act` is then the alternative for nodes that are lost. */
     enum action_outcome (*act)(struct disaster *d, const struct remedy *remedy);
 } actions[REMEDY_KINDS] = {
-    [REMEDY_START_QUORUM] = {.starts_nodes = true},
-    [REMEDY_START_OTHERS] = {.starts_nodes = true},
+    [REMEDY_START_QUORUM] = {.starts_nodes = true, .act = combine_directories},
+    [REMEDY_START_OTHERS] = {.starts_nodes = true, .act = combine_directories},
     [REMEDY_START_SHARD_HOLDERS] = {.starts_nodes = true},
     [REMEDY_START_OR_AWAIT_OUT] = {.starts_nodes = true},
-    [REMEDY_START_OR_READDRESS] = {.starts_nodes = true},
+    [REMEDY_START_OR_READDRESS] = {.starts_nodes = true, .act = combine_directories},
     [REMEDY_START_OR_REPLACE] = {.starts_nodes = true, .act = replace_node},
     [REMEDY_START_OR_REMOVE] = {.starts_nodes = true, .act = remove_node},
     [REMEDY_START_OR_COMBINE] = {.starts_nodes = true, .act = combine_directories},
-    [REMEDY_START_OR_FORCE] = {.starts_nodes = true, .act = force_removal},
+    [REMEDY_RESTORE_QUORUM] = {.starts_nodes = true},
     [REMEDY_REPAIR_OR_FORCE] = {.act = force_removal},
     [REMEDY_COMBINE] = {.act = combine_directories},
     [REMEDY_REPLACE_UNREADABLE] = {.act = remove_reported_files},

@@ -53,6 +53,10 @@ static bool is_unexpectedly_down(const struct client_member *member) {
 static bool is_out(const struct client_member *member) {
     return member->state == MEMBER_OUT;
 }
+/* A member that is out still votes in the groups that had no quorum to replace it. */
+static bool is_absent(const struct client_member *member) {
+    return is_unreachable(member) || (is_out(member) && !member->alive);
+}
 static bool drains(const struct client_member *member) {
     return member->state == MEMBER_DRAINING;
 }
@@ -169,16 +173,16 @@ static bool is_unavailable(const struct swarm_seen *s) {
     return leaderless > 0 && (lost || most || s->status->u.status_reply.leaderless_ms >= VERDICT_ELECTION_MS);
 }
 
-static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *out) {
+static void add_unreachable(const struct swarm_seen *s, member_is *is, struct verdict_reason *out) {
     uint64_t least_ms = UINT64_MAX;
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *member = &s->members[i];
-        if (is_unreachable(member) && member->silent_ms < least_ms) {
+        if (is(member) && member->silent_ms < least_ms) {
             least_ms = member->silent_ms;
         }
     }
     phrase_add(out->problem, ", because ");
-    uint32_t count = add_nodes(out->problem, s, is_unreachable);
+    uint32_t count = add_nodes(out->problem, s, is);
     phrase_plural(out->problem, count, " has been unreachable for ", " have been unreachable for ");
     phrase_span(out->problem, least_ms);
     phrase_plural(out->problem, count, "", " or longer");
@@ -416,12 +420,29 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
         phrase_add(out->problem, ", because all %" PRIu32 " other nodes are unreachable",
                    count_members(s, is_unreachable));
         out->advice = (struct remedy){.kind = REMEDY_START_OTHERS, .nodes = list_members(s, is_unreachable)};
-    } else if (count_members(s, is_unreachable) > 0) {
-        add_unreachable(s, out);
-        out->advice = (struct remedy){.kind = REMEDY_START_QUORUM, .nodes = list_members(s, is_unreachable)};
+    } else if (count_members(s, is_absent) > 0) {
+        add_unreachable(s, is_absent, out);
+        out->advice = (struct remedy){.kind = REMEDY_START_QUORUM, .nodes = list_members(s, is_absent)};
+    } else if (facts_find(s->facts, FACT_STRANDED, 0)) {
+        phrase_add(out->problem, ", because too many replicas were on nodes that have been removed");
+        out->advice.kind = REMEDY_COMBINE;
     } else {
         out->advice.kind = REMEDY_AWAIT_LEADER;
     }
+    return true;
+}
+
+static bool lacks_quorum(const struct swarm_seen *s) {
+    return is_unavailable(s) || facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0);
+}
+
+static bool reason_root(const struct swarm_seen *s, struct verdict_reason *out) {
+    if (is_unavailable(s) || !facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0)) {
+        return false;
+    }
+    phrase_add(out->problem, "the member table has no quorum, so no node can join, leave or be replaced");
+    out->advice.nodes = list_members(s, is_absent);
+    out->advice.kind = out->advice.nodes.count > 0 ? REMEDY_START_OR_COMBINE : REMEDY_COMBINE;
     return true;
 }
 
@@ -481,12 +502,12 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
         return false;
     }
     add_short_arcs(s, out);
-    if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
+    if (lacks_quorum(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
         return true; /* Another reason gives the cause. */
     }
 
     if (count_members(s, is_unreachable) > 0) {
-        add_unreachable(s, out);
+        add_unreachable(s, is_unreachable, out);
         add_recovery_remedy(s, out);
     } else if (count_members(s, disk_is_unfit) == 0) {
         out->advice.kind = REMEDY_AWAIT_REPLICAS;
@@ -801,6 +822,7 @@ static const struct verdict_row {
     {.name = "chunks", .state = VERDICT_DEGRADED, .describe = reason_lost_chunks, .remedy = REMEDY_REPLACE_LOST},
     {.name = "stale", .state = VERDICT_DEGRADED, .describe = reason_stale},
     {.name = "unconfirmed", .state = VERDICT_DEGRADED, .describe = reason_unconfirmed},
+    {.name = "root", .state = VERDICT_DEGRADED, .describe = reason_root},
     {.name = "copies", .state = VERDICT_DEGRADED, .describe = reason_copies},
     {.name = "shards", .state = VERDICT_DEGRADED, .describe = reason_shards},
     {.name = "lost",

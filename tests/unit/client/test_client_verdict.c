@@ -13,6 +13,9 @@
 #define ARCS(healthy, under, leaderless) \
     .arcs_total = 64, .arcs_healthy = (healthy), .arcs_under = (under), .arcs_leaderless = (leaderless)
 #define COPIES .replicas = 3, .copies_count = 4, .copies
+#define IF_LOST                                                                                                        \
+    ". Only if they are permanently lost, stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR " \
+    "--from DIR...'"
 #define MINUTE 60000
 #define AWAY MUTE(MINUTE, CLIENT_NEVER), .role = MEMBER_PART_TIME
 
@@ -73,20 +76,20 @@ static const struct situation situations[] = {
      {{UP}, {MUTE(2000, CLIENT_NEVER)}, {MUTE(5000, CLIENT_NEVER)}},
      "unavailable: all 64 arcs have had no leader for 1 s, because nodes 2 and 3 have been unreachable for 2 s or "
      "longer; check that nodes 2 and 3 are running and reachable; until then these arcs have no quorum, and their "
-     "files cannot be read or written\n"
+     "files cannot be read or written" IF_LOST "\n"
      "degraded: all 64 arcs have 1 of 3 replicas\n"},
     {"a node is cut off, or all others are",
      STATUS(ARCS(0, 0, 64), COPIES = {0, 64, 0, 0}, .leaderless_ms = 9000, .self = 1),
      {{UP}, {MUTE(9000, CLIENT_NEVER)}, {MUTE(9000, CLIENT_NEVER)}},
      "unavailable: all 64 arcs have had no leader for 9 s, because all 2 other nodes are unreachable; check that they "
-     "are running and that this machine's network works; they may continue without this node\n"
+     "are running and that this machine's network works; they may continue without this node" IF_LOST "\n"
      "degraded: all 64 arcs have 1 of 3 replicas\n"},
     {"two of five are silent: most arcs go on",
      STATUS(ARCS(4, 40, 20), COPIES = {0, 20, 40, 4}, .leaderless_ms = 42000),
      {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}, {MUTE(3 * MINUTE, 7 * MINUTE)}},
      "unavailable: 20 of 64 arcs have had no leader for 42 s, because nodes 4 and 5 have been unreachable for 42 s or "
      "longer; check that nodes 4 and 5 are running and reachable; until then these arcs have no quorum, and their "
-     "files cannot be read or written\n"
+     "files cannot be read or written" IF_LOST "\n"
      "degraded: 20 of 64 arcs have 1 of 3 replicas, 40 have 2\n"},
     {"two of five are silent, and every arc has a majority",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
@@ -242,6 +245,31 @@ TEST(shards_are_counted_over_all_leaders) {
     expect_first_reason(members, 0, (struct facts){coded, 1, 1, 0}, VERDICT_OK, "");
     expect_first_reason(members, 0, (struct facts){coded, 3, 3, 0}, VERDICT_OK,
                         "9 coded chunks wait to be decoded, because the number of replicas has changed");
+}
+
+TEST(a_lost_quorum_is_explained) {
+    struct client_member out[] = {{UP}, {UP}, {.state = MEMBER_OUT}};
+    struct client_member removed[] = {{UP}, {UP}, {.state = MEMBER_GONE}};
+    struct fact stranded[] = {{FACT_NO_QUORUM, 1, .value = 5}, {.kind = FACT_STRANDED}};
+    struct fact root = {.kind = FACT_NO_ROOT_QUORUM};
+    expect_first_reason(out, 0, (struct facts){stranded, 1, 1, 0}, VERDICT_UNAVAILABLE,
+                        "5 of 64 arcs have no quorum, because node 3 has been unreachable for 1 s");
+    expect_first_reason(removed, 0, (struct facts){stranded, 1, 1, 0}, VERDICT_UNAVAILABLE,
+                        "5 of 64 arcs have no quorum");
+    expect_first_reason(removed, 0, (struct facts){stranded, 2, 2, 0}, VERDICT_UNAVAILABLE,
+                        "5 of 64 arcs have no quorum, because too many replicas were on nodes that have been removed");
+    expect_first_reason(out, 0, (struct facts){&root, 1, 1, 0}, VERDICT_DEGRADED,
+                        "the member table has no quorum, so no node can join, leave or be replaced");
+}
+
+TEST(every_remedy_fits_with_its_longest_fields) {
+    const struct node_list nodes = {MEMBERS_MAX, {MEMBERS_MAX, MEMBERS_MAX, MEMBERS_MAX, MEMBERS_MAX}};
+    for (enum remedy_kind kind = REMEDY_NONE + 1; kind < REMEDY_KINDS; kind++) {
+        char text[PHRASE_SIZE] = "";
+        remedy_print(text, (struct remedy){kind, nodes, nodes, UINT64_MAX, UINT64_MAX, "log/, meta/ and chunks/"});
+        assert_in_range(strlen(text), 1, PHRASE_SIZE - 2);
+        assert_null(strpbrk(text, "{|}"));
+    }
 }
 
 TEST(a_withheld_host_is_a_note) {

@@ -175,10 +175,17 @@ TEST(a_refused_drain_reports_the_cause, set_up, tear_down) {
 TEST(remove_sends_its_options, set_up, tear_down) {
     struct fixture *f = *state;
     START(f, &command_remove, "--force", "2");
-    expect_change(f, CLIENT_DISMISS, 2, true);
+    accept_command(f);
+    respond_status(f, MEMBER_UP, 7);
+    refuse_details(f);
+    const struct client_message *m = receive(f, CLIENT_MEMBER);
+    assert_int_equal(m->u.member.action, CLIENT_DISMISS);
+    assert_int_equal(m->u.member.node, 2);
+    assert_true(m->u.member.force);
     response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 is no longer a member\n");
+    assert_string_equal(f->err, "");
 }
 
 TEST(a_refused_removal_reports_the_cause, set_up, tear_down) {
