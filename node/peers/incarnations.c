@@ -8,7 +8,7 @@
  *   known               claim                              meaning                     verdict
  *   this incarnation    -                                  another session of it       confirmed
  *   an earlier one      follows it, with all records       a restart                   confirmed once durable
- *   an earlier one      follows a later one, likewise      restarts that were missed   confirmed once durable
+ *   an earlier one      follows a later one, likewise      restarts that were missed   refused: UNPROVEN
  *   any                 a higher number, flagged CLEAN     it tombstoned its replicas  confirmed once durable
  *   more records, a later incarnation, or another          an old copy, lost writes,   refused: BEHIND
  *     with the same number                                 or a clone
@@ -16,8 +16,9 @@
  *     reachable now     started on a copied directory                                  DUPLICATE_IS_COPY if the
  *                                                                                      reachable one is a copy
  *
- * The journal counter continues across incarnations. An old copy that was started and stopped without contacting any
- * peer therefore cannot pass for a node whose restarts were missed.
+ * An old copy of a sole voter writes without any peer, so its numbers can overtake the known ones. After UNPROVEN, the
+ * node therefore looks up the known values in its lineage (node/swarm/lineage.c). It then either claims to follow that
+ * incarnation, or has lost writes.
  *
  * If an original and a copy run at once, each peer accepts the one that it confirmed first. The copy needs so many
  * confirmations that the remaining peers cannot form a quorum with the original. While the original runs, the copy
@@ -68,6 +69,14 @@ static bool claim_is_complete(const struct incarnation_mark *known, const struct
     return (later || same_incarnation(&claim->from.life, &known->life)) && claim->from.record >= known->record;
 }
 
+/* Returns whether only the counters link a complete claim to the known incarnation. */
+static bool claim_skips(const struct incarnation_mark *known, const struct incarnation_claim *claim) {
+    if (known->life.number == 0 || (claim->flags & INCARNATION_CLEAN)) {
+        return false;
+    }
+    return !same_incarnation(&claim->from.life, &known->life);
+}
+
 /* An incarnation of the peer is alive, on a control session that this node accepted. */
 static bool is_reachable_now(const struct peer *peer) {
     const struct link *link = peer->in[LANE_CONTROL];
@@ -105,7 +114,8 @@ bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim 
            ((claim->flags & INCARNATION_COPY) != 0 || !claim_is_complete(&known->mark, claim));
 }
 
-bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_incarnation *ret_why) {
+bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, bool was_distant,
+                        struct peer_incarnation *ret_why) {
     struct known_incarnation *known = incarnation_of(peer->peers, peer->node);
     bool lost_state = (claim->flags & INCARNATION_LOST_WRITES) != 0;
     if (same_incarnation(&known->mark.life, &claim->life)) {
@@ -121,6 +131,14 @@ bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim
         if (clone) {
             ret_why->verdict = known->copy ? INCARNATION_DUPLICATE_IS_COPY : INCARNATION_DUPLICATE;
         }
+        return false;
+    }
+
+    /* A distant peer shares no group with this node, so a second dial would protect no data. */
+    const bool checks_lineage = !was_distant && peers_has_feature(peer->peers, FEATURE_LINEAGE);
+    if (checks_lineage && claim_skips(&known->mark, claim)) {
+        *ret_why =
+            (struct peer_incarnation){.verdict = INCARNATION_UNPROVEN, .life = claim->life, .heard = known->mark};
         return false;
     }
 
@@ -197,6 +215,7 @@ void peers_set_claim(struct peers *p, const struct incarnation_claim *claim) {
     p->claim = *claim;
     HASH_ITER(hh, p->peers, peer, next) {
         peer->confirmed = false;
+        peer->ancestor = (struct incarnation){0};
         for (int lane = 0; lane < LANES; lane++) {
             peer->redial[lane].backoff_ms = PEERS_REDIAL_MIN_MS;
             if (peer->out[lane]) {
@@ -204,6 +223,27 @@ void peers_set_claim(struct peers *p, const struct incarnation_claim *claim) {
             }
         }
     }
+}
+
+void peers_set_ancestor(struct peers *p, uint32_t node, const struct incarnation *ancestor) {
+    struct peer *peer = peer_find(p, node);
+    if (!peer) {
+        return;
+    }
+    const bool is_first = peer->ancestor.number == 0;
+    peer->ancestor = *ancestor;
+    if (is_first) {
+        dial(peer, LANE_CONTROL); /* Any further refusal waits for the backoff (I14). */
+    }
+}
+
+struct incarnation_claim incarnation_claim_for(const struct peers *p, uint32_t node) {
+    const struct peer *peer = peer_find(p, node);
+    struct incarnation_claim claim = p->claim;
+    if (peer && peer->ancestor.number != 0) {
+        claim.from.life = peer->ancestor;
+    }
+    return claim;
 }
 
 void peers_set_record(struct peers *p, uint64_t record) {
@@ -240,7 +280,9 @@ int incarnation_frame(struct link *link, const uint8_t *frame, size_t size) {
     }
 
     uint32_t node = link->node;
-    peer->confirmed = false;
+    if (incarnation.verdict != INCARNATION_UNPROVEN) { /* that one may be late, on the other lane */
+        peer->confirmed = false;
+    }
     link_close(link, NULL);
     ev->doubted(ev->ctx, node, &incarnation);
     return ERR_CLOSED;

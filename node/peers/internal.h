@@ -156,12 +156,13 @@ struct peer {
     struct peers *peers;
     uint32_t node;
     bool gone;
-    bool alive;     /* a ping has arrived, and the peer has not been suspected since */
-    bool distant;   /* it has no session and is not dialled; `alive` follows other nodes' reports */
-    bool presumed;  /* FEATURE_NEIGHBOURS: it has sent no ping or Raft message since it was distant */
-    bool sought;    /* a caller needs it, although it is distant and reported as unreachable */
-    bool confirmed; /* it has confirmed this node's incarnation */
-    uint64_t needs; /* equals peers.needs if this node needs a session with the peer (peers_need) */
+    bool alive;                  /* a ping has arrived, and the peer has not been suspected since */
+    bool distant;                /* it has no session and is not dialled; `alive` follows other nodes' reports */
+    bool presumed;               /* FEATURE_NEIGHBOURS: it has sent no ping or Raft message since it was distant */
+    bool sought;                 /* a caller needs it, although it is distant and reported as unreachable */
+    bool confirmed;              /* it has confirmed this node's incarnation */
+    struct incarnation ancestor; /* see peers_set_ancestor; zero if it has not requested one */
+    uint64_t needs;              /* equals peers.needs if this node needs a session with the peer (peers_need) */
     UT_hash_handle hh;
     char addr[MEMBER_ADDR_SIZE]; /* as listed in the member table */
     struct located *at;
@@ -483,7 +484,10 @@ struct blob *link_keep(struct link *l, const uint8_t *bytes, size_t size);
  * Checks the incarnation that a member claims on an accepted session. Returns true if it is accepted; the sessions of
  * an older incarnation are then closed. Otherwise the caller must refuse the member and send it *ret_why.
  */
-bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_incarnation *ret_why);
+bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, bool was_distant,
+                        struct peer_incarnation *ret_why);
+/* Returns the claim of this node for a handshake with `node`, which is 0 if the other end is unknown. */
+struct incarnation_claim incarnation_claim_for(const struct peers *p, uint32_t node);
 /* Returns true if the claim must be refused for as long as another incarnation of the peer is reachable. */
 bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim);
 /* Confirms its incarnation on the accepted control session, once durable. */

@@ -286,7 +286,7 @@ static int new_session(struct link *l) {
     struct buf buffer;
     memcpy(hello.id, p->params.identity->public_key, sizeof(hello.id));
     if (hello.role == HELLO_MEMBER) {
-        hello.claim = p->claim;
+        hello.claim = incarnation_claim_for(p, l->node);
     } else if (hello.role == HELLO_CIRCUIT) {
         hello.callee = l->node;
         hello.circuit = l->circuit;

@@ -225,6 +225,8 @@ bool peers_majority(const struct peers *p); /* a majority of the members is reac
  * starts another incarnation: that resets all confirmations and redials all sessions.
  */
 void peers_set_claim(struct peers *p, const struct incarnation_claim *claim);
+/* Responds to INCARNATION_UNPROVEN: further claims to that node name `ancestor` as the previous incarnation. */
+void peers_set_ancestor(struct peers *p, uint32_t node, const struct incarnation *ancestor);
 /*
  * Sets the counter of the newest durable journal record that holds a vote or acknowledgement. Each peer receives the
  * counter before anything that is written through peers_control after this call.

@@ -45,6 +45,7 @@ static int accept_member(struct link *link, const struct member *member, const s
         return ERR_AUTH;
     }
 
+    const bool was_distant = peer->distant;
     pruning_reconnect(peer);
     if (peer->alive && !peer->in[LANE_CONTROL] && incarnation_may_be_clone(peer, &hello->claim)) {
         peer_used(peer);
@@ -56,8 +57,8 @@ static int accept_member(struct link *link, const struct member *member, const s
     }
 
     bool behind = peers_lost_writes(link->peers, member->node);
-    if (!incarnation_accept(peer, &hello->claim, &why)) {
-        if (why.verdict == INCARNATION_BEHIND && !behind) {
+    if (!incarnation_accept(peer, &hello->claim, was_distant, &why)) {
+        if ((why.verdict == INCARNATION_BEHIND || why.verdict == INCARNATION_UNPROVEN) && !behind) {
             addresses_forward(peer); /* the dialled session may predate the refusal */
         }
         return accept_refused(link, member->node, &why);

@@ -18,6 +18,7 @@
  *
  * - BEHIND: this node has lost writes. Once the other nodes can do without its replicas, it retires (tombstones) them
  *   and starts a clean incarnation.
+ * - UNPROVEN: the same, if the peer's record contradicts the lineage. Otherwise this node only dials again.
  * - DUPLICATE or DUPLICATE_IS_COPY: another process runs with this identity. If that persists for CLONE_TIMEOUT_MS,
  *   this node exits, unless the other is the one that must (gives_way).
  */
@@ -31,6 +32,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
+#include "node/swarm/lineage_internal.h"
 #include "node/store/store_report.h"
 
 #define INCARNATIONS_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
@@ -75,6 +77,7 @@ enum rebuild_state {
 struct incarnations {
     struct roster *roster;
     struct incarnation_claim claim;
+    struct lineage lineage; /* constant after the load */
     bool started;
     struct timer tick, wait_warning;
 
@@ -202,6 +205,8 @@ int incarnations_load(struct txn *txn, struct incarnations *inc) {
     TRY(incarnation_get(txn, &inc->claim.from.life));
     TRY(groups_record_get(txn, &inc->claim.from.record));
     TRY(home_get(txn, inc->home, &inc->has_home));
+    TRY(lineage_get(txn, &inc->lineage));
+    lineage_append(&inc->lineage, &inc->claim.from);
 
     incarnation_row_key(key, 0);
     int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &found, &value);
@@ -234,6 +239,7 @@ struct begin_op {
     uint64_t record; /* the journal counter from which the incarnation continues */
     uint8_t home[DISK_FINGERPRINT_SIZE];
     bool sets_home; /* also record this directory as the home directory */
+    bool saves_lineage;
     void (*begun)(struct incarnations *inc);
 };
 
@@ -241,6 +247,9 @@ static int begin_run(struct txn *txn, struct disk_op *op) {
     const struct begin_op *begin = (struct begin_op *)op;
     if (begin->sets_home) {
         TRY(home_put(txn, begin->home));
+    }
+    if (begin->saves_lineage) {
+        TRY(lineage_put(txn, &begin->incarnations->lineage));
     }
     TRY(groups_record_put(txn, begin->record));
     return incarnation_put(txn, &begin->life);
@@ -267,6 +276,8 @@ static void begin_incarnation(struct incarnations *inc, uint64_t number, void (*
                                .life = inc->claim.life,
                                .record = inc->claim.from.record,
                                .sets_home = !inc->has_home || (inc->claim.flags & INCARNATION_CLEAN),
+                               .saves_lineage =
+                                   inc->lineage.count > 0 && r->upgrade.own.active >= feature_version(FEATURE_LINEAGE),
                                .begun = begun};
     disk_fingerprint(r->params.disk, begin->home);
     disk_write(r->params.disk, DISK_LOG, &begin->op);
@@ -690,6 +701,11 @@ void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnati
         return;
     }
 
+    if (why->verdict == INCARNATION_UNPROVEN && !lineage_contradicts(&inc->lineage, &why->heard)) {
+        peers_set_ancestor(r->params.peers, node, &why->heard.life);
+        return;
+    }
+
     inc->number_max = MAX(why->heard.life.number, inc->number_max);
     inc->number_max = MAX(inc->claim.life.number, inc->number_max);
     inc->record_max = MAX(why->heard.record, inc->record_max);
@@ -698,7 +714,7 @@ void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnati
     }
 
     inc->refusal = *why;
-    if (why->verdict == INCARNATION_BEHIND) {
+    if (why->verdict == INCARNATION_BEHIND || why->verdict == INCARNATION_UNPROVEN) {
         handle_lost_writes(inc, node);
     } else {
         handle_clone_report(inc, node, why);

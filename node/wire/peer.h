@@ -133,6 +133,7 @@ enum incarnation_verdict {
     INCARNATION_BEHIND,            /* peers have seen records that its journal lacks: it has lost writes */
     INCARNATION_DUPLICATE,         /* another incarnation of the node is currently reachable */
     INCARNATION_DUPLICATE_IS_COPY, /* the same, but the other runs on a copy, so the original need not yield */
+    INCARNATION_UNPROVEN,          /* it must check that it descends from `heard`; needs FEATURE_LINEAGE */
     INCARNATION_VERDICTS
 };
 struct peer_incarnation {

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 11
+#define PROTOCOL_NEWEST 12
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
@@ -66,7 +66,8 @@
     X(FS_HISTORY, 11, "the history of a file system")                      \
     X(CHANGED_NAMES, 11, "watching a folder")                              \
     X(SPACE_PAGES, 11, "history settings and extended reads of spaces")    \
-    X(ROLES, 11, "giving a node a role")
+    X(ROLES, 11, "giving a node a role")                                   \
+    X(LINEAGE, 12, "checking the restarts that a peer has missed")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

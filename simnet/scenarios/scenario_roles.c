@@ -4,6 +4,7 @@
 
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/swarm/roles.h"
 #include "simnet/swarm/rot.h"
 
@@ -178,6 +179,64 @@ void scenario_sole_voter_undecided(struct script *s) {
     fixture_run_for(d, 4 * SOON_MS);
     script_expect(s, fixture_info(d, 1, 1).here && !leads(d, 1), "the old copy does not wait for an operator");
     fixture_abandon(d);
+}
+
+/* Restarts the server, and lets it write more journal records than put_files does. */
+static void restart_and_write(struct sim_fixture *d) {
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_start(d, 1);
+    script_require(d->script, fixture_ready(d, 1, SOON_MS), "the server starts");
+    for (int i = 0; i < 3; i++) {
+        put_files(d, "later");
+    }
+}
+
+void scenario_sole_voter_restarts(struct script *s) {
+    for (uint64_t behind_nat = 0; behind_nat <= HOST(2); behind_nat += HOST(2)) {
+        struct sim_fixture *d = sim_fixture_new(
+            s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = HOST(2), .behind_nat = behind_nat});
+        fixture_crash(d, 2, SIM_CRASH_POWER);
+        restart_and_write(d);
+        restart_and_write(d);
+        fixture_start(d, 2);
+        fixture_wait_healthy(d);
+        get_files(d, 2, "later");
+        fixture_end(d);
+    }
+}
+
+/* The laptop last saw the incarnation of the copy, or a later one whose number the copy uses again. */
+void scenario_sole_voter_fork(struct script *s) {
+    for (int restarts_seen = 0; restarts_seen <= 1; restarts_seen++) {
+        struct sim_fixture *d =
+            sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 1, .part_time = HOST(2)});
+        struct sim_copy *copy = fixture_copy(d, 1);
+        if (restarts_seen > 0) {
+            fixture_crash(d, 1, SIM_CRASH_POWER);
+            fixture_start(d, 1);
+            fixture_run_for(d, SOON_MS);
+        }
+        put_files(d, "only on the laptop");
+        fixture_run_for(d, SOON_MS);
+        fixture_crash(d, 2, SIM_CRASH_POWER);
+        fixture_crash(d, 1, SIM_CRASH_POWER);
+        fixture_roll_back(d, 1, copy, ALL_STORES);
+        sim_copy_free(copy);
+        d->stage.swarm.raft_checker->is_suspended = true;
+        for (int i = 0; i < restarts_seen + 2; i++) {
+            restart_and_write(d);
+        }
+
+        fixture_start(d, 2);
+        fixture_run_for(d, 2 * SOON_MS);
+        script_expect(s, fixture_put(d, 1, "refused", 1) != 0, "the old copy serves although the laptop has more");
+        fixture_crash(d, 1, SIM_CRASH_POWER);
+        fixture_crash(d, 2, SIM_CRASH_POWER);
+        fixture_start_alone(d, 2);
+        script_expect(s, fixture_ready(d, 2, SOON_MS), "the laptop cannot be rescued");
+        get_files(d, 2, "only on the laptop");
+        fixture_abandon(d);
+    }
 }
 
 void scenario_part_time_order(struct script *s) {

@@ -265,6 +265,8 @@
     X(sole_voter_old_copy, "sole-voter-old-copy", "I9, a single server is rolled back after it has gained voters")     \
     X(sole_voter_undecided, "sole-voter-undecided", "I9, the same, but the other voter cannot lead without it")        \
     X(part_time_behind, "part-time-behind", "I22, a laptop that still fetches recent files is not healthy")            \
+    X(sole_voter_restarts, "sole-voter-restarts", "a laptop accepts a server whose restarts it has missed")            \
+    X(sole_voter_fork, "sole-voter-fork", "I9, it refuses an old copy that has restarted and written more")            \
     X(part_time_order, "part-time-order", "a laptop gets no vote before the second server has one")                    \
     X(part_time_confirms, "part-time-confirms", "I10, a laptop confirms a removal that a sole voter reports")          \
     X(part_time_repair, "part-time-repair", "the repair of a lost server does not wait for a laptop")                  \
