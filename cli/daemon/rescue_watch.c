@@ -75,6 +75,7 @@ static void print_name(const void *node, VISIT visit, int depth) {
 
 void rescue_print_files(const struct rescue_watch *w, uint64_t readable) {
     static const char *const headings[FILE_LOSSES] = {
+        [FILE_LEFT_BEHIND] = "files that are left behind, because only an unused copy of their arc has that version",
         [FILE_UNREADABLE] = "files that are unreadable, because some of their data is lost",
         [FILE_VERSION_UNREADABLE] = "files with an old version that is unreadable",
         [FILE_NAME_LOST] = "files known to have been in the lost arcs (others, such as small ones, cannot be named)"};

@@ -87,6 +87,23 @@ int salvage_next_file(struct txn *txn, struct salvage_cursor *cursor, struct sal
     }
 }
 
+int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
+                         int (*visit)(void *ctx, const struct salvage_file *file), void *ctx) {
+    CHECK(!arc->root);
+    for (uint8_t stage = STAGE_CURRENT; stage <= STAGE_OLD; stage++) {
+        struct salvage_cursor cursor = {.stage = stage, .key_size = sizeof(arc->first)};
+        struct salvage_file file;
+        put_u64(cursor.key, arc->first);
+        int rc = salvage_next_file(txn, &cursor, &file);
+        while (rc == 0 && cursor.stage == stage && machine_arc_holds(arc, get_u64(cursor.key))) {
+            TRY(visit(ctx, &file));
+            rc = salvage_next_file(txn, &cursor, &file);
+        }
+        TRY(ignore_not_found(rc));
+    }
+    return 0;
+}
+
 static int next_ref(struct txn *txn, struct salvage_cursor *cursor, struct ref_value *out) {
     for (;;) {
         struct slice value;

@@ -39,6 +39,10 @@ struct salvage_ref {
 int salvage_next_file(struct txn *txn, struct salvage_cursor *cursor, struct salvage_file *out);
 int salvage_next_ref(struct txn *txn, struct salvage_cursor *cursor, struct salvage_ref *out);
 
+/* Visits the intact current and old versions of an arc's files, until `visit` returns an error. Trees are left out. */
+int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
+                         int (*visit)(void *ctx, const struct salvage_file *file), void *ctx);
+
 /* fs/salvage_tree.c. The first decodes a row of TABLE_FS_IN_HARD for salvage_next_file. The second returns false unless
  * the label is that of a block. Its query tells the third whether a file with a name still has that block. */
 bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, struct salvage_file *out);

@@ -15,7 +15,8 @@
 enum file_loss {
     FILE_UNREADABLE,         /* the current version lacks a chunk */
     FILE_VERSION_UNREADABLE, /* a kept version lacks one */
-    FILE_NAME_LOST, /* its name was in a lost arc, and only references mention it; may be reported repeatedly */
+    FILE_NAME_LOST,   /* its name was in a lost arc, and only references mention it; may be reported repeatedly */
+    FILE_LEFT_BEHIND, /* a merge has chosen a copy of its arc that may have another history */
     FILE_LOSSES
 };
 

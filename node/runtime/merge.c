@@ -3,7 +3,7 @@
  *
  *   merge_new:     read_next_source -> source_read, for each source; then choose_sources
  *   merge_build:   begin_group -> read_piece -> piece_read -> piece_stored, for each piece of each group;
- *                  then begin_audit -> files_audited
+ *                  a group's rivals are copied first, and overwritten; then begin_audit -> files_audited
  *   merge_commit:  chunks_durable -> state_durable -> log_durable
  *
  * Each of the three steps ends in finish_step, and the caller starts the next one. */
@@ -18,6 +18,7 @@
 #include "node/groups/storage/stopped.h"
 #include "node/machine/salvage.h"
 #include "node/runtime/internal.h"
+#include "node/runtime/merge_rivals_internal.h"
 #include "node/store/store_report.h"
 #include "node/swarm/stored.h"
 
@@ -36,6 +37,9 @@ struct merge {
     uint32_t *chosen; /* by group: the source, or NO_SOURCE */
     /* The group that is being copied: */
     uint32_t group;
+    uint32_t source;     /* a rival, or at last the chosen one */
+    uint32_t next_rival; /* the sources below it are done */
+    struct rival_files left_behind;
     struct machine_cursor cursor;
     struct buf piece;
     bool has_skipped;   /* a corrupt row */
@@ -237,6 +241,23 @@ static const struct groups_row *chosen_row(const struct merge *m, uint32_t group
     return rescue_group(m->nodes[m->chosen[group]], group);
 }
 
+static bool is_copying_rival(const struct merge *m) {
+    return m->source != m->chosen[m->group];
+}
+
+/* A rival's newest files may be only in its log, so it is replayed on the target like the chosen copy. */
+static uint32_t take_next_source(struct merge *m) {
+    while (m->group != GROUPS_ROOT && m->next_rival < m->params.source_count) {
+        const uint32_t source = m->next_rival++;
+        const struct groups_row *row = rescue_group(m->nodes[source], m->group);
+        if (has_copy(m, source, m->group) && rivals_may_diverge(chosen_row(m, m->group), row)) {
+            m->report.sources[source].arcs_diverging++;
+            return source;
+        }
+    }
+    return m->chosen[m->group];
+}
+
 static int export_piece(struct txn *txn, struct disk_op *op) {
     struct merge *m = merge_of(op);
     const struct machine_arc arc = arc_of(m);
@@ -258,7 +279,11 @@ static int import_piece(struct txn *txn, struct disk_op *op) {
     }
     TRY(machine_install(txn, m->group, &arc));
     TRY(salvage_index_retained(txn, &arc));
-    TRY(groups_replay(txn, &arc, chosen_row(m, m->group)));
+    TRY(groups_replay(txn, &arc, rescue_group(m->nodes[m->source], m->group)));
+    if (is_copying_rival(m)) {
+        return rivals_add(&m->left_behind, txn, &arc);
+    }
+    TRY(rivals_subtract(&m->left_behind, txn, &arc));
     TRY(salvage_doubt_refs(txn, &arc));
     TRY(salvage_remove_marks(txn, &arc));
     TRY(salvage_abort_uploads(txn, &arc));
@@ -281,6 +306,13 @@ static void piece_stored(struct merge *m) {
         read_piece(m);
         return;
     }
+    if (is_copying_rival(m)) {
+        begin_group(m);
+        return;
+    }
+    rivals_report(&m->left_behind, &m->params.events);
+    rivals_clear(&m->left_behind);
+    m->next_rival = 0;
 
     const bool is_corrupt_arc =
         m->group != GROUPS_ROOT && (m->has_skipped || is_suspect(m, m->chosen[m->group], m->group));
@@ -294,7 +326,7 @@ static void piece_stored(struct merge *m) {
 
 static void piece_read(struct merge *m) {
     uint32_t other = NO_SOURCE;
-    if (m->has_skipped) {
+    if (m->has_skipped && !is_copying_rival(m)) {
         other = next_equal_source(m, m->group);
     }
     m->report.failed_source = m->params.source_count;
@@ -313,8 +345,8 @@ static void piece_read(struct merge *m) {
 }
 
 static void read_piece(struct merge *m) {
-    m->report.failed_source = m->chosen[m->group];
-    disk_read(m->params.sources[m->chosen[m->group]], DISK_META, prepare(m, export_piece, piece_read));
+    m->report.failed_source = m->source;
+    disk_read(m->params.sources[m->source], DISK_META, prepare(m, export_piece, piece_read));
 }
 
 /* ---- auditing the files ------------------------------------------------------------------------------------------ */
@@ -359,6 +391,7 @@ static void begin_group(struct merge *m) {
         begin_audit(m);
         return;
     }
+    m->source = take_next_source(m);
     machine_cursor_init(&m->cursor);
     m->has_skipped = false;
     read_piece(m);
@@ -501,6 +534,7 @@ void merge_free(struct merge *m) {
         rescue_free(m->nodes[i]);
     }
     file_audit_free(m->audit);
+    rivals_clear(&m->left_behind);
     buf_release(&m->piece);
     free(m->report.lost_arcs);
     free(m->report.corrupt_arcs);

@@ -5,6 +5,8 @@
  * committed on any of the others. Its whole log is applied, committed or not. The new node has a new identity and
  * member number, and its first start completes the rescue as after rescue_alone (rescue_start.c).
  *
+ * Only a sole voter can give a group two histories. The files of its other copies are reported as FILE_LEFT_BEHIND.
+ *
  *   merge_new: read the sources ──▶ merge_build: copy the groups, audit the files ──▶ merge_commit */
 #ifndef SHOAL_MERGE_H
 #define SHOAL_MERGE_H
@@ -26,6 +28,7 @@ struct merge_source {
     struct rescue_swarm swarm;
     uint64_t newest_ms;       /* the time of its newest change, since 1970; 0: it has none */
     uint32_t arcs, arcs_used; /* arcs that it has, and those taken from it */
+    uint32_t arcs_diverging;  /* unused arcs that may have another history than the chosen copy */
     uint32_t installing;      /* groups that are skipped, because the installation of a snapshot was interrupted */
 };
 

@@ -1,0 +1,23 @@
+/* The files of an arc that a merge leaves behind. An old copy of a sole voter can accept writes, so two copies of its
+ * arc may have different histories, and their logs do not show that. The copies that are not chosen are its rivals. */
+#ifndef SHOAL_MERGE_RIVALS_H
+#define SHOAL_MERGE_RIVALS_H
+
+#include "node/groups/storage/stopped.h"
+#include "node/runtime/file_audit.h"
+
+struct rival_files {
+    struct rival_file *by_version;
+};
+
+/* Whether `other` may have committed changes that `chosen` never had. */
+bool rivals_may_diverge(const struct groups_row *chosen, const struct groups_row *other);
+/* Adds the current files of the arc, while `txn` holds a rival's state. */
+int rivals_add(struct rival_files *files, struct txn *txn, const struct machine_arc *arc);
+/* Removes the current and the old versions of the arc, while `txn` holds the chosen state. */
+int rivals_subtract(struct rival_files *files, struct txn *txn, const struct machine_arc *arc);
+/* Reports each file as FILE_LEFT_BEHIND. */
+void rivals_report(const struct rival_files *files, const struct file_audit_events *events);
+void rivals_clear(struct rival_files *files);
+
+#endif
