@@ -90,8 +90,8 @@ int salvage_next_file(struct txn *txn, struct salvage_cursor *cursor, struct sal
 int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
                          int (*visit)(void *ctx, const struct salvage_file *file), void *ctx) {
     CHECK(!arc->root);
-    for (uint8_t stage = STAGE_CURRENT; stage <= STAGE_OLD; stage++) {
-        struct salvage_cursor cursor = {.stage = stage, .key_size = sizeof(arc->first)};
+    for (enum file_stage stage = STAGE_CURRENT; stage <= STAGE_OLD; stage++) {
+        struct salvage_cursor cursor = {.stage = (uint8_t)stage, .key_size = sizeof(arc->first)};
         struct salvage_file file;
         put_u64(cursor.key, arc->first);
         int rc = salvage_next_file(txn, &cursor, &file);

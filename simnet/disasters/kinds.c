@@ -182,7 +182,7 @@ static const struct disaster_kind kinds[] = {
     {"coding-change", shape_three, strike_coding_change, .is_drawn = true},
     {"rotten-chunks", shape_small, strike_chunks, .is_drawn = true},
     {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = false},
-    {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = false},
+    {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = true},
 };
 
 const struct disaster_kind *disaster_kind_at(size_t index) {

@@ -16,7 +16,7 @@ laptop_has_all() {
     shoal 2 metrics | grep -q '^shoal_chunks_repaired_total 3$'
 }
 
-found 1
+found 1 --arcs 4
 join 2 1 --role part-time
 await_healthy 1 2
 stop_node 1

@@ -4,9 +4,9 @@
  * node has a home directory and a copy, and each can run a process.
  *
  * Assumptions, from the limits in node/peers/README.md: a copy is recognized as one, both peers respond within the grace
- * period after a rollback, and the peers do not restart. The node starts at most three more times; with four, Spin finds
- * the last of those limits. The refusal of a clone while the original is reachable is left out, because safety must not
- * depend on reachability. */
+ * period after a rollback, and the peers do not restart. The node starts at most three more times; a fourth needs the
+ * lineage, which is not modelled. The refusal of a clone while the original is reachable is left out, because safety must
+ * not depend on reachability. */
 #include "rules.pml"
 
 #define RULE_REMOVAL_LEAVES_TOMBSTONE 1 /* membership_destroy, serve_replica_create */
