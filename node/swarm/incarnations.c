@@ -549,6 +549,8 @@ static void announce_lost_writes(struct incarnations *inc) {
     if (!(inc->claim.flags & INCARNATION_LOST_WRITES)) {
         inc->claim.flags |= INCARNATION_LOST_WRITES;
         peers_set_claim(inc->roster->params.peers, &inc->claim);
+        timer_start(inc->roster->params.timers, &inc->wait_warning,
+                    clock_now_ms(inc->roster->params.clock) + INCARNATIONS_WARN_MS);
     }
 }
 
