@@ -112,9 +112,11 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
                                    .master_keys = &lib_master_keys,
                                    .hasher = &lib_threaded_hasher},
         [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal =
-                                          "this server holds no key; use the shoal command on a machine that has it"},
+                                          "this server holds no key; use the shoal command on a machine that has it",
+                                      .is_of_gateway = true},
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
                                                    "with the shoal command on a machine that has the key",
+                                        .is_of_gateway = true,
                                         .reads_ciphertext = true}};
 
     if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_CIPHERTEXT) {

@@ -115,6 +115,10 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
 void advice_not_running(const char *dir, char *out, size_t size) {
     struct running nodes;
     char running[RUNNING_TEXT_MAX];
+    if (running_holds_lock(dir)) {
+        snprintf(out, size, "the node in %s is not serving yet: wait for its 'ready:' line, or read its log", dir);
+        return;
+    }
     if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {
         return;
     }

@@ -5,10 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 #include "crypto/check.h"
+#include "node/daemon/datadir.h"
 
 #define UNIX_LIST "/proc/net/unix"
+#define LOCK_LIST "/proc/locks"
+#define FILE_ID_SIZE 64
 #define LINE_SIZE 512
 #define SOCKET_END "/" NODE_SOCKET_NAME
 #define ACCEPTING 0x10000ul /* __SO_ACCEPTCON */
@@ -89,4 +93,26 @@ void running_describe(const struct running *r, char *out, size_t size) {
         size_t used = strlen(out);
         snprintf(out + used, size - used, " and %u more", r->count - RUNNING_MAX);
     }
+}
+
+bool running_holds_lock(const char *dir) {
+    char path[PATH_MAX], file_id[FILE_ID_SIZE], line[LINE_SIZE];
+    struct stat st;
+    (void)snprintf(path, sizeof(path), "%s/" DATADIR_LOCK_NAME, dir);
+    if (stat(path, &st) != 0) {
+        return false;
+    }
+    FILE *list = fopen(LOCK_LIST, "re");
+    if (!list) {
+        return false;
+    }
+
+    (void)snprintf(file_id, sizeof(file_id), " %02x:%02x:%ju ", major(st.st_dev), minor(st.st_dev),
+                   (uintmax_t)st.st_ino);
+    bool is_listed = false;
+    while (!is_listed && fgets(line, sizeof(line), list)) {
+        is_listed = strstr(line, file_id) != NULL;
+    }
+    fclose(list);
+    return is_listed;
 }

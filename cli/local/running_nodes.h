@@ -5,6 +5,7 @@
 #ifndef SHOAL_RUNNING_H
 #define SHOAL_RUNNING_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "cli/lib/system_dir.h"
@@ -22,5 +23,8 @@ void running_find(struct running *out);
 void running_read(const char *list_path, struct running *out);
 /* Writes "a node is running in A", "nodes are running in A, B, C and 4 more", or "" if there is none. */
 void running_describe(const struct running *r, char *out, size_t size);
+/* Whether a process holds the lock of this data directory, as a node does before it has a socket. It reads /proc/locks,
+ * because trying the lock could make a starting node fail. */
+bool running_holds_lock(const char *dir);
 
 #endif

@@ -38,12 +38,9 @@ static void accept_peer(void *ctx, struct net_conn *conn) {
     }
 }
 
-/* Until the node serves, the connection gets no owner and is closed. */
 static void accept_client(void *ctx, struct net_conn *conn) {
     struct node *n = ctx;
-    if (n->local_server) {
-        local_server_accepted(n->local_server, conn);
-    }
+    local_server_accepted(n->local_server, conn);
 }
 
 /* If no interface has an address, use the one in the member table, or loopback. The periodic check updates it later. */
@@ -58,7 +55,7 @@ static void find_address(struct node *n, const char *bound, const struct member 
     }
 }
 
-static int open_listeners(struct node *n, const struct member *self) {
+static int listen_for_peers(struct node *n, const struct member *self) {
     char bound[MEMBER_ADDR_SIZE];
     if (n->listening) {
         return 0;
@@ -74,7 +71,14 @@ static int open_listeners(struct node *n, const struct member *self) {
     if (n->watched) {
         find_address(n, bound, self);
     }
-    rc = net_listen(n->params.net, NET_LOCAL, n->local, accept_client, n, NULL, 0);
+    return 0;
+}
+
+/* The socket exists only once the node serves, because a client takes a node that closes its new connections for
+ * release 0.1.0. */
+static int listen_for_clients(struct node *n) {
+    CHECK(n->local_server);
+    const int rc = net_listen(n->params.net, NET_LOCAL, n->local, accept_client, n, NULL, 0);
     if (rc != 0) {
         report_failed(&n->report, rc, "cannot listen on %s: %s", n->local, err_text(rc));
     }
@@ -146,6 +150,9 @@ static void groups_started(void *ctx, int status) {
     int rc = create_servers(n);
     if (rc != 0) {
         report_failed(&n->report, rc, "cannot serve clients: %s", err_text(rc));
+        return;
+    }
+    if (listen_for_clients(n) != 0) {
         return;
     }
 
@@ -287,7 +294,7 @@ static void boot_empty(struct node *n) {
                       "the data directory holds no node; found a swarm with 'shoal init', or join one with --join");
         return;
     }
-    if (open_listeners(n, NULL) != 0) {
+    if (listen_for_peers(n, NULL) != 0) {
         return;
     }
     if (n->params.join) {
@@ -308,7 +315,7 @@ static void boot_member(struct node *n, const struct boot_load *load, const stru
     if (!check_parts(n, load)) {
         return;
     }
-    if (open_listeners(n, self) != 0) {
+    if (listen_for_peers(n, self) != 0) {
         return;
     }
 

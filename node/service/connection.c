@@ -112,6 +112,23 @@ static void enforce_acting(struct connection *c) {
 
 /* ---- events of the transport ------------------------------------------------------------------------------------ */
 
+/* Whether the request is for the record of a bucket or of an object, which a plain response omits. Its client can
+ * multiplex, and has mistaken this node for an old one. It would conclude that no policy or encryption applies. */
+static bool needs_multiplexing(const struct client_message *request) {
+    const struct schema *schema;
+    switch (request->kind) {
+    case CLIENT_BUCKET_KEY:
+        return true;
+    case CLIENT_BUCKETS:
+    case CLIENT_GET:
+    case CLIENT_STAT:
+        schema = client_schema(request->kind);
+        return schema_omitted(schema, request) < schema->later;
+    default:
+        return false;
+    }
+}
+
 static int plain_receive(struct connection *c, const struct client_message *message) {
     static const uint8_t anonymous[ACCESS_KEY_SIZE];
     struct channel *channel = &c->plain.channel;
@@ -121,6 +138,11 @@ static int plain_receive(struct connection *c, const struct client_message *mess
     }
     if (c->acts_for.decided) {
         return ERR_PROTOCOL; /* the request would run with the admin's rights */
+    }
+    if (between_requests && needs_multiplexing(message)) {
+        channel_refuse(channel, service_operation(message->kind)->name, ERR_UNAVAILABLE,
+                       "the client has taken this node for an old release; retry in 30 seconds, or restart the client");
+        return 0;
     }
     if (!between_requests || message->kind != CLIENT_MULTIPLEX) {
         return channel_receive(channel, message);

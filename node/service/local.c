@@ -208,12 +208,11 @@ static void admit_timer_fire(struct timer *t) {
     admit_waiting(CONTAINER(t, struct local_server, admit_timer));
 }
 
+/* A stopped server lets a new connection wait until the node exits. Closing it would make the node seem to be of
+ * release 0.1.0, which closes the connection for MULTIPLEX. */
 void local_server_accepted(struct local_server *s, struct net_conn *net) {
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
-    if (s->stopped) {
-        return; /* the port closes it */
-    }
     struct local_conn *c = calloc(1, sizeof(*c));
     if (!c) {
         return; /* the port closes it */

@@ -196,6 +196,7 @@ static void handshake_accept(struct stream *st) {
     sim_record_event(s, SIM_ACCEPTED, acceptor->host, dialler->host, NULL, 0);
     h->net->accept[listener_of(st)].cb(h->net->accept[listener_of(st)].ctx, acceptor);
     if (!acceptor->handler) {
+        CHECK(listener_of(st) == NET_PEER); /* A local client would take the node for release 0.1.0. */
         net_close(acceptor);
     }
 }

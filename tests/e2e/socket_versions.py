@@ -6,6 +6,7 @@ import sys
 import cbor2
 
 DATA, END, STATUS, STATUS_REPLY, RESULT, HELLO, HELLO_REPLY = 1, 2, 10, 11, 14, 40, 41
+GET, STAT, BUCKETS, BUCKETS_REPLY, BUCKET_KEY = 3, 8, 25, 26, 105
 ERR_VERSION = -23
 
 
@@ -33,3 +34,14 @@ with socket.socket(socket.AF_UNIX) as node:
     assert kind == HELLO_REPLY and 2 <= version < 99
     assert call(node, [HELLO, 98, 99])[:2] == [RESULT, ERR_VERSION]
     assert call(node, [STATUS])[0] == STATUS_REPLY
+
+    # A response without multiplexing has no records, so the requests for one are refused.
+    for request in (
+        [BUCKETS, "b", True, True],
+        [BUCKET_KEY, "b", 0],
+        [STAT, "b/f", bytes(16), True],
+        [GET, "b/f", 0, 1, bytes(16), True],
+    ):
+        response = call(node, request)
+        assert response[0] == RESULT and "for an old release" in response[2], response
+    assert call(node, [BUCKETS, "", False])[0] == BUCKETS_REPLY

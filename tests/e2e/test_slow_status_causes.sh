@@ -127,6 +127,10 @@ is_admitted() {
     [ "$(status_json 4 '[.members[] | select(.state == "joining")] | length')" = 1 ]
 }
 
+has_tcp_socket() { # N
+    ss -Hltnp | grep -q "pid=$(pid_of "$1"),"
+}
+
 found 4 --arcs 16
 put 4 "$work/file" file || fail "cannot store"
 ticket=$(shoal 4 invite) || fail "no ticket"
@@ -134,7 +138,7 @@ signal STOP "$(pid_of 4)"
 export LD_PRELOAD="$TOOLS/libhang_disk.so" HANG_DISK="$work/hang"
 launch 5 --join "$ticket"
 unset LD_PRELOAD
-wait_for 20 "the guest has opened its stores" test -S "$work/5/shoal.sock"
+wait_for 20 "the guest has opened its stores" has_tcp_socket 5
 echo "$work/5/" >"$work/hang"
 signal CONT "$(pid_of 4)"
 wait_for 20 "the guest is admitted" is_admitted

@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
+#include "cli/lib/core/keyring.h"
 #include "cli/lib/core/remote_internal.h"
 #include "crypto/minmax.h"
 
@@ -328,12 +329,12 @@ static void reconnect(struct client_conn *conn, bool plain) {
 
 /* Release 0.1.0 closes the connection for MULTIPLEX, but so does a node of any release that stops or starts at that
  * moment. A node counts as the former if it does so twice in a row, and has never multiplexed: no later store opens in
- * that release. */
+ * that release. That is still a guess, so a client that would then miss the rules of buckets never makes it. */
 static void negotiation_closed(struct client_conn *conn) {
     struct client_node *node = &conn->client->nodes[conn->node];
     bool is_second = node->closed_negotiation;
     node->closed_negotiation = !is_second;
-    if (is_second && node->has_multiplexed) {
+    if (is_second && (node->has_multiplexed || keyring_applies_rules(conn->client))) {
         client_conn_fail(conn, ERR_CLOSED, NULL);
         return;
     }

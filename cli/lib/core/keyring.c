@@ -23,6 +23,10 @@ bool keyring_has_master_keys(const struct client *client) {
     return client->keyring && client->keyring->master_keys && client->keyring->master_keys->are_set();
 }
 
+bool keyring_applies_rules(const struct client *client) {
+    return client->keyring && (client->keyring->is_of_gateway || keyring_has_master_keys(client));
+}
+
 void client_protect_sse(struct client *client, bool protects) {
     client->protects_sse = protects;
 }

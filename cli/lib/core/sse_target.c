@@ -71,7 +71,7 @@ static bool is_pending(const struct client_op *call) {
     return call && call->status == CLIENT_PENDING;
 }
 
-/* Returns the response to a lookup, or NULL. A transient failure fails the operation. A lasting refusal, such as a
+/* Returns the response to a stat, or NULL. A transient failure fails the operation. A lasting refusal, such as a
  * missing file, does not: if it matters, the change itself reports it. */
 static const struct client_message *take_response(struct sse_target *t, struct client_op *call) {
     const struct client_message *message = NULL;
@@ -86,6 +86,22 @@ static const struct client_message *take_response(struct sse_target *t, struct c
         (void)keyring_fail_as_call(&t->op, call, stored_verb(t->request), target_of(t->request));
     }
     return NULL;
+}
+
+/* A kind that cannot be read fails the operation, because the bucket may have a default. Only two refusals exclude
+ * that: the node is older than server-side encryption, or the bucket is encrypted by its clients. */
+static struct bucket_kind take_kind(struct sse_target *t, struct client_op *call) {
+    const struct client_message *message;
+    if (!call) {
+        return (struct bucket_kind){0};
+    }
+    if (client_call_next(call, &message, NULL) == 0) {
+        return message->u.bucket.change.kind;
+    }
+    if (call->status != ERR_VERSION && call->status != ERR_ENCRYPTED) {
+        (void)keyring_fail_as_call(&t->op, call, stored_verb(t->request), target_of(t->request));
+    }
+    return (struct bucket_kind){0};
 }
 
 static bool has_sse(const struct sse_target *t, const struct client_message *stat) {
@@ -111,11 +127,10 @@ static void target_step(struct client_op *op) {
     if (is_pending(t->kind) || is_pending(t->replaced) || is_pending(t->source)) {
         return;
     }
-    const struct client_message *bucket = take_response(t, t->kind);
+    const struct bucket_kind kind = take_kind(t, t->kind);
     const struct client_message *source = take_response(t, t->source);
     const struct client_message *replaced = take_response(t, t->replaced);
 
-    const struct bucket_kind kind = bucket ? bucket->u.bucket.change.kind : (struct bucket_kind){0};
     const bool replaces_sse = has_sse(t, replaced);
     const bool has_default = kind.sse != BUCKET_SSE_OFF;
     const bool wants_sse = replaces_sse || (has_default && !is_folder(t->request));

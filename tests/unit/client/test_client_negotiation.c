@@ -72,7 +72,11 @@ static enum client_kind node_closes(struct fixture *f) {
 static enum client_kind node_sends(struct fixture *f, const struct client_message *m) {
     struct buf frame;
     buf_init(&frame, FRAME_MAX);
-    client_encode(m, &frame);
+    if (m->kind == CLIENT_BUCKETS_REPLY) {
+        client_encode_plain(m, &(const struct client_bucket){.name = {"b", 1}, .record.created_ms = 1}, 1, &frame);
+    } else {
+        client_encode(m, &frame);
+    }
     enum client_kind first =
         run(f, (struct client_event){
                    .kind = CLIENT_EVENT_RECEIVED, .conn = f->conn, .bytes = frame.bytes, .size = frame.size});
@@ -265,4 +269,56 @@ TEST(unreachable_keys_stop_only_buckets_that_were_never_plain, setup, teardown) 
     assert_int_equal(request(f, &plain_rm)->status, CLIENT_PENDING);
     assert_int_equal(request(f, &(const struct client_message){.kind = CLIENT_RM, .u.put.name = {"c/f", 3}})->status,
                      ERR_IO);
+}
+
+/* ---- missing data never means that a bucket has no rules ---- */
+
+static bool keys_are_set(void) {
+    return true;
+}
+
+static const struct client_master_keys master_keys = {.are_set = keys_are_set};
+static const struct client_keyring with_master_keys = {.master_keys = &master_keys};
+
+static void expect_no_guess(struct fixture *f, const struct client_keyring *keyring) {
+    client_set_keyring(f->client, keyring);
+    (void)node_closes(f);
+    assert_int_equal(node_closes(f), CLIENT_MULTIPLEX);
+    assert_int_equal(f->call->status, ERR_CLOSED);
+    assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
+}
+
+TEST(a_gateway_does_not_take_a_starting_node_for_an_old_one, setup, teardown) {
+    static const struct client_keyring keyring = {.is_of_gateway = true};
+    expect_no_guess(*state, &keyring);
+}
+
+TEST(a_client_with_master_keys_does_not_take_a_starting_node_for_an_old_one, setup, teardown) {
+    expect_no_guess(*state, &with_master_keys);
+}
+
+TEST(a_response_without_the_requested_record_is_an_error, setup, teardown) {
+    struct fixture *f = *state;
+    struct client_bucket bucket;
+    (void)node_refuses(f, ERR_VERSION);
+    (void)node_refuses(f, ERR_NOT_FOUND);
+    struct client_op *op = client_bucket_head(f->client, NULL, "b");
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    assert_int_equal(f->last.kind, CLIENT_BUCKETS);
+    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_BUCKETS_REPLY});
+    assert_int_equal(client_buckets_next(op, &bucket), ERR_UNAVAILABLE);
+}
+
+TEST(a_put_is_not_sent_if_the_default_encryption_is_unreadable, setup, teardown) {
+    struct fixture *f = *state;
+    const struct client_message put = {.kind = CLIENT_PUT,
+                                       .u.put = {.name = {"b/f", 3}, .condition = CLIENT_ABSENT, .size = 1}};
+    const struct client_message refusal = {.kind = CLIENT_RESULT, .u.result = {ERR_DAMAGED, .message = {"no", 2}}};
+    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    client_set_keyring(f->client, &with_master_keys);
+    const struct client_op *op = client_put(f->client, NULL, &put, true);
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    node_responds(f, f->open.id, &refusal);
+    assert_int_equal(op->status, ERR_DAMAGED);
+    assert_int_equal(f->last.kind, CLIENT_BUCKET_KEY);
 }
