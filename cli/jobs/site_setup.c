@@ -91,7 +91,8 @@ bool site_may_trust(const struct job_account *account, const char *path) {
     return !exposed;
 }
 
-static bool check_account(const struct site *site, const struct agent_options *options) {
+/* The socket exists only while the node serves, so this check is repeated once the agent has connected. */
+static bool check_node_access(const struct site *site, const struct agent_options *options) {
     const struct job_account *account = &site->account;
     char socket_path[CLI_DIR_MAX + sizeof(NODE_SOCKET)];
     (void)snprintf(socket_path, sizeof(socket_path), "%s/" NODE_SOCKET, options->args->dir);
@@ -99,6 +100,14 @@ static bool check_account(const struct site *site, const struct agent_options *o
         (account_controls(account, options->args->dir) || account_may(account, socket_path, W_OK))) {
         cli_error("agent: the user %s has access to the node in %s, so its jobs would have too; use another --user",
                   account->name, options->args->dir);
+        return false;
+    }
+    return true;
+}
+
+static bool check_account(const struct site *site, const struct agent_options *options) {
+    const struct job_account *account = &site->account;
+    if (!check_node_access(site, options)) {
         return false;
     }
     if (!site_may_trust(account, options->trust)) {
@@ -369,6 +378,9 @@ static void await_swarm(const struct site *site) {
 
 static bool examine(struct site *site, const struct agent_options *options, struct shoal *shoal,
                     struct site_offer *out) {
+    if (!check_node_access(site, options)) {
+        return false;
+    }
     if (!find_location(site, options, shoal, out)) {
         return false;
     }
