@@ -35,6 +35,7 @@ struct bucket_work {
     const char *verb;
     struct name bucket; /* the target bucket; with `all`, the one after which to list */
     bool all, sets, record_only;
+    bool reports_partial;        /* the callback gets the rows also after a failure */
     struct bucket_change change; /* of the record */
     uint64_t timeout_ms;         /* for each request */
     struct staleness *staleness;
@@ -83,7 +84,7 @@ static int compare_names(const void *a, const void *b) {
 /* Reports the first page of the rows. Returns whether the listing must be kept for its later pages. */
 static bool report_rows(struct bucket_work *w) {
     uint32_t count = 0;
-    if (w->result.status == 0) {
+    if (w->result.status == 0 || w->reports_partial) {
         count = MIN(w->count, w->page_limit);
     }
     if (count > 0) {
@@ -494,6 +495,7 @@ void files_bucket_head(struct files *f, const char *bucket, size_t size, struct 
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", in->bucket, in->bucket_size, false);
     w->timeout_ms = timeout_ms;
+    w->reports_partial = true;
     w->places = NAME_PARTITIONS;
     list_begin(w, 1, done, ctx);
 }

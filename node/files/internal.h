@@ -175,7 +175,8 @@ void put_refuse(struct files_put *p, const struct files_result *why); /* the sam
 /* compose.c: composed files, copies and moves */
 void compose_release(struct files *f);
 
-/* buckets.c: counts the files and bytes in the bucket of a name */
+/* buckets.c: counts the files and bytes in the bucket of a name. After a failure, the callback may still get a row,
+ * with the sum of the partitions that have responded. */
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx);
 void buckets_release(struct files *f);
 /* Decodes the response to QUERY_BUCKET, or returns its `status`. ERR_NOT_FOUND: the partition has no row. */

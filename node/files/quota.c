@@ -1,8 +1,9 @@
 /*
  * Enforces bucket quotas approximately. The first put to a bucket starts a background query for its quota, and does not
  * wait for it. If there is a quota, the node counts the bucket and caches the remaining allowance for a few seconds.
- * The cache can admit a file, but a refusal needs a fresh count. If a query fails, the file is admitted. Concurrent
- * puts through several nodes may therefore exceed the quota slightly.
+ * The cache can admit a file, but a refusal needs a fresh count. Concurrent puts through several nodes may
+ * therefore exceed the quota slightly. Unreachable partitions are left out of a count, so that an outage of one arc
+ * neither blocks the names of the others nor lifts the quota.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -170,7 +171,7 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     struct files *f = q->files;
     struct groups *g = f->params.groups;
     (void)more;
-    if (result->status || count == 0) {
+    if (count == 0) {
         (void)remember(f, &q->name, result->status != ERR_NOT_FOUND, QUOTA_COUNT_MS);
         respond(q, NULL);
         return;
