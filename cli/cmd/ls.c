@@ -177,7 +177,7 @@ static const struct cli_option options[] = {
     {CLI_STALE_OPTION},
     {"json", 0, NULL,
      "Print an array of {name, size, modified, version, digest}. A folder has only {name}. --versions adds {kept}, "
-     "and {marker} to a delete marker.",
+     "and {marker} to a delete marker. A file with server-side encryption adds {sse}.",
      CLI_FLAG(struct ls, json)},
     {0}};
 

@@ -22,12 +22,21 @@ static int run_command(void *ctx) {
     return cli_run(line->command, line->count, line->words);
 }
 
-static int run_s3(void *ctx) {
-    struct serve_settings *s = ctx;
+static int run_with_master_keys(const struct serve_settings *s, struct serve_command_line *line) {
     if (s->sse_keys) {
         CHECK(setenv(S3_KEYS_VARIABLE, s->sse_keys, 1) == 0);
     }
-    return run_command(&s->s3);
+    return run_command(line);
+}
+
+static int run_s3(void *ctx) {
+    struct serve_settings *s = ctx;
+    return run_with_master_keys(s, &s->s3);
+}
+
+static int run_web(void *ctx) {
+    struct serve_settings *s = ctx;
+    return run_with_master_keys(s, &s->web);
 }
 
 static int run_probes(void *ctx) {
@@ -70,7 +79,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
         {"shoal-node", "the node", NULL, SERVE_ESSENTIAL, 2, run_command, &s->node},
         {"shoal-declare", "the creation of the keys and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
          declared},
-        {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
+        {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_web : NULL, s},
         {"shoal-dns", "the DNS gateway", "dns", SERVE_HELPER, 3, dns ? run_command : NULL, &s->dns},
         {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s},
         {"shoal-etcd", "the etcd gateway", "etcd", SERVE_HELPER, 4, etcd ? run_command : NULL, &s->etcd},

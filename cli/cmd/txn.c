@@ -426,40 +426,11 @@ static bool is_in_one_space(const struct txn_command *t) {
     return true;
 }
 
-/* Refuses to replace a file that has server-side encryption with plain text. The nodes refuse that only in a bucket
- * with default encryption. */
-static int check_replaced_files(const struct txn_command *t, struct shoal *shoal) {
-    for (size_t i = 0; i < t->count; i++) {
-        const struct shoal_file *file;
-        if (t->steps[i].kind != SHOAL_STEP_PUT_FILE) {
-            continue;
-        }
-        struct shoal_op *op = shoal_stat(shoal, t->steps[i].key, NULL);
-        const int rc = shoal_file_info(op, &file);
-        const bool has_sse = rc == 0 && file->has_sse;
-        int exit_code = CLI_DONE;
-        if (shoal_status_is_transient(rc)) {
-            exit_code = cli_report(op, rc);
-        }
-        shoal_op_free(op);
-        TRY(exit_code);
-        if (has_sse) {
-            cli_error("txn %s: plain text would replace an object with server-side encryption; remove it first",
-                      t->steps[i].key);
-            return CLI_FAILED;
-        }
-    }
-    return CLI_DONE;
-}
-
 static int run(struct txn_command *t) {
     struct shoal *shoal;
     TRY(cli_connect(t->args, NULL, -1, &shoal));
-    int exit_code = check_replaced_files(t, shoal);
-    if (exit_code != CLI_DONE) {
-        goto done;
-    }
 
+    int exit_code;
     struct shoal_op *op = shoal_txn(shoal, NULL, t->steps, t->count, t->id);
     if (is_in_one_space(t)) {
         exit_code = report_one_space(t, op);
@@ -569,5 +540,6 @@ const struct cli_command command_txn = {
         "This example moves 10 from one account to another, unless the first would go below 0:\n\n"
         "    {\"space\": \"bank\", \"then\": [{\"add\": \"anna\", \"by\": -10, \"least\": 0}, {\"add\": \"ben\", "
         "\"by\": 10}]}\n",
+    .protects_sse = true,
     .run = txn_run,
 };

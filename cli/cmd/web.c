@@ -227,10 +227,11 @@ const struct cli_command command_web = {
         "for the header 'Authorization: Bearer' of scripts and Prometheus. Both have the rights of the client\n"
         "that runs the command, and end when that client is revoked.\n\n"
         "The login page also takes an S3 key, or the credentials from 'shoal login --print'.\n\n"
+        "With $SHOAL_S3_SSE_KEYS_FILE, uploads follow a bucket's default encryption. Downloads never decrypt.\n\n"
         "GET /healthz returns 200 while the dashboard reaches a node, and 503 otherwise. GET /metrics\n"
         "returns the metrics of all nodes with a 'node' label.\n\n"
         "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
         "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
-    .encryption = SHOAL_ENCRYPTION_NO_KEYS,
+    .encryption = SHOAL_ENCRYPTION_SSE_WRITES,
     .run = web_run,
 };

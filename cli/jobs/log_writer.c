@@ -52,13 +52,8 @@ static bool has_backlog(const struct job_log *w) {
     return w->segment.size > w->stored_size || !log_spool_is_empty(&w->spool);
 }
 
-ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd) {
-    uint8_t frame[LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX];
-    const ssize_t size = read(fd, frame + LOG_FRAME_HEADER_SIZE, LOG_FRAME_MAX);
-    if (size <= 0) {
-        return size;
-    }
-
+/* `frame` has `size` bytes of output after the space for its header. */
+static void add_frame(struct job_log *w, enum log_stream stream, uint8_t *frame, size_t size) {
     if (!has_backlog(w)) {
         w->progress_ms = shoal_now_ms();
         w->due_ms = w->progress_ms + w->params.delay_ms;
@@ -66,13 +61,28 @@ ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd) {
     frame[0] = (uint8_t)stream;
     put_u32(frame + LOG_AT_SIZE, (uint32_t)size);
     put_u64(frame + LOG_AT_OFFSET, w->size_bytes);
-    w->size_bytes += (uint64_t)size;
+    w->size_bytes += size;
     if (log_spool_is_empty(&w->spool) && segment_has_space(w)) {
-        buf_append(&w->segment, frame, LOG_FRAME_HEADER_SIZE + (size_t)size);
+        buf_append(&w->segment, frame, LOG_FRAME_HEADER_SIZE + size);
     } else {
-        log_spool_push(&w->spool, frame, LOG_FRAME_HEADER_SIZE + (size_t)size);
+        log_spool_push(&w->spool, frame, LOG_FRAME_HEADER_SIZE + size);
+    }
+}
+
+ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd) {
+    uint8_t frame[LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX];
+    const ssize_t size = read(fd, frame + LOG_FRAME_HEADER_SIZE, LOG_FRAME_MAX);
+    if (size > 0) {
+        add_frame(w, stream, frame, (size_t)size);
     }
     return size;
+}
+
+void job_log_warn(struct job_log *w, const char *warning) {
+    uint8_t frame[LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX];
+    char *line = (char *)frame + LOG_FRAME_HEADER_SIZE;
+    (void)snprintf(line, LOG_FRAME_MAX, "shoal: warning: %s\n", warning);
+    add_frame(w, LOG_STDERR, frame, strlen(line));
 }
 
 bool job_log_is_busy(const struct job_log *w) {

@@ -14,5 +14,7 @@ struct output_check {
 
 /* Returns a status of libshoal, which is SHOAL_ERR_ENCRYPTED if the name's bucket is, and then sets `error`. */
 int output_check(struct output_check *c, struct shoal *shoal, const char *name);
+/* Reads the enum shoal_sse of the name's bucket. Returns as output_check. */
+int output_find_sse(struct output_check *c, struct shoal *shoal, const char *name, int *ret_sse);
 
 #endif

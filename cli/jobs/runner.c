@@ -437,7 +437,8 @@ static bool lease_is_overdue(const struct runner *r) {
  * is overdue is retried after the next renewal. */
 static bool collect_outputs(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     while (!task_files_collect(&r->files, message)) {
-        if (!lease_is_overdue(r)) {
+        if (r->files.permanent || !lease_is_overdue(r)) {
+            r->end.result.permanent = r->files.permanent;
             return false;
         }
         while (lease_is_overdue(r)) {
@@ -447,6 +448,9 @@ static bool collect_outputs(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
             }
             (void)poll(NULL, 0, check_interval_ms(r));
         }
+    }
+    if (r->files.warning[0] != '\0') {
+        job_log_warn(&r->log, r->files.warning);
     }
     return true;
 }

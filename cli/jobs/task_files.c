@@ -13,10 +13,12 @@
 #include "cli/jobs/task_trees.h"
 #include "cli/term/last_error.h"
 #include "crypto/errors.h"
+#include "crypto/s3_master_keys.h"
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
 
 #define STATE_ARCHIVE "state.tar"
+#define SSE_REMEDY "start the agent with " S3_KEYS_FILE_VARIABLE " set"
 #define UPLOAD_TRIES 3
 #define UPLOAD_RETRY_MS 30000
 #define UPLOAD_PAUSE_MS 250
@@ -286,7 +288,54 @@ static const char *output_problem(int error) {
     }
 }
 
-static bool collect_output(const struct task_files *t, size_t index, char message[JOB_MESSAGE_SIZE]) {
+static bool is_empty_file(int fd) {
+    struct stat st;
+    return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0;
+}
+
+static bool check_plain_output(struct task_files *t, const char *name, char message[JOB_MESSAGE_SIZE]) {
+    const uint64_t began_ms = shoal_now_ms();
+    struct output_check check = {0};
+    int rc, sse, tries = 0;
+    do {
+        rc = output_find_sse(&check, t->shoal, name, &sse);
+        tries++;
+    } while (shoal_status_is_transient(rc) && pause_for_retry(tries, began_ms));
+    if (rc != 0) {
+        return job_fail(message, "output %.60s: %s", name, check.error);
+    }
+
+    if (sse == SHOAL_SSE_REQUIRED) {
+        t->permanent = true;
+        return job_fail(message, "output %.60s: the bucket's server-side encryption refuses plain text; " SSE_REMEDY,
+                        name);
+    }
+    if (sse == SHOAL_SSE_DEFAULT) {
+        (void)snprintf(t->warning, sizeof(t->warning),
+                       "output %.60s is stored as plain text, although its bucket encrypts by default; " SSE_REMEDY,
+                       name);
+    }
+    return true;
+}
+
+/* The staged copy is already on the nodes' disks, so it must follow the encryption of the output's own bucket. */
+static bool prepare_staging(struct task_files *t, int fd, const char *path, const char *staged,
+                            char message[JOB_MESSAGE_SIZE]) {
+    char name[SHOAL_NAME_MAX + 1];
+    if (!name_escape_unless_text(path, name, sizeof(name))) {
+        t->permanent = true;
+        return job_fail(message, "the name of an output is too long");
+    }
+    if (shoal_stage_for(t->shoal, staged, name) != 0) {
+        return job_fail(message, "%s", shoal_error());
+    }
+    if (shoal_has_master_keys(t->shoal) || is_empty_file(fd)) {
+        return true;
+    }
+    return check_plain_output(t, name, message);
+}
+
+static bool collect_output(struct task_files *t, size_t index, char message[JOB_MESSAGE_SIZE]) {
     const char *path = t->attempt->spec->outputs[index];
     char name[SHOAL_NAME_MAX + 1];
     int fd;
@@ -300,12 +349,15 @@ static bool collect_output(const struct task_files *t, size_t index, char messag
     }
 
     (void)snprintf(name, sizeof(name), "%sout/%zu%s", t->attempt->files, index, input_is_directory(path) ? "/" : "");
-    const bool stored = store(t, fd, path, name, message);
+    bool stored = false;
+    if (prepare_staging(t, fd, path, name, message)) {
+        stored = store(t, fd, path, name, message);
+    }
     close(fd);
     return stored;
 }
 
-bool task_files_collect(const struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+bool task_files_collect(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
     shoal_strings outputs = t->attempt->spec->outputs;
     bool stored = true;
     for (size_t i = 0; stored && outputs && outputs[i]; i++) {

@@ -9,13 +9,14 @@ struct task_files {
     struct shoal *shoal;
     const struct shoal_attempt *attempt;
     const struct launch *launch;
-    bool permanent; /* another try would fail in the same way */
+    bool permanent;                 /* another try would fail in the same way */
+    char warning[JOB_MESSAGE_SIZE]; /* about the collected outputs, or "" */
 };
 
 /* Fetches and verifies the inputs, and creates the directories for the outputs. */
 bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]);
 /* Stores the outputs under the attempt's own names, from where the library publishes them. */
-bool task_files_collect(const struct task_files *t, char message[JOB_MESSAGE_SIZE]);
+bool task_files_collect(struct task_files *t, char message[JOB_MESSAGE_SIZE]);
 /* The stored state is a tar archive. The confined tar(1) reads and writes the directory, never the agent. */
 bool task_files_restore_state(const struct task_files *t, char message[JOB_MESSAGE_SIZE]);
 bool task_files_store_state(const struct task_files *t, char message[JOB_MESSAGE_SIZE]);

@@ -17,6 +17,7 @@
 #include "node/text/text.h"
 
 #define SUFFIX_SIZE 32 /* of the name of a temporary or a forgotten file */
+#define NO_KEY_HERE "this server holds no key; use the shoal command on a machine that has it"
 #define KEY_FILE_MAX 16384
 #define KEY_PATH_SIZE (PATH_MAX - SUFFIX_SIZE)
 
@@ -111,15 +112,18 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
                                    .get_entropy = get_entropy,
                                    .master_keys = &lib_master_keys,
                                    .hasher = &lib_threaded_hasher},
-        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal =
-                                          "this server holds no key; use the shoal command on a machine that has it",
-                                      .is_of_gateway = true},
+        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal = NO_KEY_HERE, .is_of_gateway = true},
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
                                                    "with the shoal command on a machine that has the key",
                                         .is_of_gateway = true,
-                                        .reads_ciphertext = true}};
+                                        .reads_ciphertext = true},
+        [SHOAL_ENCRYPTION_SSE_WRITES] = {.refusal = NO_KEY_HERE,
+                                         .is_of_gateway = true,
+                                         .master_keys = &lib_master_keys,
+                                         .only_encrypts = true,
+                                         .get_entropy = get_entropy}};
 
-    if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_CIPHERTEXT) {
+    if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_SSE_WRITES) {
         return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");
     }
 

@@ -83,3 +83,26 @@ void shoal_protect_sse(struct shoal *s, bool protects) {
     client_protect_sse(s->core, protects);
     pthread_mutex_unlock(&s->mutex);
 }
+
+bool shoal_has_master_keys(struct shoal *s) {
+    if (!s) {
+        return false;
+    }
+    pthread_mutex_lock(&s->mutex);
+    const bool has_keys = keyring_has_master_keys(s->core);
+    pthread_mutex_unlock(&s->mutex);
+    return has_keys;
+}
+
+int shoal_stage_for(struct shoal *s, const char *staged_prefix, const char *final_prefix) {
+    if (!s) {
+        return lib_set_error(ERR_INVALID, "shoal_stage_for: give a handle");
+    }
+    pthread_mutex_lock(&s->mutex);
+    const int rc = client_stage_for(s->core, lib_or_empty(staged_prefix), lib_or_empty(final_prefix));
+    pthread_mutex_unlock(&s->mutex);
+    if (rc != 0) {
+        return lib_set_error(rc, "shoal_stage_for: a prefix has more than %d bytes", CLIENT_NAME_MAX);
+    }
+    return 0;
+}

@@ -38,6 +38,16 @@ int lib_fail(struct shoal_op *op, int status, const char *format, ...) {
     return status;
 }
 
+const char *shoal_op_warning(const struct shoal_op *op) {
+    if (!op) {
+        return NULL;
+    }
+    pthread_mutex_lock(&op->handle->mutex);
+    const char *text = op->core ? op->core->warning : NULL;
+    pthread_mutex_unlock(&op->handle->mutex);
+    return text;
+}
+
 /* The core's message never changes once the operation has failed, and only the caller can free it. */
 const char *shoal_op_error(const struct shoal_op *op) {
     if (!op) {

@@ -20,10 +20,11 @@ extern "C" {
 #endif
 
 enum shoal_encryption {
-    SHOAL_ENCRYPTION_KEYS,      /* use this machine's keys; the default of shoal_open */
-    SHOAL_ENCRYPTION_NO_KEYS,   /* refuse encrypted buckets; the default of shoal_open_for */
-    SHOAL_ENCRYPTION_READ_ONLY, /* read their ciphertext, and refuse changes */
-    SHOAL_ENCRYPTION_CIPHERTEXT /* send all names and bytes as they are, as a backup does */
+    SHOAL_ENCRYPTION_KEYS,       /* use this machine's keys; the default of shoal_open */
+    SHOAL_ENCRYPTION_NO_KEYS,    /* refuse encrypted buckets; the default of shoal_open_for */
+    SHOAL_ENCRYPTION_READ_ONLY,  /* read their ciphertext, and refuse changes */
+    SHOAL_ENCRYPTION_CIPHERTEXT, /* send all names and bytes as they are, as a backup does */
+    SHOAL_ENCRYPTION_SSE_WRITES  /* as SHOAL_ENCRYPTION_NO_KEYS, but changes use the master keys of SSE-S3 */
 };
 /* Call it before the handle's first operation on a file. */
 int shoal_set_encryption(struct shoal *s, int encryption);
@@ -44,7 +45,14 @@ struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);
  * $SHOAL_S3_SSE_KEYS_FILE, or in $SHOAL_S3_SSE_KEYS. shoal_get then decrypts. A put encrypts if its bucket has that
  * default, or if it replaces an encrypted object; uploads in parts, and plain copies from another bucket, are refused
  * then. Reading an object that the handle cannot decrypt gives SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those
- * of the plain text, except with SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT. */
+ * of the plain text, except with SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT. A file that a transaction
+ * stores counts as a put. */
+
+/* Whether the handle uses master keys, and one of those variables is set. */
+bool shoal_has_master_keys(struct shoal *s);
+/* For files that are stored under one prefix and then moved to another. With master keys, a later put of a name with
+ * the first prefix also encrypts if a put of its final name would. A call replaces the last; NULL ends the rule. */
+int shoal_stage_for(struct shoal *s, const char *staged_prefix, const char *final_prefix);
 
 /* Makes later puts, copies, moves and compositions fail with SHOAL_ERR_DENIED if plain text would replace an encrypted
  * object. Each then sends its request only after a stat. A handle with master keys always does so, and the nodes do so

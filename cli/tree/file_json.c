@@ -24,7 +24,8 @@ void file_json_entry(struct json_writer *writer, const struct shoal_file *file, 
         file_json_version(writer, file);
     }
     JSON_PUT(writer, json_if(versions, json_bool("kept", file->is_old)),
-             json_if(file->is_marker, json_bool("marker", true)));
+             json_if(file->is_marker, json_bool("marker", true)),
+             json_if(!is_folder && file->has_sse, json_bool("sse", true)));
     json_close(writer);
 }
 

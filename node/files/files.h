@@ -59,7 +59,8 @@ void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op o
 
 struct files_result {
     int status;
-    char message[FILES_MESSAGE_MAX]; /* if status != 0: one line with the object and the remedy */
+    char message[FILES_MESSAGE_MAX]; /* after a failure, or with `warns`: one line with the object and the remedy */
+    bool warns;                      /* only with a success */
     struct version version;
     uint64_t size, modified_ms;
     uint64_t before;     /* put: bytes that were already stored (deduplicated) */
@@ -97,6 +98,8 @@ bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_o
 void files_check_allowed(struct files *f, const struct name *name, enum bucket_operation operation,
                          files_allowed_cb *done, void *ctx);
 void files_check_allowed_cancel(struct files *f, const void *ctx);
+/* Adds a warning to the result of a change that has stored plain text, if its check has found a default encryption. */
+void files_warn_of_plain_text(struct files *f, const struct name *name, struct files_result *result);
 
 /*
  * To put a file, call files_put_begin(), files_put_data() any number of times, and files_put_end(). `done` is called

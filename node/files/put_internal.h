@@ -150,6 +150,8 @@ enum bucket_operation put_operation(const struct files_put *p);
 bool put_needs_key(const struct files_put *p);
 /* Whether the status may be that of the removal with which an earlier attempt used up the key. */
 bool put_was_withdrawn(const struct files_put *p, int status);
+/* Adds a warning to the result if the put has stored plain text in a bucket that encrypts by default. */
+void put_warn_if_plain(struct files_put *p);
 /* Returns the error text, or NULL for the status's default. */
 const char *put_remedy(const struct files_put *p, int status);
 

@@ -30,6 +30,7 @@ static void name_committed(struct files_put *p, const struct command_result *res
                                       .before = p->before,
                                       .modified_ms = result->modified_ms,
                                       .flags = result->flags};
+    put_warn_if_plain(p);
     put_over(p);
 }
 

@@ -28,6 +28,19 @@ bool put_was_withdrawn(const struct files_put *p, int status) {
     return status == ERR_NOT_FOUND || (status == ERR_PRECONDITION && p->params.condition == CONDITION_ANY);
 }
 
+void put_warn_if_plain(struct files_put *p) {
+    const struct attributes *attributes = &p->attributes.are;
+    if (p->result.status != 0 || !p->params.plain_only || name_is_upload(&p->name)) {
+        return;
+    }
+    if (p->tree && (attributes->mode & FS_TYPE) == FS_SYMLINK) {
+        return; /* The nodes must read its target, so no client encrypts it. */
+    }
+    if (bucket_file_of(&attributes->system, p->result.size).form == FORM_PLAIN) {
+        files_warn_of_plain_text(p->files, &p->name, &p->result);
+    }
+}
+
 const char *put_remedy(const struct files_put *p, int status) {
     if (status == ERR_NOT_FOUND && !p->moves) {
         return FILES_NO_UPLOAD;

@@ -11,6 +11,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "crypto/s3_master_keys.h"
 #include "node/service/operation_internal.h"
 
 #define COMMIT_BYTES_MAX ((size_t)1024 * 1024)
@@ -29,7 +30,20 @@ struct commit {
     uint32_t count, within_quota; /* parts in total, and those that have passed the quota check */
     uint32_t plain;               /* parts that are known to be in no encrypted bucket */
     uint32_t first;               /* original index of the part that was swapped to the front */
+    bool has_sse;                 /* the request has announced encrypted files */
 };
+
+static struct system_part record_of(const struct client_part *part) {
+    return (struct system_part){.summary = part->summary.bytes,
+                                .summary_size = part->summary.size,
+                                .details = part->details.bytes,
+                                .details_size = part->details.size};
+}
+
+static bool stores(const struct client_part *part, enum bucket_form form) {
+    const struct system_part record = record_of(part);
+    return part->kind == CLIENT_PART_PUT && bucket_file_of(&record, part->bytes.size).form == form;
+}
 
 static void commit_free(struct commit *c) {
     buf_release(&c->stream);
@@ -70,8 +84,8 @@ static const char *reason_of(int status) {
     case ERR_ENCRYPTED:
         return "a transaction cannot include a file in an encrypted bucket; use a conditional put";
     case ERR_DENIED:
-        return "a transaction stores plain text, which the bucket's server-side encryption refuses; use a conditional "
-               "put";
+        return "the bucket's server-side encryption refuses plain text; set " S3_KEYS_FILE_VARIABLE
+               " to the gateways' key file";
     case ERR_LAYOUT:
         return "a transaction cannot include a file in a bucket with the layout fs; use a conditional put";
     default:
@@ -140,8 +154,12 @@ static void transaction_ended(void *ctx, int status, uint32_t which, const struc
         return;
     }
 
+    struct files_result result = {0};
     for (uint32_t sent = 0; sent < c->count; sent++) {
         const uint32_t i = swapped_index(c, sent);
+        if (stores(&c->parts[i], FORM_PLAIN)) {
+            files_warn_of_plain_text(c->request->node->files, &c->commands[i].u.put.name, &result);
+        }
         if (c->parts[i].kind != CLIENT_PART_SPACE) {
             continue;
         }
@@ -150,7 +168,7 @@ static void transaction_ended(void *ctx, int status, uint32_t which, const struc
             return;
         }
     }
-    request_result(c->request, &(const struct files_result){0});
+    request_result(c->request, &result);
     commit_free(c);
 }
 
@@ -204,7 +222,8 @@ static bool put_granting_first(struct commit *c) {
 }
 
 /* Converts a part to a command. Returns NULL, or the reason why the part is invalid. */
-static const char *make_command(struct files *f, const struct client_part *part, struct command *out) {
+static const char *make_command(const struct commit *c, const struct client_part *part, struct command *out) {
+    struct files *f = c->request->node->files;
     struct name name;
     struct version match;
     memcpy(match.bytes, part->match, sizeof(match.bytes));
@@ -216,6 +235,11 @@ static const char *make_command(struct files *f, const struct client_part *part,
     }
     if (!files_allow_name(f, &name)) {
         return FILES_NO_CONTROLS;
+    }
+    const bool has_record = part->summary.size > 0 || part->details.size > 0;
+    const bool may_have_record = c->has_sse && stores(part, FORM_SSE);
+    if (has_record && !may_have_record) {
+        return "only a file with server-side encryption can have a record";
     }
 
     if (part->kind == CLIENT_PART_SPACE) {
@@ -232,12 +256,16 @@ static const char *make_command(struct files *f, const struct client_part *part,
     }
 
     if (part->kind == CLIENT_PART_PUT) {
+        if (part->bytes.size > INLINE_MAX && has_record) {
+            return "a file in a transaction is limited to 32 KiB, including 28 bytes for its encryption";
+        }
         if (part->bytes.size > INLINE_MAX) {
             return "a file in a transaction is limited to 32 KiB";
         }
         files_small_put(f, &name, part->bytes.bytes, part->bytes.size, out);
         out->u.put.condition = (enum name_condition)part->condition;
         out->u.put.match = match;
+        out->u.put.attributes.system = record_of(part);
         return NULL;
     }
 
@@ -296,7 +324,7 @@ static void check_buckets(struct commit *c) {
         const uint8_t kind = c->parts[c->plain].kind;
         const struct command *command = &c->commands[c->plain];
         const struct name *name = kind == CLIENT_PART_PUT ? &command->u.put.name : &command->u.rm.name;
-        const bool has_text = kind == CLIENT_PART_PUT && command->u.put.size > 0;
+        const bool has_text = stores(&c->parts[c->plain], FORM_PLAIN);
         const enum bucket_operation operation = has_text ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
         if (kind != CLIENT_PART_SPACE && !files_knows_allowed(f, name, operation)) {
             files_check_allowed(f, name, operation, bucket_checked, c);
@@ -329,7 +357,7 @@ static void body_received(struct commit *c) {
     }
 
     for (uint32_t i = 0; i < c->count; i++) {
-        const char *why = make_command(c->request->node->files, &c->parts[i], &c->commands[i]);
+        const char *why = make_command(c, &c->parts[i], &c->commands[i]);
         if (why) {
             refuse(c, ERR_INVALID, &c->parts[i], why);
             return;
@@ -355,9 +383,14 @@ static void body_received(struct commit *c) {
 }
 
 static void commit_begin(struct service_request *r, const struct client_message *message) {
+    if (message->u.commit.has_sse) {
+        if (!request_needs(r, FEATURE_OBJECTS)) {
+            return;
+        }
+    }
     struct commit *c = calloc(1, sizeof(*c));
-    (void)message;
     CHECK(c);
+    c->has_sse = message->u.commit.has_sse;
     c->request = r;
     buf_init(&c->stream, COMMIT_BYTES_MAX);
     r->work = c;

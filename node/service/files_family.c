@@ -71,11 +71,10 @@ static void put_stored(void *ctx, const struct files_result *result) {
     request_result(ctx, result);
 }
 
-/* Returns whether the put is already known to be unencrypted. That is never so for an object or a part, because a
+/* Returns whether the put is already known to be unencrypted. That is never so for an object or its part, because a
  * gateway describes those only after the content. */
 static bool is_plain_text(const struct client_message *put) {
-    return !put->u.put.as_object && !upload_ref_is_set(&put->u.put.upload) &&
-           bucket_file_of(&put->u.put.attributes.system, put->u.put.size).form == FORM_PLAIN;
+    return !put->u.put.as_object && bucket_file_of(&put->u.put.attributes.system, put->u.put.size).form == FORM_PLAIN;
 }
 
 static void put_begin(struct service_request *r, const struct client_message *message) {

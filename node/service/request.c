@@ -132,7 +132,7 @@ static struct client_message result_message(const struct channel *channel, const
     } else {
         m.u.result.status = result->status;
     }
-    m.u.result.message = client_text_of(result->status ? result->message : "");
+    m.u.result.message = client_text_of(result->status != 0 || result->warns ? result->message : "");
     memcpy(m.u.result.version, result->version.bytes, sizeof(m.u.result.version));
     m.u.result.size = result->size;
     m.u.result.modified_ms = result->modified_ms;

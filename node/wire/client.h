@@ -62,7 +62,8 @@
     X(STATUS_REPLY, NOTHING, "", FIELDS(status), ROWS(member, MEMBERS_MAX))                                            \
     X(INVITE, TEXT, "a ticket", FIELDS(invite))                                                                        \
     X(TEXT, NOTHING, "", FIELDS(text))                                                                                 \
-    X(RESULT, NOTHING, "also the response to any failed request", FIELDS(result), .later = 1)                          \
+    X(RESULT, NOTHING, "also the response to any failed request; the message of a success is a warning",               \
+      FIELDS(result), .later = 1)                                                                                      \
     X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress", FIELDS(change),            \
       .later = 1)                                                                                                      \
     X(TICKETS, TICKETS_REPLY, "one page; continue with its last id", FIELDS(tickets))                                  \
@@ -96,7 +97,7 @@
     X(SPACE_SET, RESULT, "removes: deletes the space if it is empty", FIELDS(space_set), .later = 2)                   \
     X(COMMIT, SPACE_REPLY,                                                                                             \
       "followed by DATA with the parts (client_parts_encode), and END; one response per space, then a RESULT",         \
-      NO_FIELDS)                                                                                                       \
+      FIELDS(commit), .later = 1)                                                                                      \
     X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports", FIELDS(hello))            \
     X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions",           \
       FIELDS(hello_reply))                                                                                             \
@@ -545,6 +546,9 @@ struct client_message {
             uint64_t age_ms;
         } stale;
         struct {
+            bool has_sse; /* A part has a record. A node that cannot read one reports ERR_VERSION for this field. */
+        } commit;
+        struct {
             uint64_t id;
             uint64_t bytes;      /* CREDIT */
         } control;               /* SELECT, CANCEL, CREDIT */
@@ -605,6 +609,7 @@ struct client_part {
     uint8_t condition; /* enum client_condition */
     uint8_t match[16];
     struct space_bytes bytes;
+    struct space_bytes summary, details; /* the S3 record of a PUT with server-side encryption; otherwise empty */
 };
 #define CLIENT_PARTS_MAX 128
 void client_parts_encode(const struct client_part *parts, uint32_t count, struct buf *out);

@@ -272,11 +272,16 @@ static const struct field space_fields[] = {F_FIXED(struct client_space, id),
                                             F_STRUCT(struct client_space, state.history, space_history_schema)};
 static const struct schema space_schema = {SCHEMA(struct client_space, space_fields), .later = 1};
 
+static const struct field commit_fields[] = {F_BOOL(message, u.commit.has_sse)};
 static const struct field part_fields[] = {
-    F_RANGE(struct client_part, kind, 0, CLIENT_PART_KINDS - 1), F_TEXT(struct client_part, name, CLIENT_NAME_MAX),
-    F_RANGE(struct client_part, condition, 0, CLIENT_MATCH), F_FIXED(struct client_part, match),
-    F_BYTES(struct client_part, bytes.bytes, bytes.size, CLIENT_DATA_MAX)};
-static const struct schema part_schema = {SCHEMA(struct client_part, part_fields)};
+    F_RANGE(struct client_part, kind, 0, CLIENT_PART_KINDS - 1),
+    F_TEXT(struct client_part, name, CLIENT_NAME_MAX),
+    F_RANGE(struct client_part, condition, 0, CLIENT_MATCH),
+    F_FIXED(struct client_part, match),
+    F_BYTES(struct client_part, bytes.bytes, bytes.size, CLIENT_DATA_MAX),
+    F_BYTES(struct client_part, summary.bytes, summary.size, SYSTEM_SUMMARY_MAX),
+    F_BYTES(struct client_part, details.bytes, details.size, SYSTEM_DETAILS_MAX)};
+static const struct schema part_schema = {SCHEMA(struct client_part, part_fields), .later = 2};
 
 void client_parts_encode(const struct client_part *parts, uint32_t count, struct buf *out) {
     schema_encode_list(&part_schema, parts, count, out);

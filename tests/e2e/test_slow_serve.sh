@@ -113,6 +113,8 @@ kill -KILL "$(child 1 s3)"
 wait_for 30 "the gateway is restarted" s3 1 200 /photos/a
 s3 1 200 /third/a --upload-file secret -H 'x-amz-server-side-encryption: AES256' && s3 1 200 /third/a && cmp body secret ||
     fail "SSE-S3: $(cat body)"
+[ "$(request "$(url_of 1 '')/api/content?name=third/a" -T secret -H "Authorization: Bearer $(shoal 1 web token)")" = 200 ] &&
+    [ "$(stat_json 1 third/a .encryption)" = SSE-S3 ] || fail "the dashboard lacks the master keys: $(cat body)"
 signal HUP "$(pid_of 1)"
 wait_for 30 "SIGHUP reaches the node" grep -q 'received SIGHUP' 1.log
 kill -STOP "$(child 1 node)"

@@ -217,10 +217,10 @@ class Sync(Command):
 
 class Transaction(Command):
     name = "txn"
-    traits = {"bucket-key", "transaction", "warns"}
+    traits = {"bucket-key", "sse-key", "transaction", "warns"}
     stores = ()
     operations = {"write": "if_absent if_version", "remove": "if_version"}
-    size_max = 32768
+    size_max = 32768 - 28  # Server-side encryption adds the rest.
 
     def commit(self, step, if_absent=False, if_version=None):
         conditions = [{"file": step["file"], "absent": True}] if if_absent else []

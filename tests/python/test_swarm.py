@@ -1,6 +1,7 @@
 """Buckets, their keys, the status and jobs."""
 
 import os
+import warnings
 from unittest import mock
 
 import shoal
@@ -55,6 +56,29 @@ class Buckets(Case):
         c.set_bucket_sse(self.name, "off")
         self.assertRaises(shoal.DeniedError, c.get, self.file)
         self.assertRaisesRegex(shoal.DeniedError, "plain text would replace", c.put, self.file, b"plain")
+
+    def test_default_encryption_applies_or_warns(self):
+        c, keys = self.client, command("sse-key", "add", "-", "first").decode()
+        c.create_bucket(self.name)
+        c.set_bucket_sse(self.name, "default")
+
+        def write(name, content):
+            with c.open(name, "wb") as file:
+                file.write(content)
+
+        def commit(name, content):
+            c.transaction().put_file(name, content).commit()
+
+        for store in c.put, write, commit:
+            name = f"{self.name}/{store.__name__}"
+            with self.subTest(name), warnings.catch_warnings(action="error"):
+                store(name, b"")
+                self.assertWarnsRegex(RuntimeWarning, "plain text; .* SHOAL_S3_SSE_KEYS_FILE", store, name, b"plain")
+                with mock.patch.dict(os.environ, SHOAL_S3_SSE_KEYS=keys):
+                    store(name, b"secret")
+                    self.assertEqual((c.get(name), c.stat(name).encryption), (b"secret", "SSE-S3"))
+        c.set_bucket_sse(self.name, "off")
+        self.assertRaisesRegex(shoal.DeniedError, "plain text would replace", commit, name, b"plain")
 
     def test_plain_bucket_gets_no_key(self):
         self.client.put(self.file, b"")

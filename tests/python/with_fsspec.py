@@ -9,6 +9,7 @@ import re
 import secrets
 import stat
 import subprocess
+from pathlib import Path
 from unittest import mock
 
 import boto3
@@ -411,6 +412,15 @@ class TestObjects(Fixtures):
         monkeypatch.setenv("SHOAL_S3_SSE_KEYS", command("sse-key", "add", "-", "first").decode())
         with pytest.raises(shoal.DeniedError, match="encrypts by default"), fs.transaction:
             fs.open("staged/a", "wb")
+
+    def test_a_refused_part_does_not_reach_the_disk(self, fs):
+        secret = os.urandom(32)
+        command("bucket", "create", "strict", "sse=required")
+        for size in 1, 100000:
+            with pytest.raises(shoal.DeniedError, match="refuses plain text"), fs.transaction:
+                fs.pipe("strict/a", secret * size)
+        files = [path for path in Path(os.environ["SHOAL_DATA"]).rglob("*") if path.is_file()]
+        assert not any(secret in path.read_bytes() for path in files)
 
     @pytest.mark.parametrize("kind", ["SSE-C", "SSE-S3"])
     def test_ciphertext_is_not_the_file(self, fs, s3, kind):

@@ -67,8 +67,8 @@ def read_response(connection, method="GET"):
 class Process(nodes.Daemon):
     """A gateway of any kind. The constructor returns when it has printed its ready line."""
 
-    def __init__(self, stem, *args):
-        super().__init__(stem, SHOAL, *args)
+    def __init__(self, stem, *args, program=SHOAL):
+        super().__init__(stem, program, *args)
         self.await_ready()
 
     def memory_bytes(self):
@@ -77,10 +77,11 @@ class Process(nodes.Daemon):
 
 
 class Gateway(Process):
-    def __init__(self, stem, data, key, certificate, options):
+    def __init__(self, stem, data, key, certificate, options, program=SHOAL):
         tls = ["--cert", certificate, "--key", certificate.with_suffix(".key")] if certificate else []
-        threads = [] if "--threads" in options else ["--threads", 2]  # the same on every machine
-        super().__init__(stem, "s3", "-d", data, "--listen", "127.0.0.1:0", *tls, *threads, *options)
+        # The number is the same on every machine. An earlier release may lack the option.
+        threads = [] if "--threads" in options or program != SHOAL else ["--threads", 2]
+        super().__init__(stem, "s3", "-d", data, "--listen", "127.0.0.1:0", *tls, *threads, *options, program=program)
         self.key, self.certificate = key, certificate and str(certificate)
         self.host = f"127.0.0.1:{self.port}"
         self.url = f"{'https' if certificate else 'http'}://{self.host}"

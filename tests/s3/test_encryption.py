@@ -671,3 +671,104 @@ def test_sync_through_a_login_keeps_all_but_access(
     keyed.put_object_tagging(Bucket=safe, Key="page", Tagging={"TagSet": tags})
     assert (sync(), sync()) == (1, 0)
     assert keyed.get_object_tagging(Bucket=copy, Key="page")["TagSet"] == tags
+
+
+def is_on_disk(swarm: Swarm, text: bytes) -> bool:
+    return any(text in path.read_bytes() for path in swarm.data(1).rglob("*") if path.is_file())
+
+
+@pytest.mark.parametrize("mode", ["default", "required"])
+def test_a_transaction_encrypts_as_a_put_does(small: Swarm, keyed: Any, keys: dict, mode: str) -> None:
+    bucket, secret = new_bucket(small, f"sse={mode}"), os.urandom(16).hex()
+    texts = {str(n): secret * n for n in range(40)} | {"largest": "x" * (32768 - 28)}
+    steps = [{"file": f"{bucket}/{key}", "text": text} for key, text in texts.items()]
+    steps += [{"file": "ordinary/file", "text": "plain"}, {"space": bucket, "add": "commits", "by": 1}]
+    for _ in range(2):
+        result = small.run("txn", "--id", "once", stdin=json.dumps({"then": steps}).encode(), env=keys)
+        assert (result.returncode, result.stderr) == (0, b"")
+    assert small.shoal("kv", "get", bucket, "commits").strip() == "1"
+    assert {key: read(keyed, bucket, key).decode() for key in texts} == texts
+    assert small.shoal("cat", "ordinary/file") == "plain"
+
+    step = {"file": f"{bucket}/large", "text": secret * 1024}
+    assert b"28 bytes" in small.run("txn", stdin=json.dumps({"then": [step]}).encode(), env=keys).stderr
+    assert not is_on_disk(small, secret.encode())
+    keyless = small.run("txn", stdin=json.dumps({"then": [step]}).encode())
+    assert (keyless.returncode == 0, b"SHOAL_S3_SSE_KEYS_FILE" in keyless.stderr) == (mode == "default", True)
+
+
+def test_a_gateway_uploads_parts_where_plain_text_is_refused(small: Swarm, keyed: Any) -> None:
+    name = {"Bucket": new_bucket(small, "sse=required"), "Key": "parts"}
+    name["UploadId"] = keyed.create_multipart_upload(**name)["UploadId"]
+    etag = keyed.upload_part(**name, PartNumber=1, Body=content(2 * MIB))["ETag"]
+    keyed.complete_multipart_upload(**name, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    assert stat_of(small, f"{name['Bucket']}/parts")["encryption"] == "SSE-S3"
+
+
+@contextlib.contextmanager
+def dashboard(swarm: Swarm, folder: pathlib.Path, login: str) -> Iterator[Any]:
+    """Yields a function that sends a request as the node's owner or as a client, and returns the status and the body."""
+    if login == "owner":
+        token = swarm.shoal("web", "token")
+    else:
+        ticket = swarm.shoal("invite", "--client", "--name", f"web-{next(NUMBERS)}", "--allow", "write")
+        credentials = subprocess.check_output([SHOAL, "login", "--print"], input=ticket, text=True).strip()
+        token = subprocess.check_output([SHOAL, "web", "token"], env={"SHOAL_CREDENTIALS": credentials}, text=True)
+    web = Process(folder / "web", "web", "-d", swarm.data(1), "--listen", "127.0.0.1:0")
+
+    def request(method: str, route: str, body: bytes | None = None) -> tuple[int, bytes]:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
+            connection.request(method, f"/api/{route}", body, {"Authorization": f"Bearer {token.strip()}"})
+            response = connection.getresponse()
+            return response.status, response.read()
+
+    try:
+        yield request
+    finally:
+        web.stop()
+
+
+@pytest.mark.parametrize("login", ["owner", "client"])
+def test_the_dashboard_encrypts_with_the_key_file(
+    small: Swarm, keyed: Any, key_file: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: Any, login: str
+) -> None:
+    bucket, secret = new_bucket(small, "sse=default"), os.urandom(32)
+    monkeypatch.setenv("SHOAL_S3_SSE_KEYS_FILE", str(key_file))
+    with dashboard(small, tmp_path, login) as request:
+        for body in secret, secret * 40000:
+            assert request("PUT", f"content?name={bucket}/a", body)[0] == 200
+            assert (read(keyed, bucket, "a"), stat_of(small, f"{bucket}/a").get("encryption")) == (body, "SSE-S3")
+        assert request("GET", f"content?name={bucket}/a")[0] == 403
+        with contextlib.suppress(http.client.IncompleteRead):
+            assert secret not in request("GET", f"zip?prefix={bucket}/")[1]
+    assert not is_on_disk(small, secret)
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_the_dashboard_warns_without_the_key_file(small: Swarm, tmp_path: pathlib.Path, layout: str) -> None:
+    bucket = new_bucket(small, "sse=default", f"layout={layout}")
+    with dashboard(small, tmp_path, "owner") as request:
+        assert b"warning" not in request("PUT", "content?name=ordinary/upload", b"text")[1]
+        copy = json.dumps({"from": "ordinary/upload", "to": f"{bucket}/copy"}).encode()
+        for _, body in request("PUT", f"content?name={bucket}/a", b"text"), request("POST", "copy", copy):
+            assert f"bucket {bucket} encrypts by default" in json.loads(body)["warning"]
+
+
+def test_the_changelog_finds_plain_objects(small: Swarm, keyed: Any) -> None:
+    changelog = (pathlib.Path(__file__).parents[2] / "CHANGELOG.md").read_text()
+    bucket = new_bucket(small, "versioning=enabled")
+    command = re.search(r"shoal ls .* BUCKET/ \| jq .*", changelog)[0].replace("BUCKET", bucket)
+    env = {"PATH": f"{pathlib.Path(SHOAL).parent}:{os.environ['PATH']}", "SHOAL_DATA": small.data(1)}
+
+    def find() -> list[str]:
+        return subprocess.check_output(["bash", "-o", "pipefail", "-c", command], env=env, text=True).splitlines()
+
+    version = keyed.put_object(Bucket=bucket, Key="a/plain file", Body=b"text")["VersionId"]
+    keyed.put_object(Bucket=bucket, Key="encrypted", Body=b"text", **SSE)
+    keyed.put_object(Bucket=bucket, Key="folder/")
+    keyed.delete_object(Bucket=bucket, Key="encrypted")
+    assert find() == [f"{version} {bucket}/a/plain file"]
+    keyed.copy_object(Bucket=bucket, Key="a/plain file", CopySource=f"{bucket}/a/plain file", **SSE)
+    assert find() == [f"{version} {bucket}/a/plain file"]
+    keyed.delete_object(Bucket=bucket, Key="a/plain file", VersionId=version)
+    assert (find(), read(keyed, bucket, "a/plain file")) == ([], b"text")

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -63,6 +64,9 @@ static int handle_open(struct web_handles *set, const char *key, struct web_hand
         return SHOAL_ERR_BUSY;
     }
     int rc = shoal_open_for(set->options, key, &s);
+    if (rc == 0) {
+        rc = shoal_set_encryption(s, SHOAL_ENCRYPTION_SSE_WRITES);
+    }
     if (rc == 0) {
         rc = shoal_attach_uv(s, set->loop);
     }

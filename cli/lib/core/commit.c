@@ -12,6 +12,7 @@
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/remote.h"
 #include "cli/lib/core/spaces_internal.h"
+#include "cli/lib/core/sse_internal.h"
 
 #define MARKER_SPACES 64 /* a space has at most SPACE_LEASES_MAX leases */
 #define MARKER_STEPS 3
@@ -29,6 +30,7 @@ struct commit_response {
  * the first one's result. */
 struct client_commit {
     struct client_op op;
+    struct client_op *encryption; /* precedes the call if a file may need server-side encryption */
     struct client_op *call;
     struct commit_response *responses; /* of the spaces, and then of the marker */
     uint32_t expected, received;
@@ -133,6 +135,51 @@ static void commit_refused(struct client_commit *t) {
     }
 }
 
+/* ---- sending ---------------------------------------------------------------------------------------------------- */
+
+static void fail_to_encode(struct client_commit *t, int status) {
+    if (status == ERR_NOMEM) {
+        client_op_fail_as(&t->op, NULL);
+    } else {
+        client_op_fail(&t->op, status, "txn: the encoded transaction exceeds 1 MiB; split it");
+    }
+}
+
+static void send_commit(struct client_commit *t, const struct buf *body, bool has_sse) {
+    const bool has_marker = t->marker_key[0] != '\0';
+    const struct client_message request = {.kind = CLIENT_COMMIT, .u.commit.has_sse = has_sse};
+    const struct client_call_params params = {.request = &request,
+                                              .verb = "txn",
+                                              .effect = has_marker ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE,
+                                              .body = body,
+                                              .resumes = true,
+                                              .reports_unsure = true};
+    (void)client_op_replace(&t->op, &t->call, client_call(t->op.client, &t->op, &params));
+}
+
+/* The marker was named before the encryption, so a retry finds it although its ciphertext differs. */
+static void send_after_encryption(struct client_commit *t) {
+    struct buf body;
+    if (t->encryption->status == CLIENT_PENDING) {
+        return;
+    }
+    if (t->encryption->status < 0) {
+        client_op_fail_as(&t->op, t->encryption);
+        return;
+    }
+
+    buf_init(&body, CLIENT_DATA_MAX);
+    const bool has_sse = sse_commit_encode(t->encryption, &body);
+    client_op_free(t->encryption);
+    t->encryption = NULL;
+    if (body.error) {
+        fail_to_encode(t, body.error);
+    } else {
+        send_commit(t, &body, has_sse);
+    }
+    buf_release(&body);
+}
+
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
 static void keep_response(struct client_commit *t, const struct client_message *message, struct rows_reader rows) {
@@ -154,6 +201,11 @@ static void commit_step(struct client_op *op) {
     struct client_commit *t = (struct client_commit *)op;
     const struct client_message *message;
     struct rows_reader rows;
+    if (t->encryption) {
+        send_after_encryption(t);
+        return;
+    }
+
     int rc = CLIENT_PENDING;
     while (op->status == CLIENT_PENDING) {
         rc = client_call_next(t->call, &message, &rows);
@@ -285,19 +337,12 @@ struct client_op *client_commit(struct client *client, struct client_op *parent,
     if (t->responses) {
         rc = encode(t, params, &body);
     }
-    if (rc == ERR_NOMEM) {
-        client_op_fail_as(&t->op, NULL);
-    } else if (rc != 0) {
-        client_op_fail(&t->op, rc, "txn: the encoded transaction exceeds 1 MiB; split it");
+    if (rc != 0) {
+        fail_to_encode(t, rc);
+    } else if (sse_commit_is_needed(client, params->files, params->file_count)) {
+        (void)client_op_replace(&t->op, &t->encryption, sse_commit(&t->op, &body));
     } else {
-        const struct client_call_params call_params = {.request = &(const struct client_message){.kind = CLIENT_COMMIT},
-                                                       .verb = "txn",
-                                                       .effect =
-                                                           params->id ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE,
-                                                       .body = &body,
-                                                       .resumes = true,
-                                                       .reports_unsure = true};
-        (void)client_op_replace(&t->op, &t->call, client_call(client, &t->op, &call_params));
+        send_commit(t, &body, false);
     }
     buf_release(&body);
     return &t->op;

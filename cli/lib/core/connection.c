@@ -225,6 +225,12 @@ static void end_channel(struct client_conn *conn, struct client_channel *channel
     client_conn_set_reading(conn, true);
 }
 
+static void pass_warning(const struct client_channel *channel, const struct client_message *response) {
+    if (response->kind == CLIENT_RESULT && response->u.result.status == 0 && response->u.result.message.size > 0) {
+        client_op_warn(channel->op, response->u.result.message.bytes, response->u.result.message.size);
+    }
+}
+
 /* Queues the frame on the channel that the node has selected, or frees it. Returns 0 or ERR_PROTOCOL. */
 static int queue_response(struct client_conn *conn, struct client_frame *frame) {
     struct client_channel *channel = client_conn_channel(conn, conn->receiving_id);
@@ -240,6 +246,7 @@ static int queue_response(struct client_conn *conn, struct client_frame *frame) 
         return ERR_PROTOCOL;
     }
 
+    pass_warning(channel, &frame->message);
     STAILQ_INSERT_TAIL(&channel->responses, frame, link);
     channel->queued += client_frame_credit(frame);
     channel->has_response = true;

@@ -515,7 +515,8 @@ int client_put_result(struct client_op *op, const struct client_message **ret_re
 struct client_op *client_get(struct client *client, struct client_op *parent, const struct client_get_params *params) {
     /* Without a key for the bucket, only a download that may decrypt SSE needs a gate. */
     const bool lacks_key = keyring_lacks_key(client, params->request->u.get.name);
-    if (lacks_key && (params->raw || !keyring_has_master_keys(client))) {
+    const bool may_decrypt = !params->raw && keyring_has_master_keys(client) && !client->keyring->only_encrypts;
+    if (lacks_key && !may_decrypt) {
         return stored_get(client, parent, params);
     }
     struct client_gate *g = gate_new(client, parent, GATE_GET, params->request, lacks_key);

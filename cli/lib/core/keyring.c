@@ -31,6 +31,15 @@ void client_protect_sse(struct client *client, bool protects) {
     client->protects_sse = protects;
 }
 
+int client_stage_for(struct client *client, const char *staged_prefix, const char *final_prefix) {
+    if (strlen(staged_prefix) > CLIENT_NAME_MAX || strlen(final_prefix) > CLIENT_NAME_MAX) {
+        return ERR_TOO_LARGE;
+    }
+    (void)snprintf(client->staged_prefix, sizeof(client->staged_prefix), "%s", staged_prefix);
+    (void)snprintf(client->final_prefix, sizeof(client->final_prefix), "%s", final_prefix);
+    return 0;
+}
+
 void keyring_random(struct client *client, void *out, size_t size) {
     uint8_t fresh[KEYRING_ENTROPY_SIZE] = {0}, *bytes = out;
     CHECK(size <= sizeof(fresh));

@@ -28,6 +28,7 @@ struct client_keyring {
     bool is_of_gateway;                           /* the client serves other users */
     bool reads_ciphertext;                        /* only changes are refused */
     const struct client_master_keys *master_keys; /* may be NULL */
+    bool only_encrypts;                           /* downloads do not use the master keys */
     /* Supplies fresh random bytes. NULL: nonces follow from the client's seed, as in the simulator. */
     void (*get_entropy)(uint8_t out[KEYRING_ENTROPY_SIZE]);
 };
@@ -58,6 +59,8 @@ bool keyring_has_master_keys(const struct client *client);
 bool keyring_applies_rules(const struct client *client);
 /* As shoal_protect_sse. */
 void client_protect_sse(struct client *client, bool protects);
+/* As shoal_stage_for. ERR_TOO_LARGE. */
+int client_stage_for(struct client *client, const char *staged_prefix, const char *final_prefix);
 
 /* Both fail an operation on this name, and return the status. The call is a lookup that the operation has needed. */
 int keyring_fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause);

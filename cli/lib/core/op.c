@@ -161,6 +161,15 @@ void client_op_fail_protocol(struct client_op *op) {
                    "unexpected response from the node; check that the node and this program are the same version");
 }
 
+void client_op_warn(struct client_op *op, const char *text, size_t size) {
+    while (op->parent) {
+        op = op->parent;
+    }
+    if (!op->warning) {
+        op->warning = strndup(text, size);
+    }
+}
+
 const char *client_op_error(const struct client_op *op) {
     if (op->error) {
         return op->error;
@@ -282,5 +291,6 @@ void client_op_free(struct client_op *op) {
     LIST_REMOVE(op, sibling);
     client->timers_reserved -= OP_TIMERS;
     free(op->error);
+    free(op->warning);
     free(op);
 }

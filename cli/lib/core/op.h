@@ -37,6 +37,7 @@ struct client_op {
     struct client *client;
     struct client_op *parent;
     char *error;
+    char *warning; /* only without a parent: the first one from a node, or NULL */
     bool changes;  /* it has sent a request that may change the swarm */
     bool is_gated; /* it or an ancestor has compared the local key with the bucket's (gate.c) */
     bool detached, undoes, runnable, ready;
@@ -70,6 +71,8 @@ void *client_op_new(struct client *client, struct client_op *parent, const struc
 void client_op_schedule(struct client_op *op);
 /* Runs it at that time, instead of at an earlier requested one. CLIENT_NEVER stops the timer. */
 void client_op_schedule_at(struct client_op *op, uint64_t at_ms);
+/* Passes a node's warning to the operation that the caller has started. */
+void client_op_warn(struct client_op *op, const char *text, size_t size);
 /* Reports progress to the parent, or else to the driver. */
 void client_op_notify(struct client_op *op);
 /* Detaches `op`, which reverses a change of a cancelled operation. Unless `request` is NULL, *request is that change:

@@ -1,5 +1,5 @@
 /* The operations of files.h with the master keys of SSE-S3. The format is the gateway's (crypto/sse.h). The arguments
- * belong to the parent, which is a gate. */
+ * belong to the parent, which is a gate or a commit. */
 #ifndef SHOAL_CLIENT_SSE_H
 #define SHOAL_CLIENT_SSE_H
 
@@ -23,6 +23,19 @@ struct client_op *sse_put(struct client_op *gate, const struct client_message *r
 int sse_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
 int sse_put_end(struct client_op *op, const struct system_part *system);
 int sse_put_result(struct client_op *op, const struct client_message **ret_result);
+/* Encrypts a file of at most INLINE_MAX bytes for a commit, and sends nothing. The operation has ended on return. After
+ * a success, the part points into it. */
+struct client_op *sse_put_part(struct client_op *parent, const struct client_message *request,
+                               struct client_part *part);
+
+/* ---- sse_commit.c ---- */
+
+/* Whether a commit with these files has to wait for sse_commit. */
+bool sse_commit_is_needed(struct client *client, const struct client_part *files, uint32_t count);
+/* Treats each file in the encoded parts as a put: it is encrypted, left as it is, or refused. It copies `body`. */
+struct client_op *sse_commit(struct client_op *commit, const struct buf *body);
+/* After its success: appends the parts to send, and returns whether one of them is encrypted. */
+bool sse_commit_encode(const struct client_op *op, struct buf *out);
 
 /* ---- sse_get.c. It also reads plain files. The HEAD has the stored size (content.h). ---- */
 

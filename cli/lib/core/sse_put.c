@@ -9,6 +9,7 @@
 #include "cli/lib/core/internal.h"
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sse_internal.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/s3_record.h"
 #include "crypto/minmax.h"
@@ -221,13 +222,13 @@ static void start_child(struct sse_put *p, bool rewindable) {
     }
 }
 
-struct client_op *sse_put(struct client_op *gate, const struct client_message *request, const struct buf *body,
-                          bool rewindable) {
+/* Loads the master key and begins the first attempt. Either may fail the operation. */
+static struct sse_put *put_new(struct client_op *parent, const struct client_message *request, const struct buf *body) {
     static const struct client_op_type type = {.step = put_step, .release = put_release};
     static const struct cipher_put_type cipher = {begin_attempt, add_content, end_content, fail_as_child,
                                                   s3_unsealed_size};
     char error[CLIENT_ERROR_MAX];
-    struct sse_put *p = client_op_new(gate->client, gate, &type, sizeof(*p));
+    struct sse_put *p = client_op_new(parent->client, parent, &type, sizeof(*p));
     if (!p) {
         return NULL;
     }
@@ -236,12 +237,44 @@ struct client_op *sse_put(struct client_op *gate, const struct client_message *r
     p->put = (struct cipher_put){.type = &cipher, .op = &p->op, .body = body};
     buf_init(&p->plain, S3_SEGMENT_SIZE);
     buf_init(&p->record, SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX);
-    const int rc = gate->client->keyring->master_keys->load(NULL, &p->master, error);
+    const int rc = parent->client->keyring->master_keys->load(NULL, &p->master, error);
     if (rc != 0) {
         fail(p, rc, error);
-        return &p->op;
+        return p;
     }
     cipher_put_start(&p->put);
-    start_child(p, rewindable || body);
+    return p;
+}
+
+struct client_op *sse_put(struct client_op *gate, const struct client_message *request, const struct buf *body,
+                          bool rewindable) {
+    struct sse_put *p = put_new(gate, request, body);
+    if (!p) {
+        return NULL;
+    }
+    if (p->op.status == CLIENT_PENDING) {
+        start_child(p, rewindable || body);
+    }
+    return &p->op;
+}
+
+struct client_op *sse_put_part(struct client_op *parent, const struct client_message *request,
+                               struct client_part *part) {
+    CHECK(part->bytes.size <= INLINE_MAX);
+    struct sse_put *p = put_new(parent, request, NULL);
+    if (!p) {
+        return NULL;
+    }
+    if (p->op.status != CLIENT_PENDING) {
+        return &p->op;
+    }
+
+    p->put.size = part->bytes.size;
+    add_content(&p->op, part->bytes.bytes, part->bytes.size);
+    end_content(&p->op, NULL);
+    part->bytes = (struct space_bytes){p->put.out.bytes, p->put.out.size};
+    part->summary = (struct space_bytes){p->put.system.summary, p->put.system.summary_size};
+    part->details = (struct space_bytes){p->put.system.details, p->put.system.details_size};
+    client_op_finish(&p->op);
     return &p->op;
 }

@@ -19,7 +19,8 @@ struct sse_target {
     struct client_op op;
     const struct client_message *request;
     bool can_encrypt, encrypts;
-    struct client_op *kind, *replaced, *source; /* each is NULL if its response cannot matter */
+    struct client_op *kind, *replaced, *source;    /* each is NULL if its response cannot matter */
+    struct client_op *final_kind, *final_replaced; /* the same for the name to which a staged file will move */
 };
 
 static struct client_text target_of(const struct client_message *message) {
@@ -109,13 +110,26 @@ static bool has_sse(const struct sse_target *t, const struct client_message *sta
 }
 
 /* A symbolic link in a file system is not encrypted, because the nodes must read its target. */
-static bool is_link_in_tree(const struct client_message *put, const struct bucket_kind *kind) {
-    return kind->layout == LAYOUT_FS && (put->u.put.attributes.mode & FS_TYPE) == FS_SYMLINK;
+static bool is_link_in_tree(uint32_t mode, const struct bucket_kind *kind) {
+    return kind->layout == LAYOUT_FS && (mode & FS_TYPE) == FS_SYMLINK;
 }
 
 /* A bucket's default does not apply to a folder: it has no content, and clients without the key must update it. */
 static bool is_folder(const struct client_message *put) {
     return (put->u.put.attributes.mode & FS_TYPE) == FS_DIRECTORY && put->u.put.size == 0;
+}
+
+/* Whether a put must be encrypted in a bucket of this kind. */
+static bool wants_sse(const struct client_message *put, const struct bucket_kind *kind, bool replaces_sse) {
+    if (is_link_in_tree(put->u.put.attributes.mode, kind)) {
+        return false;
+    }
+    return replaces_sse || (kind->sse != BUCKET_SSE_OFF && !is_folder(put));
+}
+
+/* Whether a copy of this file brings content that a default covers. */
+static bool copies_content(const struct client_message *source, const struct bucket_kind *kind) {
+    return source && source->u.stat_reply.size > 0 && !is_link_in_tree(source->u.stat_reply.attributes.mode, kind);
 }
 
 static void refuse(struct sse_target *t, const char *cause) {
@@ -127,14 +141,21 @@ static void target_step(struct client_op *op) {
     if (is_pending(t->kind) || is_pending(t->replaced) || is_pending(t->source)) {
         return;
     }
+    if (is_pending(t->final_kind) || is_pending(t->final_replaced)) {
+        return;
+    }
     const struct bucket_kind kind = take_kind(t, t->kind);
+    const struct bucket_kind final_kind = take_kind(t, t->final_kind);
     const struct client_message *source = take_response(t, t->source);
     const struct client_message *replaced = take_response(t, t->replaced);
+    const struct client_message *final_replaced = take_response(t, t->final_replaced);
 
     const bool replaces_sse = has_sse(t, replaced);
     const bool has_default = kind.sse != BUCKET_SSE_OFF;
-    const bool wants_sse = replaces_sse || (has_default && !is_folder(t->request));
-    t->encrypts = t->can_encrypt && wants_sse && !is_link_in_tree(t->request, &kind);
+    if (t->can_encrypt) {
+        t->encrypts = wants_sse(t->request, &kind, replaces_sse) ||
+                      wants_sse(t->request, &final_kind, has_sse(t, final_replaced));
+    }
 
     bool is_plain;
     if (t->source) {
@@ -146,7 +167,7 @@ static void target_step(struct client_op *op) {
         refuse(t, t->request->kind == CLIENT_PUT ? REPLACES PUT_REMEDY : REPLACES OTHER_REMEDY);
     } else if (has_default && t->request->kind == CLIENT_UPLOAD_BEGIN) {
         refuse(t, NO_UPLOADS);
-    } else if (has_default && is_plain && source && source->u.stat_reply.size > 0) {
+    } else if (has_default && is_plain && copies_content(source, &kind)) {
         refuse(t, NO_COPIES);
     } else {
         client_op_finish(op);
@@ -170,11 +191,39 @@ static struct client_op *request_stat(struct sse_target *t, struct client_text n
     return require_call(t, client_call(t->op.client, &t->op, &params));
 }
 
+/* Returns NULL for an invalid name, under which no node stores anything. */
+static struct client_op *request_kind(struct sse_target *t, struct client_text name) {
+    struct name parsed;
+    if (name_parse(name.bytes, name.size, &parsed) != 0) {
+        return NULL;
+    }
+    return require_call(
+        t, client_bucket_key_id(t->op.client, &t->op, parsed.bucket, name_partition(&parsed), stored_verb(t->request)));
+}
+
+/* Also reads the final place of a staged file. */
+static void request_final(struct sse_target *t, struct client_text name) {
+    const struct client *client = t->op.client;
+    const size_t prefix_size = strlen(client->staged_prefix);
+    char final[2 * CLIENT_NAME_MAX + 1];
+    if (prefix_size == 0 || name.size < prefix_size || memcmp(name.bytes, client->staged_prefix, prefix_size) != 0) {
+        return;
+    }
+
+    (void)snprintf(final, sizeof(final), "%s%.*s", client->final_prefix, (int)(name.size - prefix_size),
+                   name.bytes + prefix_size);
+    t->final_kind = request_kind(t, client_text_of(final));
+    if (!t->final_kind) {
+        (void)keyring_fail(&t->op, ERR_INVALID, "put", client_text_of(final), "the name is invalid or too long");
+        return;
+    }
+    t->final_replaced = request_stat(t, client_text_of(final));
+}
+
 struct client_op *sse_target(struct client_op *gate, const struct client_message *request) {
     static const struct client_op_type type = {.step = target_step};
     const struct client_text target = target_of(request);
     struct client *client = gate->client;
-    struct name parsed;
     struct sse_target *t = client_op_new(client, gate, &type, sizeof(*t));
     if (!t) {
         return NULL;
@@ -183,15 +232,17 @@ struct client_op *sse_target(struct client_op *gate, const struct client_message
     t->request = request;
     const bool follows_default = adds_content(request) && keyring_has_master_keys(client);
     t->can_encrypt = follows_default && request->kind == CLIENT_PUT;
-    if (follows_default && name_parse(target.bytes, target.size, &parsed) == 0) {
-        t->kind = require_call(
-            t, client_bucket_key_id(client, &t->op, parsed.bucket, name_partition(&parsed), stored_verb(request)));
+    if (follows_default) {
+        t->kind = request_kind(t, target);
     }
     if (may_replace(request)) {
         t->replaced = request_stat(t, target);
     }
     if (request->kind == CLIENT_COPY) {
         t->source = request_stat(t, request->u.copy.from);
+    }
+    if (t->can_encrypt) {
+        request_final(t, target);
     }
     return &t->op;
 }

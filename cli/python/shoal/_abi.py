@@ -688,6 +688,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "shoal_wait": [c_int, c_void_p],
     "shoal_op_free": [None, c_void_p],
     "shoal_op_error": [c_char_p, c_void_p],
+    "shoal_op_warning": [c_char_p, c_void_p],
     "shoal_op_set_timeout": [c_void_p, c_void_p, c_uint64],
     "shoal_op_set_wait": [c_void_p, c_void_p, c_uint64],
     "shoal_op_notify": [c_void_p, c_void_p, c_void_p, c_void_p],

@@ -129,7 +129,7 @@ export async function putContent(query, content, onProgress, signal) {
     if (xhr.status === 0) {
         throw new ApiError('UNREACHABLE', 'the connection was lost, or the local file cannot be read');
     }
-    resultOf(xhr.status, xhr.response);
+    return resultOf(xhr.status, xhr.response);
 }
 
 /** @returns {Promise<Session>} */
