@@ -1,5 +1,6 @@
 """The fsspec file system, under fsspec's own suite and with pyarrow. tests/e2e/test_slow_python.sh runs it in pytest."""
 
+import asyncio
 import contextlib
 import gzip
 import json
@@ -10,6 +11,7 @@ import secrets
 import stat
 import subprocess
 from pathlib import Path
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import boto3
@@ -75,6 +77,36 @@ class TestShoal(Fixtures):
             fs.pipe(f"{fs_path}/c", b"")
             assert not fs.exists(fs_path)
         assert fs.find(fs_path) == [f"{fs_path}/{name}" for name in "abc"]
+
+    def test_another_thread_cannot_join_a_transaction(self, fs_path):
+        fs = fsspec.filesystem("shoal", skip_instance_cache=True)
+        with fs.transaction, ThreadPoolExecutor() as pool:
+            pool.submit(fs.pipe, fs_path, b"new").result()
+            error = pool.submit(fs.transaction.__enter__).exception()
+        assert fs.cat(fs_path) == b"new"
+        assert isinstance(error, shoal.InvalidError)
+
+    def test_tasks_need_their_own_transactions(self, fs_path):
+        async def write(fs, name):
+            with fs.transaction:
+                fs.pipe(f"{fs_path}/{name}", b"")
+                await asyncio.sleep(0)
+            return fs.exists(f"{fs_path}/{name}")
+
+        async def write_all():
+            shared, own = (fsspec.filesystem("shoal", skip_instance_cache=True) for _ in range(2))
+            return await asyncio.gather(write(shared, "a"), write(shared, "b"), write(own, "c"), return_exceptions=True)
+
+        first, second, third = asyncio.run(write_all())
+        assert (first, type(second), third) == (True, shoal.InvalidError, True)
+
+    def test_a_transaction_discards_the_partial_files_of_pandas(self, fs, fs_path):
+        fs.pipe(fs_path, b"old")
+        frame = pandas.DataFrame({"time": [pandas.Timestamp("2026", tz="UTC")], "empty": [{}]})
+        for write in (frame.to_excel, frame.to_parquet):
+            with pytest.raises((ValueError, NotImplementedError)), fsspec.filesystem("shoal").transaction:
+                write(f"shoal://{fs_path}")
+            assert fs.cat(fs_path) == b"old"
 
     def test_a_failed_write_discards_its_transaction(self, fs, fs_path):
         with pytest.raises(shoal.InvalidError, match="not stored"), fs.transaction:
@@ -159,6 +191,24 @@ class TestShoal(Fixtures):
             pyarrow.fs.PyFileSystem(pyarrow.fs.FSSpecHandler(fs)).delete_dir(f"{fs_path}/{name}")
         assert fs.cat(fs.find(fs_path)) == others
         fs.rm(url, recursive=True)  # the program's own call takes a pattern
+        assert fs.find(fs_path) == []
+
+    @pytest.mark.parametrize("layer", ["simplecache", "filecache", "blockcache", "dir"])
+    def test_a_library_passes_names_through_a_layer(self, fs, fs_path, layer):
+        fs.pipe(other := f"{fs_path}/run1/file", b"")
+        if layer == "dir":  # zarr refuses it
+            mapper = fsspec.filesystem("dir", path=fs_path, fs=fs).get_mapper("run[1]")
+        else:
+            mapper = fsspec.get_mapper(url := f"{layer}::shoal://{fs_path}/run[1]")
+            for store in (url, mapper):
+                zarr.create_array(store, shape=(2,), dtype="i4", overwrite=True)
+                fs.rm(f"{fs_path}/run[1]", recursive=True)
+        assert mapper.get("file") is None
+        with pytest.raises(FileNotFoundError):
+            pyarrow.fs.FSSpecHandler(mapper.fs).delete_dir(mapper.root)
+        mapper.clear()
+        assert fs.find(fs_path) == [other]
+        mapper.fs.rm(mapper.root, recursive=True)  # the program's own call takes a pattern
         assert fs.find(fs_path) == []
 
     def test_walk_reports_an_outage(self, fs_path):

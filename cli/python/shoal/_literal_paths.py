@@ -9,9 +9,18 @@ import functools
 import sys
 from collections.abc import Callable
 from contextvars import ContextVar
+from types import FrameType
 from typing import Any
 
 paths_are_literal = ContextVar("paths_are_literal", default=False)
+
+_FORWARDING_MODULES = {"fsspec.implementations.cached", "fsspec.implementations.dirfs", "fsspec.spec"}
+
+
+def _calling_module(frame: FrameType) -> str:
+    while frame.f_back and frame.f_globals.get("__name__") in _FORWARDING_MODULES:
+        frame = frame.f_back
+    return str(frame.f_globals.get("__name__"))
 
 
 def _passes_names(module: str) -> bool:
@@ -35,6 +44,6 @@ class LiteralForLibraries:
         self._method, self._literal = method, literal
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
-        module = sys._getframe(1).f_globals.get("__name__", "")
+        module = _calling_module(sys._getframe(1))
         method: Any = self._literal if _passes_names(module) else self._method
         return method.__get__(instance, owner)

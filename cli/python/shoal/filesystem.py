@@ -1,5 +1,6 @@
 """The fsspec file system for shoal://BUCKET/KEY. It needs the package fsspec."""
 
+import asyncio
 import errno
 import os
 import posixpath
@@ -73,16 +74,30 @@ def _folders_of(pairs: list[tuple[str, str]], top: str) -> list[tuple[str, str]]
     return sorted(folders)
 
 
+def _task_or_thread() -> object:
+    task = None
+    with suppress(RuntimeError):  # no event loop runs
+        task = asyncio.current_task()
+    return task or threading.current_thread()
+
+
 class _Transaction(fsspec.transaction.Transaction):  # type: ignore[misc]
     _inner_starts: tuple[int, ...] | None = None  # the number of files before each nested block; None outside a block
+    _owner: object = None
 
     def __enter__(self) -> Any:
         """A nested block joins the outer one, whose files the base class would drop."""
-        if self._inner_starts is not None:
-            self._inner_starts += (len(self.files),)
-            return self
-        self._inner_starts = ()
-        return super().__enter__()
+        caller = _task_or_thread()
+        if self._inner_starts is None:
+            self._inner_starts, self._owner = (), caller
+            return super().__enter__()
+        if caller is not self._owner:  # its block could end last, and discard the files of one that has succeeded
+            raise InvalidError(
+                "another thread or task has a transaction on this file system; "
+                "give each its own, with skip_instance_cache=True"
+            )
+        self._inner_starts += (len(self.files),)
+        return self
 
     def __exit__(self, kind: type[BaseException] | None, *details: object) -> None:
         if not self._inner_starts:
@@ -270,6 +285,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             return "/" in name and self.exists(name)
         return False
 
+    @LiteralForLibraries
     def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
         paths = self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path))
         found: set[str] = set()
