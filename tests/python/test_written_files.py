@@ -9,6 +9,7 @@ import io
 import pickle
 import tarfile
 import warnings
+import weakref
 import zipfile
 from unittest import mock
 
@@ -293,6 +294,20 @@ class WrittenFiles(Case):
                     wrapper = wrap(file)
                 KEPT.append(wrapper)
                 self.assertTrue(is_whole(self.client.get(self.file).removeprefix(b"head")))
+
+    def test_a_block_keeps_no_variable_alive(self):
+        content = io.BytesIO(b"new")
+        reference = weakref.ref(content)
+        with self.open() as file:
+            file.write(content.getvalue())
+        del content
+        self.assertIsNone(reference())
+
+    def test_a_block_leaves_the_result_of_locals_whole(self):
+        variables = locals()
+        with self.open() as file:
+            file.write(b"new")
+        self.assertIs(variables["self"], self)
 
     def test_close_after_a_wrapper_was_collected(self):
         file = self.open()

@@ -5,7 +5,9 @@ therefore notes the signs of a wrapper that was left open, and searches only the
 """
 
 import gc
+import inspect
 import io
+import sys
 import weakref
 from contextlib import suppress
 from types import FrameType
@@ -15,6 +17,7 @@ from typing import Any
 _ARCHIVE_MODULES = {"bz2", "compression.zstd._zstdfile", "gzip", "lzma", "tarfile", "zipfile", "shoal._fsspec_files"}
 # The constructors of TextIOWrapper and BufferedWriter make these calls.
 _BUFFER_CREATIONS = {("writable", "seekable"), ("writable", "tell")}
+_UNSHARED_REFERENCES = 3  # to f_locals: from its frame, one variable and the argument of getrefcount()
 
 
 def _is_archive(wrapper: object) -> bool:
@@ -48,6 +51,17 @@ def _finish(file: object, seen: list[object]) -> None:
             wrapper.flush()
 
 
+def _variables_of(frame: FrameType) -> list[object]:
+    """Before Python 3.13, a function's frame keeps f_locals as a copy, whose values would outlive a later `del`."""
+    variables, code = frame.f_locals, frame.f_code
+    values = list(variables.values())
+    is_copy = isinstance(variables, dict) and code.co_flags & inspect.CO_OPTIMIZED
+    if is_copy and sys.getrefcount(variables) == _UNSHARED_REFERENCES:  # locals() returns the same dictionary
+        for name in code.co_varnames + code.co_cellvars + code.co_freevars:
+            variables.pop(name, None)
+    return values
+
+
 class Wrappers:
     """The signs that the standard library's wrappers leave on one file."""
 
@@ -77,7 +91,7 @@ class Wrappers:
 
     def note_variables(self, caller: FrameType | None) -> None:
         """A streaming TarFile leaves no sign before its first block is full."""
-        variables = list(caller.f_locals.values()) if caller else []
+        variables = _variables_of(caller) if caller else []
         self._archives.update(value for value in variables if type(value).__name__ == "TarFile")
 
     def finish(self, file: object) -> None:
