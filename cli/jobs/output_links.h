@@ -4,7 +4,8 @@
 
 #include "cli/jobs/task_files.h"
 
-/* Judges the link at `path` below `output`, which ends with a slash. It follows no link. */
-bool output_link_would_dangle(const struct task_files *t, const char *output, const char *path, const char *target);
+/* Judges the link at `path` below `output`, which ends with a slash. It follows no link. Returns 0,
+ * SHOAL_ERR_NOT_FOUND if the published link would lose its target, or the error of a request. */
+int output_link_check(const struct task_files *t, const char *output, const char *path, const char *target);
 
 #endif

@@ -187,10 +187,15 @@ static int check_link(const struct tree_side *side, const struct tree_entry *ent
     if (size < 0) {
         return transfer_error(side->transfer, root, entry->path, strerror(error));
     }
-    if (output_link_would_dangle(t, root, entry->path, target)) {
+    const int rc = output_link_check(t, root, entry->path, target);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
         return transfer_error(
             side->transfer, root, entry->path,
             "it is a symbolic link into the attempt's directory, which is removed; copy its target instead");
+    }
+    if (rc != 0) {
+        (void)transfer_error(side->transfer, root, entry->path, shoal_status_text(rc));
+        return cli_exit_of(rc); /* the caller retries after an outage */
     }
     return CLI_DONE;
 }

@@ -22,7 +22,17 @@ prints 'helper\nplain\n644\n'
 expect 0 "a command without an interpreter line" "$SHOAL" run --in tools/ -- ./tools/command
 prints 'plain\n'
 
-for target in '$PWD/out/file' '$TMPDIR/file' ../scratch ../tools/data ../out/../scratch .. ../alias/file; do
+mkdir -p src/old && touch src/old/file "$(printf 'src/a\tb')" && ln -s old src/alias &&
+    "$SHOAL" put -r src project/src/ >/dev/null || fail "cannot store the sources"
+for target in old/built new; do
+    refused 1 'symbolic link into' "a link to $target, which the job has added to its input" \
+        "$SHOAL" run --in project/src/ --out project/out/ -- \
+        sh -c "cd project/src && mkdir new && touch old/built new/file && ln -s ../src/$target ../out/link"
+done
+expect 0 "links into an input directory" "$SHOAL" run --in project/src/ --out project/out/ -- \
+    sh -c 'cd project/out && ln -s ../src ../src/* ../src/old/file . && ln -s ../src/alias/file indirect && ln -s .. bucket'
+
+for target in '$PWD/out/file' '/$PWD/scratch' '$TMPDIR/file' ../scratch ../tools/data ../out/../scratch .. ../alias/file; do
     refused 1 'symbolic link into' "a link to $target" "$SHOAL" run --in tools/ --out out/ -- \
         sh -c "touch out/file scratch \$TMPDIR/file && ln -s out alias && ln -s $target out/link"
 done
