@@ -243,10 +243,13 @@ def test_only_an_old_rule_for_puts_gets_copies(
     receiver.expect(bucket, {"a": [PUT]})
     s3.copy_object(Bucket=bucket, Key="b", CopySource=f"{bucket}/a")
     s3.copy_object(Bucket=bucket, Key="b", CopySource=f"{bucket}/b", MetadataDirective="REPLACE")
+    version = {"Bucket": bucket, "Key": "b", "VersionId": "null"}
+    s3.copy_object(Bucket=bucket, Key="b", CopySource=version, MetadataDirective="REPLACE")
+    s3.copy_object(Bucket=bucket, Key="b", CopySource=version)  # a restore
     s3.put_object(Bucket=bucket, Key="b", Body=b"last")
     wait_for("the last event", lambda: receiver.records(bucket)[-1]["s3"]["object"]["size"] > 0)
-    assert receiver.events(bucket) == {"a": [PUT], "b": [PUT, PUT] if is_old else [PUT]}
-    receiver.expect(bucket, {"a": [PUT], "b": ["s3:ObjectCreated:Copy"] * 2 + [PUT]}, "two")
+    assert receiver.events(bucket) == {"a": [PUT], "b": [PUT] * 3 if is_old else [PUT]}
+    receiver.expect(bucket, {"a": [PUT], "b": ["s3:ObjectCreated:Copy"] * 4 + [PUT]}, "two")
 
 
 @pytest.mark.slow

@@ -394,11 +394,16 @@ static bool parse_directive(struct s3_request *r, const char *header, bool *ret_
     return true;
 }
 
-static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
+static bool requests_change(const struct s3_request *r, const struct s3_copy *c) {
     const bool changes_attributes = c->replaces_metadata || c->replaces_tags || s3_header(r, S3_REDIRECT_HEADER);
-    const bool changes_key = !s3_copy_keeps_key(r) || s3_has_master_key(&c->target.object);
+    const bool changes_key = !s3_copy_keeps_key(r) || s3_header(r, "x-amz-server-side-encryption");
     const bool changes_storage = s3_header(r, "x-amz-storage-class") || s3_header(r, "x-amz-checksum-algorithm");
-    return c->target.is_own_source && !changes_attributes && !changes_key && !changes_storage;
+    return changes_attributes || changes_key || changes_storage;
+}
+
+/* The bucket's default encryption is a change too. */
+static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
+    return !requests_change(r, c) && !s3_has_master_key(&c->target.object);
 }
 
 void s3_copy_object(struct s3_request *r) {
@@ -419,8 +424,10 @@ void s3_copy_object(struct s3_request *r) {
         return;
     }
 
-    c->target.is_own_source = strcmp(c->from.name, r->name) == 0 && !c->from.has_version;
-    if (changes_nothing(r, c)) {
+    const bool keeps_name = strcmp(c->from.name, r->name) == 0;
+    const bool restores_version = c->from.has_version && !requests_change(r, c);
+    c->target.edits_in_place = keeps_name && !restores_version;
+    if (keeps_name && !c->from.has_version && changes_nothing(r, c)) {
         s3_failf(r, S3_InvalidRequest,
                  "A copy of an object onto itself must change something; set x-amz-metadata-directive to REPLACE.");
     } else {

@@ -116,7 +116,7 @@ static bool encode(struct s3_request *r, struct s3_target *t, bool is_provisiona
     struct s3_object stored = t->object;
     if (r->route->operation == S3_OP_CopyObject) {
         stored.summary.copy_mark = s3_copy_mark(r->name);
-        stored.summary.copies_content = !t->is_own_source;
+        stored.summary.copies_content = !t->edits_in_place;
     }
     s3_cipher_mask_checksum(t->cipher, &stored.summary);
     s3_cipher_wrap(r, t->cipher, is_provisional, &stored);

@@ -12,7 +12,7 @@ struct s3_target {
     struct s3_object object; /* its checksum is not masked */
     struct s3_cipher *cipher;
     struct shoal_change_options options;
-    bool is_own_source; /* of a CopyObject */
+    bool edits_in_place; /* a CopyObject onto its own key, other than the restore of a version */
     /* private: */
     s3_step *next;
     unsigned attempts;
