@@ -329,3 +329,53 @@ void scenario_client_files(struct script *s) {
     transfer_finish(get);
     fixture_end(d);
 }
+
+/* ---- clients of a starting node ---------------------------------------------------------------------------------- */
+
+#define KNOCK_US 100
+#define KNOCKS_MAX 100000
+
+struct early_client {
+    struct sim_client *client; /* NULL between two attempts */
+    uint32_t refusals, closes;
+};
+
+static void early_connected(void *ctx) {
+    (void)ctx;
+}
+
+static void early_received(void *ctx, const uint8_t *bytes, size_t size) {
+    (void)ctx;
+    (void)bytes;
+    (void)size;
+}
+
+static void early_closed(void *ctx, int status) {
+    struct early_client *early = ctx;
+    early->client = NULL;
+    if (status == ERR_UNREACHABLE) {
+        early->refusals++;
+    } else {
+        early->closes++;
+    }
+}
+
+/* A busy gateway connects again at once. It must find no socket, or a node that keeps its connection. */
+void scenario_client_early(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct sim *sim = d->stage.swarm.sim;
+    struct early_client early = {0};
+    const struct sim_client_events events = {
+        .connected = early_connected, .received = early_received, .closed = early_closed, .ctx = &early};
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    fixture_start(d, 1);
+    for (uint32_t knock = 0; knock < KNOCKS_MAX; knock++) {
+        if (!early.client) {
+            early.client = sim_client_open(fixture_host(d, 1), &events);
+        }
+        sim_run_until(sim, sim_now_us(sim) + KNOCK_US);
+    }
+    script_expect(s, early.closes == 0, "the starting node has closed %" PRIu32 " connections", early.closes);
+    script_require(s, early.refusals > 0, "a client arrives before the node serves");
+    fixture_abandon(d);
+}

@@ -473,6 +473,7 @@
     X(mount_slow_uplink, "mount-slow-uplink",                                                                          \
       "I7, a batch of writes whose first chunks expire before its last are stored")                                    \
     X(client_bandwidth, "client-bandwidth", "the transfers of a client share its bandwidth limit, within a tenth")     \
+    X(client_early, "client-early", "a starting node closes no connection, so it never seems old")                     \
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                            \
     X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")   \
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")            \
