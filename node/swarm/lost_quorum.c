@@ -1,42 +1,48 @@
 /* Finds the groups for which waiting does not help, so that the status can advise a rescue (I23).
  *
  * Routes cannot show that an arc has lost its quorum for good: they may be outdated, and a removal erases some of them.
- * So each member counts its own replicas that could still elect a leader. If no member has one, every arc without a
- * leader has lost a majority of its voters, or all of them. */
+ * So each member counts the arcs that it leads, and its replicas that could still elect a leader. An arc that these
+ * counts do not account for has lost a majority of its voters, or all of them. */
 #include "node/swarm/internal.h"
 
-#define STRANDED_AFTER_MS 5000 /* the pings of new leaders have arrived by then */
-
-static bool has_leader(const struct roster *r, uint32_t group) {
-    const uint32_t leader = groups_known_leader(r->params.groups, group);
-    return leader != 0 && peers_alive(r->params.peers, leader);
-}
+#define STRANDED_AFTER_MS 10000 /* the elections after an outage are over by then, so the counts are stable */
+#define WHOLE_ARC 2             /* FACT_ELECTABLE counts halves */
 
 /* ---- this node's replicas ---------------------------------------------------------------------------------------- */
 
 struct electorate {
-    const struct groups *groups;
+    const struct roster *roster;
     const struct raft_config *config;
 };
 
 static bool is_on_member(void *ctx, uint64_t id) {
     const struct electorate *e = ctx;
-    return groups_member_state(e->groups, raft_config_find(e->config, id)->node) != MEMBER_GONE;
+    return groups_member_state(e->roster->params.groups, raft_config_find(e->config, id)->node) != MEMBER_GONE;
 }
 
-static bool awaits_election(const struct roster *r, uint32_t group) {
+static bool is_self(void *ctx, uint64_t id) {
+    return id == ((const struct raft_status *)ctx)->self;
+}
+
+/* A replica that has missed its own replacement may see a quorum that no longer exists. So it takes two replicas
+ * without a leader to account for an arc, unless one is the only voter. */
+static unsigned share_of_arc(const struct roster *r, uint32_t group) {
     struct groups_summary replica;
     struct raft_status status;
     groups_summary(r->params.groups, group, &replica);
     if (!replica.raft) {
-        return false;
+        return 0;
+    }
+    struct electorate e = {r, raft_config(replica.raft)};
+    if (e.config->count == 0 || !raft_config_quorum(e.config, is_on_member, &e)) {
+        return 0;
     }
     raft_status(replica.raft, &status);
-    if (status.leader_node != 0 && peers_alive(r->params.peers, status.leader_node)) {
-        return false;
+    if (status.role == RAFT_LEADER || raft_config_quorum(e.config, is_self, &status)) {
+        return WHOLE_ARC;
     }
-    struct electorate e = {r->params.groups, raft_config(replica.raft)};
-    return e.config->count > 0 && raft_config_quorum(e.config, is_on_member, &e);
+    const bool follows = status.leader_node != 0 && peers_alive(r->params.peers, status.leader_node);
+    return follows ? 0 : WHOLE_ARC / 2;
 }
 
 static bool has_removed_members(const struct roster *r) {
@@ -54,33 +60,46 @@ void lost_quorum_add_own_facts(const struct roster *r, struct facts *out) {
         return;
     }
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
-        if (awaits_election(r, group)) {
-            fact.value++;
-        }
+        fact.value += share_of_arc(r, group);
     }
     facts_add(out, &fact);
 }
 
 /* ---- the whole swarm --------------------------------------------------------------------------------------------- */
 
-/* A member that has not reported may have such a replica. */
-static bool some_replica_may_elect(const struct roster *r, const struct facts *facts) {
+static bool all_have_reported(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *member = members_at(r->members, i);
-        if (member->state == MEMBER_GONE || member->state == MEMBER_JOINING) {
-            continue;
-        }
-        const struct fact *electable = facts_find(facts, FACT_ELECTABLE, member->node);
-        if (!electable || electable->value > 0) {
-            return true;
+        const bool may_have_replicas = member->state != MEMBER_GONE && member->state != MEMBER_JOINING;
+        if (may_have_replicas && !facts_find(facts, FACT_ELECTABLE, member->node)) {
+            return false;
         }
     }
-    return false;
+    return true;
 }
 
-/* A node that started after the loss has no route, and goes by the placement. */
+static bool has_stranded_arcs(const struct roster *r, const struct facts *facts) {
+    if (upkeep_unexplained_ms(r->upkeep) < STRANDED_AFTER_MS || !all_have_reported(r, facts)) {
+        return false;
+    }
+    return facts_sum(facts, FACT_ELECTABLE).value / WHOLE_ARC < groups_count(r->params.groups) - 1;
+}
+
+static bool is_reachable(void *ctx, uint64_t id) {
+    const struct electorate *e = ctx;
+    return peers_alive(e->roster->params.peers, raft_config_find(e->config, id)->node);
+}
+
+/* Only a local replica knows the halves of a joint configuration. A node that started after the loss may not even have
+ * a route, and goes by the placement. */
 static bool reaches_root_majority(const struct roster *r) {
     const struct route *route = groups_route(r->params.groups, GROUPS_ROOT);
+    struct groups_info root;
+    groups_info(r->params.groups, GROUPS_ROOT, &root);
+    if (root.config.count > 0 && root.config.index >= route->config) {
+        return raft_config_quorum(&root.config, is_reachable, &(struct electorate){r, &root.config});
+    }
+
     const uint32_t *voters = route->nodes;
     unsigned count = route->count, reachable = 0;
     if (count == 0) {
@@ -98,12 +117,12 @@ void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
     if (r->state != ROSTER_RUNNING || !table_has_us(r)) {
         return;
     }
-    const bool is_stranded = upkeep_leaderless_ms(r->upkeep) >= STRANDED_AFTER_MS && !some_replica_may_elect(r, facts);
+    const bool is_stranded = has_stranded_arcs(r, facts);
     facts_remove(facts, FACT_ELECTABLE);
     if (is_stranded) {
         facts_add(facts, &(const struct fact){.kind = FACT_STRANDED});
     }
-    if (!has_leader(r, GROUPS_ROOT) && !reaches_root_majority(r)) {
+    if (!reaches_root_majority(r)) {
         facts_add(facts, &(const struct fact){.kind = FACT_NO_ROOT_QUORUM});
     }
 }

@@ -42,10 +42,11 @@ struct upkeep {
     struct member_contact *contacts; /* parallel to the table's rows, which only grow */
     size_t count;
     uint64_t tick_ms;
-    uint64_t led_ms;    /* when every arc last had a leader, or when tracking began */
-    uint64_t out_ms;    /* when a member was last marked out, or when tracking began */
-    uint32_t out_count; /* members that are out */
-    bool all_led;       /* the last tick found a leader for every arc */
+    uint64_t led_ms;     /* when every arc last had a leader, or when tracking began */
+    uint64_t absence_ms; /* when an unreachable member last explained a missing leader */
+    uint64_t out_ms;     /* when a member was last marked out, or when tracking began */
+    uint32_t out_count;  /* members that are out */
+    bool all_led;        /* the last tick found a leader for every arc */
     struct leader_task *task;
 };
 
@@ -80,6 +81,17 @@ static uint32_t note_led(const struct roster *r, struct member_contact *contact)
     return most;
 }
 
+static bool all_reachable(const struct upkeep *u) {
+    const struct roster *r = u->roster;
+    for (size_t i = 0; i < u->count; i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state != MEMBER_GONE && row->node != r->swarm.self && !peers_alive(r->params.peers, row->node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* If this process was paused, the gap is no evidence about the others, so all members count as just reached. */
 static void note_alive(struct upkeep *u) {
     struct roster *r = u->roster;
@@ -99,6 +111,8 @@ static void note_alive(struct upkeep *u) {
     u->all_led = led >= groups_count(r->params.groups) - 1;
     if (was_paused || u->all_led) {
         u->led_ms = now;
+    } else if (!all_reachable(u)) {
+        u->absence_ms = now;
     }
 }
 
@@ -344,22 +358,15 @@ void upkeep_downtime(const struct upkeep *u, size_t index, uint64_t *ret_unreach
     }
 }
 
-static bool all_reachable(const struct upkeep *u) {
-    const struct roster *r = u->roster;
-    for (size_t i = 0; i < u->count; i++) {
-        const struct member *row = members_at(r->members, i);
-        if (row->state != MEMBER_GONE && row->node != r->swarm.self && !peers_alive(r->params.peers, row->node)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
     if (u->all_led && all_reachable(u)) {
         return 0;
     }
     return clock_now_ms(u->roster->params.clock) - u->led_ms;
+}
+
+uint64_t upkeep_unexplained_ms(const struct upkeep *u) {
+    return u->tick_ms - MAX(u->led_ms, u->absence_ms);
 }
 
 /* ---- unfinished joins -------------------------------------------------------------------------------------------- */

@@ -44,9 +44,9 @@
     X(TOO_SMALL, "`node` cannot hold its share of `value` bytes; `text` states that")                            \
     X(OFTEN_AWAY, "the steady `node` was recently away `value` times; `text` states that")                       \
     X(RELAY, "`node` reaches some member only through a relay, and can use member `value` as one")               \
-    X(ELECTABLE, "`value` replicas of `node` have no leader, but a quorum of voters that are still members")     \
-    X(STRANDED, "the arcs without a leader can never elect one, because their voters were removed")              \
-    X(NO_ROOT_QUORUM, "the root group has no leader, and no majority of its voters is reachable")
+    X(ELECTABLE, "`node` accounts for `value` halves of the arcs that have a leader or can elect one")           \
+    X(STRANDED, "some arcs can never elect a leader, because their voters were removed")                         \
+    X(NO_ROOT_QUORUM, "no majority of the root group's voters is reachable")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

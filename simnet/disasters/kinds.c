@@ -3,6 +3,7 @@
 
 #include "simnet/disasters/internal.h"
 #include "simnet/swarm/checker.h"
+#include "simnet/swarm/copies.h"
 #include "simnet/swarm/rot.h"
 
 #define HALF (PRNG_MILLION / 2)
@@ -71,6 +72,11 @@ static void shape_large(struct prng *prng, struct swarm_options *out) {
     out->bits = (unsigned)prng_range(prng, 2, 5);
 }
 
+static void shape_one_arc(struct prng *prng, struct swarm_options *out) {
+    out->nodes = (uint32_t)prng_range(prng, 3, 4);
+    out->bits = 0;
+}
+
 static void shape_small(struct prng *prng, struct swarm_options *out) {
     out->nodes = (uint32_t)prng_range(prng, 3, 6);
     out->replicas = (unsigned)prng_range(prng, 1, 3);
@@ -105,6 +111,22 @@ static bool strike_disks(struct disaster *d) {
     for (uint64_t left = prng_range(&d->prng, 2, 2 + d->stage.founders / 6); left > 0; left--) {
         destroy_disk(d, console_host(d));
     }
+    return true;
+}
+
+static bool root_has_shrunk(const void *ctx) {
+    return checker_config(ctx, GROUPS_ROOT)->count == 2;
+}
+
+/* The root group has the nodes of the first arc, except during a change: the arc must decode before it shrinks. */
+static bool strike_root(struct disaster *d) {
+    const struct raft_checker *checker = d->stage.swarm.raft_checker;
+    if (!console_require(d, (struct user_request){.kind = USER_REPLICAS, .replicas = 2}) ||
+        !stage_run_until(&d->stage, STAGE_CALL_US, root_has_shrunk, checker)) {
+        return false;
+    }
+    const uint32_t node = checker_config(checker, GROUPS_ROOT)->replicas[prng_below(&d->prng, 2)].node;
+    destroy_disk(d, copies_host(&d->stage.swarm, node));
     return true;
 }
 
@@ -176,8 +198,9 @@ static bool strike_sole_voter(struct disaster *d) {
 }
 
 static const struct disaster_kind kinds[] = {
-    {"dead-disks", shape_large, strike_disks, .is_drawn = false},
+    {"dead-disks", shape_large, strike_disks, .is_drawn = true},
     {"dead-majority", shape_small, strike_disks, .is_drawn = true},
+    {"dead-root", shape_one_arc, strike_root, .is_drawn = true},
     {"role-change", shape_three, strike_role_change, .is_drawn = true},
     {"coding-change", shape_three, strike_coding_change, .is_drawn = true},
     {"rotten-chunks", shape_small, strike_chunks, .is_drawn = true},
