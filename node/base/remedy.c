@@ -50,8 +50,8 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_COMBINE] = "if this persists, waiting will not help: " COMBINE,
     [REMEDY_REPLACE_UNREADABLE] = "put each file again, or remove it with 'shoal rm'",
-    [REMEDY_REPLACE_LOST] =
-        "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it",
+    [REMEDY_REPLACE_LOST] = "list the files with 'shoal lost'; then restore each from a backup, put it again, or "
+                            "remove it with 'shoal rm --now'",
 
     [REMEDY_CHECK_STATUS] = "check with 'shoal status' that enough nodes are running",
     [REMEDY_DRAIN_OR_FORCE] = "run 'shoal drain {number}' to move its data first, or use --force to remove it now",
