@@ -32,6 +32,8 @@
 #include "node/runtime/node.h"
 #include "node/port/net.h"
 #include "node/port/random.h"
+#include "node/base/remedy.h"
+#include "node/groups/storage/stopped.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store_report.h"
 #include "node/system/system.h"
@@ -388,12 +390,6 @@ static void host_log_map_limit(struct host *h) {
               of_names, of_chunks);
 }
 
-static void host_log_corruption(struct host *h, const struct store_report *report) {
-    if (report->text[0] != '\0') {
-        log_event(&h->log, LOG_CORRUPTION, NULL, "%s; %s", report->text, store_report_outcome(report));
-    }
-}
-
 static void host_warn_if_remote(struct host *h, enum disk_env env) {
     const char *type = uv_disk_network_file_system(h->disk, env);
     if (type) {
@@ -436,8 +432,14 @@ static int host_open_disk(struct host *h) {
                                             .reason_size = sizeof(reason),
                                             .ret_failed = &failed,
                                             .waits_for_space = true,
-                                            .checks_in_background = true};
+                                            .checks_in_background = true,
+                                            .is_only_copy = groups_state_votes_alone};
     int rc = uv_disk_open(h->world.loop, &options, &h->disk);
+    if (rc == ERR_DAMAGED && failed == DISK_LOG) {
+        cli_error("%s. No other node can replace this data, so it is left unchanged; %s", reason,
+                  remedy_template(REMEDY_RETRY_OR_REPAIR));
+        return rc;
+    }
     if (rc == ERR_NO_SPACE && reason[0] == '\0') {
         (void)snprintf(reason, sizeof(reason), "free some space on the file system of %s/", parts_env_name(failed));
     }
@@ -456,7 +458,6 @@ static int host_open_disk(struct host *h) {
     host_log_map_limit(h);
     for (int env = 0; env < DISK_ENVS; env++) {
         host_warn_if_remote(h, env);
-        host_log_corruption(h, disk_report(h->disk, env));
     }
     return 0;
 }

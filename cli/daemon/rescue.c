@@ -1,4 +1,4 @@
-/* shoal rescue: inspects a stopped node, gives it addresses of other members, or lets it continue without them. */
+/* shoal rescue: inspects a stopped node, gives it addresses of members, repairs it, or lets it continue alone. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/groups/storage/stopped.h"
 #include "node/runtime/rescue.h"
 #include "node/store/store_report.h"
 #include "node/uv/net_addr.h"
@@ -32,7 +33,7 @@ struct rescue_run {
     struct cli_args *args;
     struct rescue_peer peers[RESCUE_PEERS_MAX];
     size_t peer_count;
-    bool alone, empty_arcs, lose_coded, yes;
+    bool alone, repairs, empty_arcs, lose_coded, yes;
     struct rescue_from_options from;
     struct datadir dir;
     struct uv_world world;
@@ -42,6 +43,7 @@ struct rescue_run {
     struct rescue_watch watch;
     bool *lost_arcs;
     struct file_audit *audit;
+    struct state_repair *repair;
 };
 
 /* --- options ---------------------------------------------------------------------------------------------------- */
@@ -100,8 +102,11 @@ static int read_options(struct rescue_run *r) {
     if (merges && (r->alone || r->peer_count > 0)) {
         return cli_refuse(r->args, "--from cannot be combined with --alone or --peer: it creates a new node");
     }
-    if ((r->yes || r->empty_arcs) && !r->alone && !merges) {
-        return cli_refuse(r->args, "--yes and --empty-arcs require --alone or --from");
+    if (r->repairs && (merges || r->alone || r->peer_count > 0 || r->empty_arcs)) {
+        return cli_refuse(r->args, "--repair can be combined only with --yes");
+    }
+    if ((r->yes || r->empty_arcs) && !r->alone && !merges && !r->repairs) {
+        return cli_refuse(r->args, "--yes and --empty-arcs require --alone or --from; --yes also confirms --repair");
     }
     if (r->lose_coded && !r->alone) {
         return cli_refuse(r->args, "--lose-coded requires --alone");
@@ -143,7 +148,10 @@ static int open_dir(struct rescue_run *r) {
 
 static int open_disk(struct rescue_run *r) {
     char reason[STORE_REPORT_TEXT] = "";
-    const struct uv_disk_options options = {.dir = r->dir.path, .reason = reason, .reason_size = sizeof(reason)};
+    const struct uv_disk_options options = {.dir = r->dir.path,
+                                            .reason = reason,
+                                            .reason_size = sizeof(reason),
+                                            .is_only_copy = r->yes ? NULL : groups_state_votes_alone};
     int rc = uv_world_init(&r->world);
     r->has_world = rc == 0;
     if (rc != 0) {
@@ -151,7 +159,11 @@ static int open_disk(struct rescue_run *r) {
         return rc;
     }
     rc = uv_disk_open(r->world.loop, &options, &r->disk);
-    if (rc != 0) {
+    if (rc == ERR_DAMAGED) {
+        cli_error("%s. Nothing was changed; to give up this part of the journal, and with it the last changes before a "
+                  "crash, run 'shoal rescue --repair --yes'",
+                  reason);
+    } else if (rc != 0) {
         cli_error("%s: cannot open the store: %s%s%s", r->dir.path, err_text(rc), reason[0] != '\0' ? ": " : "",
                   reason);
     }
@@ -187,6 +199,7 @@ static void close_all(struct rescue_run *r) {
     if (r->has_world) {
         uv_world_release(&r->world);
     }
+    state_repair_free(r->repair);
     rescue_free(r->rescue);
     file_audit_free(r->audit);
     free(r->lost_arcs);
@@ -403,11 +416,20 @@ static void show(const struct rescue_run *r) {
     }
 }
 
+static int repair_state(struct rescue_run *r) {
+    const struct file_audit_events events = rescue_watch_events(&r->watch);
+    CHECK(state_repair_new(r->disk, r->rescue, &events, &r->repair) == 0);
+    return rescue_repair(r->repair, &r->watch, r->dir.path, r->yes);
+}
+
 static int rescue_in_place(struct rescue_run *r) {
     TRY(open_dir(r));
     TRY(open_disk(r));
     TRY(read_disk(r));
     print_corruption(r);
+    if (r->repairs) {
+        return repair_state(r);
+    }
     if (r->alone) {
         return go_alone(r);
     }
@@ -459,21 +481,25 @@ static const struct cli_option options[] = {
      .read = read_source},
     {"alone", 0, NULL, "Abandon all other nodes and continue as a new swarm with this node's data.",
      CLI_FLAG(struct rescue_run, alone)},
+    {"repair", 0, NULL, "Give up the metadata that this node cannot read, and keep the rest.",
+     CLI_FLAG(struct rescue_run, repairs)},
     {"empty-arcs", 0, NULL, "Recreate arcs of which no replica is left as empty.",
      CLI_FLAG(struct rescue_run, empty_arcs)},
     {"lose-coded", 0, NULL, "With --alone, give up the files of which this node has only shards.",
      CLI_FLAG(struct rescue_run, lose_coded)},
     {"yes", 0, NULL,
-     "Confirm --from or --alone. Without it, only list what would be lost, and exit with status 1. A rescue with "
+     "Confirm --repair, --from or --alone. Without it, only list what would be lost, and exit with status 1. A rescue "
+     "with "
      "--alone cannot be undone.",
      CLI_FLAG(struct rescue_run, yes)},
     {0}};
 
 const struct cli_command command_rescue = {
     .name = "rescue",
-    .summary = "inspect a stopped node, or recover from changed addresses or a lost quorum",
+    .summary = "inspect a stopped node, or recover from corruption, new addresses or a lost quorum",
     .synopsis = "  shoal rescue [-d DIR]\n"
                 "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
+                "  shoal rescue [-d DIR] --repair [--yes]\n"
                 "  shoal rescue [-d DIR] --from OLD_DIR... [--empty-arcs] [--yes]\n"
                 "  shoal rescue [-d DIR] --alone [--empty-arcs] [--lose-coded] [--yes]\n",
     .options = options,
@@ -484,6 +510,8 @@ const struct cli_command command_rescue = {
         "addresses, the most likely first. An asterisk marks this node.\n\n"
         "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
         "one node, which passes them on. NODE is 'new' for a member that joined while this node was down.\n\n"
+        "Use --repair if metadata is corrupt and no other node has an intact copy. It works in place, and\n"
+        "needs as much free space as DIR/meta takes. The node stays a member of its swarm.\n\n"
         "Use --from or --alone only if a majority of the nodes is permanently lost, or if all directories\n"
         "were restored from copies made at different times; never during a network outage. Afterwards, add\n"
         "machines with empty directories, and never start the old directories again.\n\n"

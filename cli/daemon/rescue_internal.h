@@ -6,6 +6,7 @@
 
 #include "cli/term/progress.h"
 #include "node/runtime/merge.h"
+#include "node/runtime/state_repair.h"
 #include "node/uv/uv_world.h"
 
 /* ---- rescue_source.c: opens another node's data directory without changing it ---- */
@@ -41,11 +42,17 @@ void rescue_watch_release(struct rescue_watch *w);
 struct file_audit_events rescue_watch_events(struct rescue_watch *w);
 /* Runs the loop until the `done` event, and returns its status. */
 int rescue_watch_wait(struct rescue_watch *w);
+void rescue_print_losses(const struct rescue_watch *w);
 void rescue_print_files(const struct rescue_watch *w, uint64_t readable);
 /* Prints nothing if no chunk lacks shards. */
 void rescue_print_shortage(const struct shard_shortage *shortage);
 /* Prints the label and the marked arcs, as in "3, 7-9", unless none is marked. */
 void rescue_print_arcs(const char *label, const bool *marked, uint32_t arcs);
+
+/* ---- rescue_repair.c: the option --repair ---- */
+
+/* Waits for a new repair, whose events go to `watch`, and prints its losses. With `yes`, it then applies it. */
+int rescue_repair(struct state_repair *repair, struct rescue_watch *watch, const char *dir, bool yes);
 
 /* ---- rescue_from.c: the option --from ---- */
 

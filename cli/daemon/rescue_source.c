@@ -18,11 +18,13 @@
 #include "cli/daemon/rescue_internal.h"
 #include "cli/term/command.h"
 #include "crypto/errors.h"
+#include "node/store/originals.h"
 #include "node/store/store.h"
 #include "node/system/system.h"
 #include "node/uv/uv_disk.h"
 
 #define COPY_STEP_BYTES (64u << 20)
+#define BLOCK_BYTES 4096
 #define COPY_DEPTH_MAX 4
 #define WALK_DESCRIPTORS 8
 
@@ -31,6 +33,31 @@
 /* Functions of this section return 0 or an errno value. */
 static int join_path(char out[PATH_MAX], const char *dir, const char *name) {
     return (size_t)snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX ? 0 : ENAMETOOLONG;
+}
+
+/* A failed read ends sendfile() early, so EIO concerns the first block. That is left as a hole, which the store
+ * reports. */
+static int copy_bytes(int in, int out) {
+    struct stat st;
+    if (fstat(in, &st) != 0 || ftruncate(out, st.st_size) != 0) {
+        return errno;
+    }
+    for (off_t at = 0; at < st.st_size;) {
+        const ssize_t sent = sendfile(out, in, &at, COPY_STEP_BYTES);
+        if (sent > 0) {
+            continue;
+        }
+        char byte;
+        const int error = sent < 0 ? errno : EIO;
+        if (error != EIO || pread(in, &byte, 1, at) >= 0) {
+            return error;
+        }
+        at += BLOCK_BYTES - at % BLOCK_BYTES;
+        if (lseek(out, at, SEEK_SET) < 0) {
+            return errno;
+        }
+    }
+    return 0;
 }
 
 static int copy_file(const char *from, const char *to) {
@@ -45,11 +72,7 @@ static int copy_file(const char *from, const char *to) {
         return error;
     }
 
-    ssize_t sent;
-    do {
-        sent = sendfile(out, in, NULL, COPY_STEP_BYTES);
-    } while (sent > 0);
-    int error = sent < 0 ? errno : 0;
+    const int error = copy_bytes(in, out);
     sys_close(in);
     if (close(out) != 0 && error == 0) {
         return errno;
@@ -192,6 +215,21 @@ static int mirror_store(const struct rescue_source *s, const char *scratch, enum
     return 0;
 }
 
+static int original_found(void *ctx, const char *file) {
+    (void)ctx;
+    (void)file;
+    return ERR_EXISTS;
+}
+
+/* Only a writable store takes chunks back from the originals of corrupt files. */
+static bool needs_copy(const char *path, enum disk_env env) {
+    char store[PATH_MAX];
+    if (env == DISK_CHUNKS && join_path(store, path, parts_env_name(env)) == 0) {
+        return originals_visit(store, original_found, NULL) == ERR_EXISTS;
+    }
+    return env == DISK_LOG;
+}
+
 /* A store that the source lacks starts empty in the scratch directory. */
 int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch) {
     char reason[STORE_REPORT_TEXT] = "";
@@ -205,9 +243,9 @@ int rescue_source_open(struct rescue_source *s, struct uv_world *world, const ch
     *s = (struct rescue_source){.path = path, .lock_fd = -1};
     TRY(check_source(s));
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        options.read_only[env] = env != DISK_LOG && has_store(path, env);
+        options.read_only[env] = !needs_copy(path, env) && has_store(path, env);
         if (has_store(path, env)) {
-            TRY(mirror_store(s, scratch, env, env == DISK_LOG));
+            TRY(mirror_store(s, scratch, env, !options.read_only[env]));
         }
     }
 

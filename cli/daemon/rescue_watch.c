@@ -73,19 +73,24 @@ static void print_name(const void *node, VISIT visit, int depth) {
     }
 }
 
-void rescue_print_files(const struct rescue_watch *w, uint64_t readable) {
+void rescue_print_losses(const struct rescue_watch *w) {
     static const char *const headings[FILE_LOSSES] = {
         [FILE_LEFT_BEHIND] = "files that are left behind, because only an unused copy of their arc has that version",
         [FILE_UNREADABLE] = "files that are unreadable, because some of their data is lost",
         [FILE_VERSION_UNREADABLE] = "files with an old version that is unreadable",
-        [FILE_NAME_LOST] = "files known to have been in the lost arcs (others, such as small ones, cannot be named)"};
-    printf("readable files:        %" PRIu64 "\n", readable);
+        [FILE_NAME_LOST] = "files known to have been in the lost arcs (others, such as small ones, cannot be named)",
+        [FILE_ROW_LOST] = "files that have lost a version, or whose last put did not finish"};
     for (int kind = 0; kind < FILE_LOSSES; kind++) {
         if (w->counts[kind] > 0) {
             printf("%s: %" PRIu64 "\n", headings[kind], w->counts[kind]);
             twalk(w->names[kind], print_name);
         }
     }
+}
+
+void rescue_print_files(const struct rescue_watch *w, uint64_t readable) {
+    printf("readable files:        %" PRIu64 "\n", readable);
+    rescue_print_losses(w);
 }
 
 void rescue_print_shortage(const struct shard_shortage *shortage) {

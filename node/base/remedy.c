@@ -24,7 +24,8 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_AWAIT_ELECTION] = "wait: an election takes a few seconds at most",
     [REMEDY_AWAIT_DRAIN] = "wait: a node leaves when other nodes have taken over all its data",
     [REMEDY_AWAIT_LEADER] = "if this persists, check the logs of the nodes",
-    [REMEDY_AWAIT_REPAIR] = "if this persists, check the node's log",
+    [REMEDY_AWAIT_REPAIR] =
+        "if this persists and no chunks are lost, stop {nodes} and run 'shoal rescue --repair' there",
 
     [REMEDY_START_FIRST] = "{nodes} is unreachable: start it first",
     [REMEDY_START_QUORUM] = "check that {nodes} {is|are} running and reachable; until then these arcs have no quorum, "
@@ -49,9 +50,17 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_START_OR_COMBINE] = "start {nodes}; if that is impossible, " COMBINE,
 
     [REMEDY_COMBINE] = "if this persists, waiting will not help: " COMBINE,
+    [REMEDY_COMBINE_NOW] = COMBINE,
+    [REMEDY_RETRY_OR_REPAIR] =
+        "check the disk and start the node again; if the error stays, run 'shoal rescue --repair'",
+    [REMEDY_FINISH_REPAIR] = "run 'shoal rescue --repair --yes' again",
+    [REMEDY_START_TO_REBUILD] = "start the node, and follow the advice of 'shoal status'",
+    [REMEDY_RESTORE_STATE] = "if the disk is full, free as much space as meta/ takes; otherwise restore the original "
+                             "meta/data.mdb, or a backup",
     [REMEDY_REPLACE_UNREADABLE] = "put each file again, or remove it with 'shoal rm'",
-    [REMEDY_REPLACE_LOST] = "list the files with 'shoal lost'; then restore each from a backup, put it again, or "
-                            "remove it with 'shoal rm --now'",
+    [REMEDY_REPLACE_LOST] =
+        "list the files with 'shoal lost'; then restore each from a backup, put it again, or "
+        "remove it with 'shoal rm --now'; if a node has a damaged-N.mdb under chunks/, restart it first",
 
     [REMEDY_CHECK_STATUS] = "check with 'shoal status' that enough nodes are running",
     [REMEDY_DRAIN_OR_FORCE] = "run 'shoal drain {number}' to move its data first, or use --force to remove it now",

@@ -112,6 +112,7 @@ int machine_partition_get(struct apply_context *context, const char *bucket, siz
                           struct bucket_partition *out);
 int machine_partition_of(struct apply_context *context, const struct name *name, struct bucket_partition *out);
 int machine_partition_put(struct apply_context *context, struct bucket_partition *partition);
+int machine_partition_recount(struct apply_context *context, struct bucket_partition *partition); /* Only reads. */
 /* Subtracts without going below 0, because corruption may have left the count too low. */
 void machine_count_subtract(uint64_t *count, uint64_t by);
 

@@ -286,6 +286,28 @@ int salvage_put_ref(struct txn *txn, const struct salvage_ref *ref, uint32_t siz
     return put_ref(txn, row_key_slice(&key), &(struct ref_value){.size = size_bytes, .name = ref->name});
 }
 
+int salvage_restore_ref(struct txn *txn, const struct salvage_ref *ref, uint32_t size_bytes) {
+    struct row_key key;
+    struct slice value;
+    row_key_ref(&ref->digest, &ref->version, &key);
+    const int rc = txn_get(txn, TABLE_REFS, row_key_slice(&key), &value);
+    if (rc != ERR_NOT_FOUND && rc != ERR_DAMAGED) {
+        return rc;
+    }
+    return salvage_put_ref(txn, ref, size_bytes);
+}
+
+int salvage_doubt_ref(struct txn *txn, const struct salvage_ref *ref) {
+    struct row_key key;
+    struct slice stored;
+    struct ref_value value;
+    row_key_ref(&ref->digest, &ref->version, &key);
+    TRY(txn_get(txn, TABLE_REFS, row_key_slice(&key), &stored));
+    TRY(ref_value_decode(stored, &value));
+    value.pending = true;
+    return put_ref(txn, row_key_slice(&key), &value);
+}
+
 int salvage_delete_ref(struct txn *txn, const struct salvage_ref *ref) {
     struct row_key key;
     row_key_ref(&ref->digest, &ref->version, &key);

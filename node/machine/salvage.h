@@ -48,6 +48,8 @@ int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
 bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, struct salvage_file *out);
 bool salvage_label_query(const struct salvage_label *label, struct query *out);
 bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size);
+/* Adds the inodes and bytes of the tree in a partition, whose key is `partition`, to *count. */
+int salvage_tree_count(struct txn *txn, struct slice partition, struct bucket_count *count);
 
 /* Makes every reference of the arc pending, so that its leader checks it against the file's group. Each one needs
  * whole copies afterwards. */
@@ -64,5 +66,48 @@ int salvage_put_ref(struct txn *txn, const struct salvage_ref *ref, uint32_t siz
 int salvage_delete_ref(struct txn *txn, const struct salvage_ref *ref);
 /* Raises *number to the next member number of the root group, or to the era of an arc (space_era.c). */
 int salvage_raise_number(struct txn *txn, const struct machine_arc *arc, uint32_t *number);
+
+/* Like salvage_put_ref, but keeps an intact row. */
+int salvage_restore_ref(struct txn *txn, const struct salvage_ref *ref, uint32_t size_bytes);
+/* Makes one reference pending. */
+int salvage_doubt_ref(struct txn *txn, const struct salvage_ref *ref);
+
+/* ---- salvage_derived.c: the rows and names that follow from other rows ---- */
+
+/* The name in a key of NAMES or PAST. Returns false for an upload, a shortened name, or a malformed key. */
+bool salvage_name_of(enum txn_table table, struct slice key, struct name *out);
+/* Whether the version of the reference is neither stored nor being removed. */
+bool salvage_ref_is_orphan(struct txn *txn, const struct salvage_ref *ref);
+
+struct salvage_partition {
+    struct name bucket;
+    uint64_t position;
+    unsigned number;
+    bool has_row;           /* with its settings and counts */
+    uint64_t names_missing; /* its row counts so many more files than there are */
+};
+/* Finds the next bucket partition that has any row. ERR_NOT_FOUND after the last one. */
+int salvage_next_partition(struct txn *txn, struct salvage_cursor *cursor, struct salvage_partition *out);
+/* Corrects its counts, or creates its row with settings that delete nothing. */
+int salvage_restore_partition(struct txn *txn, const struct salvage_partition *partition);
+
+/* Gives the arc's spaces new incarnations, so that their watchers read them again. `index` is the applied one. */
+int salvage_begin_era(struct txn *txn, const struct machine_arc *arc, uint64_t index, uint32_t era);
+/* Writes the missing settings and member rows of the root group, from a node's own copies. */
+int salvage_restore_root(struct txn *txn, const struct swarm_settings *settings, const struct members *members,
+                         uint32_t next_node);
+
+/* ---- fs/salvage_check.c: trees that have lost rows ---- */
+
+struct salvage_tree_check {
+    const bool *arcs; /* 2^bits: only these are checked and changed */
+    unsigned bits;
+    bool repairs; /* needs a state without corrupt rows */
+};
+/* Checks the next row of any tree. ERR_DAMAGED: it belongs to the lost file *ret_lost. ERR_NOT_FOUND after the last. */
+int salvage_check_tree(struct txn *txn, const struct salvage_tree_check *check, struct salvage_cursor *cursor,
+                       struct name *ret_lost);
+/* Counts the intact directory entries of the tree in a partition. */
+int salvage_tree_entries(struct txn *txn, struct slice partition, uint64_t *ret_count);
 
 #endif

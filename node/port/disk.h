@@ -92,6 +92,8 @@ void disk_view_close(struct disk_view *v); /* no read may be pending */
  * The corruption found when the environment was opened (node/store/store_report.h): rows that fail their checksum, and
  * key ranges that may have lost rows. The modules that own the rows repair them and then call disk_settle(). The report
  * is valid while the disk is open.
+ *
+ * The first write to DISK_META makes its losses final. Without one, the next opening tries to read the rows again.
  */
 struct store_report;
 const struct store_report *disk_report(const struct disk *d, enum disk_env env);
@@ -109,6 +111,8 @@ uint64_t disk_log_position(const struct disk *d);
  * reports them again. For DISK_LOG, this takes effect once a later write is durable.
  */
 void disk_settle(struct disk *d, enum disk_env env);
+/* Deletes the corrupt files that were kept beside their incomplete copies. It blocks, so call it from disk_work(). */
+int disk_remove_originals(const struct disk *d, enum disk_env env);
 
 /* Bytes used by all environments. The value is refreshed periodically. */
 uint64_t disk_used_bytes(const struct disk *d);

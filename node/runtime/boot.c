@@ -1,6 +1,6 @@
 /* Startup: loads and checks the disk, and then joins a swarm or starts serving. bootstrap.c creates a new swarm.
  *
- *   boot_load -> load_done, once for each environment -> load_finish, which takes one of two paths:
+ *   boot_load -> load_done, once for each environment -> state_surveyed, if it is corrupt -> load_finish, and then:
  *     a member:       boot_member -> generation_advance -> directory_complete
  *     an empty disk:  boot_empty -> join or enrol -> boot_admitted -> generation_first -> directory_complete
  *   directory_complete -> roster_begin -> boot_start -> groups_started -> boot_check_ready */
@@ -11,6 +11,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/groups/storage/stopped.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/store_report.h"
 
@@ -228,7 +229,6 @@ struct boot_load {
     struct swarm_row row;
     bool found;
     bool lost; /* the log may have lost the swarm row, so use the copy in another environment */
-    bool state_empty;
     enum disk_env env;
     struct part_row parts[DISK_ENVS];
 };
@@ -319,6 +319,7 @@ static void boot_member(struct node *n, const struct boot_load *load, const stru
         return;
     }
 
+    store_damage_count(n);
     n->swarm = load->row;
     if (n->params.join) {
         roster_offer_ticket(n->roster, &n->ticket);
@@ -341,28 +342,13 @@ static void vouch_for_corrupt(struct boot_load *load, enum disk_env env, enum di
     }
 }
 
-/* Returns true if the state store is empty and no other node has a replica to rebuild it from. load_finish does not
- * vouch for such a store, because after a start the operator could no longer put the original back. */
-static bool state_irreplaceable(const struct boot_load *load) {
-    const struct members *table = roster_members(load->node->roster);
-    size_t remaining = 0;
-    for (size_t i = 0; i < members_count(table); i++) {
-        if (members_at(table, i)->state != MEMBER_GONE) {
-            remaining++;
-        }
-    }
-    if (!load->state_empty || !load->found) {
-        return false;
-    }
-    return remaining == 1 || members_replicas(table, load->row.settings.replicas).count == 1;
-}
-
 static void load_finish(struct boot_load *load) {
     struct node *n = load->node;
     const struct store_report *log = disk_report(n->params.disk, DISK_LOG);
-    if (!state_irreplaceable(load)) {
-        vouch_for_corrupt(load, DISK_META, DISK_LOG);
+    if ((n->repaired.tables & 1u << TABLE_LOCAL) && load->parts[DISK_LOG].found) {
+        load->parts[DISK_META] = load->parts[DISK_LOG]; /* its row, or the last commit, may have been lost */
     }
+    vouch_for_corrupt(load, DISK_META, DISK_LOG);
     vouch_for_corrupt(load, DISK_LOG, DISK_META);
     if (log->last_record > 0) {
         parts_without_log(load->parts);
@@ -388,12 +374,27 @@ static void load_finish(struct boot_load *load) {
     free(load);
 }
 
-static int load_state(struct txn *txn, struct boot_load *load) {
-    struct slice key, value;
-    load->state_empty = true;
-    for (enum txn_table table = 0; table < TABLE_COUNT && load->state_empty; table++) {
-        load->state_empty = txn_seek(txn, table, (struct slice){0}, &key, &value) == ERR_NOT_FOUND;
+static void state_surveyed(void *ctx, int status, const struct groups_row *rows, uint32_t count) {
+    struct boot_load *load = ctx;
+    struct node *n = load->node;
+    if (status != 0) {
+        report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
+    } else if (n->state != NODE_STOPPED && store_damage_allows_start(n, rows, count)) {
+        load_finish(load);
+        return;
     }
+    free(load);
+}
+
+static void survey_state(struct boot_load *load) {
+    const int rc = groups_survey(load->node->params.disk, load->row.settings.bits, state_surveyed, load);
+    if (rc != 0) {
+        state_surveyed(load, rc, NULL, 0);
+    }
+}
+
+static int load_state(struct txn *txn, struct boot_load *load) {
+    TRY(repair_row_get(txn, &load->node->repaired));
     return roster_load_spare(txn, load->node->roster);
 }
 
@@ -475,6 +476,8 @@ static void load_done(struct disk_op *op, int status) {
     if (load->env < DISK_ENVS) {
         load->op = (struct disk_op){.run = load_run, .done = load_done};
         disk_read(n->params.disk, load->env, &load->op);
+    } else if (load->found && store_damage_needs_survey(n)) {
+        survey_state(load);
     } else {
         load_finish(load);
     }

@@ -27,7 +27,7 @@
 #define SCAN_ROWS 1024     /* rows examined in one read operation */
 #define STEP_CHANGES_MAX 2 /* the end of a file and the next chunk each add one */
 
-enum change_kind { CHANGE_KEEP_CHUNK, CHANGE_PUT_REF, CHANGE_DELETE_REF, CHANGE_UNREADABLE };
+enum change_kind { CHANGE_KEEP_CHUNK, CHANGE_PUT_REF, CHANGE_RESTORE_REF, CHANGE_DELETE_REF, CHANGE_UNREADABLE };
 
 struct audit_change {
     enum change_kind kind;
@@ -112,7 +112,7 @@ static void advance(struct file_audit *a);
 /* If `copies` is set, the change takes ownership of the chunk that was read. */
 static void add_change(struct file_audit *a, enum change_kind kind, bool copies) {
     bool records = a->params.mode == AUDIT_RECORD && (kind == CHANGE_UNREADABLE || kind == CHANGE_DELETE_REF);
-    if (!is_merged(a) && !records) {
+    if (!is_merged(a) && !records && kind != CHANGE_RESTORE_REF) {
         return;
     }
     CHECK(a->batch_count < BATCH_CHANGES);
@@ -162,6 +162,8 @@ static int write_rows(struct txn *txn, struct disk_op *op) {
     for (const struct audit_change *change = a->batch; change < a->batch + a->batch_count; change++) {
         if (change->kind == CHANGE_PUT_REF) {
             TRY(salvage_put_ref(txn, &change->ref, (uint32_t)(change->size - CHUNK_HEADER_SIZE)));
+        } else if (change->kind == CHANGE_RESTORE_REF) {
+            TRY(salvage_restore_ref(txn, &change->ref, (uint32_t)(change->size - CHUNK_HEADER_SIZE)));
         } else if (change->kind == CHANGE_DELETE_REF) {
             TRY(salvage_delete_ref(txn, &change->ref));
         } else if (change->kind == CHANGE_UNREADABLE) {
@@ -279,7 +281,26 @@ static void file_chunk_found(struct file_audit *a, bool is_elsewhere) {
     add_change(a, CHANGE_PUT_REF, is_elsewhere);
 }
 
+/* The node looks for every referenced chunk, and reports those that are lost. */
+static void restore_ref(struct file_audit *a, int status) {
+    const struct audit_level *level = &a->levels[a->depth - 1];
+    const struct chunk_ref *chunk = &level->chunks[level->next - 1];
+    if (digest_equal(&chunk->digest, &(const struct digest){0})) {
+        return; /* it stands for a lost block of a file system, and nothing would drop its reference */
+    }
+    if (status == 0 && chunk_ref_is_list(chunk)) {
+        descend_into_list(a, chunk);
+    } else {
+        a->size = CHUNK_HEADER_SIZE + MIN(chunk->size, CHUNK_PLAIN_MAX);
+    }
+    add_change(a, CHANGE_RESTORE_REF, false);
+}
+
 static void file_search_ended(struct file_audit *a, int status) {
+    if (a->params.mode == AUDIT_RESTORE) {
+        restore_ref(a, status);
+        return;
+    }
     const bool is_reachable = is_merged(a) || !is_arc_lost(a, ring_position(&a->ref.digest));
     if (status == 0 && is_reachable) {
         file_chunk_found(a, a->disks_tried > 1);
@@ -456,7 +477,7 @@ static int remove_marks(struct txn *txn, struct disk_op *op) {
 static void scan_ended(struct file_audit *a) {
     if (a->batch_count > 0) {
         flush(a); /* The scan is repeated, and ends again. */
-    } else if (!a->in_refs) {
+    } else if (!a->in_refs && a->params.mode != AUDIT_RESTORE) {
         a->in_refs = true;
         a->cursor = (struct salvage_cursor){0};
         advance(a);

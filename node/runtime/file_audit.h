@@ -17,6 +17,7 @@ enum file_loss {
     FILE_VERSION_UNREADABLE, /* a kept version lacks one */
     FILE_NAME_LOST,   /* its name was in a lost arc, and only references mention it; may be reported repeatedly */
     FILE_LEFT_BEHIND, /* a merge has chosen a copy of its arc that may have another history */
+    FILE_ROW_LOST,    /* the row of one of its versions is corrupt or missing; may be reported repeatedly */
     FILE_LOSSES
 };
 
@@ -24,6 +25,7 @@ enum file_audit_mode {
     AUDIT_INSPECT, /* of a node's own disk: writes nothing */
     AUDIT_RECORD,  /* after rescue_alone: lists the unreadable files for `shoal status` (node/swarm/unreadable.h),
                       and deletes the marks and the references to chunks of which the node has only a shard */
+    AUDIT_RESTORE, /* of a node's own disk: only writes the missing references, also to chunks that it lacks */
     AUDIT_PREVIEW, /* of a merged disk: as AUDIT_GATHER, but copies no chunks */
     AUDIT_GATHER   /* of a merged disk: copies the chunks, repairs the references, and lists the unreadable files */
 };

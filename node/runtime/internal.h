@@ -37,6 +37,20 @@ struct rescue_row {
     uint32_t next_node;           /* lowest member number that was never assigned */
 };
 
+/* The progress of state_repair.h, in DISK_META. The next start deletes the row. */
+struct repair_row {
+    enum { REPAIR_ROW_ABSENT, REPAIR_ROW_BEGUN, REPAIR_ROW_DONE } phase;
+    uint32_t tables; /* a bit for each enum txn_table that has lost rows */
+};
+
+/* The corruption that a start has found in one environment.  NONE ──▶ FOUND ──▶ REPAIRED ──▶ REPLACED */
+struct store_damage {
+    struct disk_op op; /* deletes the originals */
+    struct disk *disk;
+    enum disk_env env;
+    enum { DAMAGE_NONE, DAMAGE_FOUND, DAMAGE_REPAIRED, DAMAGE_REPLACED } phase;
+};
+
 struct node {
     struct node_params params;
     struct identity identity;
@@ -50,10 +64,12 @@ struct node {
     struct report report;
     struct swarm_row swarm;
     struct rescue_row rescued; /* found if a rescue preceded this start */
-    uint64_t generation;       /* given to the environments at this start (generation.c) */
-    bool chunks_unverified;    /* the chunk store lacks this generation, so the next start also checks all chunks */
-    struct peer_ping ping;     /* the last ping built */
-    uint64_t looked_ms;        /* when the ping's arc counts were computed; 0: never */
+    struct repair_row repaired;
+    struct store_damage damage[DISK_ENVS];
+    uint64_t generation;    /* given to the environments at this start (generation.c) */
+    bool chunks_unverified; /* the chunk store lacks this generation, so the next start also checks all chunks */
+    struct peer_ping ping;  /* the last ping built */
+    uint64_t looked_ms;     /* when the ping's arc counts were computed; 0: never */
     struct {
         bool full, blocks_removals, waits;
         uint32_t hung[DISK_ENVS], slow; /* consecutive checks that found this condition */
@@ -101,12 +117,15 @@ int rescue_row_put(struct txn *txn, const struct rescue_row *row);
 /* An absent row is no error, and leaves out->found false. ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION. */
 int rescue_row_get(struct txn *txn, struct rescue_row *out);
 int rescue_row_del(struct txn *txn);
+int repair_row_put(struct txn *txn, struct repair_row row); /* REPAIR_ROW_ABSENT deletes it */
+int repair_row_get(struct txn *txn, struct repair_row *out);
 
-/* rescue.c: further details of a stopped node, for merge.c */
+/* rescue.c: further details of a stopped node, for merge.c and state_repair.c */
 struct groups_row;
 struct rescue;
 const struct swarm_row *rescue_swarm_row(const struct rescue *r);
 const struct groups_row *rescue_group(const struct rescue *r, uint32_t group);
+bool rescue_is_pending(const struct rescue *r);    /* the node has not started since rescue_alone() */
 uint32_t rescue_last_node(const struct rescue *r); /* the highest member number that it knows of */
 
 /* rescue_start.c: the first start after a rescue */
@@ -134,6 +153,13 @@ void boot_load(struct node *n);
 void boot_admitted(void *node, const struct swarm_row *swarm);
 void boot_start(void *node);
 void boot_check_ready(void *node);
+
+/* store_damage.c */
+bool store_damage_needs_survey(const struct node *n);
+/* Reports a failure and returns false if the node must not use its state. */
+bool store_damage_allows_start(struct node *n, const struct groups_row *rows, uint32_t count);
+void store_damage_count(struct node *n);
+void store_damage_check(struct node *n); /* call periodically */
 
 /* gauges.c */
 void measure(void *node); /* refreshes the metrics that are collected on request */

@@ -88,6 +88,7 @@ static void groups_surveyed(void *ctx, int status, const struct groups_row *rows
 static int read_run(struct txn *txn, struct disk_op *op) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     TRY(swarm_row_get(txn, &r->row));
+    (void)rescue_row_get(txn, &r->alone); /* a corrupt one counts as absent */
     return stored_load(txn, r->stored);
 }
 
@@ -194,6 +195,10 @@ void rescue_write(struct rescue *r) {
 bool rescue_has_arc(const struct rescue *r, uint32_t arc) {
     CHECK(arc < 1u << r->row.settings.bits);
     return r->groups[arc + 1].replica != 0;
+}
+
+bool rescue_is_pending(const struct rescue *r) {
+    return r->alone.found;
 }
 
 uint32_t rescue_last_node(const struct rescue *r) {

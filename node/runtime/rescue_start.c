@@ -1,11 +1,12 @@
 /*
- * The first start after rescue_alone() (rescue.h). Every start repeats these steps until the groups' one-node
- * configurations are durable.
+ * The first start after rescue_alone() (rescue.h) or a repair (state_repair.h). Every start repeats these steps until
+ * the groups' one-node configurations are durable.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "crypto/check.h"
+#include "node/groups/storage/stopped.h"
 #include "node/runtime/internal.h"
 
 #define SWARM_SHOWN 6 /* bytes of a swarm id to show in the log */
@@ -39,23 +40,37 @@ static void forget_done(struct disk_op *op, int status) {
     free(op);
 }
 
+static int forget_repair_run(struct txn *txn, struct disk_op *op) {
+    (void)op;
+    return repair_row_put(txn, (struct repair_row){.phase = REPAIR_ROW_ABSENT});
+}
+
+static void forget_row(struct node *n, enum disk_env env, int (*run)(struct txn *txn, struct disk_op *op)) {
+    struct disk_op *op = calloc(1, sizeof(*op));
+    CHECK(op);
+    *op = (struct disk_op){.run = run, .done = forget_done};
+    disk_write(n->params.disk, env, op);
+}
+
 /*
  * Deletes the rescue row. Log writes are ordered, so this becomes durable after the groups' writes, and before another
  * node can join the groups.
  */
 void rescue_start_done(struct node *n) {
     char old_id[HEX_SIZE(SWARM_SHOWN)], new_id[HEX_SIZE(SWARM_SHOWN)];
+    const bool was_repaired = n->repaired.phase != REPAIR_ROW_ABSENT;
+    if (was_repaired) {
+        groups_note_repaired(n->groups);
+        forget_row(n, DISK_META, forget_repair_run);
+    }
+    if (was_repaired || n->rescued.arcs > 0) {
+        files_repair_records(n->files);
+    }
     if (!n->rescued.found) {
         return;
     }
 
-    struct disk_op *op = calloc(1, sizeof(*op));
-    CHECK(op);
-    *op = (struct disk_op){.run = forget_run, .done = forget_done};
-    disk_write(n->params.disk, DISK_LOG, op);
-    if (n->rescued.arcs > 0) {
-        files_repair_records(n->files);
-    }
+    forget_row(n, DISK_LOG, forget_run);
     hex_encode(n->rescued.swarm, SWARM_SHOWN, old_id);
     hex_encode(n->swarm.settings.swarm, SWARM_SHOWN, new_id);
     log_event_as(n->params.log, LOG_MEMBER, LOG_WARNING,

@@ -21,8 +21,6 @@
 #define POINTER_ROW_MAX (POINTER_ROW_MIN + HEAD_SIZE_MAX + TXN_SUM_SIZE)
 #define RECORD_HEAD 7
 #define USAGE_SIZE 8
-#define SEGMENTS_NAME "heap"
-#define USAGE_NAME "heap usage"
 /*
  * The table number in the checksums of usage rows; part of the format. The ordinary table with the same number has
  * longer keys, so their rows cannot be confused.
@@ -483,6 +481,19 @@ static bool record_at(const MDB_val *segment, size_t at, struct record *out) {
     return out->key.size > 0 && out->key.size <= left && out->value.size <= left - out->key.size;
 }
 
+bool heap_is_usage(struct slice key, struct slice stored) {
+    return key.size == KEY_SIZE && store_row_is_intact(USAGE_TABLE, key, stored);
+}
+
+bool heap_is_segment(struct slice key, struct slice stored) {
+    const MDB_val segment = to_val(stored.bytes, stored.size);
+    struct record first;
+    if (key.size != KEY_SIZE || !record_at(&segment, 0, &first)) {
+        return false;
+    }
+    return store_row_is_intact(first.table, first.key, first.value);
+}
+
 /*
  * Reads a segment of an earlier transaction from the file, because the disk may fail to read it. The caller may free
  * all read buffers right afterwards: the transaction is committing, so none of its earlier results are in use.
@@ -643,7 +654,7 @@ static int count_all(struct heap *h, MDB_txn *txn, const struct map_read *read) 
     int rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
     for (uint64_t count = 1; rc == 0; count++) {
         int64_t live, bytes;
-        leaf_prefetch(read, txn, USAGE_NAME, slice_of(&key), count);
+        leaf_prefetch(read, txn, HEAP_USAGE_NAME, slice_of(&key), count);
         rc = usage_read(&key, &value, &live, &bytes);
         if (rc != 0) {
             break;
@@ -725,7 +736,7 @@ static int recount_segments(struct heap_txn *t) {
     TRY(mdb_cursor_open(t->txn, t->heap->segments, &cursor));
     int rc = mdb_cursor_get(cursor, &key, &bytes, MDB_FIRST);
     for (uint64_t count = 1; rc == 0; count++) {
-        leaf_prefetch(t->read, t->txn, SEGMENTS_NAME, slice_of(&key), count);
+        leaf_prefetch(t->read, t->txn, HEAP_SEGMENTS_NAME, slice_of(&key), count);
         struct heap_change *change = NULL;
         uint64_t segment = key.mv_size == KEY_SIZE ? get_u64(key.mv_data) : NO_SEGMENT;
         HASH_FIND(hh, t->changes, &segment, sizeof(segment), change);
@@ -764,8 +775,8 @@ static int recount(struct heap *h, MDB_txn *txn, struct map_read *read, const MD
 }
 
 static int open_tables(struct heap *h, MDB_txn *txn) {
-    TRY(mdb_dbi_open(txn, SEGMENTS_NAME, MDB_CREATE, &h->segments));
-    return mdb_dbi_open(txn, USAGE_NAME, MDB_CREATE, &h->usage);
+    TRY(mdb_dbi_open(txn, HEAP_SEGMENTS_NAME, MDB_CREATE, &h->segments));
+    return mdb_dbi_open(txn, HEAP_USAGE_NAME, MDB_CREATE, &h->usage);
 }
 
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again) {

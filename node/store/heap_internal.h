@@ -35,6 +35,8 @@
 #define HEAP_GARBAGE_MIN (4u << 20)    /* this much garbage is tolerated in any case */
 #define HEAP_DROPPED_MAX (1u << 20)    /* most bytes that a transaction moves because of its deletions */
 #define HEAP_DBS 2
+#define HEAP_SEGMENTS_NAME "heap"
+#define HEAP_USAGE_NAME "heap usage"
 #define HEAP_PLAIN 0
 #define HEAP_POINTER 1
 #define HEAP_ROW_CORRUPT (-30000) /* does not collide with LMDB's error codes */
@@ -66,6 +68,9 @@ struct heap_txn {
 
 /* Whether the table may keep values in the heap. All rows of such a table are tagged. */
 bool heap_serves(enum txn_table table);
+/* These recognize the rows of the heap's own tables by their checksums. */
+bool heap_is_usage(struct slice key, struct slice stored);
+bool heap_is_segment(struct slice key, struct slice stored);
 
 /*
  * Call this in the transaction that opens the tables. `tables` holds the handles of all of them. Recounts the usage of

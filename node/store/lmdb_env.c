@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,6 +16,8 @@
 #include "node/store/format.h"
 #include "node/store/heap_internal.h"
 #include "node/store/open_retry_internal.h"
+#include "node/store/originals.h"
+#include "node/store/row_salvage_internal.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
@@ -24,15 +25,13 @@
 #define MAP_SPARE (64u << 20)
 #define MAP_STEP 65536 /* the map is a multiple of every page size in use */
 #define ASIDE_NAME "new"
-#define CORRUPT_NAME "damaged-%u.mdb"
-#define CORRUPT_MAX 1000
+#define READERS_NAME "lock.mdb"
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
 #define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
 #define OPENINGS_MAX 6       /* after this many unclosed openings, the check has no time limit */
 #define CHECK_FACTOR 16
-#define SLICE_NS 250000000u             /* a slice holds a read transaction, which keeps freed pages from reuse */
-#define COPY_BYTES ((uint64_t)16 << 20) /* per transaction when copying rows */
+#define SLICE_NS 250000000u /* a slice holds a read transaction, which keeps freed pages from reuse */
 #define NAME_MAX_BYTES 32
 
 int lmdb_env_error(int rc) {
@@ -151,6 +150,10 @@ static int remove_aside(const char *path) {
     TRY(join(aside, path, ASIDE_NAME));
     TRY(join(file, aside, STORE_DATA_NAME));
     TRY(remove_file(file));
+    TRY(join(file, aside, READERS_NAME));
+    TRY(remove_file(file));
+    TRY(join(file, aside, STORE_SUSPECT_NAME)); /* from a SIGBUS in a provisional copy */
+    TRY(remove_file(file));
     if (rmdir(aside) != 0 && errno != ENOENT) {
         return lmdb_env_error(errno);
     }
@@ -238,47 +241,73 @@ uint64_t lmdb_env_crash_factor(const char *path) {
 
 /* ---- creating ---------------------------------------------------------------------------------------------------- */
 
-static int copy_all(const char *file, bool exact_runs, MDB_env *to);
-
-/*
- * Builds a new environment and atomically replaces the current one. Unless `copied` is NULL, the readable rows of that
- * file are copied into it.
- */
-static int make_aside(const struct lmdb_env_options *options, const char *copied) {
-    char aside[PATH_SIZE], made[PATH_SIZE], data[PATH_SIZE];
+/* Builds an environment beside the current one. Unless `copied` is NULL, it gets the readable rows of that file. */
+static int make_aside(const struct lmdb_env_options *options, const char *copied, struct store_report *report) {
+    char aside[PATH_SIZE];
     MDB_env *env = NULL;
     TRY(join(aside, options->path, ASIDE_NAME));
-    TRY(join(made, aside, STORE_DATA_NAME));
-    TRY(join(data, options->path, STORE_DATA_NAME));
     if (mkdir(aside, 0700) != 0) {
         return lmdb_env_error(errno);
     }
 
-    TRY(lmdb_env_open(aside, options->map_size, MDB_NOLOCK, &env));
-    int rc = options->fill(env);
+    int rc = lmdb_env_open(aside, options->map_size, MDB_NOLOCK, &env);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = options->fill(env);
     if (rc == 0 && copied) {
-        rc = copy_all(copied, options->exact_runs, env);
+        rc = row_salvage(copied, options->exact_runs, env, report);
     }
     mdb_env_close(env);
-    if (rc != 0) {
-        goto done;
+    if (rc == 0) {
+        rc = lmdb_env_sync_directory(aside);
     }
-
-    rc = lmdb_env_sync_directory(aside);
-    if (rc != 0) {
-        goto done;
-    }
-    if (rename(made, data) != 0) {
-        rc = lmdb_env_error(errno);
-        goto done;
-    }
-    rc = lmdb_env_sync_directory(options->path);
 done:
     if (rc != 0) {
         (void)remove_aside(options->path);
-        return rc;
     }
-    return remove_aside(options->path);
+    return rc;
+}
+
+static int move_from_aside(const char *path, const char *name) {
+    char aside[PATH_SIZE], from[PATH_SIZE], to[PATH_SIZE];
+    TRY(join(aside, path, ASIDE_NAME));
+    TRY(join(from, aside, name));
+    TRY(join(to, path, name));
+    if (rename(from, to) != 0) {
+        return lmdb_env_error(errno);
+    }
+    return 0;
+}
+
+static int install_aside(const char *path) {
+    TRY(move_from_aside(path, STORE_DATA_NAME));
+    if (has_marker(path, ASIDE_NAME "/" READERS_NAME)) {
+        TRY(move_from_aside(path, READERS_NAME));
+    }
+    TRY(lmdb_env_sync_directory(path));
+    return remove_aside(path);
+}
+
+/* The copy shows no trace of the loss, so the marker comes first. Its sync also covers the link to the original. */
+int lmdb_env_accept_copy(const char *path) {
+    TRY(originals_keep(path));
+    TRY(create_marker(path, STORE_LOST_NAME));
+    return install_aside(path);
+}
+
+bool lmdb_env_has_copy(const char *path) {
+    return has_marker(path, ASIDE_NAME);
+}
+
+int lmdb_env_open_copy(const char *path, uint64_t map_size, unsigned flags, MDB_env **ret_env) {
+    char aside[PATH_SIZE];
+    TRY(join(aside, path, ASIDE_NAME));
+    return lmdb_env_open(aside, map_size, flags, ret_env);
+}
+
+void lmdb_env_discard_copy(const char *path) {
+    (void)remove_aside(path);
 }
 
 /* ---- checking ---------------------------------------------------------------------------------------------------- */
@@ -290,7 +319,6 @@ done:
 struct survey {
     const char *file;
     struct store_report *report;
-    uint64_t rows;             /* rows visited */
     char name[NAME_MAX_BYTES]; /* table of the previous row */
     enum txn_table table;
     uint8_t key[TXN_KEY_MAX];
@@ -302,50 +330,29 @@ static bool is_named(struct slice name, const char *as) {
     return strlen(as) == name.size && memcmp(as, name.bytes, name.size) == 0;
 }
 
-static enum txn_table table_of(struct slice name) {
-    for (int i = 0; i < TABLE_COUNT; i++) {
-        if (is_named(name, txn_table_name(i))) {
-            return i;
-        }
-    }
-    return TABLE_COUNT;
-}
-
-static bool row_is_intact(enum txn_table table, const struct pages_row *row) {
-    struct slice stored = row->stored;
-    if (!stored.bytes) {
-        return true; /* a large value is verified when it is read */
-    }
-    if (heap_serves(table)) {
-        if (stored.size < 1) {
-            return false;
-        }
-        /* The checksum of a pointer covers the tag, and that of a plain value does not. */
-        if (stored.bytes[0] == HEAP_PLAIN) {
-            stored = (struct slice){stored.bytes + 1, stored.size - 1};
-        }
-    }
-    return store_row_is_intact(table, row->key, stored);
-}
-
 static int survey_row(void *ctx, const struct pages_row *row) {
     struct survey *s = ctx;
     const bool same_table = is_named(row->table, s->name);
     enum txn_table table = s->table;
     struct slice before = {s->key, s->key_size};
     if (!same_table) {
-        table = table_of(row->table);
+        table = row_table_named(row->table);
         before = (struct slice){0};
     }
 
-    s->rows++;
+    /* LMDB would create an empty table under the right name. */
+    if (!same_table && table == TABLE_COUNT && row->stored.bytes && row_find_table(row) < TABLE_COUNT) {
+        store_report_set(s->report, s->file, row->offset, "the name of a table is wrong");
+        return ERR_CORRUPT;
+    }
     if (s->open) {
         s->open = false;
         if (same_table) {
             store_report_until(s->report, row->key);
         }
     }
-    if (table < TABLE_COUNT && !row_is_intact(table, row)) {
+    /* A large value is verified when it is read. */
+    if (table < TABLE_COUNT && row->stored.bytes && !row_fits_table(row, table)) {
         store_report_set(s->report, s->file, row->offset, "a row fails its checksum");
         store_report_lost(s->report, table, before, (struct slice){0});
         s->report->rows++;
@@ -363,21 +370,9 @@ static int survey_row(void *ctx, const struct pages_row *row) {
     return 0;
 }
 
-/* Adds a lost key range to the report. Internal tables are left out. */
-static void survey_lost(void *ctx, const struct slice *name, struct slice first, struct slice last) {
-    struct survey *s = ctx;
-    enum txn_table table = name ? table_of(*name) : TABLE_COUNT;
-    s->open = false;
-    if (name && table == TABLE_COUNT) {
-        return; /* a lost heap segment is detected when its rows are read */
-    }
-    store_report_lost(s->report, table, first, last);
-}
-
-static int check_pages(const struct lmdb_env_options *options, const char *data, struct store_report *report,
-                       bool *ret_readable) {
+static int check_pages(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
     struct survey s = {.file = data, .report = report};
-    const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
+    const struct pages_visit visit = {.ctx = &s, .row = survey_row};
     uint64_t factor = 0;
     if (!lmdb_env_is_suspect(options->path)) {
         factor = lmdb_env_crash_factor(options->path);
@@ -386,9 +381,7 @@ static int check_pages(const struct lmdb_env_options *options, const char *data,
                                         .timeout_ns = options->timeout_ns * factor,
                                         .reads_max = options->reads_max * factor,
                                         .exact_runs = options->exact_runs};
-    int rc = pages_check(data, &check, report);
-    *ret_readable = s.rows > 0;
-    return rc;
+    return pages_check(data, &check, report);
 }
 
 int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
@@ -404,94 +397,6 @@ int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
     return rc;
 }
 
-/* ---- copying ----------------------------------------------------------------------------------------------------- */
-
-struct copy {
-    MDB_env *to;
-    MDB_txn *txn;
-    char table[NAME_MAX_BYTES];
-    MDB_dbi dbi;
-    int fd; /* the source file, for reading large values */
-    uint64_t bytes;
-    int status; /* of the last row */
-};
-
-static int copy_commit(struct copy *c) {
-    struct statvfs fs;
-    c->bytes = 0;
-    if (!c->txn) {
-        return 0;
-    }
-    int rc = mdb_txn_commit(c->txn);
-    c->txn = NULL;
-    /* LMDB reports a short write as EIO. */
-    bool full = rc == EIO && fstatvfs(c->fd, &fs) == 0 && fs.f_bavail * fs.f_frsize < COPY_BYTES;
-    if (full) {
-        return ERR_NO_SPACE;
-    }
-    return lmdb_env_error(rc);
-}
-
-static int copy_table(struct copy *c, struct slice name) {
-    CHECK(name.size < sizeof(c->table));
-    memcpy(c->table, name.bytes, name.size);
-    c->table[name.size] = '\0';
-    return lmdb_env_error(mdb_dbi_open(c->txn, c->table, MDB_CREATE, &c->dbi));
-}
-
-/* Copies one row. An unreadable large value is replaced by zeros, so that the row reads as corrupt. */
-static int copy_row(struct copy *c, const struct pages_row *row) {
-    if (row->table.size >= sizeof(c->table)) {
-        return 0; /* no table of a store has such a name */
-    }
-    if (!c->txn) {
-        TRY(lmdb_env_error(mdb_txn_begin(c->to, NULL, 0, &c->txn)));
-    }
-    TRY(copy_table(c, row->table));
-
-    union {
-        const void *in;
-        void *out;
-    } key = {.in = row->key.bytes};
-    MDB_val k = {row->key.size, key.out}, v = {row->stored.size, NULL};
-    c->bytes += row->stored.size;
-    TRY(lmdb_env_error(mdb_put(c->txn, c->dbi, &k, &v, MDB_RESERVE)));
-    if (row->stored.bytes) {
-        memcpy(v.mv_data, row->stored.bytes, row->stored.size);
-    } else if (pread(c->fd, v.mv_data, v.mv_size, (off_t)row->offset) != (ssize_t)v.mv_size) {
-        memset(v.mv_data, 0, v.mv_size); /* its checksum will not match */
-    }
-
-    if (c->bytes >= COPY_BYTES) {
-        return copy_commit(c);
-    }
-    return 0;
-}
-
-static int copy_visited_row(void *ctx, const struct pages_row *row) {
-    struct copy *c = ctx;
-    c->status = copy_row(c, row);
-    return c->status;
-}
-
-static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
-    struct copy c = {.to = to, .fd = open(file, O_RDONLY | O_CLOEXEC)};
-    const struct pages_visit visit = {.ctx = &c, .row = copy_visited_row};
-    const struct pages_options options = {.visit = &visit, .exact_runs = exact_runs};
-    if (c.fd < 0) {
-        return lmdb_env_error(errno);
-    }
-    int rc = pages_check(file, &options, NULL);
-    /* The source is expected to be corrupt. The same error from the copy means that it lacks all later rows. */
-    if (c.status == 0 && (rc == 0 || rc == ERR_CORRUPT)) {
-        rc = copy_commit(&c);
-    } else if (c.txn) {
-        mdb_txn_abort(c.txn);
-    }
-    (void)close(c.fd);
-    return rc;
-}
-
 /* ---- markers for lost rows, corruption and clean closes ---------------------------------------------------------- */
 
 static void report_noted(const char *path, struct store_report *report) {
@@ -499,6 +404,7 @@ static void report_noted(const char *path, struct store_report *report) {
     const struct slice none = {0};
     if (has_marker(path, STORE_LOST_NAME) && join(name, path, STORE_LOST_NAME) == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
+        report->incomplete = true;
         store_report_set(report, name, 0, "an earlier start found that rows are missing");
     }
 }
@@ -537,126 +443,93 @@ void lmdb_env_mark_clean(const char *path, bool rests) {
 
 /* ---- preparing an environment ------------------------------------------------------------------------------------ */
 
-/*
- * Links the corrupt file to an unused name. An earlier such file is never replaced, because it may hold the only copy
- * of some data.
- */
-static int link_corrupt(const char *path, const char *data, char name[NAME_MAX_BYTES]) {
-    char kept[PATH_SIZE];
-    struct stat own, other;
-    if (stat(data, &own) != 0) {
-        return lmdb_env_error(errno);
-    }
-    for (unsigned i = 1; i <= CORRUPT_MAX; i++) {
-        (void)snprintf(name, NAME_MAX_BYTES, CORRUPT_NAME, i);
-        TRY(join(kept, path, name));
-        if (lstat(kept, &other) != 0) {
-            if (link(data, kept) != 0) {
-                return lmdb_env_error(errno);
-            }
-            return 0;
-        }
-        if (other.st_dev == own.st_dev && other.st_ino == own.st_ino) {
-            return 0; /* an interrupted start has already linked it */
-        }
-    }
-    return ERR_NO_SPACE;
-}
-
-/*
- * Keeps the corrupt file for the operator, and starts an empty environment. The file is linked instead of renamed, so
- * that data.mdb exists at all times: a node with an incomplete directory may refuse to start.
- */
-static int begin_empty(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
+static void report_emptied(struct store_report *report) {
     const struct slice none = {0};
-    char name[NAME_MAX_BYTES];
-    TRY(link_corrupt(options->path, data, name));
-    TRY(create_marker(options->path, STORE_LOST_NAME));
-    TRY(make_aside(options, NULL));
     store_report_lost(report, TABLE_COUNT, none, none);
-    report->emptied = true;
-    size_t length = strlen(report->text);
-    (void)snprintf(report->text + length, sizeof(report->text) - length, "; the file was saved as '%s'", name);
-    return 0;
+    report->emptied = report->incomplete = true;
 }
 
-static int salvage(const struct lmdb_env_options *options, const char *data, struct store_report *report,
-                   bool readable) {
-    /* Write the markers before the copy replaces the corrupt file, because the copy shows no trace of the loss. */
-    if (report->range_count > 0 || !readable) {
-        TRY(create_marker(options->path, STORE_LOST_NAME));
-    }
-    TRY(create_marker(options->path, STORE_SUSPECT_NAME));
-
-    int rc = ERR_NO_SPACE; /* a file without readable rows is treated like one that cannot be copied */
-    if (readable) {
-        rc = make_aside(options, data);
-    }
+/* The copy is empty if no row is readable, or if the rows do not fit. */
+static int make_copy(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
+    const int rc = make_aside(options, data, report);
     if (rc == 0) {
         report->copied = true;
         return 0;
     }
+    const bool begins_empty = rc == ERR_NOT_FOUND || (rc == ERR_NO_SPACE && !options->irreplaceable);
+    if (!begins_empty) {
+        return rc;
+    }
+    report_emptied(report);
+    return make_aside(options, NULL, NULL);
+}
 
-    int remove_rc = remove_aside(options->path);
-    if (remove_rc != 0) {
-        rc = remove_rc;
+static int offer_aside(const struct lmdb_env_options *options, const struct store_report *report) {
+    if (!report->incomplete) {
+        return install_aside(options->path);
     }
-    const bool must_keep = readable && options->irreplaceable;
-    if (rc == ERR_NO_SPACE && !must_keep) {
-        return begin_empty(options, data, report);
+    if (options->on_loss == LMDB_LOSS_DEFER) {
+        return 0;
     }
-    return rc;
+    if (options->on_loss == LMDB_LOSS_REFUSE) {
+        lmdb_env_discard_copy(options->path);
+        return ERR_DAMAGED;
+    }
+    return lmdb_env_accept_copy(options->path);
+}
+
+static int salvage(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
+    TRY(create_marker(options->path, STORE_SUSPECT_NAME));
+    TRY(make_copy(options, data, report));
+    return offer_aside(options, report);
 }
 
 static int make_missing(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
-    const struct slice none = {0};
-    if (!store_was_created(options->path)) {
-        return make_aside(options, NULL);
+    if (store_was_created(options->path)) {
+        (void)snprintf(report->text, sizeof(report->text), "%.*s is missing", STORE_REPORT_TEXT - 16, data);
+        report_emptied(report);
     }
-    TRY(create_marker(options->path, STORE_LOST_NAME));
-    TRY(make_aside(options, NULL));
-    (void)snprintf(report->text, sizeof(report->text), "%.*s is missing", STORE_REPORT_TEXT - 16, data);
-    store_report_lost(report, TABLE_COUNT, none, none);
-    report->emptied = true;
-    return 0;
+    TRY(make_aside(options, NULL, NULL));
+    return offer_aside(options, report);
 }
 
 static int check_and_repair(const struct lmdb_env_options *options, struct store_report *report) {
     char data[PATH_SIZE];
-    bool readable = false;
     TRY(join(data, options->path, STORE_DATA_NAME));
     TRY(remove_aside(options->path));
-    int rc = check_pages(options, data, report, &readable);
+    int rc = check_pages(options, data, report);
     if (rc == ERR_NOT_FOUND) {
         return make_missing(options, data, report);
     }
     if (rc == ERR_CORRUPT) {
-        return salvage(options, data, report, readable);
+        return salvage(options, data, report);
     }
     return rc;
 }
 
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect) {
-    int rc = check_and_repair(options, report);
+    struct store_report own = {.text = ""}; /* the files of a span share *report */
+    const bool had_lost_rows = has_marker(options->path, STORE_LOST_NAME);
+    int rc = check_and_repair(options, &own);
     *ret_suspect = has_marker(options->path, STORE_SUSPECT_NAME);
-    if (rc == 0 && !report->copied && !report->emptied) {
-        report_noted(options->path, report);
+    if (rc == 0 && had_lost_rows) {
+        report_noted(options->path, &own);
     }
+    store_report_add(report, &own);
     return rc;
 }
 
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report) {
     char data[PATH_SIZE];
-    bool readable = false;
     TRY(join(data, options->path, STORE_DATA_NAME));
-    TRY(check_pages(options, data, report, &readable));
+    TRY(check_pages(options, data, report));
     report_noted(options->path, report);
     return 0;
 }
 
 /* In this order, an interruption leaves neither the signs of a lost data file nor a corrupt one without its marker. */
 int lmdb_env_remove(const char *path) {
-    static const char *const names[] = {"lock.mdb",      LMDB_ENV_LOCK_NAME, RESTED_NAME,       OPENINGS_NAME,
+    static const char *const names[] = {READERS_NAME,    LMDB_ENV_LOCK_NAME, RESTED_NAME,       OPENINGS_NAME,
                                         STORE_LOST_NAME, STORE_DATA_NAME,    STORE_SUSPECT_NAME};
     char file[PATH_SIZE];
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {

@@ -3,15 +3,15 @@
  *
  * A new environment is built in the subdirectory "new", synced and renamed, so a power failure leaves a complete one or
  * none. An existing environment is checked first (pages_internal.h). If its structure is corrupt, the readable rows are
- * copied to a new environment, built in the same way, and the key ranges that may have lost rows are reported.
+ * copied to a new environment, built in the same way, and the tables that may have lost rows are reported.
  *
  *   data.mdb        the environment
- *   new/            an environment under construction; removed at the next start
+ *   new/            an environment under construction, or a copy that is not accepted yet; removed at the next start
  *   lost            marker: an earlier start found rows missing, and the loss is not settled yet
  *   suspect         marker: corruption was found, so the next start checks everything and recounts the heap
  *   rested          marker: the environment was closed cleanly with no check outstanding, and not opened since
  *   openings        its size is the number of openings since the last clean close
- *   damaged-N.mdb   a corrupt file that was not copied, for lack of space or because no row was readable
+ *   damaged-N.mdb   see originals.h
  */
 #ifndef SHOAL_LMDB_ENV_H
 #define SHOAL_LMDB_ENV_H
@@ -25,6 +25,13 @@
 #define LMDB_ENV_TABLES (TABLE_COUNT + 8)
 #define LMDB_ENV_LOCK_NAME "exclusive.lock"
 
+/* The handling of a copy that lacks rows. */
+enum lmdb_loss {
+    LMDB_LOSS_ACCEPT, /* it replaces the file at once */
+    LMDB_LOSS_DEFER,  /* it waits beside the unchanged file */
+    LMDB_LOSS_REFUSE  /* it is deleted, and the preparation fails with ERR_DAMAGED */
+};
+
 struct lmdb_env_options {
     const char *path; /* the directory */
     uint64_t map_size;
@@ -33,6 +40,7 @@ struct lmdb_env_options {
     /* No other node has this data. If any row is readable, fail with ERR_NO_SPACE instead of starting empty. */
     bool irreplaceable;
     bool exact_runs; /* see pages_options */
+    enum lmdb_loss on_loss;
     /* Writes the initial content of a new environment. Returns 0 or an ERR_* code. */
     int (*fill)(MDB_env *env);
 };
@@ -64,6 +72,11 @@ int lmdb_env_sync_directory(const char *path);
  * or during an earlier use; the tables may then be inconsistent with each other. Returns 0 or an ERR_* code.
  */
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect);
+/* For the copy that LMDB_LOSS_DEFER may leave. Accepting it replaces the file, and may happen while it is open. */
+bool lmdb_env_has_copy(const char *path);
+int lmdb_env_open_copy(const char *path, uint64_t map_size, unsigned flags, MDB_env **ret_env);
+int lmdb_env_accept_copy(const char *path);
+void lmdb_env_discard_copy(const char *path);
 /* Checks the structure and changes nothing. ERR_NOT_FOUND: there is no environment; ERR_CORRUPT. */
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report);
 /* Runs pages_check_slice() on the last commit of an open environment. Any thread may call it. */

@@ -61,7 +61,7 @@ struct page_walk {
     uint8_t *used;    /* bitmap of the pages claimed so far */
     uint8_t *kept;    /* bitmap of pages that a run's header includes but its value does not need */
     struct buf heads; /* struct page_head: replacements for corrupt overflow headers */
-    bool corrupt;
+    uint64_t faults;
     bool given_up;
     uint64_t until_ns, reads_max; /* 0: no limit */
     uint64_t reads, reads_at_clock;
@@ -115,10 +115,10 @@ static uint64_t now_ns(void) {
 }
 
 static void report_fault(struct page_walk *w, uint64_t offset, const char *reason) {
-    if (!w->corrupt && w->report) {
+    if (w->faults == 0 && w->report) {
         store_report_set(w->report, w->file, offset, reason);
     }
-    w->corrupt = true;
+    w->faults++;
 }
 
 static void report_page_fault(struct page_walk *w, uint64_t page, const char *reason) {
@@ -323,13 +323,16 @@ static void check_tree(struct page_walk *w, const struct tree_head *head, const 
 
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
- * the page has no other use.
+ * the page has no other use. An unreadable page is never rewritten, because a later read may succeed (I23).
  */
 static void check_exact_head(struct page_walk *w, uint64_t first, uint64_t count) {
     const struct page_head right = {.number = first, .kind = KIND_OVERFLOW, .u.pages = (uint32_t)count};
     struct page_head h;
-    const bool readable = file_read(w->fd, &h, sizeof(h), first * w->page_size);
-    if (readable && h.number == first && h.kind == right.kind && h.u.pages == count) {
+    if (!file_read(w->fd, &h, sizeof(h), first * w->page_size)) {
+        report_page_fault(w, first, "the disk returned a read error");
+        return;
+    }
+    if (h.number == first && h.kind == right.kind && h.u.pages == count) {
         return;
     }
     w->until_ns = w->reads_max = 0;
@@ -343,11 +346,12 @@ static void check_exact_head(struct page_walk *w, uint64_t first, uint64_t count
  * Checks the overflow run of a large value, and returns false if the value is lost. A run may be longer than its value
  * needs, because LMDB keeps the pages when a smaller value overwrites a larger one.
  */
-static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct page_node *node, uint64_t *ret_offset) {
+static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct page_node *node,
+                               struct pages_row *row) {
     struct page_walk *w = t->walk;
     struct page_head h;
     uint64_t first = u64_at(node->data), count = ((uint64_t)PAGE_HEAD - 1 + node->size) / w->page_size + 1;
-    *ret_offset = first * w->page_size + PAGE_HEAD;
+    row->offset = first * w->page_size + PAGE_HEAD;
     if (first > w->last_page || (first + count) * w->page_size > w->file_bytes) {
         report_page_fault(w, leaf, "the file is truncated within a large value");
         return false;
@@ -359,17 +363,18 @@ static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct 
 
     w->reads++;
     if (w->options->exact_runs && t->named) {
-        check_exact_head(w, first, count);
+        if (!w->options->salvages) {
+            check_exact_head(w, first, count);
+        }
         t->overflows += count;
         return true;
     }
-    if (!file_read(w->fd, &h, sizeof(h), first * w->page_size)) {
-        report_page_fault(w, first, "the disk returned a read error");
-        return false;
-    }
-    if (h.number != first || h.kind != KIND_OVERFLOW || h.u.pages < count) {
-        report_page_fault(w, first, "an overflow page header is invalid");
-        return false;
+    const bool is_readable = file_read(w->fd, &h, sizeof(h), first * w->page_size);
+    if (!is_readable || h.number != first || h.kind != KIND_OVERFLOW || h.u.pages < count) {
+        report_page_fault(w, first,
+                          is_readable ? "an overflow page header is invalid" : "the disk returned a read error");
+        row->has_bad_header = true;
+        return w->options->salvages && t->named;
     }
     for (uint64_t page = first + count; page < first + h.u.pages && page <= w->last_page && !w->range; page++) {
         mark(w->kept, page);
@@ -461,6 +466,7 @@ static void visit_row(struct page_walk *w, struct pages_row *row) {
 
 /* An entry of the main tree is the header of a table. */
 static void check_table(struct page_tree *t, uint64_t leaf, const struct page_node *node) {
+    const struct pages_visit *visit = t->walk->options->visit;
     struct tree_head head;
     if (node->flags != NODE_TREE || node->size != sizeof(head)) {
         report_page_fault(t->walk, leaf, "a table has no header");
@@ -468,6 +474,9 @@ static void check_table(struct page_tree *t, uint64_t leaf, const struct page_no
         return;
     }
     memcpy(&head, node->data, sizeof(head));
+    if (visit && visit->table) {
+        visit->table(visit->ctx, node->key, head.entries);
+    }
     check_tree(t->walk, &head, &node->key, false);
 }
 
@@ -480,7 +489,7 @@ static void check_entry(struct page_tree *t, const uint8_t *page, uint64_t numbe
     t->entries++;
     row.offset = number * w->page_size + (uint64_t)(node->data - page);
     if (overflows) {
-        if (!check_overflow_run(t, number, node, &row.offset)) {
+        if (!check_overflow_run(t, number, node, &row)) {
             report_lost(t, (struct key_range){node->key, {0}});
             return;
         }
@@ -586,7 +595,7 @@ static void check_page(struct page_tree *t, uint64_t number, unsigned depth, str
 
 static void check_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free) {
     struct page_tree t = {.walk = w, .head = *head, .named = name != NULL, .is_free = is_free};
-    const bool was_corrupt = w->corrupt;
+    const uint64_t faults_before = w->faults;
     if (name) {
         t.name = *name;
     }
@@ -604,11 +613,34 @@ static void check_tree(struct page_walk *w, const struct tree_head *head, const 
     }
 
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
-    bool whole = !w->range && !t.partial && w->error == 0 && w->corrupt == was_corrupt;
+    bool whole = !w->range && !t.partial && w->error == 0 && w->faults == faults_before;
     if (whole && (!counted || t.overflows != head->overflows)) {
         report_fault(w, 0, "the page or row counts of a table do not match its header");
         if (!counted) {
             report_lost(&t, all_keys);
+        }
+    }
+}
+
+/*
+ * Every page of a commit is in a tree or on the free list. A leaf that neither has claimed therefore lies below a
+ * corrupt page, and is no older version. Overflow runs are skipped, because a user's data may look like a leaf.
+ */
+static void visit_cut_off_leaves(struct page_walk *w) {
+    struct page_tree nameless = {.walk = w, .head.depth = 1, .named = true};
+    const uint64_t end = MIN(w->last_page + 1, w->file_bytes / w->page_size);
+    for (uint64_t page = METAS; page < end && w->error == 0; page++) {
+        struct page_head h;
+        if (is_marked(w->used, page) || is_marked(w->kept, page)) {
+            continue;
+        }
+        if (!file_read(w->fd, &h, sizeof(h), page * w->page_size) || h.number != page) {
+            continue;
+        }
+        if (h.kind == KIND_LEAF) {
+            check_page(&nameless, page, 1, all_keys);
+        } else if (h.kind == KIND_OVERFLOW && h.u.pages > 0) {
+            page += h.u.pages - 1;
         }
     }
 }
@@ -717,7 +749,7 @@ static bool read_live_meta(struct page_walk *w, struct meta *out) {
         w->error = ERR_BUSY;
     }
     w->last_page = valid ? out->last_page : 0;
-    return !w->corrupt && w->error == 0;
+    return w->faults == 0 && w->error == 0;
 }
 
 static void check_trees(struct page_walk *w) {
@@ -730,7 +762,7 @@ static void check_trees(struct page_walk *w) {
     } else {
         found = read_metas(w, &meta);
     }
-    if (w->corrupt && visit && visit->lost) {
+    if (w->faults > 0 && visit && visit->lost) {
         visit->lost(visit->ctx, NULL, none, none);
     }
     if (!found) {
@@ -764,38 +796,30 @@ static void check_trees(struct page_walk *w) {
         w->until_ns = 0;
         w->given_up = false;
     }
-    if (!must_stop(w)) {
-        check_tree(w, &meta.trees[FREE_TREE], NULL, true);
+    if (must_stop(w)) {
+        return;
+    }
+    const uint64_t table_faults = w->faults;
+    check_tree(w, &meta.trees[FREE_TREE], NULL, true);
+    const bool knows_free_pages = w->faults == table_faults;
+    if (w->options->salvages && table_faults > 0 && knows_free_pages) {
+        visit_cut_off_leaves(w);
     }
 }
 
-/*
- * Writes whole pages, because only that replaces an unreadable sector. The value's checksum covers the rest of the
- * page.
- */
 static void rewrite_heads(struct page_walk *w) {
-    uint8_t page[PAGE_MAX];
     int fd = open(w->file, O_WRONLY | O_CLOEXEC);
     bool written = fd >= 0;
     uint64_t offset = 0;
-    CHECK(!w->corrupt && !w->given_up);
+    CHECK(w->faults == 0 && !w->given_up);
     for (size_t at = 0; at < w->heads.size && written; at += PAGE_HEAD) {
         offset = head_of(w->heads.bytes + at).number * w->page_size;
-        errno = 0;
-        if (!file_read(w->fd, page, w->page_size, offset)) {
-            if (errno != EIO) {
-                w->error = ERR_IO; /* the sector may be good */
-                break;
-            }
-            memset(page, 0, w->page_size);
-        }
-        memcpy(page, w->heads.bytes + at, PAGE_HEAD);
-        written = pwrite(fd, page, w->page_size, (off_t)offset) == (ssize_t)w->page_size;
+        written = pwrite(fd, w->heads.bytes + at, PAGE_HEAD, (off_t)offset) == PAGE_HEAD;
     }
 
     if (!written || fdatasync(fd) != 0) {
         report_fault(w, offset, "an overflow page header is invalid");
-    } else if (w->report && w->error == 0) {
+    } else if (w->report) {
         store_report_set(w->report, w->file, offset, "an overflow page header was invalid and has been repaired");
     }
     if (fd >= 0) {
@@ -830,7 +854,7 @@ static int check_file(struct page_walk *w) {
         w->reads_max = w->options->reads_max;
         check_trees(w);
     }
-    if (w->heads.size > 0 && !w->corrupt && !w->given_up && w->error == 0) {
+    if (w->heads.size > 0 && w->faults == 0 && !w->given_up && w->error == 0) {
         rewrite_heads(w);
     }
 
@@ -841,7 +865,7 @@ static int check_file(struct page_walk *w) {
     if (w->error != 0) {
         return w->error;
     }
-    if (w->corrupt) {
+    if (w->faults > 0) {
         return ERR_CORRUPT;
     }
     return 0;

@@ -12,6 +12,7 @@ struct pages_row {
     struct slice table, key;
     struct slice stored; /* pages_check() does not read overflow pages: bytes is NULL for such a value */
     uint64_t offset;     /* of the stored value in the file */
+    bool has_bad_header; /* of its overflow run; only a salvage visits such a row */
 };
 
 /* The keys from `first` to `last` of one table, including the keys that start with `last`. An empty key is no bound. */

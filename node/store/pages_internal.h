@@ -57,6 +57,8 @@ struct pages_visit {
      * `table` means all tables. The check then continues.
      */
     void (*lost)(void *ctx, const struct slice *table, struct slice first, struct slice last);
+    /* Called before the rows of a table, with the number that its header records. */
+    void (*table)(void *ctx, struct slice name, uint64_t rows);
 };
 
 struct pages_options {
@@ -68,6 +70,8 @@ struct pages_options {
      * header then loses no row, and is rewritten in place if the rest of the file is intact.
      */
     bool exact_runs;
+    /* Writes nothing, and finally visits the leaves that a corrupt page has cut off. Their rows have no table name. */
+    bool salvages;
 };
 
 /*

@@ -2,6 +2,7 @@
  * A span is the store of chunks: many bounded LMDB files and an index. CHUNK_FILES.md has the design.
  *
  *   store_span.c    opens, checks and closes the store
+ *   span_refill.c   takes chunks back from the originals of corrupt files
  *   span_upkeep.c   the writer's work between transactions: holes, indexing and compaction
  *   span_txn.c      transactions across the files
  *   span_target.c   chooses the file for new chunks
@@ -189,5 +190,10 @@ bool span_return_space(struct store *base, bool all);
 int span_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes);
 /* Indexes files until a lookup has to try only a few, as far as the free space allows. */
 int span_catch_up(struct span_store *s);
+
+/* ---- span_refill.c ---- */
+
+/* Call this last at the opening. An original always appears in the report. */
+int span_refill(struct span_store *s, struct store_report *report);
 
 #endif

@@ -30,6 +30,8 @@ struct store_options {
     /* Not for store_open_log: nothing in the directory is written, locked or repaired, and no other process may write
      * there. A corrupt structure is ERR_CORRUPT, and a missing store ERR_NOT_FOUND. */
     bool read_only;
+    /* Only for store_open_log: a failed read or a corrupt page that costs data is ERR_DAMAGED, and changes nothing. */
+    bool refuses_loss;
     uint32_t segment_bytes; /* size of each write-ahead log file */
     /* Not for a bulk store: so much disk space is held in advance, and a commit that may not fit waits for more. */
     uint64_t headroom_bytes;
@@ -46,9 +48,11 @@ struct store_options {
  * Opens or creates an LMDB environment. Every commit is synced; MDB_NOSYNC and similar flags are never used.
  *
  * The structure is checked first. If it is corrupt, the readable rows are copied to a new file. Without space for the
- * copy, the file is set aside and the store starts empty. The call succeeds in both cases, and describes the loss in
- * *report, which may be NULL. Errors: ERR_IO, ERR_NO_SPACE, ERR_VERSION, ERR_CORRUPT, ERR_IN_USE (another process has
- * the directory open).
+ * copy, that file is empty. The call succeeds in both cases, and describes the loss in *report, which may be NULL. A
+ * copy that lacks rows replaces the file only with the first write transaction, or in a bulk store at once, and the
+ * original is kept (originals.h).
+ *
+ * Errors: ERR_IO, ERR_NO_SPACE, ERR_VERSION, ERR_CORRUPT, ERR_IN_USE (another process has the directory open).
  */
 int store_open_lmdb(const struct store_options *options, struct store_report *report, struct store **ret_store);
 /*

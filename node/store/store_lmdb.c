@@ -190,6 +190,9 @@ static void lmdb_store_close(struct store *base) {
     if (s->env) {
         mdb_env_close(s->env);
     }
+    if (atomic_load(&s->is_provisional)) {
+        lmdb_env_discard_copy(s->path);
+    }
     holes_release(&s->holes);
     if (s->limited) {
         lmdb_env_mark_clean(s->path, s->rested || !atomic_load(&s->checking));
@@ -238,13 +241,27 @@ static bool lmdb_store_in_place(const struct store *base) {
     const struct lmdb_store *s = (const struct lmdb_store *)base;
     char name[PATH_SIZE];
     mdb_filehandle_t fd;
+    if (atomic_load(&s->is_provisional)) {
+        return true;
+    }
     int length = snprintf(name, sizeof(name), "%s/" STORE_DATA_NAME, s->path);
     CHECK(length > 0 && (size_t)length < sizeof(name)); /* it was opened by that name */
     return mdb_env_get_fd(s->env, &fd) != 0 || in_place(fd, name);
 }
 
+/* The store's own upkeep changes no value, so only a write of its owner accepts a provisional copy. */
+static int begin_for_owner(struct store *base, bool write, struct txn **ret_txn) {
+    struct lmdb_store *s = (struct lmdb_store *)base;
+    if (write && atomic_load(&s->is_provisional)) {
+        TRY(lmdb_env_accept_copy(s->path));
+        lmdb_env_trust(s->path);
+        atomic_store(&s->is_provisional, false);
+    }
+    return lmdb_store_begin(base, write, ret_txn);
+}
+
 static const struct store_ops lmdb_store_ops = {
-    .begin = lmdb_store_begin,
+    .begin = begin_for_owner,
     .close = lmdb_store_close,
     .used_bytes = lmdb_store_used_bytes,
     .spare_bytes = lmdb_store_spare_bytes,
@@ -425,11 +442,14 @@ static int sync_parent(const char *path) {
 
 /* LMDB's assertions fail on corrupt pages. LMDB aborts when this returns, so make the next start check everything. */
 static void on_assertion(MDB_env *env, const char *message) {
-    const char *path;
+    const struct lmdb_store *s = mdb_env_get_userctx(env);
     (void)message;
-    if (mdb_env_get_path(env, &path) == 0) {
-        lmdb_env_suspect(path);
-    }
+    lmdb_env_suspect(s->path);
+}
+
+static int watch_assertions(struct lmdb_store *s) {
+    TRY(lmdb_env_error(mdb_env_set_userctx(s->env, s)));
+    return lmdb_env_error(mdb_env_set_assert(s->env, on_assertion));
 }
 
 /* After an error, the caller closes the store. */
@@ -448,8 +468,14 @@ static int open_environment(struct lmdb_store *s, const struct lmdb_env_options 
         lmdb_env_count_opening(options->path); /* before LMDB reads a page that may crash it */
     }
 
-    TRY(lmdb_env_open(options->path, options->map_size, flags, &s->env));
-    TRY(lmdb_env_error(mdb_env_set_assert(s->env, on_assertion)));
+    const bool is_provisional = lmdb_env_has_copy(options->path);
+    atomic_store(&s->is_provisional, is_provisional);
+    if (is_provisional) {
+        TRY(lmdb_env_open_copy(options->path, options->map_size, flags, &s->env));
+    } else {
+        TRY(lmdb_env_open(options->path, options->map_size, flags, &s->env));
+    }
+    TRY(watch_assertions(s));
     s->holes.kind = holes_kind(s->env);
     s->map = map_base(s->env);
     int rc = open_tables(s, suspect);
@@ -459,7 +485,7 @@ static int open_environment(struct lmdb_store *s, const struct lmdb_env_options 
     if (rc != 0) {
         return rc;
     }
-    if (suspect) {
+    if (suspect && !is_provisional) {
         lmdb_env_trust(options->path);
     }
 
@@ -468,7 +494,7 @@ static int open_environment(struct lmdb_store *s, const struct lmdb_env_options 
     CHECK(mdb_env_stat(s->env, &stat) == 0);
     s->page_size = stat.ms_psize;
     s->limited = options->timeout_ns > 0;
-    atomic_store(&s->checking, options->reads_max > 0 && !suspect);
+    atomic_store(&s->checking, options->reads_max > 0 && !suspect && !is_provisional);
     return 0;
 }
 
@@ -547,6 +573,7 @@ static struct lmdb_env_options env_options(const struct store_options *options) 
                                      .timeout_ns = options->timeout_ms * UINT64_C(1000000),
                                      .reads_max = options->reads_max,
                                      .exact_runs = options->bulk,
+                                     .on_loss = options->bulk ? LMDB_LOSS_ACCEPT : LMDB_LOSS_DEFER,
                                      .fill = fill};
 }
 
@@ -585,8 +612,11 @@ int store_open_lmdb_file(const struct store_options *options, struct store_repor
  */
 int store_open_lmdb_unlocked(const struct store_options *options, struct store_report *report,
                              struct store **ret_store) {
-    const struct lmdb_env_options env = {
-        .path = options->path, .map_size = options->map_size, .irreplaceable = true, .fill = fill};
+    const struct lmdb_env_options env = {.path = options->path,
+                                         .map_size = options->map_size,
+                                         .irreplaceable = true,
+                                         .on_loss = options->refuses_loss ? LMDB_LOSS_REFUSE : LMDB_LOSS_ACCEPT,
+                                         .fill = fill};
     TRY(open_store(&env, MDB_NOLOCK, false, report, ret_store));
     struct lmdb_store *s = (struct lmdb_store *)*ret_store;
     keep_headroom(s, options);
@@ -644,7 +674,7 @@ static int attach_environment(struct lmdb_store *s, const struct store_options *
     } else {
         TRY(open_attached_writer(s, options));
     }
-    TRY(lmdb_env_error(mdb_env_set_assert(s->env, on_assertion)));
+    TRY(watch_assertions(s));
     s->map = map_base(s->env);
     s->evicted_bytes = lmdb_file_bytes(s);
     return open_tables(s, false);

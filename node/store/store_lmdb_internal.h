@@ -26,8 +26,9 @@ struct lmdb_store {
     const uint8_t *map;
     size_t page_size;
     int lock_fd;
-    bool limited; /* the check at opening had limits */
-    bool rested;  /* the last close was clean */
+    bool limited;               /* the check at opening had limits */
+    bool rested;                /* the last close was clean */
+    atomic_bool is_provisional; /* `env` is an incomplete copy that has not replaced the file yet */
     atomic_bool checking, suspected;
     struct pages_position checked; /* by store_check_slice() */
     unsigned slices;

@@ -735,7 +735,7 @@ static int note_lost(struct log_store *s, struct store_report *report, bool rows
 
 static int recover(struct log_store *s, struct wal_files *files, uint32_t segment_bytes, struct store_report *report) {
     struct wal_losses losses;
-    bool rows_whole = store_report_is_clean(report);
+    bool rows_whole = report->range_count == 0;
     TRY(store_open_mem(&s->index));
     TRY(read_mark(s, &losses));
     TRY(wal_open(files, segment_bytes, &s->mark, &losses, report, &s->wal));
@@ -771,6 +771,7 @@ int store_open_log(const struct store_options *options, struct store_report *rep
     TRY(store_open_lmdb_unlocked(options, findings, &rows));
     int rc = wal_files_open(options->path, &files);
     if (rc == 0) {
+        files->refuses_loss = options->refuses_loss;
         rc = store_open_log_on(rows, files, options->segment_bytes, findings, ret_store);
     }
     if (rc != 0) {

@@ -60,6 +60,30 @@ void store_report_noted(struct store_report *r) {
     }
 }
 
+void store_report_add(struct store_report *r, const struct store_report *file) {
+    if (r->text[0] == '\0') {
+        memcpy(r->text, file->text, sizeof(r->text));
+    }
+    for (const struct store_range *range = file->ranges; range < file->ranges + file->range_count; range++) {
+        store_report_lost(r, range->table, (struct slice){range->first, range->first_size},
+                          (struct slice){range->last, range->last_size});
+    }
+    r->rows += file->rows;
+    r->copied |= file->copied;
+    r->emptied |= file->emptied;
+    r->incomplete |= file->incomplete;
+    r->more |= file->more;
+}
+
+bool store_report_affects(const struct store_report *r, enum txn_table table) {
+    for (size_t i = 0; i < r->range_count; i++) {
+        if (r->ranges[i].table == table || r->ranges[i].table == TABLE_COUNT) {
+            return true;
+        }
+    }
+    return r->more;
+}
+
 bool store_report_is_clean(const struct store_report *r) {
     const bool has_losses = r->rows > 0 || r->last_record > 0 || r->range_count > 0 || r->more;
     const bool was_replaced = r->copied || r->emptied;
@@ -68,14 +92,17 @@ bool store_report_is_clean(const struct store_report *r) {
 
 const char *store_report_outcome(const struct store_report *r) {
     if (r->emptied) {
-        return "its rows could not be copied, so the store starts empty; if other nodes have all the data, delete the "
-               "saved file to free disk space";
+        return "its rows could not be copied, so an empty file takes its place; if the disk is full, free some space "
+               "and restart the node";
     }
     if (r->last_record > 0) {
         return "votes and acknowledged writes may be lost on this node, so it needs the other replicas to recover";
     }
+    if (r->incomplete) {
+        return "the node uses the readable rows, and keeps the original until the others are replaced";
+    }
     if (r->copied) {
-        return "the readable rows were copied to a new file";
+        return "all rows were copied to a new file";
     }
     return "the rest of the file remains in use";
 }

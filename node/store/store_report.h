@@ -30,6 +30,7 @@ struct store_report {
     uint64_t rows;                /* corrupt rows; they read as ERR_DAMAGED, or as absent if the key is corrupt */
     bool copied;                  /* the structure was corrupt, and the readable rows were copied to a new file */
     bool emptied;                 /* the store starts empty; the old file, if there was one, is kept beside it */
+    bool incomplete;              /* rows of the ranges may be absent, which no read would notice */
     /*
      * Some or all journal records in this range are lost, with the votes and acknowledged writes in them. Both are 0 if
      * none are. Every opening reports the range until store_settle() is called.
@@ -48,6 +49,10 @@ void store_report_records(struct store_report *r, uint64_t first, uint64_t last)
 void store_report_noted(struct store_report *r);
 /* Sets the upper bound of the range that was added last. */
 void store_report_until(struct store_report *r, struct slice last);
+/* Adds the report of one LMDB file. */
+void store_report_add(struct store_report *r, const struct store_report *file);
+/* Whether rows of the table may be missing or have corrupt keys. */
+bool store_report_affects(const struct store_report *r, enum txn_table table);
 bool store_report_is_clean(const struct store_report *r);
 /* Describes the consequence, as a clause to append to the text. */
 const char *store_report_outcome(const struct store_report *r);

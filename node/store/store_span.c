@@ -1,6 +1,7 @@
 /* Opens, checks and closes the store of chunks. span_internal.h has an overview. */
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/store/span_internal.h"
+#include "node/system/libc.h"
 
 #define PATH_SUFFIX_MAX 64 /* such as "/4294967294/new/data.mdb" */
 #define MS_PER_S 1000
@@ -280,6 +282,25 @@ static int check_file(struct span_store *s, struct span_file *f, uint64_t deadli
     return check_and_repair(s, f, &options, report);
 }
 
+/* Returns `rc`. The store's error codes have lost the system's cause, so this opens the file again to find it. */
+static int name_failure(const struct span_store *s, uint32_t number, int rc, struct store_report *report) {
+    char path[PATH_SIZE], text[STORE_REPORT_TEXT];
+    if (rc != ERR_IO) {
+        return rc;
+    }
+    span_path(s, number, "/" STORE_DATA_NAME, path);
+    const int fd = open(path, (s->options.read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NONBLOCK);
+    const int cause = fd < 0 ? errno : EIO;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    if (cause != ENOENT && cause != ENOTDIR) {
+        (void)snprintf(report->text, sizeof(report->text), "cannot use %.200s: %s; check the file and its directory",
+                       path, sys_error_text(cause, text, sizeof(text)));
+    }
+    return rc;
+}
+
 /* The files share one time limit, and the newest go first. */
 static int check_files(struct span_store *s, struct store_report *report) {
     uint64_t deadline_ms = 0;
@@ -287,13 +308,12 @@ static int check_files(struct span_store *s, struct store_report *report) {
         deadline_ms = now_ms() + s->options.timeout_ms;
     }
     for (struct span_file *f = span_last_file(s); f != s->home; f = f->hh.prev) {
-        TRY(check_file(s, f, deadline_ms, report));
-        if (f->indexed) {
-            continue;
+        int rc = check_file(s, f, deadline_ms, report);
+        if (rc == 0 && !f->indexed) {
+            rc = span_file_remeasure(s, f);
         }
-        int rc = span_file_remeasure(s, f);
         if (rc != 0 && rc != ERR_NOT_FOUND) {
-            return rc;
+            return name_failure(s, f->number, rc, report);
         }
     }
     return 0;
@@ -320,7 +340,7 @@ static int open_home(struct span_store *s, struct store_report *report) {
 }
 
 /* The last target is still recorded as unindexed. The first write replaces it if it is not suitable. */
-static int resume_writing(struct span_store *s) {
+static int resume_writing(struct span_store *s, struct store_report *report) {
     const struct span_file *f = span_last_file(s);
     while (f->indexed) {
         f = f->hh.prev;
@@ -331,7 +351,7 @@ static int resume_writing(struct span_store *s) {
         TRY(lmdb_env_sync_directory(path)); /* its creation may have been interrupted */
         TRY(lmdb_env_sync_directory(s->path));
     }
-    TRY(span_file_acquire(s, f->number, SPAN_WRITABLE, &s->target));
+    TRY(name_failure(s, f->number, span_file_acquire(s, f->number, SPAN_WRITABLE, &s->target), report));
     if (!s->is_indexed) {
         return 0;
     }
@@ -344,13 +364,14 @@ static int resume_writing(struct span_store *s) {
 }
 
 static int open_files(struct span_store *s, struct store_report *report) {
-    TRY(open_home(s, report));
+    TRY(name_failure(s, SPAN_HOME, open_home(s, report), report));
     TRY(find_files(s, report));
     TRY(check_files(s, report));
     if (s->options.read_only) {
         return 0;
     }
-    return resume_writing(s);
+    TRY(resume_writing(s, report));
+    return span_refill(s, report);
 }
 
 int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store) {

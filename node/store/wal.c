@@ -60,6 +60,7 @@ struct wal {
     struct store_report *report;     /* set only during wal_open() */
     const struct wal_losses *losses; /* likewise */
     struct wal_gaps found;
+    bool has_failed_read;
     int error;                    /* sticky */
     bool writable;                /* the current segment's file is open */
     struct log_segment *segments; /* in ascending order; the first `gone` are released, the last is current */
@@ -185,6 +186,7 @@ static int read_blocks(struct wal *w, uint32_t slot) {
         }
         if (rc == ERR_DAMAGED) {
             memset(w->loaded.bytes + at, 0, size);
+            w->has_failed_read = true;
         } else if (rc != 0) {
             return rc;
         }
@@ -881,6 +883,10 @@ static int open_log(struct wal *w, const struct wal_mark *mark) {
         TRY(check_segment(w, &w->segments[i]));
     }
     check_gaps(w, mark);
+    const bool is_new_loss = w->report->last_record > w->losses->last;
+    if (is_new_loss && w->has_failed_read && w->files->refuses_loss) {
+        return ERR_DAMAGED;
+    }
     if (w->report->last_record == 0) {
         (void)w->files->ops->list(w->files, remove_if_unused, w);
     }

@@ -15,7 +15,8 @@
 
 struct wal_files {
     const struct wal_files_ops *ops;
-    const char *path; /* of the directory */
+    const char *path;  /* of the directory */
+    bool refuses_loss; /* see store_options */
 };
 
 struct wal_files_ops {

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "crypto/minmax.h"
+#include "node/store/originals.h"
 #include "node/uv/address_space_internal.h"
 #include "node/uv/disk_internal.h"
 #include "node/uv/fingerprint_internal.h"
@@ -173,6 +174,11 @@ uint64_t disk_log_position(const struct disk *d) {
 void disk_settle(struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     store_settle(d->stores[env]);
+}
+
+int disk_remove_originals(const struct disk *d, enum disk_env env) {
+    CHECK(env < DISK_ENVS && !d->read_only[env]);
+    return originals_remove(d->writers[env].dir);
 }
 
 uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env) {
@@ -384,6 +390,7 @@ static int locate_stores(struct disk *d) {
 struct opening {
     struct disk *disk;
     enum disk_env env;
+    bool refuses_loss;
     uv_thread_t thread;
     int status;
 };
@@ -419,6 +426,7 @@ static void open_store(void *arg) {
                                     .map_size = d->maps.bytes[use_of(o->env)],
                                     .file_limit = w->file_limit,
                                     .read_only = d->read_only[o->env],
+                                    .refuses_loss = o->refuses_loss,
                                     .segment_bytes = disk_budget_segment(d->capacity),
                                     .space_wait = {writer_pause, w}};
     if (d->waits_for_space) {
@@ -434,15 +442,30 @@ static void open_store(void *arg) {
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
 
+static void reopen_log_if_replicated(struct opening *log, const struct uv_disk_options *options) {
+    struct disk *d = log->disk;
+    struct txn *state;
+    if (!d->stores[DISK_META] || store_begin(d->stores[DISK_META], false, &state) != 0) {
+        return;
+    }
+    log->refuses_loss = options->is_only_copy(state);
+    store_abort(state);
+    if (!log->refuses_loss) {
+        d->reports[DISK_LOG] = (struct store_report){.text = ""};
+        open_store(log);
+    }
+}
+
 /* Opens the stores in parallel, so that a start waits only for the slowest check. */
-static int open_stores(struct disk *d) {
+static int open_stores(struct disk *d, const struct uv_disk_options *options) {
     struct opening openings[DISK_ENVS];
     size_t begun = 0;
     if (d->capacity == 0) {
         return ERR_IO; /* the directory could not be examined */
     }
     for (; begun < DISK_ENVS; begun++) {
-        openings[begun] = (struct opening){.disk = d, .env = (enum disk_env)begun};
+        openings[begun] =
+            (struct opening){.disk = d, .env = (enum disk_env)begun, .refuses_loss = options->is_only_copy != NULL};
         if (uv_thread_create(&openings[begun].thread, open_store, &openings[begun]) != 0) {
             break;
         }
@@ -450,6 +473,10 @@ static int open_stores(struct disk *d) {
     int rc = begun < DISK_ENVS ? ERR_NOMEM : 0;
     for (size_t i = begun; i-- > 0;) {
         CHECK(uv_thread_join(&openings[i].thread) == 0);
+        /* The log is joined last. */
+        if (i == DISK_LOG && options->is_only_copy && openings[i].status == ERR_DAMAGED) {
+            reopen_log_if_replicated(&openings[i], options);
+        }
         if (openings[i].status != 0) {
             d->opening = openings[i].env;
             rc = openings[i].status;
@@ -549,7 +576,7 @@ static int start_up(struct disk *d, const struct uv_disk_options *options, uint6
         grown = disk_budget_capacity(options->capacity, total_bytes * GROWTH_MAX);
     }
     TRY(share_address_space(d, grown));
-    TRY(open_stores(d));
+    TRY(open_stores(d, options));
     d->maps_more_files = can_map_more_files(d);
     return start_threads(d, options);
 }

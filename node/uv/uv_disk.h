@@ -25,6 +25,8 @@ struct uv_disk_options {
     bool waits_for_space;      /* see disk_waits_for_space(); without it, such a write fails with ERR_NO_SPACE */
     bool may_grow;             /* reserve address space for a larger file system, up to `capacity` */
     bool checks_in_background; /* see disk_checking(); without it, the opening checks all of DISK_META */
+    /* Reads DISK_META if DISK_LOG would lose data (store_options.refuses_loss). True fails the opening. May be NULL. */
+    bool (*is_only_copy)(struct txn *state);
 };
 
 #define UV_DISK_READ_THREADS_MAX 64

@@ -10,6 +10,7 @@
 #include "node/store/store_report.h"
 #include "simnet/world/internal.h"
 #include "simnet/world/lmdb_file.h"
+#include "simnet/world/stores.h"
 
 /* ---- misdirected reads ------------------------------------------------------------------------------------------- */
 
@@ -175,6 +176,31 @@ void sim_page_look(struct sim_host *h) {
     h->page = (struct sim_page){0};
 }
 
+uint32_t sim_disk_lose_leaf(struct sim_host *h, enum txn_table table, struct slice first, uint32_t rows) {
+    struct store_report *r = &h->reports[DISK_META];
+    struct slice key;
+    struct txn *t;
+    uint32_t lost = 0;
+    CHECK(!h->up);
+    sim_record_event(h->sim, SIM_FAULT, h->number, table, "lose leaf", 9);
+    CHECK(store_begin(h->stores[DISK_META], true, &t) == 0);
+    for (; lost < rows && txn_seek(t, table, first, &key, NULL) == 0; lost++) {
+        CHECK(txn_del(t, table, key) == 0);
+    }
+    sim_stores_commit(h, DISK_META, t, false);
+    store_report_set(r, "meta/data.mdb", 0, "the disk returned a read error");
+    store_report_lost(r, table, (struct slice){0}, (struct slice){0});
+    r->copied = r->incomplete = true;
+    return lost;
+}
+
+/* A simulated fault replaces no file. */
+int disk_remove_originals(const struct disk *d, enum disk_env env) {
+    (void)d;
+    CHECK(env < DISK_ENVS);
+    return 0;
+}
+
 /* ---- whole stores ------------------------------------------------------------------------------------------------ */
 
 void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
@@ -189,7 +215,7 @@ void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
     } else {
         store_report_set(r, "meta/data.mdb", 0, "the file is too short");
         store_report_lost(r, TABLE_COUNT, (struct slice){0}, (struct slice){0});
-        r->emptied = true;
+        r->emptied = r->incomplete = true;
     }
 }
 

@@ -211,6 +211,11 @@ void sim_disk_scatter(struct sim_host *h);
 uint64_t sim_disk_free_bytes(const struct sim_host *h);
 /* Fails the environment's next commit, unless the host restarts first. */
 void sim_disk_fail_commit(struct sim_host *h, enum disk_env env);
+/*
+ * Makes a leaf of a stopped host's state unreadable: up to `rows` rows from `first` on. Returns their number. To end
+ * the fault, roll DISK_META back to an earlier copy, which fits the log only if no start has written since.
+ */
+uint32_t sim_disk_lose_leaf(struct sim_host *h, enum txn_table table, struct slice first, uint32_t rows);
 /* Makes this fraction of chunk reads return the bytes of another chunk. */
 void sim_disk_misread(struct sim_host *h, uint32_t millionths);
 /* Ends all of the disk faults above. */

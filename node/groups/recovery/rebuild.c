@@ -11,6 +11,7 @@
  * each row. If it finds corruption, it transfers leadership too, and the next leader rebuilds both replicas. */
 
 #include "node/groups/internal.h"
+#include "node/groups/storage/stopped.h"
 
 bool rebuild_is_last_copy(const struct replica *r) {
     struct raft_status status;
@@ -102,14 +103,27 @@ void rebuild_loaded(struct replica *r) {
     log_corruption(r, CORRUPTION_STATE, "at startup", false);
 }
 
-/* The corrupt rows have been overwritten or removed. */
-void rebuild_note_intact(struct replica *r) {
-    struct groups *g = r->groups;
+static void count_as_repaired(struct replica *r) {
     char name[GROUP_NAME_SIZE];
-    if (r->corrupt != 0 && r->missing == RAFT_INTACT) {
-        corruption_repaired(g->params.corruption, (enum corruption_kind)(r->corrupt - 1),
+    if (r->corrupt != 0) {
+        corruption_repaired(r->groups->params.corruption, (enum corruption_kind)(r->corrupt - 1),
                             "%s: all rows are readable again", groups_name(r->group, name));
         r->corrupt = 0;
+    }
+}
+
+/* The corrupt rows have been overwritten or removed. */
+void rebuild_note_intact(struct replica *r) {
+    if (r->missing == RAFT_INTACT) {
+        count_as_repaired(r);
+    }
+}
+
+void groups_note_repaired(struct groups *g) {
+    for (uint32_t i = 0; i < g->count; i++) {
+        if (g->replicas[i] && g->replicas[i]->missing == RAFT_CORRUPT) {
+            count_as_repaired(g->replicas[i]);
+        }
     }
 }
 

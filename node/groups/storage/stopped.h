@@ -34,4 +34,19 @@ int groups_replay(struct txn *txn, const struct machine_arc *arc, const struct g
 int groups_adopt_state(struct txn *txn, uint32_t group, uint32_t self, const struct groups_row *row);
 int groups_adopt_log(struct txn *txn, uint32_t group, uint32_t self, const struct groups_row *row);
 
+/* For the first start after a repair, which has deleted all corrupt rows: no replica counts as corrupt any more. */
+void groups_note_repaired(struct groups *g);
+
+/* ---- sole_copy.c ---- */
+
+/* Whether the replica is its group's only voter, so that no other node can rebuild it. */
+bool groups_row_votes_alone(const struct groups_row *row);
+/* Whether that holds for any replica, according to DISK_META alone. */
+bool groups_state_votes_alone(struct txn *state);
+/* Brings the state of such a replica to the end of its log. `latest` stands in if the group's own time is lost. */
+int groups_complete_state(struct txn *txn, uint32_t group, const struct machine_arc *arc, const struct groups_row *row,
+                          struct machine_time latest);
+/* Takes the state of any other replica out of service, until a snapshot replaces it or no better one is found. */
+int groups_distrust_state(struct txn *txn, uint32_t group, const struct groups_row *row);
+
 #endif

@@ -50,7 +50,7 @@ static int count_rows(struct apply_context *context, enum txn_table table, const
     return scan_end(rc);
 }
 
-static int recount(struct apply_context *context, struct bucket_partition *partition) {
+int machine_partition_recount(struct apply_context *context, struct bucket_partition *partition) {
     struct bucket_count *count = &partition->value.count;
     *count = (struct bucket_count){0};
     struct row_key parts = partition->key;
@@ -69,7 +69,7 @@ static int partition_read(struct apply_context *context, unsigned partition, str
             TRY(apply_ignore_corruption(context, rc));
             out->value.settings = undo_settings_if_corrupt;
         }
-        TRY(recount(context, out));
+        TRY(machine_partition_recount(context, out));
     }
     return machine_layout_get(context->txn, &out->key, &out->value.kind);
 }
@@ -92,7 +92,7 @@ int machine_partition_of(struct apply_context *context, const struct name *name,
 int machine_partition_put(struct apply_context *context, struct bucket_partition *partition) {
     const struct bucket_value *bucket = &partition->value;
     if (partition->unsure) {
-        TRY(recount(context, partition));
+        TRY(machine_partition_recount(context, partition));
     }
     const bool is_configured =
         bucket->settings.changed_ms != 0 || bucket->storage.changed_ms != 0 || bucket->record.created_ms != 0;

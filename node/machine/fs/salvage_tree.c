@@ -88,6 +88,35 @@ bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, str
     return true;
 }
 
+static void count_inode(struct slice key, struct slice value, struct bucket_count *count) {
+    struct fs_inode inode;
+    if (value.size < FS_EPOCH_SIZE || get_u64(key.bytes + key.size - sizeof(uint64_t)) == FS_ROOT) {
+        return;
+    }
+    if (schema_decode(&fs_inode_schema, value.bytes + FS_EPOCH_SIZE, value.size - FS_EPOCH_SIZE, &inode) != 0) {
+        return;
+    }
+    if (inode.links > 0) {
+        count->names++;
+        count->bytes += inode.stored;
+    } else {
+        count->old_bytes += inode.stored;
+    }
+}
+
+int salvage_tree_count(struct txn *txn, struct slice partition, struct bucket_count *count) {
+    struct row_key inodes;
+    struct slice key, value;
+    row_key_set(&inodes, partition);
+    inodes.bytes[inodes.size++] = FS_TAG_INODE;
+    int rc = txn_seek(txn, TABLE_FS_IN_HARD, row_key_slice(&inodes), &key, &value);
+    while (rc == 0 && slice_starts(key, row_key_slice(&inodes))) {
+        count_inode(key, value, count);
+        rc = txn_next(txn, TABLE_FS_IN_HARD, key, &key, &value);
+    }
+    return scan_end(rc);
+}
+
 bool salvage_label_query(const struct salvage_label *label, struct query *out) {
     struct salvage_label expected;
     if (strncmp(label->name.key, LABEL_START, strlen(LABEL_START)) != 0) {

@@ -145,7 +145,8 @@ static const struct situation situations[] = {
     {"damage that is not mended, that is, and that a scrub found before the last start",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
      {{UP, .damage = {3, 1}, .scrub.found = 1}, {UP, .damage = {2, 2}}, {UP, .scrub.found = 2}},
-     "degraded: node 1 has corrupt data that is not repaired yet; if this persists, check the node's log\n"
+     "degraded: node 1 has corrupt data that is not repaired yet; if this persists and no chunks are lost, stop node 1 "
+     "and run 'shoal rescue --repair' there\n"
      "ok: nodes 2 and 3 found corrupt data earlier, and none is known to remain; if it happens again, replace the "
      "disk\n"},
     {"one drains, one is out, one is gone: nothing is missing",

@@ -450,6 +450,7 @@ TEST(a_store_that_began_empty_is_reported_again, setup, teardown) {
     memset(&w->report, 0, sizeof(w->report));
     assert_int_equal(store_open_lmdb(&small, &w->report, &w->store), 0);
     assert_true(w->report.emptied);
+    store_abort(begin(w->store, true));
     for (int i = 0; i < 2; i++) {
         close_store(w);
         assert_int_equal(open_store(w), 0);
@@ -461,17 +462,75 @@ TEST(a_store_that_began_empty_is_reported_again, setup, teardown) {
     assert_true(store_report_is_clean(&w->report));
 }
 
-/* Restores the file as node/store/README.md describes. */
+TEST(an_incomplete_copy_replaces_nothing_without_a_write, setup, teardown) {
+    struct world *w = *state;
+    const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
+    corruption_free_list(w);
+    assert_int_equal(store_open_lmdb(&small, &w->report, &w->store), 0);
+    assert_true(w->report.emptied);
+    close_store(w);
+    assert_int_equal(open_store(w), 0);
+    assert_false(w->report.incomplete);
+    assert_int_equal(check_rows(w), 0);
+}
+
+/* The free pages still hold the removed row. */
+TEST(a_lost_branch_loses_no_row_and_revives_none, setup, teardown) {
+    struct world *w = *state;
+    unsigned salvages = 0;
+    assert_int_equal(open_store(w), 0);
+    struct txn *t = begin(w->store, true);
+    assert_int_equal(txn_put(t, TABLE_REFS, text("removed"), text("value")), 0);
+    assert_int_equal(store_commit(t), 0);
+    t = begin(w->store, true);
+    assert_int_equal(txn_del(t, TABLE_REFS, text("removed")), 0);
+    assert_int_equal(store_commit(t), 0);
+    close_store(w);
+    read_file(w);
+
+    for (size_t at = 2 * PAGE; at < w->size; at += PAGE) {
+        struct page_head head;
+        memcpy(&head, w->whole + at, sizeof(head));
+        if (head.kind != KIND_BRANCH || head.number != at / PAGE) {
+            continue;
+        }
+        w->whole[at] ^= 1;
+        write_file(w, w->whole, w->size);
+        w->whole[at] ^= 1;
+        assert_int_equal(open_store(w), 0);
+        salvages += w->report.copied;
+        assert_int_equal(w->report.range_count, 0);
+        assert_int_equal(check_rows(w), 0);
+        t = begin(w->store, false);
+        assert_int_equal(txn_get(t, TABLE_REFS, text("removed"), NULL), ERR_NOT_FOUND);
+        store_abort(t);
+        close_store(w);
+    }
+    assert_true(salvages > 0);
+}
+
+TEST(a_table_with_a_corrupt_name_keeps_its_rows, setup, teardown) {
+    struct world *w = *state;
+    for (uint8_t *name; (name = memmem(w->whole, w->size, "names", 5)) != NULL;) {
+        name[4] ^= 1;
+    }
+    write_file(w, w->whole, w->size);
+    assert_int_equal(open_store(w), 0);
+    assert_true(w->report.copied);
+    assert_int_equal(check_rows(w), 0);
+}
+
 TEST(a_file_set_aside_survives_the_next_corruption, setup, teardown) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
     char kept[sizeof(w->file) + 16];
     corruption_free_list(w);
     assert_int_equal(store_open_lmdb(&small, NULL, &w->store), 0);
+    store_abort(begin(w->store, true));
     close_store(w);
     assert_int_equal(truncate(w->file, 1), 0);
     assert_int_equal(open_store(w), 0);
-    assert_non_null(strstr(w->report.text, "damaged-2.mdb"));
+    store_abort(begin(w->store, true));
     close_store(w);
     (void)snprintf(kept, sizeof(kept), "%s/damaged-2.mdb", w->directory);
     assert_int_equal(access(kept, F_OK), 0);
@@ -575,6 +634,8 @@ TEST(a_size_that_has_shrunk_in_its_leaf_is_repaired, setup, teardown) {
     flip_in_place(w, size_at + (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? 2 : 1));
     assert_int_equal(try_to_free(w, key), ERR_CORRUPT);
     reopen_bulk(w);
+    assert_true(reported(w, TABLE_CHUNKS, key));
+    (void)put_last(w, key, 0x6020);
     assert_int_equal(try_to_free(w, key), 0);
     assert_int_equal(check_rows(w), 0);
 }
