@@ -27,6 +27,7 @@ struct disaster {
     uint32_t file_count;
     uint64_t delivery_us; /* The operator has no new machines or disks before this time. */
     bool has_forked;      /* The disks hold two histories, of which a rescue keeps one. */
+    bool has_lost_refs;   /* For good, and only the names on all disks together can restore them. */
     bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
 };
 

@@ -150,7 +150,7 @@ bool inventory_needs_rescue(struct disaster *d) {
             return true;
         }
     }
-    return d->has_forked;
+    return d->has_forked || d->has_lost_refs;
 }
 
 /* ---- the judgement ------------------------------------------------------------------------------------------------

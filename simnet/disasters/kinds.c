@@ -7,6 +7,7 @@
 #include "simnet/swarm/rot.h"
 
 #define HALF (PRNG_MILLION / 2)
+#define LEAF_ROWS 20
 #define LATER_FILES 12
 #define DURABLE_SECONDS 20 /* The states of all running replicas then have the earlier files. */
 #define MOMENT_BITS_MAX 24 /* In microseconds: about 17 seconds. */
@@ -167,6 +168,35 @@ static bool strike_rows(struct disaster *d) {
     return scrub_all(d);
 }
 
+/* A leaf of the state is unreadable, for good or during one start. */
+static bool strike_page(struct disaster *d) {
+    static const enum txn_table tables[] = {TABLE_NAMES, TABLE_REFS,    TABLE_BUCKETS, TABLE_APPLIED,
+                                            TABLE_ROOT,  TABLE_CLIENTS, TABLE_LOCAL};
+    struct swarm *w = &d->stage.swarm;
+    const enum txn_table table = tables[prng_below(&d->prng, sizeof(tables) / sizeof(tables[0]))];
+    const uint32_t host = console_host(d);
+    struct swarm_node *n = swarm_node(w, host);
+    switch_off(d, host);
+    struct sim_copy *original = sim_disk_copy(n->host);
+    const uint32_t rows =
+        sim_disk_lose_leaf(n->host, table, (struct slice){0}, (uint32_t)prng_range(&d->prng, 1, LEAF_ROWS));
+    console_log(d, "%" PRIu32 " rows of table %d are unreadable", rows, table);
+    checker_forget_states(w->raft_checker);
+    n->unfit = true;
+
+    sim_host_start(n->host);
+    const bool good = console_wait(d, DURABLE_SECONDS);
+    if (good && prng_chance(&d->prng, HALF / 2)) {
+        console_log(d, "they are readable again");
+        swarm_roll_back(w, host, original, 1u << DISK_META);
+        checker_forget_states(w->raft_checker);
+        n->unfit = false;
+    }
+    d->has_lost_refs = n->unfit && table == TABLE_REFS && d->stage.founders > 1;
+    sim_copy_free(original);
+    return good;
+}
+
 /* While its laptop is away, a server is restored from an old copy, accepts files and may restart. */
 static bool strike_sole_voter(struct disaster *d) {
     enum { SERVER = 1, LAPTOP };
@@ -204,8 +234,9 @@ static const struct disaster_kind kinds[] = {
     {"role-change", shape_three, strike_role_change, .is_drawn = true},
     {"coding-change", shape_three, strike_coding_change, .is_drawn = true},
     {"rotten-chunks", shape_small, strike_chunks, .is_drawn = true},
-    {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = false},
     {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = true},
+    {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = true},
+    {"bad-page", shape_unreplicated, strike_page, .is_drawn = true},
 };
 
 const struct disaster_kind *disaster_kind_at(size_t index) {

@@ -156,6 +156,55 @@ static enum action_outcome combine_directories(struct disaster *d, const struct 
     return taken_if(stage_start_node(&d->stage, 1));
 }
 
+static bool advises(const struct swarm_verdict *verdict, enum remedy_kind kind) {
+    for (uint32_t i = 0; i < verdict->count; i++) {
+        if (verdict->reasons[i].advice.kind == kind) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_exited(const void *host) {
+    return !sim_host_up(host);
+}
+
+static enum action_outcome repair_host(struct disaster *d, uint32_t host) {
+    struct swarm_node *n = swarm_node(&d->stage.swarm, host);
+    console_log(d, "operator: shoal rescue --repair --yes, on host %" PRIu32, host);
+    if (sim_host_up(n->host)) {
+        sim_host_crash(n->host, SIM_CRASH_PROCESS);
+    }
+    n->repairs = true;
+    n->repair_output.lost = loss_printed;
+    n->repair_output.ctx = d;
+    sim_host_start(n->host);
+    if (!stage_run_until(&d->stage, STAGE_CALL_US, has_exited, n->host)) {
+        return ACTION_FAILED;
+    }
+    n->unfit = false;
+    if (n->exit_status != 0) {
+        return follow(d, &(const struct remedy){.kind = console_remedy_in(n->exit_message)});
+    }
+    d->has_consented = true;
+    return taken_if(stage_start_node(&d->stage, host));
+}
+
+static enum action_outcome repair_unless_chunks_are_lost(struct disaster *d, const struct remedy *remedy) {
+    const uint32_t host = copies_host(&d->stage.swarm, remedy->nodes.first[0]);
+    struct swarm_verdict later;
+    if (host == 0) {
+        return ACTION_NONE;
+    }
+    if (!console_wait(d, ROUND_SECONDS) || !console_status(d, host, &later)) {
+        return ACTION_FAILED;
+    }
+    if (!advises(&later, remedy->kind) || advises(&later, REMEDY_REPLACE_LOST)) {
+        return ACTION_NONE;
+    }
+    return repair_host(d, host);
+}
+
 /* The operator has no backup. */
 static enum action_outcome remove_reported_files(struct disaster *d, const struct remedy *remedy) {
     enum action_outcome outcome = ACTION_NONE;
@@ -204,6 +253,8 @@ static const struct obedient_action {
     [REMEDY_RESTORE_QUORUM] = {.starts_nodes = true},
     [REMEDY_REPAIR_OR_FORCE] = {.act = force_removal},
     [REMEDY_COMBINE] = {.act = combine_directories},
+    [REMEDY_COMBINE_NOW] = {.act = combine_directories},
+    [REMEDY_AWAIT_REPAIR] = {.act = repair_unless_chunks_are_lost},
     [REMEDY_REPLACE_UNREADABLE] = {.act = remove_reported_files},
     [REMEDY_REPLACE_LOST] = {.act = remove_lost_files},
     [REMEDY_REMOVE_FILES] = {.act = raise_capacity},
@@ -237,6 +288,17 @@ static enum action_outcome follow_verdict(struct disaster *d, const struct swarm
     return outcome;
 }
 
+/* The advice of a refused start is to retry it first. */
+static bool follow_refused_starts(struct disaster *d) {
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        const struct swarm_node *n = swarm_node(&d->stage.swarm, host);
+        if (n->unfit && n->refused > 1 && console_remedy_in(n->exit_message) == REMEDY_RETRY_OR_REPAIR) {
+            return repair_host(d, host) != ACTION_FAILED;
+        }
+    }
+    return true;
+}
+
 bool obedient_recover(struct disaster *d) {
     struct swarm_verdict verdict = {0};
     d->stage.checking = RUN_HEALTH;
@@ -244,7 +306,7 @@ bool obedient_recover(struct disaster *d) {
         d->delivery_us = sim_now_us(d->stage.swarm.sim) + DELIVERY_US;
     }
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        if (!console_wait(d, ROUND_SECONDS)) {
+        if (!follow_refused_starts(d) || !console_wait(d, ROUND_SECONDS)) {
             return false;
         }
         const uint32_t host = console_host(d);

@@ -372,6 +372,10 @@
     X(state_twice, "state-twice", "I8, staged snapshots and applied indexes rot repeatedly")                           \
     X(state_single, "state-single", "I8, rows that rot on the only node")                                              \
     X(state_all, "state-all", "I8, rows that rot on every node")                                                       \
+    X(sole_unreadable, "sole-unreadable", "I23, the only copy of the names is unreadable for one start")               \
+    X(sole_names, "sole-names", "I23, the only copy loses a name, and is repaired")                                    \
+    X(sole_derived, "sole-derived", "I23, the only copy loses each table that follows from others")                    \
+    X(sole_cut, "sole-cut", "I23, power cuts during the repair of lost references")                                    \
     X(state_left, "state-left", "I8, rows that rot on two nodes, and the third is lost")                               \
     X(state_differs, "state-differs", "I8, a row of a follower's state that was written wrong")                        \
     X(state_leader_differs, "state-leader-differs", "I8, a row of a leader's state that was written wrong")            \

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -76,6 +77,10 @@ void checker_rescued(struct raft_checker *w) {
     for (uint32_t i = 0; i < w->groups; i++) {
         ledger_rescued(&w->ledgers[i]);
     }
+}
+
+void checker_forget_states(struct raft_checker *w) {
+    memset(w->tables, 0, w->groups * sizeof(*w->tables));
 }
 
 const struct raft_config *checker_config(const struct raft_checker *w, uint32_t group) {
@@ -665,6 +670,9 @@ void checker_sample(struct raft_checker *w) {
     for (uint32_t host = 1; host <= w->swarm->count; host++) {
         uint64_t index;
         struct digest digest;
+        if (swarm_node(w->swarm, host)->repairs) {
+            continue; /* Its state changes without log entries. */
+        }
         if (is_due(w, host, group) && read_table(w, host, group, &index, &digest) && index > 0) {
             violation(w, host, group,
                       compare_table(&w->tables[group], index, &digest, &w->hosts[host - 1].states[group]));

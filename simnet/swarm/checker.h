@@ -103,6 +103,8 @@ void checker_restored(struct raft_checker *w, uint32_t host);
 void checker_outlived_clone(struct raft_checker *w, uint32_t host);
 /* Reports that a host is rescued as the only member of every group. */
 void checker_rescued(struct raft_checker *w);
+/* Reports that a fault or a repair changes states without a log entry, so earlier digests no longer apply. */
+void checker_forget_states(struct raft_checker *w);
 /* Forgets the entries and terms that the host has missed. Call it before the rescue, while the host is down. */
 void checker_discard_missed(struct raft_checker *w, uint32_t host);
 /* Returns whether a fault may have destroyed votes or acknowledgements of this replica. */

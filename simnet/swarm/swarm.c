@@ -84,6 +84,7 @@ static void on_failed(void *ctx, int status, const char *message) {
     bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
     n->exit_status = status;
+    snprintf(n->exit_message, sizeof(n->exit_message), "%s", message);
     if (status == ERR_IN_USE && has_clone(w, sim_host_number(n->host))) {
         n->left = n->exited_as_clone = true;
     } else if (!n->excused && !broken && !n->newcomer && !n->unfit) {
@@ -324,6 +325,8 @@ static void boot(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
     sim_disk_make(h);
     if (aim == PARTS_FOUND) {
         found(n);
+    } else if (n->repairs) {
+        swarm_run_repair(n);
     } else if (n->alone) {
         go_alone(n);
     } else {
@@ -344,6 +347,9 @@ static void dead(void *ctx, struct sim_host *h) {
     if (n->founding) {
         bootstrap_stop(n->founding);
     }
+    if (n->repair) {
+        state_repair_stop(n->repair);
+    }
     if (n->rescue) {
         rescue_stop(n->rescue);
     }
@@ -353,9 +359,11 @@ static void dead(void *ctx, struct sim_host *h) {
     }
     sim_host_abandon_ops(h);
     bootstrap_free(n->founding);
+    state_repair_free(n->repair);
     rescue_free(n->rescue);
     node_free(n->node);
     n->founding = NULL;
+    n->repair = NULL;
     n->rescue = NULL;
     n->node = NULL;
     n->ready = false;

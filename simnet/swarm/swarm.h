@@ -9,7 +9,7 @@
 #include "node/runtime/bootstrap.h"
 #include "node/runtime/node.h"
 #include "node/runtime/parts.h"
-#include "node/runtime/rescue.h"
+#include "node/runtime/state_repair.h"
 #include "simnet/world/prng.h"
 #include "simnet/world/sim.h"
 
@@ -33,6 +33,13 @@ struct swarm_node {
     bool alone;                /* The next start rescues the node as the only member. */
     struct rescue *rescue;     /* That rescue, while it runs. */
     bool rescuing;             /* The rescue has read the directory, and now writes it. */
+    bool repairs;              /* Starts run `shoal rescue --repair --yes` instead, until that has ended. */
+    struct state_repair *repair;
+    struct { /* Optional. Receives the files that those runs name. */
+        void (*lost)(void *ctx, enum file_loss kind, const struct name *name);
+        void *ctx;
+    } repair_output;
+    char exit_message[2 * PHRASE_SIZE]; /* Of its last failure. */
     struct identity identity;
     struct forger *forger;              /* Runs in place of the node, or NULL. */
     const struct forger_script *forges; /* If set, the next start runs a forger. */
@@ -186,6 +193,8 @@ void swarm_mix(struct swarm *w, uint32_t number, const struct sim_copy *copy, un
 void swarm_restore_parts(struct swarm *w, uint32_t number, const struct sim_copy *copy);
 /* Makes the next start of a host that is down rescue it as the only member. */
 void swarm_go_alone(struct swarm *w, uint32_t number);
+/* offline_repair.c: runs in place of a node whose `repairs` is set. */
+void swarm_run_repair(struct swarm_node *n);
 /* Runs the periodic checks: each node's own invariants, equal member tables, and the replicas' state of one group. */
 void swarm_check(struct swarm *w);
 
