@@ -21,6 +21,7 @@ after() {
     await_healthy 1 3
     all_there 3
     all_there 1
+    [ "$(status_json 3 '[.damage[] | objects | .found] | add > 0')" = true ] || fail "$1: status does not count it"
     ok "$1: said, and healed"
     stop_node 3
     : >"$work/3.log"

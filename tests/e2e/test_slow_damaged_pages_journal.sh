@@ -1,0 +1,28 @@
+#!/bin/sh
+# Each kind of page in the journal of a node without replicas fails, for one start and for good.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/bad_pages.sh"
+
+fill_node layout=flat
+spoil_each_page log
+
+page='log: the last record'
+reset_node
+start 1
+echo the-last-file >"$work/files/last"
+put 1 "$work/files/last" docs/last >/dev/null || fail "cannot store"
+kill_nodes 1
+rm -r "$work/intact"
+cp -a "$work/1" "$work/intact"
+journal=$(grep -l the-last-file "$work"/1/log/wal-*)
+offset=$(($(grep -abo the-last-file "$journal" | cut -d: -f1) / 4096 * 4096))
+fail_one_start "$journal" "$offset"
+ok "$page is unreadable for one start"
+
+reset_node
+! with_bad_sector "$journal" "$offset" starts || fail "$page: the node serves without it"
+refused 1 'repair --yes' "the loss needs consent" with_bad_sector "$journal" "$offset" shoal 1 rescue --repair
+expect 0 "$page is given up" with_bad_sector "$journal" "$offset" shoal 1 rescue --repair --yes
+with_bad_sector "$journal" "$offset" starts || fail "$page: the node does not start after the repair"
+find_missing
+! grep -vx last "$work/missing" || fail "$page: other files are lost"
