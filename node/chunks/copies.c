@@ -3,6 +3,7 @@
 
 #define COPIES_RETRIED_MS \
     3000 /* before a witness stands in for a busy voter, so that backpressure slows the put (I14) */
+#define COPIES_PART_TIME_MS 400 /* before it stands in for a part-time voter, whose link must not pace the servers */
 
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest) {
     return groups_of(c->params.groups, ring_position(digest));
@@ -43,6 +44,10 @@ void copies_plan(struct copies *c, const struct route *route) {
     }
 }
 
+static bool is_part_time(const struct chunks_params *params, const struct copy *copy) {
+    return groups_member_role(params->groups, copy->node) == MEMBER_PART_TIME;
+}
+
 static bool may_be_source(const struct chunks_params *params, const struct copy *copy) {
     const struct raft_config *config = &copy->copies->config;
     if (copy->node == groups_self(params->groups) || copy->has_failed) {
@@ -67,6 +72,9 @@ const struct copy *copies_source(const struct chunks *chunks, const struct copy 
         return NULL;
     }
     for (const struct copy *earlier = copy->copies->all; earlier < copy; earlier++) {
+        if (is_part_time(&chunks->params, earlier) && !is_part_time(&chunks->params, copy)) {
+            continue;
+        }
         if (may_be_source(&chunks->params, earlier)) {
             if (!groups_zones_differ(g, earlier->node, copy->node)) {
                 return earlier;
@@ -124,7 +132,11 @@ static bool is_expected(void *ctx, uint64_t replica) {
     if (copy->state == COPY_STORED || copy->state == COPY_REFUSED) {
         return copy->state == COPY_STORED;
     }
-    const bool is_overdue = clock_now_ms(outlook->params->clock) >= outlook->copies->began_ms + COPIES_RETRIED_MS;
+    const uint64_t waited_ms = clock_now_ms(outlook->params->clock) - outlook->copies->began_ms;
+    if (is_part_time(outlook->params, copy) && waited_ms >= COPIES_PART_TIME_MS) {
+        return false;
+    }
+    const bool is_overdue = waited_ms >= COPIES_RETRIED_MS;
     return peers_reaches(outlook->params->peers, copy->node) && !(copy->has_failed && is_overdue);
 }
 

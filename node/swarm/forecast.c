@@ -290,6 +290,22 @@ static uint64_t arc_growth(const struct facts *facts, const struct fact *own, co
     return bytes;
 }
 
+/* A witness takes the new chunks of each arc whose reachable data voters are no majority. */
+static void count_stand_in(const struct roster *r, struct node_load *loads) {
+    const uint32_t witness = witness_of(r, r->placement, &no_changes);
+    for (uint32_t arc = 0; witness != 0 && arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
+        const uint32_t *nodes = NULL;
+        const unsigned count = placement_of(r->placement, arc, &nodes);
+        unsigned reachable = 0;
+        for (unsigned k = 0; k < count; k++) {
+            reachable += nodes[k] != witness && peers_reaches(r->params.peers, nodes[k]);
+        }
+        if (2 * reachable <= count) {
+            loads[load_index(witness)].after++;
+        }
+    }
+}
+
 void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
     struct fact fit = {.kind = FACT_FILES_FIT};
     if (!r->placement) {
@@ -301,6 +317,7 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
     }
 
     count_after(r, r->placement, &no_changes, loads);
+    count_stand_in(r, loads);
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct fact *fact = &facts->items[i];
         if (fact->kind != FACT_USABLE || fact->node > MEMBERS_MAX || loads[fact->node].after == 0) {

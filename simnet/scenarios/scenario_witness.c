@@ -104,6 +104,21 @@ void scenario_witness_stands_in(struct script *s) {
     fixture_end(d);
 }
 
+/* The laptop's link carries its pings, but needs minutes for a chunk. */
+void scenario_witness_slow_laptop(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s,
+        &(const struct fixture_options){.nodes = 3, .part_time = NODE(2), .witnesses = NODE(WITNESS), .unique = true});
+    coded_throttle(d, 2, true);
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "first", CODED_FILE_SIZE, CLIENT_ANY);
+    script_expect(s, fixture_wait_response(d, put, HANG_MS) && put->result.status == 0, "a put waits for the laptop");
+    const struct coded_file f = coded_put(d);
+    expect_holders(&f, NODE(1) | NODE(WITNESS), 0, "while the laptop is slow");
+    coded_throttle(d, 2, false);
+    await_holders(&f, DATA_NODES, "when it is fast again");
+    fixture_end(d);
+}
+
 void scenario_witness_full(struct script *s) {
     struct sim_fixture *d = witness_fixture(s, 3);
     fixture_crash(d, 2, SIM_CRASH_POWER);

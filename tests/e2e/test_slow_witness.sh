@@ -54,6 +54,10 @@ witness_metric() { # NAME OPERATOR VALUE
     test "$(shoal $WITNESS metrics | sed -n "s/^shoal_$1 //p")" "$2" "$3"
 }
 
+free_space_is() { # OPERATOR: compares it with the witness's disk
+    test "$(status_json 1 .usable)" "$1" $((WITNESS_MIB << 20))
+}
+
 await_ok() {
     await_healthy 1 3
     wait_for 120 "the verdict ok" says 1 0 '^ok'
@@ -78,7 +82,9 @@ done
 await_ok
 ok "$((FILES * FILE_MIB)) MiB are stored beside a witness of $WITNESS_MIB MiB"
 
+wait_for 60 "the free space of the servers" free_space_is -gt
 stop_node 2
+wait_for 60 "the free space of the witness" free_space_is -lt
 store 1 early
 wait_for 60 "the witness stands in" witness_metric witness_chunks -ge $FILE_MIB
 random_file "$work/file" "${WITNESS_MIB}M"
