@@ -671,6 +671,8 @@ void watch_begin(struct groups *g, enum watch_kind kind);
 enum disk_level admission_level_of(const struct groups *g, uint32_t node);
 /* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
+/* Whether the leader accepts the command although that environment is full. */
+bool admission_fits_key_reserve(struct replica *r, const uint8_t *command, size_t size);
 /* Resigns the leadership of each group whose quorum has no space for the entries that this node has accepted. */
 void admission_review(struct groups *g);
 /* Returns how many entries of an append the follower has space for. */

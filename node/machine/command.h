@@ -365,6 +365,7 @@ bool txn_part_of(const struct command *command, uint64_t *ret_position, bool *re
 /* It changes nothing that a rule of a small put reads (node/groups/requests/early.c). */
 #define COMMAND_KEEPS_PRECEDENTS 16u
 #define COMMAND_KEEPS_BYTES 32u /* It may keep an old version, so it must leave the last free space to purges. */
+#define COMMAND_OF_KEYS 64u     /* It changes a space, so a small one continues after files have filled the disk. */
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
 /* Whether it is a COMMAND_FS, or withdraws one. Only the former sets *ret_tree to the position of its tree. */
 bool command_is_of_tree(const uint8_t *bytes, size_t size, uint64_t *ret_tree);

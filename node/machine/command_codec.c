@@ -159,7 +159,7 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
             return traits;
         }
         if (row->claims) {
-            traits |= row->traits & COMMAND_ADDS_BYTES;
+            traits |= row->traits & (COMMAND_ADDS_BYTES | COMMAND_OF_KEYS);
         }
     }
 

@@ -124,6 +124,8 @@ uint64_t disk_used_bytes(const struct disk *d);
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size);
 /* Returns the enum disk_level (node/base/disk_state.h) that the disk would have after `size` more bytes. */
 unsigned disk_level(const struct disk *d, uint64_t size);
+/* Returns whether small writes of keys fit after `size` more bytes. They may use a part of DISK_LEVEL_NO_DATA. */
+bool disk_takes_keys(const struct disk *d, uint64_t size);
 /*
  * Limits the disk usage to `allowed_bytes`, or to the whole file system if 0. Returns the resulting capacity, which
  * follows the present size of the file system. An increase may not take full effect until the disk is opened again.

@@ -14,9 +14,12 @@
 #define RESERVE_OF_GROWTH(reserve) ((reserve) / 2) /* growth of the chunk files */
 #define RESERVE_OF_NAMES(reserve) ((reserve) / 8 * 3)
 #define RESERVE_OF_SPARE(reserve) ((reserve) / 4) /* a write into free pages still grows the logs */
+#define RESERVE_OF_KEYS(reserve) ((reserve) / 32 * 7)
 #define RESERVE_OF_FOLLOWERS(reserve) ((reserve) / 16 * 3)
 #define RESERVE_OF_LOGS(reserve) ((reserve) / 8)
 #define RESERVE_OF_PURGES(reserve) ((reserve) / 16)
+/* The last part of the capacity, which names leave to small writes of keys. A burst of puts takes some of it. */
+#define CAPACITY_OF_KEYS(reserve) ((reserve) / 4)
 #define LEVEL_WRITE (MIB / 4)  /* a node reports space for names only if this much fits */
 #define WASTE_SHARE 32         /* of the space above the reserve */
 #define WASTE_LEAST (MIB / 4)  /* small commits then need no new blocks */
@@ -176,14 +179,9 @@ uint64_t disk_budget_to_return_cow(uint64_t used_bytes, uint64_t spare_bytes) {
     return MIN(above(spare_bytes, SPARE_KEPT_COW + used_bytes / SPARE_KEPT_SHARE), RETURNED_MAX);
 }
 
-static uint64_t within_limits(const struct disk_usage *usage, enum disk_use use, uint64_t free_space) {
-    if (use == DISK_USE_LOGS) {
-        return free_space;
-    }
-    uint64_t reserve = 0;
-    if (use == DISK_USE_CHUNKS) {
-        reserve = disk_budget_reserve(usage->capacity);
-    }
+/* `reserve` is the part of the capacity that must stay unused. */
+static uint64_t within_capacity(const struct disk_usage *usage, enum disk_use use, uint64_t reserve,
+                                uint64_t free_space) {
     CHECK(reserve <= usage->capacity);
     free_space = MIN(free_space, above(usage->capacity - reserve, usage->used_bytes));
     if (usage->most[use] > 0) {
@@ -192,10 +190,24 @@ static uint64_t within_limits(const struct disk_usage *usage, enum disk_use use,
     return free_space;
 }
 
+static uint64_t within_limits(const struct disk_usage *usage, enum disk_use use, uint64_t free_space) {
+    const uint64_t reserve = disk_budget_reserve(usage->capacity);
+    if (use == DISK_USE_LOGS) {
+        return free_space;
+    }
+    return within_capacity(usage, use, use == DISK_USE_CHUNKS ? reserve : CAPACITY_OF_KEYS(reserve), free_space);
+}
+
 bool free_space_allows(const struct disk_usage *usage, enum disk_use use, uint64_t size) {
     CHECK(use < DISK_USES);
     uint64_t free_space = within_limits(usage, use, space_available(usage, use, size));
     return free_space > 0 && size <= free_space;
+}
+
+bool free_space_takes_keys(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size) {
+    const uint64_t reserve = disk_budget_reserve(logs->capacity);
+    const uint64_t free_space = above(MIN(logs->free_bytes, names->free_bytes), RESERVE_OF_KEYS(reserve));
+    return size < within_capacity(names, DISK_USE_NAMES, 0, free_space);
 }
 
 enum disk_level free_space_level(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size) {

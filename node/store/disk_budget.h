@@ -5,8 +5,8 @@
  * On a completely full file system, a node could not even delete a file. Each kind of write therefore stops at its own
  * level of free space, and the logs, which deletions need, stop last:
  *
- *   free ──▶ chunks stop ──▶ names stop ──▶ followers stop ──▶ logs stop ──▶ purges stop ──▶ 0
- *            the reserve     3/8 of it      3/16               1/8           1/16
+ *   free ──▶ chunks stop ──▶ names stop ──▶ small keys stop ──▶ followers stop ──▶ logs stop ──▶ purges stop ──▶ 0
+ *            the reserve     3/8 of it      7/32                3/16               1/8           1/16
  *
  * Chunks also reuse the free pages in their files. If those are too fragmented, the files may grow until half of the
  * reserve is left. A write that fits easily into the free pages of its file is accepted down to a quarter of the
@@ -82,6 +82,8 @@ uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes);
 enum disk_level free_space_level(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size);
 /* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
 bool free_space_allows(const struct disk_usage *usage, enum disk_use use, uint64_t size);
+/* Whether small writes of keys fit after `size` more bytes. They stop after names, also under a capacity. */
+bool free_space_takes_keys(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size);
 /* The bytes of chunks that still fit: into the file system alone, and within the node's limits too. */
 uint64_t free_space_in_file_system(const struct disk_usage *usage);
 uint64_t free_space_usable(const struct disk_usage *usage);

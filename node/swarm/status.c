@@ -18,6 +18,9 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     } else {
         out->level = DISK_LEVEL_NORMAL;
     }
+    const bool reports_keys =
+        out->level == DISK_LEVEL_NO_DATA && groups_has_feature(r->params.groups, FEATURE_KEY_RESERVE);
+    out->takes_keys = reports_keys && disk_takes_keys(r->params.disk, 0);
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = scrub.ended_ms,

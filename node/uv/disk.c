@@ -103,6 +103,11 @@ unsigned disk_level(const struct disk *d, uint64_t size) {
     return free_space_level(&logs, &names, size);
 }
 
+bool disk_takes_keys(const struct disk *d, uint64_t size) {
+    const struct disk_usage logs = usage_of(d, DISK_LOG), names = usage_of(d, DISK_META);
+    return disk_level(d, 0) <= DISK_LEVEL_NO_DATA && free_space_takes_keys(&logs, &names, size);
+}
+
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     const struct writer *w = &d->writers[DISK_CHUNKS];
     uint64_t whole = atomic_load(&w->total_bytes), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);

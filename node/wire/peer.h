@@ -121,6 +121,7 @@ struct peer_ping {
     bool apart;            /* the sender does not need this connection (node/peers/pruning.c) */
     uint64_t agreed_ms;    /* from an observer: the time on which a majority of the clocks agrees; else 0 */
     enum disk_level level; /* the sender's; needs FEATURE_DISK_LEVELS */
+    bool takes_keys;       /* at DISK_LEVEL_NO_DATA: small writes of keys still fit; needs FEATURE_KEY_RESERVE */
 };
 struct peer_usage {
     uint32_t node;

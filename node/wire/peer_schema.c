@@ -68,8 +68,9 @@ static const struct field ping_fields[] = {
     F_BOOL(struct peer_ping, apart),
     F_RANGE(struct peer_ping, agreed_ms, 0, PEER_WALL_MAX),
     F_RANGE(struct peer_ping, level, 0, DISK_LEVEL_NO_ENTRIES),
+    F_BOOL(struct peer_ping, takes_keys),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 2};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 3};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};

@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "crypto/errors.h"
 #include "node/store/disk_budget.h"
@@ -12,12 +13,14 @@
 #include "simnet/runner/filling.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/scenarios/space_exchange.h"
 #include "simnet/world/disk_space.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define SMALL 20000   /* Stored inline. */
 #define NO_CHUNKS (150 * MIB)
+#define ONLY_KEYS (62 * MIB)
 #define NO_NAMES (56 * MIB)
 #define NO_LOGS (24 * MIB)
 #define NO_PURGES (16 * MIB)
@@ -658,6 +661,34 @@ void scenario_last_reserve(struct script *s) {
     script_expect(s, remove_one(d, 2, "a") == 0, "a purge is refused");
     script_expect(s, stage_check_invite(&d->stage, d->response), "no ticket can be created");
     fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+static int put_key(struct sim_fixture *d, const char *value) {
+    return space_exchange_status(space_send_step(d, 1, "locks", step_put("key", value, 0)));
+}
+
+void scenario_full_keys(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char large[SMALL] = "";
+    memset(large, 'x', sizeof(large) - 1);
+    fill_all(d, ONLY_KEYS);
+    script_require(s, fixture_put(d, 1, "a", 1) == ERR_NO_SPACE, "the disks refuse files");
+    script_expect(s, put_key(d, "small") == 0, "a small key is refused together with files");
+    (void)space_grant_wait(d, 2, "leases", SOON_MS);
+    script_expect(s, put_key(d, large) == ERR_NO_SPACE, "a large key takes the space of locks");
+
+    const uint32_t leader = fixture_leader(d, space_test_group(d, "locks"));
+    fill_all(d, NO_NAMES);
+    script_expect(s, put_key(d, "small") == ERR_NO_SPACE, "a key takes the space of removals");
+    if (!s->failed) {
+        sim_disk_fill(fixture_host(d, leader), ONLY_KEYS);
+    }
+    script_expect(s, put_key(d, "small") == ERR_NO_SPACE, "a key is accepted that fits only on the leader");
+    fill_all(d, SIM_DISK_EMPTY);
+    space_remove_wait(d, 1, "locks");
+    fixture_run_for(d, 2 * SOON_MS);
+    space_remove_wait(d, 1, "leases");
     fixture_end(d);
 }
 

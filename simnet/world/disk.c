@@ -737,6 +737,11 @@ unsigned disk_level(const struct disk *d, uint64_t size) {
     return disk_waits_for_space(d, DISK_LOG) ? DISK_LEVEL_NO_ENTRIES : free_space_level(&usage, &usage, size);
 }
 
+bool disk_takes_keys(const struct disk *d, uint64_t size) {
+    const struct disk_usage usage = usage_now(d);
+    return disk_level(d, 0) <= DISK_LEVEL_NO_DATA && free_space_takes_keys(&usage, &usage, size);
+}
+
 int disk_full(const struct disk *d) {
     const struct disk_usage usage = usage_now(d);
     return free_space_exhausted(&usage);

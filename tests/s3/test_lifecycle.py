@@ -1,6 +1,7 @@
 """Lifecycle rules, and their execution. libfaketime moves the wall clocks."""
 
 import datetime
+import itertools
 import os
 import pathlib
 
@@ -45,6 +46,31 @@ def test_expiry_follows_the_filters(s3, bucket):
     set_rules(s3, bucket, *({"Filter": each, "Expiration": PAST} for each in filters))
     wait_for("the objects expire", lambda: contents(s3, bucket) == [["other-tag", "tmp"], [], []])
     s3.delete_bucket_lifecycle(Bucket=bucket)
+
+
+@pytest.mark.slow
+def test_rules_run_after_small_files_have_filled_the_disks():
+    work = pathlib.Path(os.environ["WORK"])
+    batch = work / "batch"
+    batch.mkdir()
+    for n in range(100):
+        (batch / str(n)).write_bytes(os.urandom(30000))
+    with Swarm(work / "full-lifecycle", 3) as swarm:
+        s3 = swarm.start_gateway().client()
+        s3.create_bucket(Bucket="logs")
+        for node in "123":
+            swarm.shoal("set", node, "capacity=64MiB")
+        folders = (f"logs/{n}/" for n in itertools.count())
+
+        def is_full():
+            """A burst can be refused for a moment, but an empty file only by a disk that stays full."""
+            swarm.run("put", "-r", f"{batch}/", next(folders))
+            return all(b"disk full" in swarm.run("put", "-", f"{next(folders)}empty").stderr for _ in range(50))
+
+        wait_for("the disks are full", is_full)
+        swarm.shoal("lock", "failover", "--", "true")
+        set_rules(s3, "logs", {"Expiration": PAST})
+        wait_for("the objects expire", lambda: s3.list_objects_v2(Bucket="logs", MaxKeys=1)["KeyCount"] == 0)
 
 
 @pytest.mark.slow

@@ -59,7 +59,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     }
 
     enum disk_env full = admission_full_env(r, req->bytes, req->size);
-    if (full != DISK_ENVS) {
+    if (full != DISK_ENVS && !admission_fits_key_reserve(r, req->bytes, req->size)) {
         g->params.metrics->disk_refusals[full]++;
         /* Refuse now, because a disk commit that runs out of space stops the node. */
         const bool hands_over = balance_give_up(r);

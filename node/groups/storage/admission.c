@@ -11,6 +11,7 @@
 #define SPACE_OF_STATE 2
 /* Multiple of its size that an entry needs: in the log, in the state, and as table overhead. */
 #define SPACE_OF_ENTRY 3
+#define SMALL_KEYS_MAX 4096    /* The largest command that may use the reserve of keys: a lock, a lease or a setting. */
 #define NEEDED_AFTER_MS 1000   /* If a refused entry is not committed in this time, the quorum needs this follower. */
 #define RESIGNED_AFTER_MS 6000 /* The leader runs admission_review twice in this time. */
 
@@ -92,6 +93,33 @@ bool groups_only_purges_fit(const struct groups *g, uint32_t group) {
         return true;
     }
     return quorum_is_full(r, RAFT_VOTER, level) || quorum_is_full(r, RAFT_VOTER_OLD, level);
+}
+
+static bool takes_keys(void *ctx, uint64_t id) {
+    const struct replica *r = ctx;
+    const struct groups *g = r->groups;
+    const uint32_t node = raft_config_find(raft_config(r->raft), id)->node;
+    if (node == g->self) {
+        return true;
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    if (!ping || !is_reachable(g, node) || snapshot_was_refused(r, id)) {
+        return false;
+    }
+    return ping->level == DISK_LEVEL_NORMAL || ping->takes_keys;
+}
+
+/* Locks and elections must outlast full buckets: a failover needs them, and so do the rules that remove files. */
+bool admission_fits_key_reserve(struct replica *r, const uint8_t *command, size_t size) {
+    const struct groups *g = r->groups;
+    if (size > SMALL_KEYS_MAX || !(command_traits(command, size) & COMMAND_OF_KEYS)) {
+        return false;
+    }
+    /* Unapplied entries count without a margin, or the burst that fills the disk would also stop the locks. */
+    if (!disk_takes_keys(g->params.disk, SPACE_OF_ENTRY * (uint64_t)size + g->log.excess)) {
+        return false;
+    }
+    return raft_config_quorum(raft_config(r->raft), takes_keys, r);
 }
 
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size) {

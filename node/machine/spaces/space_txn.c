@@ -631,4 +631,4 @@ const struct command_row command_space_txn = {COMMAND_FIELDS(txn_fields),
                                               .apply = space_txn,
                                               .adds_bytes = txn_adds,
                                               .claims = claim_steps,
-                                              .traits = COMMAND_KEEPS_PRECEDENTS};
+                                              .traits = COMMAND_KEEPS_PRECEDENTS | COMMAND_OF_KEYS};

@@ -105,7 +105,9 @@ TEST(removals_outlast_writes_at_any_spare_size) {
 TEST(logs_may_exceed_the_allowance) {
     struct disk_usage r = {.capacity = GIB, .free_bytes = PLENTY, .used_bytes = GIB - 100 * MIB};
     assert_int_equal(most(&r, DISK_USE_CHUNKS), 36 * MIB);
-    assert_int_equal(most(&r, DISK_USE_NAMES), 100 * MIB);
+    assert_int_equal(most(&r, DISK_USE_NAMES), 84 * MIB);
+    assert_true(free_space_takes_keys(&r, &r, 100 * MIB - 1));
+    assert_false(free_space_takes_keys(&r, &r, 100 * MIB));
     assert_true(free_space_allows(&r, DISK_USE_LOGS, GIB));
     r.used_bytes = 2 * GIB;
     assert_false(free_space_allows(&r, DISK_USE_CHUNKS, 0));

@@ -83,7 +83,8 @@ TEST(test_ping) {
                            1000,
                            true,
                            9,
-                           DISK_LEVEL_ONLY_PURGES};
+                           DISK_LEVEL_ONLY_PURGES,
+                           true};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);
@@ -101,6 +102,7 @@ TEST(test_ping) {
     assert_int_equal(out.damage_found, UINT64_MAX);
     assert_int_equal(out.damage_mended, 8);
     assert_int_equal(out.disk, in.disk);
+    assert_true(out.takes_keys);
     assert_int_equal(out.scrub.ended_ms, 1);
     assert_int_equal(out.scrub.rows, 2);
     assert_int_equal(out.scrub.chunks, UINT64_MAX);

@@ -126,7 +126,8 @@ static inline void sample_pings(struct samples *s) {
                              1000,
                              true,
                              0,
-                             DISK_LEVEL_NORMAL};
+                             DISK_LEVEL_NORMAL,
+                             false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -145,7 +146,8 @@ static inline void sample_pings(struct samples *s) {
                               UINT32_MAX,
                               false,
                               0,
-                              DISK_LEVEL_NORMAL};
+                              DISK_LEVEL_NORMAL,
+                              false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);

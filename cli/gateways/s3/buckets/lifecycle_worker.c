@@ -1,5 +1,5 @@
 /* Elects one gateway, which sweeps the buckets that have lifecycle rules. A pass first updates the record of the
- * swarm's time: begin_pass -> time_loaded -> clock_read -> probe_removed -> time_saved. If a sweep is due, it then
+ * swarm's time: begin_pass -> time_loaded -> clock_read -> time_saved. If a sweep is due, it then
  * repeats next_bucket -> record_read -> bucket_swept. A failed reading or sweep is retried after RETRY_MS. */
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 
@@ -7,12 +7,13 @@
 #include <time.h>
 
 #include "cli/gateways/s3/buckets/lifecycle_sweep.h"
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
 #define ELECTION "s3-system/lifecycle"
-#define CLOCK_PROBE "s3-system/clock"
+#define CLOCK_PURPOSE "s3 lifecycle"
 #define TIME_SPACE "s3-system/time"
 #define TIME_KEY "lifecycle"
 #define READING_MS 600000 /* A restart loses the time since the last reading. */
@@ -101,12 +102,8 @@ static void time_saved(struct shoal_op *op, void *ctx) {
     }
 }
 
-static void probe_removed(struct shoal_op *op, void *ctx) {
-    struct s3_lifecycle_worker *w = ctx;
+static void save_time(struct s3_lifecycle_worker *w) {
     struct buf record;
-    if (shoal_wait(op) == SHOAL_PENDING) {
-        return;
-    }
     buf_init(&record, S3_TIME_RECORD_MAX);
     s3_lifecycle_time_encode(&w->time, &record);
     CHECK(record.error == 0);
@@ -114,16 +111,16 @@ static void probe_removed(struct shoal_op *op, void *ctx) {
     buf_release(&record);
 }
 
-/* The start of an upload, which is aborted at once, shows the swarm's time without creating a file. */
+/* An attestation shows the swarm's time without a write, which full disks would refuse. */
 static void clock_read(struct shoal_op *op, void *ctx) {
     struct s3_lifecycle_worker *w = ctx;
-    const struct shoal_file *probe;
-    int rc = shoal_file_info(op, &probe);
+    const struct shoal_attestation *probe;
+    int rc = shoal_attestation_result(op, &probe);
     if (rc == 0) {
-        s3_lifecycle_time_advance(&w->time, probe->modified_ms, (uint64_t)time(NULL) * 1000, shoal_now_ms());
+        s3_lifecycle_time_advance(&w->time, probe->issued_ms, (uint64_t)time(NULL) * 1000, shoal_now_ms());
         /* Rules fall due at midnight UTC, so the next pass runs shortly after that. */
-        schedule_pass(w, DAY_MS - s3_lifecycle_time_now(&w->time, probe->modified_ms) % DAY_MS + RETRY_MS);
-        start_op(w, shoal_upload_abort(w->shoal, CLOCK_PROBE, &probe->version), probe_removed);
+        schedule_pass(w, DAY_MS - s3_lifecycle_time_now(&w->time, probe->issued_ms) % DAY_MS + RETRY_MS);
+        save_time(w);
     } else if (rc != SHOAL_PENDING) {
         reading_failed(w, shoal_op_error(op));
     }
@@ -146,7 +143,7 @@ static void time_loaded(struct shoal_op *op, void *ctx) {
                        "its record is malformed; check the clocks, and run 'shoal kv rm " TIME_SPACE " " TIME_KEY "'");
         return;
     }
-    start_op(w, shoal_upload_begin(w->shoal, CLOCK_PROBE, NULL), clock_read);
+    start_op(w, shoal_attest(w->shoal, CLOCK_PURPOSE, 1), clock_read);
 }
 
 static void begin_pass(struct s3_lifecycle_worker *w, uint64_t now_ms) {
