@@ -9,6 +9,7 @@
 #define VERSION_8_KINDS 42
 #define VERSION_9_KINDS 45
 #define VERSION_10_KINDS 49
+#define VERSION_11_KINDS 51
 #define NAME_PUT 0
 #define VERSION_10_PUT_ITEMS 19
 #define FS 46
@@ -59,6 +60,11 @@ bool version_10_entry(const uint8_t *bytes, size_t size) {
     return !read_head(bytes, size, &kind, &items) ||
            (kind < VERSION_10_KINDS && (kind != NAME_PUT || items <= VERSION_10_PUT_ITEMS) &&
             (kind != FS || items <= VERSION_10_FS_ITEMS) && (kind != SPACE_SET || items <= items_max[kind]));
+}
+
+bool version_11_entry(const uint8_t *bytes, size_t size) {
+    size_t kind = 0, items = 0;
+    return !read_head(bytes, size, &kind, &items) || kind < VERSION_11_KINDS;
 }
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {
