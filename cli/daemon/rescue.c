@@ -496,7 +496,7 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_rescue = {
     .name = "rescue",
-    .summary = "inspect a stopped node, or recover from corruption, new addresses or a lost quorum",
+    .summary = "inspect a stopped node, or recover from corruption or a lost quorum",
     .synopsis = "  shoal rescue [-d DIR]\n"
                 "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
                 "  shoal rescue [-d DIR] --repair [--yes]\n"

@@ -23,6 +23,10 @@ is_rebuilt() {
     healthy 3 3
 }
 
+has_no_original() {
+    [ -z "$(find "$work/3" -name 'damaged-*')" ]
+}
+
 heals() { # WHAT
     : >"$work/3.log"
     start 3
@@ -31,6 +35,7 @@ heals() { # WHAT
     */data.mdb* | log/wal-* | *rebuilt) wait_for 60 "$1: the node is rebuilt" is_rebuilt ;;
     *) ! grep -q 'retired' "$work/3.log" || fail "$1: the node gives up its replicas" ;;
     esac
+    wait_for 60 "$1: the replaced file is deleted" has_no_original
     must_be_same 3 small "$work/small"
     must_be_same 3 large "$work/large"
     put 3 "$work/small" written >/dev/null || fail "$1: the node stores nothing"
