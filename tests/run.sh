@@ -3,7 +3,7 @@
 #   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
 #   tidy     clang-tidy on the most recently changed files, and then on a sample of all
 #   previous the previous release's tests of the commands, S3 and Python, against this build
-#   slow     the scenarios, models and some seeds; then the other tests with the label "slow", for SLOW_SECONDS in all
+#   slow     the scenarios, models and some seeds, and as many other "slow" tests as can start within SLOW_SECONDS
 #   release  build the release program and check its hardening
 #   asan     the unit tests and a sample of the others under the address and undefined-behaviour sanitizers
 #   tsan     the unit tests that use threads, and a sample of such end-to-end tests, under the thread sanitizer
@@ -29,6 +29,7 @@ export LC_ALL=C SAMPLE_KEY
 
 later_stages='tidy previous slow release asan tsan fuzz'
 slow_seconds=${SLOW_SECONDS:-1100}
+leading_tests=12
 subjects=$(sh tests/subjects.sh list | xargs)
 
 build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev
@@ -243,16 +244,22 @@ sample_tests() { # COUNT PRESET [CTEST-ARGUMENT...]
     list_tests "$@" | sh tests/sample.sh pick "$size" "$*"
 }
 
+slow_tests_in_order() {
+    { list_tests dev -L long && list_tests dev -L slow -L e2e -LE long; } | sh tests/sample.sh order slow
+}
+
 tests_of() { # STAGE
     case $(kind_of "$1") in
     subject) list_tests dev -E lint_tidy | sh tests/subjects.sh of | awk -F '\t' -v word=" $1 " 'index(" " $1 " ", word) { print $2 }' ;;
     dev) list_tests dev -LE slow -E lint_tidy ;;
     previous) list_tests dev -L previous -LE long ;;
     slow)
+        # The tests that always run must not use up the time of the latest change.
+        slow_tests_in_order | sed -n "1,${leading_tests}p"
         sample_tests 1 dev -L seeds
         sample_tests 2 dev -L regression
         list_tests dev -L slow -LE 'e2e|long|previous|seeds|regression'
-        { list_tests dev -L long && list_tests dev -L slow -L e2e -LE long; } | sh tests/sample.sh order slow
+        slow_tests_in_order | sed "1,${leading_tests}d"
         ;;
     release) say lint_hardening ;;
     asan)

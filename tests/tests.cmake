@@ -16,7 +16,7 @@ set(unsampled_timeout 7200) # for a test that takes a sample of its own, which S
 add_custom_target(threaded)
 
 set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 e2e_slow_failover e2e_slow_minio
-    e2e_slow_package e2e_slow_part_time e2e_slow_python e2e_slow_s3 e2e_slow_soak e2e_slow_web_pages
+    e2e_slow_package e2e_slow_part_time e2e_slow_python e2e_slow_s3 e2e_slow_s3_restarts e2e_slow_soak e2e_slow_web_pages
     e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni
     previous_slow_python previous_slow_s3)
 
@@ -28,6 +28,8 @@ function(add_test_in_time name)
   endif()
   add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh ${seconds} ${ARGN})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+  # A shell goes on after a misspelt check, and Python after a failed assertion in a thread.
+  set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
 endfunction()
 
 add_library(test_runner STATIC ${tests}/unit/test.c ${tests}/unit/test_main.c)
@@ -197,8 +199,6 @@ if(TARGET shoal)
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900
                          ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
-    # A shell goes on after a misspelt check, and Python after a failed assertion in a thread.
-    set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
     # ctest starts the tests with the highest cost first, so that no long test runs alone at the end.
     if(name MATCHES "^e2e_(slow_.*|addresses|captured_member|crowd|lives|membership|power_cuts|spaces|compat_.*|upgrade.*)$")
       set_tests_properties(${name} PROPERTIES COST 50)
@@ -217,7 +217,7 @@ if(TARGET shoal)
 endif()
 
 # The previous release's tests of the commands, S3 and Python. The two long ones take turns with the other slow tests.
-foreach(name backup coordination file_commands jobs keys leading_options objects python recipes remote_clients s3 slow_cli
+foreach(name agent backup coordination file_commands jobs keys leading_options objects python recipes remote_clients s3 slow_cli
         slow_python slow_s3 slow_submit tree_folders tree_safety trees txns versions)
   add_test_in_time(previous_${name} sh ${tests}/compat/previous/run.sh ${name})
   set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 900

@@ -106,17 +106,18 @@ at_exit() {
     status=$?
     trap '' HUP INT TERM
     trap - EXIT
-    if [ -e "$work/.failures" ]; then
-        echo '--- the failed checks:'
-        cat "$work/.failures"
-        status=1
-    fi
+    [ ! -e "$work/.failures" ] || status=1
     [ "$status" -ne 0 ] || ends_well || status=1
     [ "$status" -eq 0 ] || [ "$status" -eq 77 ] || show_logs
     # shellcheck disable=SC2086 # a list
     signal KILL $pids 2>/dev/null
     wait 2>/dev/null
     at_end
+    if [ -e "$work/.failures" ]; then
+        echo '--- the failed checks:'
+        cat "$work/.failures"
+        status=1
+    fi
     if [ -n "${KEEP:-}" ]; then
         echo "kept: $work"
     else

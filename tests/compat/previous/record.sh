@@ -2,9 +2,9 @@
 # which would otherwise hide the rest of its script.
 # shellcheck shell=dash
 
-# Prints the failed tests that pytest or unittest has reported since the previous call of fail.
+# Prints the failed tests that pytest or unittest has reported since the previous call of fail, and any interruption.
 failed_python_tests() {
-    tac "$PREVIOUS_TREE/output" | sed -nE '/^FAIL  /q; s/^(FAILED|ERROR) ([^ ]+\.py.*)/\2/p; s/^(FAIL|ERROR): //p'
+    tac "$PREVIOUS_TREE/output" | sed -nE '/^FAIL  /q; s/^(FAILED|ERROR) ([^ ]+\.py.*)/\2/p; s/^(FAIL|ERROR): //p; /^!!!/p'
 }
 
 fail() {

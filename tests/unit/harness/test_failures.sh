@@ -19,4 +19,5 @@ ends_with 1 'fail "the check"'
 ends_with 1 'echo | expect 0 "the check" false; true'
 ends_with 1 "value=\$(fail 'the check'); true"
 ends_with 1 '(fail "the check") >/dev/null & wait'
+ends_with 1 'at_end() (fail "the check")'
 ends_with 1 '(fail "the check"); skip "a reason"'
