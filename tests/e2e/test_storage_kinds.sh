@@ -19,7 +19,7 @@ for bytes in 16384 32768; do
     stop_node "$bytes"
     dd if=/dev/zero of="$work/$bytes/chunks/data.mdb" bs=512 count=1 conv=notrunc status=none
     start "$bytes"
-    grep -q 'the readable rows were copied' "$work/$bytes.log" || fail "the store was not repaired"
+    grep -q 'the node uses the readable rows' "$work/$bytes.log" || fail "the store was not repaired"
     must_be_same "$bytes" file "$work/file"
     stop_node "$bytes"
     ok "a store with pages of $bytes bytes survives the loss of its first sector"

@@ -90,8 +90,11 @@ done
 s sync --no-xattrs risky b/large/
 
 # Without its capabilities, root is bound by modes like any other owner.
+try_unprivileged() {
+    setpriv --bounding-set=-all --inh-caps=-all "$SHOAL" "$@" >said 2>&1
+}
 unprivileged() {
-    setpriv --bounding-set=-all --inh-caps=-all "$SHOAL" "$@" >said 2>&1 || fail "shoal $*: $(cat said)"
+    try_unprivileged "$@" || fail "shoal $*: $(cat said)"
 }
 mkdir -p locked/dir && echo 1 >locked/dir/file && setfattr -n user.note -v x locked/dir locked/dir/file
 chmod 444 locked/dir/file && chmod 555 locked/dir
@@ -106,7 +109,8 @@ ok "read-only files and directories with extended attributes can be restored aga
 
 head -c 100000 /dev/urandom >secret && chmod 400 secret
 s put secret b/secret
-! (trap '' XFSZ && ulimit -f 8 && unprivileged get --resume b/secret locked.file) >/dev/null || fail "no write failed"
+! (trap '' XFSZ && ulimit -f 8 && try_unprivileged get --resume b/secret locked.file) || fail "no write failed"
+says 'File too large'
 [ "$(stat -c %a locked.file.*.shoal-part)" = 600 ] || fail "a partial download is not private and writable"
 unprivileged get --resume b/secret locked.file
 cmp -s secret locked.file || fail "a resumed download differs"

@@ -130,6 +130,7 @@ BEGIN {
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
     except("node/store/store_lmdb.c", "node/system/libc.h") # the allocator; no system call
+    except("node/store/store_span.c", "node/system/libc.h") # the text of an error; no system call
     except("crypto/libcrypto.c", "dlfcn.h")
     except("crypto/libcrypto.h", "openssl/evp.h openssl/md5.h openssl/sha.h")
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call

@@ -12,6 +12,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/base/metrics.h"
+#include "node/store/disk_budget.h"
 #include "node/store/txn.h"
 #include "node/uv/uv_disk.h"
 #include "tests/unit/test.h"
@@ -494,25 +495,28 @@ TEST(test_a_closing_disk_is_usable_until_it_reports_its_close, setup, teardown) 
 TEST(test_free_space_shrinks_with_use_and_meta_has_a_reserve, setup, teardown) {
     struct place *p = *state;
     assert_true(disk_has_space(p->disk, DISK_CHUNKS, 1u << 20));
-    assert_true(disk_has_space(p->disk, DISK_META, CAPACITY - 1));
-    assert_false(disk_has_space(p->disk, DISK_META, CAPACITY + 1));
+    const uint64_t for_names = CAPACITY - disk_budget_reserve(CAPACITY) / 4;
+    assert_true(disk_has_space(p->disk, DISK_META, for_names - 1));
+    assert_false(disk_has_space(p->disk, DISK_META, for_names + 1));
+    assert_true(disk_takes_keys(p->disk, CAPACITY - 1));
+    assert_false(disk_takes_keys(p->disk, CAPACITY + 1));
     /* the log ignores the capacity, so that removals stay possible */
     assert_true(disk_has_space(p->disk, DISK_LOG, CAPACITY + 1));
     assert_false(disk_has_space(p->disk, DISK_CHUNKS, CAPACITY - 1)); /* the reserve */
     assert_false(disk_has_space(p->disk, DISK_CHUNKS, UINT64_MAX));
-    struct probe *b = probes_new(p, 500, run_write);
-    for (uint32_t i = 0; i < 500; i++) { /* 31.25 MiB of 32 */
+    struct probe *b = probes_new(p, 450, run_write);
+    for (uint32_t i = 0; i < 450; i++) { /* 28 MiB of 32 */
         b[i].size = PIECE;
         disk_write(p->disk, DISK_CHUNKS, &b[i].op);
     }
-    wait_done(p, 500);
+    wait_done(p, 450);
     /* The writer measures the sizes again within a second, also when idle. The test's timer bounds this loop. */
     while (disk_has_space(p->disk, DISK_CHUNKS, 0)) {
         (void)uv_run(&p->loop, UV_RUN_NOWAIT);
         uv_sleep(5);
     }
     assert_true(disk_has_space(p->disk, DISK_META, 1024));
-    assert_true(disk_used_bytes(p->disk) >= (uint64_t)500 * PIECE);
+    assert_true(disk_used_bytes(p->disk) >= (uint64_t)450 * PIECE);
     assert_true(disk_used_bytes(p->disk) < CAPACITY);
     free(b);
 }
