@@ -28,6 +28,7 @@
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "node/swarm/internal.h"
+#include "node/swarm/lineage_internal.h"
 
 #define ARC_BITS 2 /* Every fixture has four arcs. */
 #define ARCS (1u << ARC_BITS)
@@ -403,12 +404,24 @@ static void copy_scrub_row(struct txn *t, struct txn *copy) {
            row.info.found, row.info.last_rows, row.info.last_chunks);
 }
 
+static void copy_lineage_row(struct txn *t, struct txn *copy) {
+    struct lineage lineage;
+    require(lineage_get(t, &lineage) == 0 && lineage_put(copy, &lineage) == 0, "the ancestors row fails");
+    for (const struct incarnation_mark *end = lineage.ends; end < lineage.ends + lineage.count; end++) {
+        printf("ancestor: number %" PRIu64 " nonce %" PRIu64 " record %" PRIu64 "\n", end->life.number, end->life.nonce,
+               end->record);
+    }
+}
+
 static void check_local(struct txn *t, const char *store) {
     struct txn *copy = open_memory();
     copy_identity_rows(t, copy);
     copy_incarnation_rows(t, copy);
     if (has_local(t, "epoch")) {
         copy_member_rows(t, copy);
+    }
+    if (has_local(t, "ancestors")) {
+        copy_lineage_row(t, copy);
     }
     copy_scrub_row(t, copy);
     printf("table local of %s: %s\n", store, same_table(t, copy, TABLE_LOCAL) ? "reproduced" : "DIFFERS");

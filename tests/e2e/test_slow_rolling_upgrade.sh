@@ -1,12 +1,12 @@
 #!/bin/sh
 # Three real nodes of an earlier release are upgraded one at a time under load, with one rollback.
 #
-# A run takes one release, 361ed56, 88d52cbb (0.3.0) or aa2a776a (0.4.0). tests/sample.sh selects it, unless
+# A run takes one release, 361ed56, 88d52cbb (0.3.0), aa2a776a (0.4.0) or 163b185b (0.5.0). tests/sample.sh selects it, unless
 # OLD_RELEASE names it or OLD_SHOAL is its program. The program is otherwise built from git history, and kept beside the new one.
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 set -u
 if [ -z "${OLD_RELEASE:-}${OLD_SHOAL:-}" ]; then
-    for release in $(printf '%s\n' 361ed56 88d52cbb aa2a776a | sh "$(dirname "$0")/../sample.sh" pick 1 releases); do
+    for release in $(printf '%s\n' 361ed56 88d52cbb aa2a776a 163b185b | sh "$(dirname "$0")/../sample.sh" pick 1 releases); do
         OLD_RELEASE=$release sh "$0" || exit
     done
     exit 0
@@ -22,6 +22,7 @@ if [ ! -x "$old" ]; then
     sh "$e2e/build_release.sh" "$release" "$old" || exit
 fi
 case $("$old" --version 2>&1) in
+'shoal 0.5.0'*) protocol=11 refusal='protocol version|store format' ;;
 'shoal 0.4.0'*) protocol=10 refusal='protocol version|store format' ;;
 'shoal 0.3.0'*) protocol=9 refusal='protocol version|store format' ;;
 *) protocol=6 refusal='incompatible version|format' ;;
@@ -168,7 +169,7 @@ mkdir tree
 echo text >tree/file
 expect 0 'a file system' "$new" bucket create shared layout=fs
 expect 0 'the old client stores files in it' "$old" sync tree shared/s/
-is_refused 'upgrade it' 'but gets no history of it' "$old" sync --back --delete --at 1h tree shared/s/
+[ "$protocol" -gt 10 ] || is_refused 'upgrade it' 'but gets no history of it' "$old" sync --back --delete --at 1h tree shared/s/
 [ "$protocol" -gt 9 ] || is_refused 'bucket shared; upgrade' 'and makes no backup' "$old" backup flat
 expect 0 'an encrypted bucket' "$new" bucket create --encrypt private
 expect 0 'with a file' "$new" sync tree private/
