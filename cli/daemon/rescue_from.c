@@ -108,6 +108,10 @@ static int make_temporary(struct merge_run *r) {
 }
 
 static int open_sources(struct merge_run *r) {
+    uint64_t result_bytes_max = 0;
+    for (uint32_t i = 0; i < r->options->source_count; i++) {
+        result_bytes_max += rescue_tree_bytes(r->options->sources[i]);
+    }
     while (r->sources_opened < r->options->source_count) {
         uint32_t i = r->sources_opened;
         char path[SUBPATH_MAX];
@@ -116,7 +120,7 @@ static int open_sources(struct merge_run *r) {
             return cannot_create(path);
         }
         r->sources_opened++;
-        TRY(rescue_source_open(&r->sources[i], &r->world, r->options->sources[i], path));
+        TRY(rescue_source_open(&r->sources[i], &r->world, r->options->sources[i], path, result_bytes_max));
     }
     return 0;
 }

@@ -17,8 +17,12 @@ struct rescue_source {
     struct disk *disk;
 };
 
-/* `scratch` is a new directory, for copies of the stores that cannot be opened read-only. Close it in any case. */
-int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch);
+/* `scratch` is a new directory, for copies of the stores that cannot be opened read-only. An optional copy leaves
+ * `reserved_bytes` free there. Close the source in any case. */
+int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch,
+                       uint64_t reserved_bytes);
+/* The size of a file, or of all that is readable in a directory. */
+uint64_t rescue_tree_bytes(const char *path);
 void rescue_source_close(struct rescue_source *s, struct uv_world *world);
 /* Closes *disk, if it is open, and waits for that. */
 void rescue_close_disk(struct uv_world *world, struct disk **disk);

@@ -5,12 +5,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "node/daemon/datadir.h"
@@ -139,6 +141,30 @@ int rescue_empty_directory(const char *path) {
     return ERR_IO;
 }
 
+static uint64_t tree_bytes(const char *path, int depth) { /* NOLINT(misc-no-recursion): it has a limit */
+    char child[PATH_MAX];
+    struct stat st;
+    if (depth > COPY_DEPTH_MAX || stat(path, &st) != 0) {
+        return 0;
+    }
+    uint64_t bytes = (uint64_t)st.st_size;
+    DIR *list = opendir(path);
+    if (!list) {
+        return bytes;
+    }
+    for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
+        if (entry->d_name[0] != '.' && join_path(child, path, entry->d_name) == 0) {
+            bytes += tree_bytes(child, depth + 1);
+        }
+    }
+    closedir(list);
+    return bytes;
+}
+
+uint64_t rescue_tree_bytes(const char *path) {
+    return tree_bytes(path, 0);
+}
+
 /* ---- the source -------------------------------------------------------------------------------------------------- */
 
 static bool has_file(const char *path, enum disk_env env, const char *name) {
@@ -221,17 +247,43 @@ static int original_found(void *ctx, const char *file) {
     return ERR_EXISTS;
 }
 
-/* Only a writable store takes chunks back from the originals of corrupt files. */
-static bool needs_copy(const char *path, enum disk_env env) {
+static int print_unread_original(void *ctx, const char *file) {
+    const uint64_t *needed_bytes = ctx;
+    printf("%s is not read; if files are missing, retry with %" PRIu64
+           " MiB more space in the target (in $TMPDIR for a dry run)\n",
+           file, (*needed_bytes >> 20) + 1);
+    return 0;
+}
+
+static int add_original_bytes(void *ctx, const char *file) {
+    uint64_t *bytes = ctx;
+    *bytes += rescue_tree_bytes(file);
+    return 0;
+}
+
+/* Only a writable store takes chunks back from the originals of corrupt files. That copy is optional, so it is made
+ * only if the restored chunks and `reserved_bytes` fit beside it. */
+static bool needs_copy(const char *path, enum disk_env env, const char *scratch, uint64_t reserved_bytes) {
     char store[PATH_MAX];
-    if (env == DISK_CHUNKS && join_path(store, path, parts_env_name(env)) == 0) {
-        return originals_visit(store, original_found, NULL) == ERR_EXISTS;
+    struct statvfs fs;
+    if (env != DISK_CHUNKS || join_path(store, path, parts_env_name(env)) != 0) {
+        return env == DISK_LOG;
     }
-    return env == DISK_LOG;
+    if (originals_visit(store, original_found, NULL) != ERR_EXISTS) {
+        return false;
+    }
+    uint64_t needed_bytes = reserved_bytes + rescue_tree_bytes(store);
+    (void)originals_visit(store, add_original_bytes, &needed_bytes);
+    if (statvfs(scratch, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= needed_bytes) {
+        return true;
+    }
+    (void)originals_visit(store, print_unread_original, &needed_bytes);
+    return false;
 }
 
 /* A store that the source lacks starts empty in the scratch directory. */
-int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch) {
+int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch,
+                       uint64_t reserved_bytes) {
     char reason[STORE_REPORT_TEXT] = "";
     enum disk_env failed = DISK_LOG;
     struct uv_disk_options options = {.dir = scratch,
@@ -243,7 +295,7 @@ int rescue_source_open(struct rescue_source *s, struct uv_world *world, const ch
     *s = (struct rescue_source){.path = path, .lock_fd = -1};
     TRY(check_source(s));
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        options.read_only[env] = !needs_copy(path, env) && has_store(path, env);
+        options.read_only[env] = !needs_copy(path, env, scratch, reserved_bytes) && has_store(path, env);
         if (has_store(path, env)) {
             TRY(mirror_store(s, scratch, env, !options.read_only[env]));
         }
