@@ -51,6 +51,13 @@ struct store_damage {
     enum { DAMAGE_NONE, DAMAGE_FOUND, DAMAGE_REPAIRED, DAMAGE_REPLACED } phase;
 };
 
+struct voter_poll {
+    uint32_t node;   /* the last one that this round has queried; 0: none */
+    uint32_t rounds; /* in a row that found no chunk missing or lost */
+    bool is_waiting; /* for a response */
+    uint64_t rests_until_ms;
+};
+
 struct node {
     struct node_params params;
     struct identity identity;
@@ -66,6 +73,7 @@ struct node {
     struct rescue_row rescued; /* found if a rescue preceded this start */
     struct repair_row repaired;
     struct store_damage damage[DISK_ENVS];
+    struct voter_poll voter_poll;
     uint64_t generation;    /* given to the environments at this start (generation.c) */
     bool chunks_unverified; /* the chunk store lacks this generation, so the next start also checks all chunks */
     struct peer_ping ping;  /* the last ping built */
@@ -160,6 +168,8 @@ bool store_damage_needs_survey(const struct node *n);
 bool store_damage_allows_start(struct node *n, const struct groups_row *rows, uint32_t count);
 void store_damage_count(struct node *n);
 void store_damage_check(struct node *n); /* call periodically */
+/* voter_poll.c: call it every second on a witness. Returns true once the other voters lack no chunk. */
+bool voter_poll_step(struct node *n);
 
 /* gauges.c */
 void measure(void *node); /* refreshes the metrics that are collected on request */

@@ -78,6 +78,9 @@ static bool are_chunks_accounted_for(struct node *n) {
     if (scrub.running || scrub.ended_ms == 0 || chunks_are_missing(n->chunks, GROUPS_ROOT)) {
         return false;
     }
+    if (groups_is_witness(n->groups, n->swarm.self)) {
+        return true; /* It needs no chunks, and chunks_complete() could make it fetch them all. */
+    }
     for (uint32_t group = 0; group < groups_count(n->groups); group++) {
         struct groups_info info;
         groups_info(n->groups, group, &info);
@@ -101,13 +104,16 @@ static void originals_removed(struct disk_op *op, int status) {
 }
 
 /* An original of the state that this start has not reported is from a repair, and is the operator's to delete. */
-static bool are_originals_obsolete(const struct node *n, enum disk_env env) {
+static bool are_originals_obsolete(struct node *n, enum disk_env env) {
     struct chunks_lost lost;
     if (env != DISK_CHUNKS) {
         return disk_report(n->params.disk, env)->incomplete;
     }
     chunks_lost(n->chunks, &lost);
-    return lost.count == 0 && !lost.incomplete;
+    if (lost.count > 0 || lost.incomplete) {
+        return false;
+    }
+    return !groups_is_witness(n->groups, n->swarm.self) || voter_poll_step(n);
 }
 
 static bool is_repaired(struct node *n, enum disk_env env) {
