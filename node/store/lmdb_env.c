@@ -449,19 +449,13 @@ static void report_emptied(struct store_report *report) {
     report->emptied = report->incomplete = true;
 }
 
-/* The copy is empty if no row is readable, or if the rows do not fit. */
-static int make_copy(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
-    const int rc = make_aside(options, data, report);
-    if (rc == 0) {
-        report->copied = true;
-        return 0;
-    }
-    const bool begins_empty = rc == ERR_NOT_FOUND || (rc == ERR_NO_SPACE && !options->irreplaceable);
-    if (!begins_empty) {
-        return rc;
-    }
-    report_emptied(report);
-    return make_aside(options, NULL, NULL);
+/* Whether the only faults are unreadable overflow headers, each of which costs just its own value. */
+static bool is_usable_in_place(const struct lmdb_env_options *options, const char *data) {
+    struct store_report ignored = {.text = ""};
+    struct survey s = {.file = data, .report = &ignored};
+    const struct pages_visit visit = {.ctx = &s, .row = survey_row};
+    const struct pages_options check = {.visit = &visit, .exact_runs = true, .allows_unreadable_heads = true};
+    return options->exact_runs && pages_check(data, &check, NULL) == 0;
 }
 
 static int offer_aside(const struct lmdb_env_options *options, const struct store_report *report) {
@@ -478,9 +472,26 @@ static int offer_aside(const struct lmdb_env_options *options, const struct stor
     return lmdb_env_accept_copy(options->path);
 }
 
+/* The copy is empty if no row is readable, or if the rows do not fit. */
 static int salvage(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
+    const struct store_report checked = *report;
     TRY(create_marker(options->path, STORE_SUSPECT_NAME));
-    TRY(make_copy(options, data, report));
+    const int rc = make_aside(options, data, report);
+    if (rc == 0) {
+        report->copied = true;
+        return offer_aside(options, report);
+    }
+    if (rc == ERR_NO_SPACE && is_usable_in_place(options, data)) {
+        *report = checked;
+        return 0;
+    }
+
+    const bool begins_empty = rc == ERR_NOT_FOUND || (rc == ERR_NO_SPACE && !options->irreplaceable);
+    if (!begins_empty) {
+        return rc;
+    }
+    report_emptied(report);
+    TRY(make_aside(options, NULL, NULL));
     return offer_aside(options, report);
 }
 

@@ -8,8 +8,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "crypto/errors.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/heap_internal.h"
+#include "node/store/pages_internal.h"
 #include "node/store/store_impl.h"
 
 #define PAGE_KIND_AT 10  /* a page starts with its number (8), padding (2) and its type (2) */
@@ -120,6 +122,21 @@ void map_prefetch(const struct map_read *r, const void *at, size_t size) {
     }
 }
 
+/* Only a write of the whole page replaces an unreadable sector. */
+static int replace_first_page(const struct map_read *r, uint64_t offset, uint32_t page_size, uint32_t count) {
+    const struct page_head head = {.number = offset / page_size, .kind = KIND_OVERFLOW, .u.pages = count};
+    mdb_filehandle_t fd;
+    TRY(mdb_env_get_fd(r->env, &fd));
+    uint8_t *page = calloc(1, page_size);
+    if (!page) {
+        return ENOMEM;
+    }
+    memcpy(page, &head, sizeof(head));
+    const ssize_t written = pwrite(fd, page, page_size, (off_t)offset);
+    free(page);
+    return written == (ssize_t)page_size ? 0 : MDB_CORRUPTED;
+}
+
 int map_check_run(const struct map_read *r, const void *at, size_t size) {
     uint8_t head[PAGE_HEAD];
     uint64_t number;
@@ -134,14 +151,15 @@ int map_check_run(const struct map_read *r, const void *at, size_t size) {
         return 0; /* the value is inside a leaf page */
     }
 
+    const uint32_t needed = (uint32_t)((PAGE_HEAD - 1 + size) / stat.ms_psize + 1);
+    errno = 0;
     if (read_file(r, offset, sizeof(head), head) != 0) {
-        return MDB_CORRUPTED;
+        return errno == EIO ? replace_first_page(r, offset, stat.ms_psize, needed) : MDB_CORRUPTED;
     }
     memcpy(&number, head, sizeof(number));
     memcpy(&kind, head + PAGE_KIND_AT, sizeof(kind));
     memcpy(&count, head + PAGE_COUNT_AT, sizeof(count));
-    bool fits = count == (PAGE_HEAD - 1 + size) / stat.ms_psize + 1;
-    if (!fits || number != offset / stat.ms_psize || kind != PAGE_OVERFLOW) {
+    if (count != needed || number != offset / stat.ms_psize || kind != PAGE_OVERFLOW) {
         return MDB_CORRUPTED;
     }
     return 0;

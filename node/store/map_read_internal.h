@@ -44,7 +44,8 @@ bool map_is_cached(const void *at);
 void map_prefetch(const struct map_read *r, const void *at, size_t size);
 /*
  * Call this before deleting a large value. LMDB frees the pages that the overflow header names, and no checksum covers
- * that header. Returns MDB_CORRUPTED if it is unreadable or does not name exactly the pages of these `size` bytes.
+ * that header. Returns MDB_CORRUPTED if it does not name exactly the pages of these `size` bytes. An unreadable header
+ * is written anew, which destroys the value even if the transaction is aborted.
  */
 int map_check_run(const struct map_read *r, const void *at, size_t size);
 /* Call this when the transaction ends. */

@@ -323,13 +323,16 @@ static void check_tree(struct page_walk *w, const struct tree_head *head, const 
 
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
- * the page has no other use. An unreadable page is never rewritten, because a later read may succeed (I23).
+ * the page has no other use. An unreadable page is not rewritten here, because a later read may succeed (I23).
  */
 static void check_exact_head(struct page_walk *w, uint64_t first, uint64_t count) {
     const struct page_head right = {.number = first, .kind = KIND_OVERFLOW, .u.pages = (uint32_t)count};
     struct page_head h;
+    errno = 0;
     if (!file_read(w->fd, &h, sizeof(h), first * w->page_size)) {
-        report_page_fault(w, first, "the disk returned a read error");
+        if (errno != EIO || !w->options->allows_unreadable_heads) {
+            report_page_fault(w, first, "the disk returned a read error");
+        }
         return;
     }
     if (h.number == first && h.kind == right.kind && h.u.pages == count) {

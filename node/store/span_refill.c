@@ -19,6 +19,8 @@
 
 #define KEPT_LIST_BYTES_MAX ((size_t)1 << 30) /* lists a file of more than 1 TiB */
 #define COMMIT_BYTES ((uint64_t)4 << 20)
+#define SPACE_ADVICE \
+    "add space or move %.160s to another disk, restart the node, and keep that file until the status is ok"
 
 struct kept_piece {
     uint8_t key[DIGEST_SIZE + 1];
@@ -173,12 +175,17 @@ static int original_found(void *ctx, const char *file) {
     const struct refill_pass *pass = ctx;
     char *text = pass->report->text;
     const int rc = refill_from(pass->store, file);
+    if (rc == ERR_NO_SPACE) { /* This needs the operator, so it replaces any other text. */
+        (void)snprintf(text, STORE_REPORT_TEXT, "no space to restore the chunks of a corrupt file: " SPACE_ADVICE,
+                       file);
+        return 0;
+    }
     if (text[0] != '\0') {
         return 0;
     }
     if (rc == 0) {
         (void)snprintf(text, STORE_REPORT_TEXT,
-                       "%.200s was corrupt at an earlier start, and its readable chunks are restored", file);
+                       "an earlier start kept a corrupt file; if the disk is full, " SPACE_ADVICE, file);
     } else {
         (void)snprintf(text, STORE_REPORT_TEXT, "cannot restore the chunks of %.200s: %s; the next start tries again",
                        file, err_text(rc));

@@ -93,7 +93,7 @@ bool store_report_is_clean(const struct store_report *r) {
 const char *store_report_outcome(const struct store_report *r) {
     if (r->emptied) {
         return "its rows could not be copied, so an empty file takes its place; if the disk is full, free some space "
-               "and restart the node";
+               "or move the damaged-N.mdb beside it to another disk, and restart the node";
     }
     if (r->last_record > 0) {
         return "votes and acknowledged writes may be lost on this node, so it needs the other replicas to recover";

@@ -1,8 +1,10 @@
 /*
  * A preloaded library that imitates an unreadable sector. With BAD_SECTOR="INODE OFFSET", a read of that file ends
- * before the 4 KiB at the offset, or fails with EIO if it begins in them. Memory maps are not affected.
+ * before the 4 KiB at the offset, or fails with EIO if it begins in them. Memory maps are not affected. A pwrite()
+ * of the whole sector makes it readable again, as on a disk.
  */
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/sendfile.h>
@@ -12,14 +14,24 @@
 
 #define SECTOR_BYTES 4096
 
-/* Shortens *size. Returns false if nothing is readable. */
-static bool limit_read(int fd, off_t offset, size_t *size) {
+static atomic_bool is_replaced;
+
+/* The offset of the file's unreadable sector, or -1. */
+static off_t bad_offset(int fd) {
     char *text = getenv("BAD_SECTOR");
     struct stat st;
-    if (!text || fstat(fd, &st) != 0 || st.st_ino != strtoull(text, &text, 10)) {
+    if (!text || atomic_load(&is_replaced) || fstat(fd, &st) != 0 || st.st_ino != strtoull(text, &text, 10)) {
+        return -1;
+    }
+    return strtoll(text, NULL, 10);
+}
+
+/* Shortens *size. Returns false if nothing is readable. */
+static bool limit_read(int fd, off_t offset, size_t *size) {
+    const off_t bad = bad_offset(fd);
+    if (bad < 0) {
         return true;
     }
-    const off_t bad = strtoll(text, NULL, 10);
     if (offset >= bad && offset < bad + SECTOR_BYTES) {
         errno = EIO;
         return false;
@@ -39,6 +51,19 @@ ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset) {
 
 ssize_t pread64(int fd, void *buf, size_t nbytes, off_t offset) {
     return pread(fd, buf, nbytes, offset);
+}
+
+ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset) {
+    const off_t bad = bad_offset(fd);
+    const ssize_t written = syscall(SYS_pwrite64, fd, buf, n, offset);
+    if (bad >= offset && bad + SECTOR_BYTES <= offset + written) {
+        atomic_store(&is_replaced, true);
+    }
+    return written;
+}
+
+ssize_t pwrite64(int fd, const void *buf, size_t n, off_t offset) {
+    return pwrite(fd, buf, n, offset);
 }
 
 ssize_t sendfile(int out_fd, int in_fd, off_t *offset, size_t count) {
