@@ -3,16 +3,17 @@
 #   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
 #   tidy     clang-tidy on the most recently changed files, and then on a sample of all
 #   previous the previous release's tests of the commands, S3 and Python, against this build
-#   slow     the scenarios, models and some seeds, and as many other "slow" tests as can start within SLOW_SECONDS
 #   release  build the release program and check its hardening
 #   asan     the unit tests and a sample of the others under the address and undefined-behaviour sanitizers
 #   tsan     the unit tests that use threads, and a sample of such end-to-end tests, under the thread sanitizer
 #   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
+#   slow     the scenarios, models and some seeds, and the other "slow" tests that can start before DEADLINE
 #   all      the stages above in this order; "rest" is all but dev
 #   coverage the unit, port and simulated tests, and then the branch coverage of each folder of node/
 #   SUBJECT  all tests of one subject of tests/subjects.txt, such as etcd or mount
 # Later stages are built at the lowest priority while the tests of earlier ones run.
 # Environment: JOBS (default: the number of processors), SIM_SEEDS (24) and SIM_MINUTES (5, of simulated time).
+# DEADLINE is a Unix time; without it, the stage "slow" runs all its end-to-end tests.
 # Samples take the recently changed subjects first, and the rest by the commit's hash. SAMPLE_KEY replaces the hash, and
 # SAMPLE_ALL=1 runs everything.
 # The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
@@ -27,8 +28,7 @@ skipped=0
 SAMPLE_KEY=$(sh tests/sample.sh key)
 export LC_ALL=C SAMPLE_KEY
 
-later_stages='tidy previous slow release asan tsan fuzz'
-slow_seconds=${SLOW_SECONDS:-1100}
+later_stages='tidy previous release asan tsan fuzz slow'
 leading_tests=12
 subjects=$(sh tests/subjects.sh list | xargs)
 
@@ -322,7 +322,7 @@ stage_slow() {
     tests_of slow | awk -v tree="$root/build/dev" '
         BEGIN { print "subdirs([[" tree "]])" }
         { print "set_tests_properties(" $0 " PROPERTIES COST " 10000 - NR ")" }' >build/ordered/CTestTestfile.cmake
-    [ -n "${SAMPLE_ALL:-}" ] || export TEST_DEADLINE=$(($(seconds) + slow_seconds))
+    [ -n "${SAMPLE_ALL:-}" ] || export TEST_DEADLINE="${DEADLINE:-}"
     run_ctest dev $((2 * jobs)) ordered
     unset TEST_DEADLINE
 }

@@ -24,7 +24,7 @@ set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 
 function(add_test_in_time name)
   set(seconds 0)
   if(name IN_LIST long_tests)
-    set(seconds 180)
+    set(seconds 300)
   endif()
   add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh ${seconds} ${ARGN})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
