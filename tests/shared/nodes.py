@@ -1,5 +1,6 @@
 """The processes and the swarm of real nodes that the S3 tests, the matrix, the soak and the benchmark use."""
 
+import functools
 import json
 import os
 import re
@@ -45,7 +46,7 @@ class Daemon:
             raise
         return self
 
-    @property
+    @functools.cached_property
     def port(self):
         return int(re.findall(r"127\.0\.0\.1:(\d+)", self.ready_line)[-1])
 
