@@ -254,12 +254,16 @@ tests_of() { # STAGE
     dev) list_tests dev -LE slow -E lint_tidy ;;
     previous) list_tests dev -L previous -LE long ;;
     slow)
+        leading=$(slow_tests_in_order | sed -n "1,${leading_tests}p")
+        # Once other tests run, ctest postpones a serial test to the end, where it would always miss the deadline.
+        list_tests dev -L serial -LE long
+        list_tests dev -L serial | grep -xF "$leading"
         # The tests that always run must not use up the time of the latest change.
-        slow_tests_in_order | sed -n "1,${leading_tests}p"
+        say "$leading"
         sample_tests 1 dev -L seeds
         sample_tests 2 dev -L regression
         list_tests dev -L slow -LE 'e2e|long|previous|seeds|regression'
-        slow_tests_in_order | sed "1,${leading_tests}d"
+        slow_tests_in_order
         ;;
     release) say lint_hardening ;;
     asan)
@@ -321,7 +325,7 @@ stage_slow() {
     rm -rf build/ordered && mkdir build/ordered
     tests_of slow | awk -v tree="$root/build/dev" '
         BEGIN { print "subdirs([[" tree "]])" }
-        { print "set_tests_properties(" $0 " PROPERTIES COST " 10000 - NR ")" }' >build/ordered/CTestTestfile.cmake
+        !seen[$0]++ { print "set_tests_properties(" $0 " PROPERTIES COST " 10000 - NR ")" }' >build/ordered/CTestTestfile.cmake
     [ -n "${SAMPLE_ALL:-}" ] || export TEST_DEADLINE="${DEADLINE:-}"
     run_ctest dev $((2 * jobs)) ordered
     unset TEST_DEADLINE

@@ -7,6 +7,7 @@
 #   e2e                real nodes, as processes
 #   slow               left out of the default run; the stage "slow" runs it
 #   long               takes minutes, so the stage "slow" does not start it near its end
+#   serial             needs the machine to itself
 #   previous           a test of the previous release
 #   threads            has threads: run under the thread sanitizer too
 enable_testing()
@@ -15,7 +16,7 @@ set(unsampled_timeout 7200) # for a test that takes a sample of its own, which S
 # What has threads, and nothing else, so that the thread sanitizer's build stays small.
 add_custom_target(threaded)
 
-set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 e2e_slow_failover e2e_slow_minio
+set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 e2e_slow_failover e2e_slow_minio e2e_slow_mount
     e2e_slow_package e2e_slow_part_time e2e_slow_python e2e_slow_s3 e2e_slow_s3_restarts e2e_slow_soak e2e_slow_web_pages
     e2e_slow_etcd_clients e2e_slow_etcd_differential e2e_slow_etcd_kubernetes e2e_slow_etcd_limits e2e_slow_etcd_patroni
     previous_slow_python previous_slow_s3)
@@ -211,7 +212,7 @@ if(TARGET shoal)
       set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
     endif()
     if(name MATCHES "_(failover|quickstart)$")
-      set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
+      set_tests_properties(${name} PROPERTIES RUN_SERIAL ON LABELS "${labels};serial")
     endif()
   endforeach()
 endif()
