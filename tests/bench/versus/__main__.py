@@ -1,7 +1,7 @@
 """Measures Shoal beside its peers on this machine, and prints the medians and the project's targets as Markdown.
 
-    cmake --build build/release --target shoal bench_s3 hang_disk
-    apt-get install fuse3 git golang-go golang-etcd-server-dev iproute2 python3-matplotlib
+    cmake --build build/release --target shoal bench_s3 bench_router bench_hard_disk hang_disk
+    apt-get install e2fsprogs fuse3 git golang-go golang-etcd-server-dev iproute2 python3-matplotlib rsync
     micromamba create -y -p build/peers -c conda-forge minio-server garage seaweedfs
     # These two need the release of Go that tests/etcd/go.mod names, such as conda-forge's. Debian's is too old.
     go -C tests/etcd build -o "$PWD/build/peers/bin/etcd" go.etcd.io/etcd/server/v3
@@ -9,8 +9,10 @@
     /usr/bin/python3 -B tests/bench/versus --peers build/peers/bin
 
 The systems take turns, each from empty directories, and the order is reversed in every round. They run in a network
-namespace that has only the loopback interface. That, the mounts and the cold caches need root. The full scale needs 60 GiB of disk.
+namespace without a route to the outside. That, the mounts and the cold caches need root. The full scale needs 60 GiB of disk.
 Each table is printed after its last round, so an interrupted run can be completed with --cases.
+`--cases hardware` runs on modelled hard disks and links, and needs only MinIO and rsync.
+The exit status is 1 if a turn fails, or if a figure is beyond its limit against regression.
 """
 
 import argparse
@@ -29,7 +31,7 @@ from pathlib import Path
 import manual
 import meter
 import report
-from cases import CASES
+from cases import CASES, GROUPS
 from systems import ALIAS, SYSTEMS, Failure
 from workload import Plan
 
@@ -37,7 +39,7 @@ TOP = Path(__file__).resolve().parents[3]
 PAGE = TOP / "cli/manual/performance.md"
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000
 BASELINE_CASES = ("writes", "backup")
-DEFAULT_SYSTEMS = "shoal,coded,encrypted,minio,garage,seaweedfs,etcd"
+DEFAULT_SYSTEMS = "shoal,coded,encrypted,minio,garage,seaweedfs,etcd,rsync"
 
 
 def absolute(text: str) -> Path:
@@ -49,20 +51,21 @@ def parse_options() -> argparse.Namespace:
         "versus", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
-    add("--cases", default=",".join(CASES), help=f"run only some of: {', '.join(CASES)}")
+    add("--cases", default=",".join(CASES), help=f"run only some of: {', '.join([*CASES, *GROUPS])}")
     add("--systems", default=DEFAULT_SYSTEMS, help=f"choose from {', '.join(SYSTEMS)} (default %(default)s)")
     add("--rounds", type=int, default=5, help="take the median of this many turns (default 5)")
     add("--scale", type=float, default=1, help="multiply the amounts of data, such as the large file's 1 GiB")
     add("--seconds", type=int, default=3, help="run each stream of requests for this long (default 3)")
     add("--build", type=absolute, default=TOP / "build/release", help="use this build (default build/release)")
     add("--baseline", type=absolute, help="use this program for old and old-coded; adds old to writes and backup")
-    add("--peers", type=absolute, help="find the peers' programs in this directory instead of PATH")
+    add("--peers", type=absolute, help="find the peers' programs in this directory, or else in PATH")
     add("--dir", type=absolute, default=Path("/var/tmp"), help="store the data on this disk (default /var/tmp)")
+    add("--spread", action="store_true", help="print the lowest and the highest figure beside each median")
     add("--write-manual", action="store_true", help="replace the tables and the chart of cli/manual/performance.md")
     options = parser.parse_args()
 
     def choose(text: str, known: Collection[str]) -> list[str]:
-        names = text.lower().replace(",", " ").split()
+        names = [name for word in text.lower().replace(",", " ").split() for name in GROUPS.get(word, [word])]
         for name in names:
             if name not in known:
                 parser.error(f"'{name}' is not one of {', '.join(known)}")
@@ -100,7 +103,7 @@ def find_program(options: argparse.Namespace, name: str) -> Path:
     if program == "baseline" and not options.baseline:
         raise Failure(f"the system {name} needs --baseline")
     wanted = {"shoal": options.build / "shoal", "baseline": options.baseline}.get(program, program)
-    found = shutil.which(str(wanted), path=options.peers)
+    found = shutil.which(str(wanted), path=options.peers) or shutil.which(str(wanted))
     if not found:
         raise Failure(f"cannot find the program {wanted}; see --help, or leave {name} out of --systems")
     return Path(found).absolute()
@@ -120,13 +123,14 @@ def run_turn(options: argparse.Namespace, name: str, cases: list[str], samples: 
         subprocess.run(["sync", "-f", folder], check=True)  # the removal of the previous turn's files
         system = SYSTEMS[name].kind(find_program(options, name), options.build, Path(folder), CASES[cases[0]].setup)
         try:
+            system.start_hardware()
             system.start()
             meter.settle(system.pids)
             for case in cases:
                 for row, value in CASES[case].run(system, Plan(options.scale, options.seconds, options.rounds)):
                     print(f"{name}: {case}: {row}: {report.number(value)}", file=sys.stderr)
                     samples.setdefault(case, {}).setdefault(row, {}).setdefault(name, []).append(value)
-        except (Failure, OSError) as error:
+        except (Failure, OSError, subprocess.SubprocessError) as error:
             print(f"versus: {name}: {error}", file=sys.stderr)
             for log in sorted(system.folder.glob("*.log")):
                 print(f"{log.name}:", *log.read_text().splitlines()[-5:], sep="\n    ", file=sys.stderr)
@@ -141,7 +145,8 @@ def main() -> None:
     turns = list(list_turns(options))
     for name, _ in turns:
         find_program(options, name)
-    for tool in ("bench_s3", "libhang_disk.so", *(["etcd_bench"] if "gateway" in options.cases else [])):
+    tools = "bench_s3", "bench_router", "bench_hard_disk", "libhang_disk.so"
+    for tool in (*tools, *(["etcd_bench"] if "gateway" in options.cases else [])):
         if not (options.build / tool).exists():
             raise Failure(f"{options.build / tool} does not exist; see --help")
     file_system = subprocess.check_output(["df", "--output=fstype", options.dir], text=True).split()[-1]
@@ -165,7 +170,7 @@ def main() -> None:
             failures += 1
         for case in samples:
             if last_turns[case] == index:
-                print(report.case_table(samples, case), flush=True)
+                print(report.case_table(samples, case, shows_spread=options.spread), flush=True)
 
     print(report.target_table(samples), end="")
     if failures:
@@ -176,6 +181,8 @@ def main() -> None:
             for name, _ in turns
         }
         manual.write(PAGE, samples, flags, versions, machine)
+    if report.has_regressed(samples):
+        raise Failure("a figure is beyond its limit against regression; repeat its case on an idle machine")
 
 
 if __name__ == "__main__":

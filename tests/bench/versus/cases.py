@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import disks
+import links
 import meter
 import mounts
 from systems import Failure, Setup, Shoal, System
@@ -97,6 +99,14 @@ def writes(system: System, plan: Plan) -> Rows:
     yield "CPU µs for a write", cost.cpu_s * 1e6 / count
     yield "Busiest thread, µs for a write", cost.busiest_thread_s * 1e6 / count
     yield "KiB of page cache dirtied for a write", cost.dirtied_bytes / KIB / count
+
+
+def reads(system: Shoal, plan: Plan) -> Rows:
+    result = system.bench("read", seconds=plan.seconds, clients=64, size=4 * KIB, keys=1000)
+    if result["errors"]:
+        raise Failure(f"{result['errors']} reads failed")
+    yield "Reads/s", result["ops_per_second"]
+    yield "p99 in ms", result["latency_ms"]["p99"]
 
 
 def recipes(system: System, plan: Plan) -> Rows:
@@ -240,10 +250,19 @@ COPIES = ("shoal", "old")
 SHOALS = (*COPIES, "coded", "old-coded", "zstd")
 STORES = (*SHOALS, "minio", "garage", "seaweedfs")
 SMALL, LARGE = Setup("small"), Setup("large")
+WITH_MINIO = (*COPIES, "minio")
+DISK = Setup("disk", nodes=1, has_hard_disks=True)
+DISKS = Setup("disks", has_hard_disks=True)
+SITES = Setup("sites", links=(links.SITE,) * 3)
+REMOTE = Setup("remote", links=(links.REMOTE, *(links.GIGABIT,) * 3))
+ROOM = Setup("room", links=(links.GIGABIT,) * 3)
+OFF_SITE = Setup("offsite", links=(links.GIGABIT, links.GIGABIT, links.OFF_SITE))
+UPLINK_3, UPLINK_6 = (Setup("uplink", nodes=count, links=(links.NARROW,) * count) for count in (3, 6))
 
 CASES = {
     "idle": Case("A node of an empty swarm", idle, COPIES, SMALL),
     "writes": Case("4 KiB writes, 64 clients", writes, (*COPIES, "etcd"), SMALL),
+    "reads": Case("4 KiB reads, 64 clients", reads, COPIES, SMALL),
     "recipes": Case("Coordination", recipes, (*COPIES, "etcd"), SMALL),
     "gateway": Case("etcd's API, 64 clients", gateway, ("shoal", "etcd"), Setup("gateway", arcs=1)),
     "objects": Case("Objects through S3", objects, STORES, SMALL),
@@ -260,4 +279,16 @@ CASES = {
     "backup": Case("Backup of files of 100 bytes", backup, COPIES, Setup("backup", nodes=1)),
     "removals": Case("After removals", removals, COPIES, Setup("removals", nodes=1), repeats_itself=True),
     "turnover": Case("After two turnovers", turnover, COPIES, Setup("turnover", nodes=1), repeats_itself=True),
+    "disk": Case("One hard disk", disks.sequential, (*WITH_MINIO, "rsync"), DISK),
+    "disk-s3": Case("One hard disk, S3 with four streams", disks.ranges, WITH_MINIO, DISK),
+    "disk-mixed": Case("One hard disk, four files at once", disks.interleaved, (*WITH_MINIO, "rsync"), DISK),
+    "disk-aged": Case("One hard disk, after removals", disks.aged, COPIES, DISK),
+    "disks": Case("Three nodes with a hard disk each", disks.sequential, (*SHOALS, "minio"), DISKS),
+    "sites": Case("A put of 4 KiB among three sites", links.small_puts, WITH_MINIO, SITES),
+    "remote": Case("Puts from 30 ms away", links.remote, (*COPIES, "rsync"), REMOTE),
+    "room": Case("A tree, three nodes in one room", links.tree, COPIES, ROOM),
+    "offsite": Case("A tree, one of three nodes off site", links.tree, COPIES, OFF_SITE),
+    "uplink3": Case("Three nodes at 100 Mbit/s", links.uplink, WITH_MINIO, UPLINK_3),
+    "uplink6": Case("Six nodes at 100 Mbit/s", links.uplink, WITH_MINIO, UPLINK_6),
 }
+GROUPS = {"hardware": ("disk", "disks", "sites", "remote", "room", "offsite", "uplink3", "uplink6")}

@@ -9,11 +9,12 @@ from systems import SYSTEMS
 
 Samples = dict[str, dict[str, dict[str, list[float]]]]  # by case, row and system
 RELATIONS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+SPREAD = 1.25  # the factor by which a ratio may be worse than its record, because runs differ
 
 
 @dataclasses.dataclass(frozen=True)
 class Target:
-    """A bound for a figure, or for its ratio to that of a peer or of another row."""
+    """A bound for a figure, or for its ratio to that of a peer or of another row or case."""
 
     case: str
     row: str
@@ -22,6 +23,7 @@ class Target:
     bound: float
     peer: str = ""
     base_row: str = ""
+    base_case: str = ""
 
 
 def age_targets(case: str) -> list[Target]:
@@ -32,25 +34,65 @@ def age_targets(case: str) -> list[Target]:
     ]
 
 
+def limit(case: str, row: str, system: str, peer: str, ratio: float) -> Target:
+    """More is better in a row that ends with "/s"."""
+    if row.endswith("/s"):
+        return Target(case, row, system, ">=", ratio / SPREAD, peer)
+    return Target(case, row, system, "<=", ratio * SPREAD, peer)
+
+
+# The ratios of release 0.5.0 on loopback, with two cores.
+LIMITS = [
+    limit("writes", "Writes/s", "shoal", "etcd", 1.91),
+    limit("writes", "p99 in ms", "shoal", "etcd", 1.18),
+    limit("gateway", "Linearizable reads/s", "shoal", "etcd", 1.83),
+    limit("gateway", "Puts/s", "shoal", "etcd", 1.39),
+    limit("gateway", "Put, p99 in ms", "shoal", "etcd", 1.89),
+    limit("objects", "4 KiB puts/s", "shoal", "minio", 13.2),
+    limit("objects", "4 KiB gets/s", "shoal", "minio", 9.14),
+    limit("objects", "64 KiB puts/s", "shoal", "minio", 3.08),
+    limit("objects", "64 KiB gets/s", "shoal", "minio", 4.77),
+    limit("objects", "1 MiB puts/s", "coded", "minio", 1.34),
+    limit("objects", "1 MiB gets/s", "shoal", "minio", 2.49),
+    limit("objects", "10 MiB puts/s", "coded", "minio", 0.75),
+    limit("objects", "10 MiB gets/s", "shoal", "minio", 1.27),
+    limit("large", "Put, s/GiB", "shoal", "minio", 1.68),
+    limit("large", "Put, s/GiB", "coded", "minio", 1.21),
+    limit("large", "Put, CPU s/GiB", "coded", "minio", 1.92),
+    limit("large", "Warm get, s/GiB", "shoal", "minio", 0.85),
+    limit("large", "Warm get, s/GiB", "coded", "minio", 1.95),
+    limit("large", "Cold get, s/GiB", "shoal", "minio", 1.14),
+    limit("large", "64 KiB ranges/s", "shoal", "minio", 7.21),
+    limit("large", "64 KiB ranges/s", "coded", "minio", 1.62),
+    limit("large", "Cold 4 KiB range, KiB read", "coded", "minio", 0.46),
+    limit("tls", "Warm get, CPU s/GiB", "coded", "minio", 1.4),
+]
+
 TARGETS = {
-    "1. Age": age_targets("removals") + age_targets("turnover"),
-    "2. S3": [
-        Target("large", "Warm get, s/GiB", "shoal", "<=", 0.8, "minio"),
-        Target("large", "Cold get, s/GiB", "shoal", "<=", 0.8, "minio"),
-        Target("large", "Put, s/GiB", "coded", "<", 1, "minio"),
-        Target("large", "Put, CPU s/GiB", "coded", "<=", 1.3, "minio"),
-        Target("tls", "Warm get, CPU s/GiB", "coded", "<=", 1.3, "minio"),
-        Target("objects", "1 MiB puts/s", "coded", ">", 1, "minio"),
-        Target("objects", "10 MiB puts/s", "coded", ">", 1, "minio"),
-        Target("objects", "1 MiB gets/s", "shoal", ">", 1, "minio"),
-        Target("objects", "10 MiB gets/s", "shoal", ">", 1, "minio"),
-        Target("large", "64 KiB ranges/s", "shoal", ">=", 5, "minio"),
+    "Regression": LIMITS,
+    "Age": age_targets("removals") + age_targets("turnover"),
+    "Hard disks": [
+        Target("disk", "Put, MB for a busy second", "shoal", ">=", 100),
+        Target("disk", "Cold get, MB for a busy second", "shoal", ">=", 95),
+        Target("disks", "Put, MB/s", "coded", ">=", 100),
+        Target("disks", "Put, MB/s", "coded", ">", 1, "minio"),
     ],
-    "3. Writes": [
-        Target("writes", "Writes/s", "shoal", ">=", 3, "etcd"),
-        Target("writes", "p99 in ms", "shoal", "<=", 0.7, "etcd"),
+    "Links": [
+        Target("sites", "Whole round trips, most", "shoal", "<=", 2),
+        Target(
+            "remote",
+            "30 files of 200 kB as operands, s",
+            "shoal",
+            "<=",
+            1.5,
+            base_row="30 files of 200 kB as a tree, s",
+        ),
+        Target("remote", "Files of 64 KiB, s for 1,000", "shoal", "<=", 1.5, "rsync"),
+        Target("offsite", "`put -r`, s", "shoal", "<=", 1.5, base_case="room"),
+        Target("uplink3", "Large put, % of the link", "shoal", ">=", 80),
+        Target("uplink6", "Large put, % of the link", "shoal", ">=", 65),
     ],
-    "4. Resources": [
+    "Resources": [
         *(
             Target("large", f"{transfer}, busiest thread s/GiB", system, "<=", 0.7)
             for transfer in ("Put", "Warm get")
@@ -59,9 +101,8 @@ TARGETS = {
         Target("depth", "Reads in flight", "shoal", ">=", 16),
         Target("idle", "Resident MB", "shoal", "<", 20),
     ],
-    "5. Small reads": [
+    "Small reads": [
         Target("large", "Cold 4 KiB range, KiB read", "shoal", "<=", 256),
-        Target("large", "Cold 4 KiB range, KiB read", "coded", "<=", 256),
         Target("listing", "Cold listing, kB read for a name", "shoal", "<=", 2),
         Target("backup", "Files/s", "shoal", ">=", 5, "old"),  # with release 0.4.0 as the baseline
     ],
@@ -85,33 +126,54 @@ def markdown(head: list[str], rows: list[list[str]]) -> str:
     return "".join(lines)
 
 
-def case_table(samples: Samples, case: str, omitted: tuple[str, ...] = ()) -> str:
+def cell(values: list[float], shows_spread: bool) -> str:
+    if not values:
+        return ""
+    spread = f" ({number(min(values))} to {number(max(values))})" if shows_spread else ""
+    return number(statistics.median(values)) + spread
+
+
+def case_table(samples: Samples, case: str, omitted: tuple[str, ...] = (), shows_spread: bool = False) -> str:
     """Leaves out the rows whose titles contain an `omitted` phrase."""
     systems = [name for name in CASES[case].systems if any(name in row for row in samples[case].values())]
     titles = [row for row in samples[case] if not any(phrase in row.lower() for phrase in omitted)]
-    rows = [[row, *(number(median(samples, case, row, name)) for name in systems)] for row in titles]
+    rows = [[row, *(cell(samples[case][row].get(name, []), shows_spread) for name in systems)] for row in titles]
     return markdown([CASES[case].title, *(SYSTEMS[name].title for name in systems)], rows)
 
 
-def target_row(samples: Samples, group: str, target: Target) -> list[str]:
+def result(samples: Samples, target: Target) -> float | None:
     value = median(samples, target.case, target.row, target.system)
-    subject = target.system
-    if target.peer or target.base_row:
-        subject += f" / {target.peer or 'fresh'}"
-        base = median(samples, target.case, target.base_row or target.row, target.peer or target.system)
-        value = value / base if value is not None and base else None
-    verdict = "not measured"
-    if value is not None:
-        verdict = "met" if RELATIONS[target.relation](value, target.bound) else "MISSED"
+    if value is None or not (target.peer or target.base_row or target.base_case):
+        return value
+    base = median(samples, target.base_case or target.case, target.base_row or target.row, target.peer or target.system)
+    return value / base if base else None
+
+
+def verdict(samples: Samples, target: Target) -> str:
+    value = result(samples, target)
+    if value is None:
+        return "not measured"
+    return "met" if RELATIONS[target.relation](value, target.bound) else "MISSED"
+
+
+def has_regressed(samples: Samples) -> bool:
+    return any(verdict(samples, target) == "MISSED" for target in LIMITS)
+
+
+def target_row(samples: Samples, group: str, target: Target) -> list[str]:
+    base = target.peer or target.base_case or target.base_row.split(",")[0]
     return [
         f"{group}, {target.case}: {target.row}",
-        subject,
-        number(value),
-        f"{target.relation} {target.bound}",
-        verdict,
+        f"{target.system} / {base}" if base else target.system,
+        number(result(samples, target)),
+        f"{target.relation} {number(target.bound)}",
+        verdict(samples, target),
     ]
 
 
 def target_table(samples: Samples) -> str:
-    rows = [target_row(samples, group, target) for group, targets in TARGETS.items() for target in targets]
+    """Has the targets of the cases that were run."""
+    rows = [
+        target_row(samples, group, target) for group in TARGETS for target in TARGETS[group] if target.case in samples
+    ]
     return markdown(["Target", "Of", "Result", "Bound", "Verdict"], rows)

@@ -1,5 +1,6 @@
 """Starts and drives Shoal and its peers. One system runs at a time, in a private network, so all use fixed ports."""
 
+import contextlib
 import dataclasses
 import functools
 import json
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "shared"))
+from hardware import HardDisk, Host, Link, connect_hosts
 from nodes import Daemon, Swarm
 from waiting import Failure, wait_for
 
@@ -34,6 +36,12 @@ class Setup:
     trip_ms: int = 0  # of the link through which a login reaches the only node
     tls: bool = False
     can_hang_disk: bool = False
+    has_hard_disks: bool = False  # one for each node
+    links: tuple[Link, ...] = ()  # of the hosts; the clients run on the first, and the nodes on the last ones
+
+    @property
+    def has_remote_client(self) -> bool:
+        return len(self.links) > self.nodes
 
 
 await_start = functools.partial(wait_for, limit_s=START_LIMIT_S, poll_s=0.1, tolerate=(Failure, OSError))
@@ -47,6 +55,9 @@ class System:
         self.mount_point = folder / "mount"
         self.mount_point.mkdir()
         self.servers: list[subprocess.Popen[bytes]] = []
+        self.hardware = contextlib.ExitStack()
+        self.hosts = {n: Host(ALIAS) for n in range(1, setup.nodes + 1)}
+        self.disks: list[HardDisk] = []
         self.env = {"PATH": os.environ["PATH"], "HOME": str(folder), "AWS_EC2_METADATA_DISABLED": "true"}
         self.use_key("GK" + secrets.token_hex(12), secrets.token_hex(32))  # the format that Garage requires
         self.certificate, self.private_key = folder / "public.crt", folder / "private.key"
@@ -59,6 +70,14 @@ class System:
     @property
     def pids(self) -> list[int]:
         return [server.pid for server in self.servers]
+
+    def start_hardware(self) -> None:
+        if self.setup.links:
+            hosts = connect_hosts(self.hardware, self.build, self.setup.links)
+            self.hosts = dict(enumerate(hosts[-self.setup.nodes :], 1))
+        if self.setup.has_hard_disks:
+            for n in self.hosts:
+                self.disks.append(HardDisk(self.hardware, self.build, self.folder / f"disk-{n}", self.data / str(n)))
 
     def use_key(self, access_key: str, secret_key: str) -> None:
         self.access_key, self.secret_key = access_key, secret_key
@@ -79,7 +98,9 @@ class System:
         log = self.folder / f"{len(self.servers) + 1}.log"
         words = list(map(str, command))
         with log.open("w") as out:
-            server = subprocess.Popen(words, env=self.env | env, cwd=self.folder, stdout=out, stderr=out)
+            server = subprocess.Popen(
+                words, env=self.env | env, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=out, stderr=out
+            )
         self.servers.append(server)
         return log
 
@@ -88,6 +109,7 @@ class System:
             server.kill()
             server.wait()
         subprocess.run(["umount", "--lazy", self.mount_point], stderr=subprocess.DEVNULL)
+        self.hardware.close()
 
     def spawn_mount(self, *arguments: object) -> Path:
         self.spawn(*arguments)
@@ -100,6 +122,19 @@ class System:
     def create_bucket(self, name: str) -> None:
         await_start("a bucket", lambda: self.s3("create", name))
         await_start("a first put", lambda: self.s3("put", name, 1, 1, 1, 4096))  # some systems allocate space now
+
+    def put_file(self, file: Path) -> None:
+        """Stores a large file with the system's usual client. Here and below, the bucket has the name of the path."""
+        self.s3("upload", file.name, 4, file)
+
+    def get_file(self, file: Path) -> None:
+        self.s3("download", file.name, 1, file)
+
+    def put_tree(self, folder: Path) -> None:
+        raise NotImplementedError
+
+    def put_small(self, bucket: str) -> None:
+        self.s3("put", bucket, 1, 1, 1, 4096)
 
     def start(self) -> None:
         raise NotImplementedError
@@ -138,13 +173,17 @@ class MeasuredSwarm(Swarm):
         address = ["--listen", "127.0.0.1:0"]
         if system.setup.trip_ms:
             address = ["--listen", f"127.0.0.1:{NODE_PORT}", "--advertise", f"127.0.0.1:{LINK_PORT}"]
-        return system.serve("node", "-d", self.data(n), *address, *options, **env)
+        if system.setup.links:
+            address = ["--listen", f"{system.hosts[n].address}:{NODE_PORT}"]
+        return system.serve("node", "-d", self.data(n), *address, *options, node=n, env=env)
 
     def is_balanced(self) -> bool:
         if not self.is_healthy():
             return False
         leaders = [member["leaders"] for member in self.status()["members"]]
-        return self.system.setup.arcs == 1 or min(leaders) > max(leaders) / 2
+        setup = self.system.setup
+        has_far_node = len(set(setup.links[-setup.nodes :])) > 1
+        return setup.arcs == 1 or has_far_node or min(leaders) > max(leaders) / 2
 
 
 class Shoal(System):
@@ -154,8 +193,29 @@ class Shoal(System):
     def command(self, *arguments: object, stdout: int = subprocess.PIPE) -> str:
         return self.run(self.program, "-d", self.data / "1", *arguments, stdout=stdout)
 
-    def serve(self, *arguments: object, **env: str) -> Daemon:
-        daemon = Daemon(self.folder / str(len(self.servers) + 1), self.program, *arguments, env=self.env | env)
+    def client(self, *arguments: object, stdout: int = subprocess.PIPE) -> str:
+        """Runs a command from the clients' host."""
+        if self.setup.has_remote_client:
+            return self.run(self.program, "-s", "bench", *arguments, stdout=stdout)
+        return self.command(*arguments, stdout=stdout)
+
+    def put_file(self, file: Path) -> None:
+        self.client("put", file, f"{file.name}/large")
+
+    def get_file(self, file: Path) -> None:
+        self.client("get", f"{file.name}/large", "-", stdout=subprocess.DEVNULL)
+
+    def put_tree(self, folder: Path) -> None:
+        self.client("put", "-r", folder, f"{folder.name}/")
+
+    def put_small(self, bucket: str) -> None:
+        file = self.folder / "small"
+        file.write_bytes(os.urandom(4096))
+        self.client("put", file, f"{bucket}/small")
+
+    def serve(self, *arguments: object, node: int = 1, env: dict[str, str] | None = None) -> Daemon:
+        command = *self.hosts[node].enter, self.program, *arguments
+        daemon = Daemon(self.folder / str(len(self.servers) + 1), *command, env=self.env | (env or {}))
         self.servers.append(daemon.process)
         return daemon.await_ready()
 
@@ -163,6 +223,8 @@ class Shoal(System):
         swarm = MeasuredSwarm(self)
         swarm.found(*(["--arcs", str(self.setup.arcs)] if self.setup.arcs else []))
         await_start("a balanced swarm", swarm.is_balanced)
+        if self.setup.has_remote_client:
+            self.run(self.program, "login", "--as", "bench", stdin=self.command("invite", "--client"))
 
         key = json.loads(self.command("key", "new", "bench", "--json"))
         self.command("key", "allow", "bench", "*")
@@ -230,16 +292,19 @@ class EncryptedShoal(Shoal):
 
 
 class Minio(System):
-    """Two data shards and one of parity."""
+    """With three servers, two data shards and one of parity."""
 
     def start(self) -> None:
         self.env.update(MINIO_ROOT_USER=self.access_key, MINIO_ROOT_PASSWORD=self.secret_key, MINIO_CI_CD="1")
         self.env.update(MINIO_UPDATE="off", MINIO_CALLHOME_ENABLE="off", MINIO_BROWSER="off")
         scheme = "https" if self.setup.tls else "http"
-        hosts = {n: f"{scheme}://{ALIAS}:{S3_PORT + n - 1}" for n in NODES}
-        drives = [f"{host}{self.data}/{n}" for n, host in hosts.items()]
-        for n in NODES:
-            self.spawn("server", "--quiet", "--certs-dir", self.folder, "--address", f":{S3_PORT + n - 1}", *drives)
+        hosts = {n: f"{scheme}://{host.address}:{S3_PORT + n - 1}" for n, host in self.hosts.items()}
+        drives = [f"{host if len(hosts) > 1 else ''}{self.data}/{n}" for n, host in hosts.items()]
+        for n in hosts:
+            options = "--quiet", "--certs-dir", self.folder, "--address", f":{S3_PORT + n - 1}"
+            self.spawn_program(*self.hosts[n].enter, self.program, "server", *options, *drives)
+        if len(hosts) == 1:
+            return
 
         # A put that began before all servers were connected would write only two shards.
         context = ssl.create_default_context(cafile=self.certificate if self.setup.tls else None)
@@ -255,9 +320,34 @@ class Minio(System):
         for server in list(self.servers):
             if server.poll() is not None:
                 assert isinstance(server.args, list)
-                self.spawn(*server.args[1:])
+                self.spawn_program(*server.args)
                 self.servers.remove(server)
         return opener.open(url, timeout=10)
+
+
+class Rsync(System):
+    """One copy, through rsync's daemon, without encryption. It syncs a large file, but not the files of a tree."""
+
+    def start(self) -> None:
+        host, top, config = self.hosts[1], self.data / "1", self.folder / "rsyncd.conf"
+        top.mkdir(exist_ok=True)
+        config.write_text(f"reverse lookup = no\n[data]\npath = {top}\nread only = no\nuid = 0\ngid = 0\n")
+        options = "--daemon", "--no-detach", f"--config={config}", f"--log-file={self.folder}/rsync.log"
+        self.spawn_program(*host.enter, self.program, *options)
+        self.url = f"rsync://{host.address}/data/"
+        await_start("rsync", lambda: self.run(self.program, self.url))
+
+    def create_bucket(self, name: str) -> None:
+        """A file or a tree needs none."""
+
+    def put_file(self, file: Path) -> None:
+        self.run(self.program, "--fsync", file, self.url)
+
+    def get_file(self, file: Path) -> None:
+        self.run(self.program, self.url + file.name, file.with_suffix(".copy"))
+
+    def put_tree(self, folder: Path) -> None:
+        self.run(self.program, "-r", folder, self.url)
 
 
 class Garage(System):
@@ -389,6 +479,7 @@ SYSTEMS = {
     "encrypted": Contender("Shoal, encrypted", EncryptedShoal, "shoal"),
     "old": Contender("Baseline", Shoal, "baseline"),
     "old-coded": Contender("Baseline, coded", CodedShoal, "baseline"),
+    "rsync": Contender("rsync", Rsync, "rsync"),
     "garage": Contender("Garage", Garage, "garage"),
     "seaweedfs": Contender("SeaweedFS", Seaweed, "weed"),
 }

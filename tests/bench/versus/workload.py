@@ -2,6 +2,7 @@
 
 import dataclasses
 import os
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -23,13 +24,26 @@ class Plan:
         return max(round(amount * self.scale), least)
 
 
-def random_file(system: System, plan: Plan) -> tuple[Path, float]:
-    """Returns new content, which no system can deduplicate, and its size in GiB."""
-    path = system.folder / "file"
+def random_bytes(path: Path, size: int) -> Path:
+    """Writes new content, which no system can deduplicate."""
     with path.open("wb", buffering=0) as file:
-        for _ in range(plan.scaled(GIB // MIB)):
-            file.write(os.urandom(MIB))
+        for at in range(0, size, MIB):
+            file.write(os.urandom(min(MIB, size - at)))
         os.fsync(file.fileno())
+    return path
+
+
+def random_tree(folder: Path, sizes: list[int]) -> Path:
+    folder.mkdir()
+    for n, size in enumerate(sizes):
+        (folder / f"{n:04}").write_bytes(os.urandom(size))
+    subprocess.run(["sync", "-f", folder], check=True)
+    return folder
+
+
+def random_file(system: System, plan: Plan) -> tuple[Path, float]:
+    """Returns the large file, and its size in GiB."""
+    path = random_bytes(system.folder / "file", plan.scaled(GIB // MIB) * MIB)
     return path, path.stat().st_size / GIB
 
 

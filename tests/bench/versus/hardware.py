@@ -1,0 +1,71 @@
+"""Modelled links and hard disks, from bench_router.c and bench_hard_disk.c. An ExitStack takes them down."""
+
+import contextlib
+import dataclasses
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "shared"))
+from waiting import Failure, wait_for
+
+
+@dataclasses.dataclass(frozen=True)
+class Link:
+    """From a host to the router. A round trip between two hosts has each of their delays twice."""
+
+    mbit_s: int
+    delay_us: int = 50
+
+
+@dataclasses.dataclass(frozen=True)
+class Host:
+    address: str
+    enter: tuple[str, ...] = ()  # the prefix of a command that runs there
+
+
+def run(*command: object) -> str:
+    return subprocess.check_output(list(map(str, command)), text=True).strip()
+
+
+def connect_hosts(stack: contextlib.ExitStack, build: Path, links: tuple[Link, ...]) -> list[Host]:
+    """This process is on the first host."""
+    numbers = [str(number) for link in links for number in (link.delay_us, link.mbit_s)]
+    router = subprocess.Popen([build / "bench_router", *numbers], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    stack.enter_context(router)
+    assert router.stdout
+    spaces = router.stdout.readline().decode().split()
+    if len(spaces) != len(links):
+        raise Failure("the router did not start")
+    hosts = [Host(f"198.51.100.{n}", ("nsenter", f"--net={space}")) for n, space in enumerate(spaces, 1)]
+    for host in hosts:
+        for words in "link set lo up", f"address add {host.address}/24 dev star", "link set star txqueuelen 20000 up":
+            run(*host.enter, "ip", *words.split())
+    return hosts
+
+
+class HardDisk:
+    """Mounts an empty ext4 at `top`, and the model itself at `model`."""
+
+    def __init__(self, stack: contextlib.ExitStack, build: Path, model: Path, top: Path) -> None:
+        self.model = model
+        model.mkdir()
+        top.mkdir()
+        command = [str(build / "bench_hard_disk"), "-f", "-o", "max_threads=32,max_idle_threads=32", str(model)]
+        process = stack.enter_context(subprocess.Popen(command, start_new_session=True))  # It must outlast a Ctrl-C.
+        stack.callback(process.terminate)
+        wait_for("the disk model is mounted", model.is_mount)
+
+        device = run("losetup", "--find", "--show", "--direct-io=on", model / "disk")
+        try:
+            run("mkfs.ext4", "-q", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", device)
+            run("mount", "-o", "noinit_itable,no_prefetch_block_bitmaps", device, top)
+        finally:
+            run("losetup", "--detach", device)  # takes effect with the unmount
+        stack.callback(run, "umount", "--lazy", top)
+        (top / "lost+found").rmdir()
+
+    def counts(self) -> dict[str, float]:
+        with (self.model / "counts").open("rb", buffering=0) as file:
+            return dict(json.loads(file.read(4096)))
