@@ -331,6 +331,52 @@ def test_hidden_objects_are_reported_or_copied(small):
         assert small.new.raw("GET", f"/pub/a/{key}?versionId=null").body == key.encode()
 
 
+def change_before(function, condition, action):
+    """A patch that lets an application change MinIO just before a step of the copy."""
+    return f"""
+import functools, shoal.migrate.objects as objects, shoal.migrate.servers as servers
+step, changed = objects.{function}, set()
+writer = functools.cache(lambda server: servers.Server(server.url, server.root, read_only=False).s3)
+def changing(first, *rest):
+    server, address = (first.server, first.address) if hasattr(first, "address") else (
+        first, dict(zip(("Bucket", "Key", "VersionId"), rest)))
+    key = address["Key"]
+    if {condition} and key not in changed:
+        changed.add(key)
+        writer(server).{action}
+    return step(first, *rest)
+objects.{function} = changing
+"""
+
+
+@pytest.mark.parametrize("step", ["describe", "copy", "has_same_content"])
+def test_objects_may_vanish_during_the_copy(small, step):
+    for key in [f"cache/{n}" for n in range(350 if step == "describe" else 3)] + [f"lasting/{n}" for n in range(20)]:
+        small.old.raw("PUT", f"/pub/{key}", body=key.encode())
+    small.run(patch=change_before(step, "key.startswith('cache/')", "delete_object(**address)"))
+    assert len(copied := contents(small.new.client(), "pub")) == 21 and copied == contents(small.old.client(), "pub")
+    assert small.public_status("/pub/lasting/19") == 200
+
+
+def test_a_replaced_object_leaves_no_upload(small):
+    small.old.client().upload_fileobj(io.BytesIO(bytes(9 << 20)), "pub", "parts")
+    small.run(patch=change_before("copy", "key == 'parts'", "put_object(Bucket='pub', Key=key, Body=b'new')"))
+    assert small.new.raw("GET", "/pub/parts").body == b"new"
+    assert "Uploads" not in small.new.client().list_multipart_uploads(Bucket="pub")
+
+
+def test_a_bad_object_costs_only_itself(small):
+    odd = {"framed": {"content-encoding": "gzip, aws-chunked"}, "not-xml": {"x-amz-meta-a+b": "c"}}
+    for key, headers in (odd | {"bad": {"x-amz-server-side-encryption": "AES256"}}).items():
+        assert small.old.raw("PUT", f"/pub/{key}", headers, b"text").status == 200
+    small.new = small.swarm.start_gateway()  # It has no key file.
+    small.new.key = small.old.key
+    [failure] = failures(small.run(status=1))
+    assert failure.startswith("failed: pub/bad: ")
+    assert [small.public_status(f"/pub/{key}") for key in ("a", *odd, "bad")] == [200, 200, 200, 404]
+    assert small.new.raw("GET", "/pub/framed").headers["content-encoding"] == "gzip"
+
+
 class OldGateway(http.server.BaseHTTPRequestHandler):
     """Like release 0.4.0, it knows only its own health check."""
 
@@ -379,6 +425,11 @@ def test_an_interrupted_move_resumes(move):
     move.run(*RENAME)
     move.assert_equal()
     assert source_files() == before
+
+
+def test_unchanged_objects_are_only_listed(move):
+    patch = "import shoal.migrate.objects as o, shoal.migrate.listing as l\no.describe = None\nl.PAGE_SIZE = 2"
+    assert "history: 6 versions" in move.run(*RENAME, patch=patch)
 
 
 def test_a_later_run_needs_the_same_names_and_state(move):
@@ -441,6 +492,7 @@ def test_a_later_run_copies_the_changes(move):
     s3.delete_object(Bucket="site", Key="private/x")
     s3.delete_bucket_policy(Bucket="jobs")
     s3.put_object_legal_hold(Bucket="ledger", Key="default", LegalHold={"Status": "ON"})
+    s3.put_object_retention(Bucket="ledger", Key="held", Retention={"Mode": "GOVERNANCE", "RetainUntilDate": FUTURE})
     move.old.admin().user_remove("bob")
     plan = move.run_as_planned(*RENAME, status=1)
     assert "add --delete" in plan and "key bob: would be removed" in plan

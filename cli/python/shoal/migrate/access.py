@@ -74,25 +74,21 @@ class Access:
         tested = [(key.partition("/")[2], value) for r in rules for _, key, values in r.conditions for value in values]
         seen, counts = set(), Counter[object]()
         self._add_listings("")
-        for key in state.listed_keys():
-            history, folder = state.history("old", key), key[: key.rfind("/") + 1]
-            for copy in state.copies(self.bucket.new_name, key):
-                if not copy.labels or not history:
-                    continue
-                tags, is_current = json.loads(copy.labels)[0], copy.old_id == history[-1].id
-                tagged = frozenset((k, v, policies.matches(v, tags[k])) for k, v in tested if k in tags)
-                kind = is_current, tagged, tuple(policies.matches(pattern, key) for pattern in patterns)
-                if (kind, folder) in seen or counts[kind] == FOLDERS_MAX:
-                    continue
-                seen.add((kind, folder))
-                counts[kind] += 1
-                self._add_listings(folder)
-                get = {"Key": key, "Range": "bytes=0-0"}
-                if is_current:
-                    self._add(Probe(f"read {key}", "get_object", get, get))
-                else:
-                    old, new = (get | {"VersionId": version} for version in (copy.old_id, copy.new_id))
-                    self._add(Probe(f"read an old version of {key}", "get_object", old, new))
+        for key, copy, is_current in state.listed_copies(self.bucket.new_name):
+            folder, tags = key[: key.rfind("/") + 1], json.loads(copy.labels)[0]
+            tagged = frozenset((k, v, policies.matches(v, tags[k])) for k, v in tested if k in tags)
+            kind = is_current, tagged, tuple(policies.matches(pattern, key) for pattern in patterns)
+            if (kind, folder) in seen or counts[kind] == FOLDERS_MAX:
+                continue
+            seen.add((kind, folder))
+            counts[kind] += 1
+            self._add_listings(folder)
+            get = {"Key": key, "Range": "bytes=0-0"}
+            if is_current:
+                self._add(Probe(f"read {key}", "get_object", get, get))
+            else:
+                old, new = (get | {"VersionId": version} for version in (copy.old_id, copy.new_id))
+                self._add(Probe(f"read an old version of {key}", "get_object", old, new))
 
     def _add(self, probe: Probe) -> None:
         self._probes[repr(probe)] = probe

@@ -6,20 +6,21 @@ the expected content, or the work of another client. The command never replaces 
 """
 
 import argparse
+import contextlib
 import dataclasses
-import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import hidden, objects
+from .listing import Version, versions
 from .objects import Object
 from .report import MigrationError, Report, progress
-from .servers import ERRORS, Version, in_parallel
+from .servers import ERRORS, in_parallel, is_outage
 from .settings import Bucket
 from .state import Copy, State
 
 PASSES_MAX = 3
-ERRORS_MAX = 100  # in one pass; more than these have a common cause, such as a full disk
+OUTAGES_MAX = 100  # in a row; so many have a common cause, such as a full disk
 
 
 class Conflict(Exception):
@@ -44,35 +45,57 @@ class BucketCopy:
     def __init__(self, bucket: Bucket, state: State, options: argparse.Namespace, report: Report) -> None:
         self.bucket, self.state, self.options, self.report = bucket, state, options, report
         self.skipped: set[str] = set()
+        self._errors: dict[str, str] = {}  # by key
+        self._unfinished: set[tuple[str, str]] = set()  # the keys and ids of this run's copies before their comparison
         self._is_empty = True
 
     def run(self, *, is_created: bool) -> bool:
         """Returns whether the bucket may be opened. A half-copied key would show a replaced or deleted version."""
+        has_tried_all = False
         for _ in range(1 if self.options.dry_run else PASSES_MAX):
-            if not (errors := self._pass(is_created)):
+            self._list(is_created=is_created)
+            # A source that is in use never stops changing, so the later passes take only the keys that failed.
+            if has_tried_all:
+                self._pass(sorted(self._errors), size=None)
+            else:
+                self._errors.clear()
+                size = self.state.find_changes(self.bucket.new_name)
+                has_tried_all = self._pass(self.state.changed_keys(), size)
+            if not self._errors:
                 break
-        for text in [*sorted(self.skipped), *errors]:
+        for text in sorted([*self.skipped, *self._errors.values()]):
             self.report.fail(f"{self.bucket.name}/{text}")
         hidden.compare_counts(self.bucket, self.state, self.report, has_searched=bool(self.options.drive))
-        return not errors
+        if self._errors:
+            self._list_copies(is_created=is_created)
+        return has_tried_all and not any(self.state.history("new", key) for key in self._errors)
 
-    def _pass(self, is_created: bool) -> list[str]:
-        bucket = self.bucket
-        errors: list[str] = []
-        self.skipped.clear()
-        self.state.store_listing("old", bucket.source.versions(bucket.name))
-        self.skipped.update(hidden.add_to_listing(bucket, self.options.drive, self.state))
-        self.state.store_listing("new", bucket.target.versions(bucket.new_name) if is_created else ())
-        count, size = self.state.totals("old")
-        self._is_empty = count == 0
-        keys = itertools.takewhile(lambda _: len(errors) < ERRORS_MAX, self.state.listed_keys())
-        with progress(bucket.name, size, "B") as bar:
-            for error in in_parallel(self.options.jobs, lambda key: self._try_key(key, bar), keys):
-                if error:
-                    errors.append(error)
-        return errors
+    def _list(self, *, is_created: bool) -> None:
+        self.state.store_listing("old", versions(self.bucket.source, self.bucket.name, with_labels=True))
+        self.skipped.update(hidden.add_to_listing(self.bucket, self.options.drive, self.state))
+        self._list_copies(is_created=is_created)
+        self._is_empty = self.state.totals("old")[0] == 0
+        if self.state.has_kms():
+            self._note_kms()
 
-    def _try_key(self, key: str, bar: Any) -> str:
+    def _list_copies(self, *, is_created: bool) -> None:
+        self.state.store_listing("new", versions(self.bucket.target, self.bucket.new_name) if is_created else ())
+
+    def _pass(self, keys: Iterable[str], size: int | None) -> bool:
+        """Returns whether it has tried all the keys."""
+        outages = 0
+        with progress(self.bucket.name, size, "B") as bar:
+            results = in_parallel(self.options.jobs, lambda key: self._try_key(key, bar), keys)
+            with contextlib.closing(results):
+                for has_met_outage in results:
+                    outages = outages + 1 if has_met_outage else 0
+                    if outages == OUTAGES_MAX:
+                        return False
+        return True
+
+    def _try_key(self, key: str, bar: Any) -> bool:
+        """Records a failure, and returns whether it may be part of an outage."""
+        self._errors.pop(key, None)
         history = self.state.history("old", key)
         left = sum(version.size for version in history)
 
@@ -89,12 +112,14 @@ class BucketCopy:
                 self._copy_key(key, originals, advance)
         except Conflict as conflict:
             if self._has_changed_in_minio(key, originals):
-                return f"{key}: {conflict}"
-            self.skipped.add(f"{key}: {conflict}")
+                self._errors[key] = f"{key}: {conflict}"
+            else:
+                self.skipped.add(f"{key}: {conflict}")
         except ERRORS as error:
-            return f"{key}: {error}"
+            self._errors[key] = f"{key}: {error}"
+            return is_outage(error)
         advance(left)
-        return ""
+        return False
 
     def _has_changed_in_minio(self, key: str, originals: list[Original]) -> bool:
         """The change may be a removal or a tag that ends a caller's access."""
@@ -119,10 +144,13 @@ class BucketCopy:
             return None
         old = objects.describe(self.bucket.source, self.bucket.name, key, version.id)
         if old.encryption.startswith("aws:kms"):
-            self.report.note(f"{self.bucket.name}: SSE-KMS, which becomes SSE-S3")
+            self._note_kms()
         if old.has_latin1:
             self.report.note(f"{self.bucket.name}/{key}: a header in Latin-1, which becomes UTF-8")
         return old
+
+    def _note_kms(self) -> None:
+        self.report.note(f"{self.bucket.name}: SSE-KMS, which becomes SSE-S3")
 
     def _describe_new(self, key: str, version_id: str) -> Object:
         return objects.describe(self.bucket.target, self.bucket.new_name, key, version_id)
@@ -185,6 +213,7 @@ class BucketCopy:
             stored = bucket.target.s3_once.delete_object(Bucket=bucket.new_name, Key=key)
         copy = Copy(*original.identity, stored.get("VersionId", "null"), stored.get("ETag", ""), original.labels)
         self.state.save(bucket.new_name, key, copy)
+        self._unfinished.add((key, copy.new_id))
         return copy
 
     def _settle(self, key: str, original: Original, copy: Copy) -> None:
@@ -199,11 +228,14 @@ class BucketCopy:
             if not objects.has_same_labels(old, new) or not (copy.compared or objects.has_same_content(old, new)):
                 raise MigrationError(f"version {copy.new_id} in Shoal differs; remove it, and add --restore")
         self.state.save(self.bucket.new_name, key, dataclasses.replace(copy, labels=original.labels, compared=True))
+        self._unfinished.discard((key, copy.new_id))
 
     def _check_removal(self, key: str, copy: Copy) -> None:
         is_listed = any(version.id == copy.old_id for version in self.state.history("old", key))
         if not is_listed and objects.exists(self.bucket.source, self.bucket.name, key, copy.old_id):
             raise MigrationError(f"MinIO hides version {copy.old_id}; add --drive, or move it to another key in MinIO")
+        if (key, copy.new_id) in self._unfinished:
+            return  # The version was deleted while this run copied it.
         if self._is_empty:
             raise MigrationError("MinIO lists the bucket as empty; if that is right, remove the copies in Shoal")
         if not self.options.delete:

@@ -11,8 +11,9 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+from .listing import Version, versions
 from .report import Report
-from .servers import ERRORS, ClientError, Version
+from .servers import ERRORS, ClientError
 from .settings import Bucket
 from .state import State
 
@@ -31,7 +32,7 @@ def _hidden_keys(root: Path) -> Iterator[str]:
     for folder, _, files in os.walk(root, onerror=_raise_unless_removed):
         if METADATA_FILE not in files:
             continue
-        key = Path(folder).relative_to(root).as_posix()
+        key = folder.removeprefix(f"{root}/")
         if not outer or not key.startswith(outer):
             outer = key + "/"
         elif key.endswith(SLASH_SUFFIX):
@@ -42,8 +43,8 @@ def _hidden_keys(root: Path) -> Iterator[str]:
 
 def _add_key(bucket: Bucket, key: str, state: State) -> str:
     """Returns the reason if the key's history may be incomplete."""
-    versions = bucket.source.versions(bucket.name, prefix=key)
-    state.extend_listing("old", itertools.takewhile(lambda entry: entry[0] == key, versions))
+    listed = versions(bucket.source, bucket.name, prefix=key)
+    state.extend_listing("old", itertools.takewhile(lambda entry: entry[0] == key, listed))
     if state.history("old", key):
         return ""
     try:

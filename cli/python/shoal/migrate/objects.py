@@ -1,5 +1,6 @@
 """Describes, copies and compares one version of an object."""
 
+import contextlib
 import dataclasses
 import datetime
 import hashlib
@@ -11,12 +12,13 @@ import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
-from .servers import ClientError, Server
+from .servers import ERRORS, ClientError, Server
 
 MIB = 1 << 20
 PART_SIZE_MIN, PART_SIZE_MAX, PARTS_MAX = 5 * MIB, 5120 * MIB, 10000
 BUFFER_SIZE = 16 * MIB  # a larger part goes through a temporary file
 TIME_S_MAX = 253402300799  # the end of the year 9999
+LABELS_ENCODER = json.JSONEncoder(sort_keys=True, default=str)
 PARAMETERS = {
     "cache-control": "CacheControl",
     "content-disposition": "ContentDisposition",
@@ -48,8 +50,7 @@ class Object:
 
     @property
     def labels(self) -> str:
-        """The attributes that can change without a new version."""
-        return json.dumps([self.tags, self.retention, self.has_hold], sort_keys=True, default=str)
+        return labels_of(self.tags, self.retention, has_hold=self.has_hold)
 
     def open(self, **options: str) -> Any:
         return self.server.s3.get_object(**self.address, IfMatch=self.etag, **options)["Body"]
@@ -59,6 +60,21 @@ class Object:
         for chunk in self.open().iter_chunks(MIB):
             digest.update(chunk)
         return digest.digest()
+
+
+def labels_of(tags: dict[str, str], retention: dict[str, Any], *, has_hold: bool) -> str:
+    """The attributes that can change without a new version."""
+    return LABELS_ENCODER.encode([tags, retention, has_hold])
+
+
+def retention_of(mode: str, until: datetime.datetime) -> dict[str, Any]:
+    until_s = min(math.ceil(until.timestamp()), TIME_S_MAX)  # boto3 would round down
+    return {"Mode": mode.upper(), "RetainUntilDate": datetime.datetime.fromtimestamp(until_s, datetime.UTC)}
+
+
+def _stored_encoding(value: str) -> str:
+    """MinIO can keep "aws-chunked", which describes only the upload. Shoal removes it, as Amazon S3 does."""
+    return ",".join(name for name in value.split(",") if name.strip().lower() != "aws-chunked").strip()
 
 
 def _header_text(value: str) -> str:
@@ -73,15 +89,14 @@ def describe(server: Server, bucket: str, key: str, version_id: str) -> Object:
     address = {"Bucket": bucket, "Key": key, "VersionId": version_id}
     head = server.s3.head_object(**address)
     sent = head["ResponseMetadata"]["HTTPHeaders"]
+    sent["content-encoding"] = _stored_encoding(sent.get("content-encoding", ""))
     headers: dict[str, Any] = {PARAMETERS[name]: _header_text(sent[name]) for name in PARAMETERS if sent.get(name)}
     headers["Metadata"] = {name.lower(): _header_text(value) for name, value in head["Metadata"].items()}
     tags, retention = {}, {}
     if "x-amz-tagging-count" in sent:
         tags = {tag["Key"]: tag["Value"] for tag in server.s3.get_object_tagging(**address)["TagSet"]}
     if head.get("ObjectLockMode"):
-        until_s = min(math.ceil(head["ObjectLockRetainUntilDate"].timestamp()), TIME_S_MAX)  # boto3 would round down
-        until = datetime.datetime.fromtimestamp(until_s, datetime.UTC)
-        retention = {"Mode": head["ObjectLockMode"].upper(), "RetainUntilDate": until}
+        retention = retention_of(head["ObjectLockMode"], head["ObjectLockRetainUntilDate"])
     return Object(
         server,
         address,
@@ -164,10 +179,15 @@ def copy(old: Object, target: Server, bucket: str, advance: Callable[[int], obje
         if interrupted["Key"] == key:
             s3.abort_multipart_upload(**upload, UploadId=interrupted["UploadId"])
     upload["UploadId"] = s3.create_multipart_upload(**upload, **_put_options(old))["UploadId"]
-    parts = []
-    for number, start in enumerate(range(0, old.size, size), 1):
-        end = min(start + size, old.size)
-        stored = _relay(old.open(Range=f"bytes={start}-{end - 1}"), s3.upload_part, **upload, PartNumber=number)
-        parts.append({"PartNumber": number, "ETag": stored["ETag"]})
-        advance(end - start)
-    return s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    try:
+        parts = []
+        for number, start in enumerate(range(0, old.size, size), 1):
+            end = min(start + size, old.size)
+            stored = _relay(old.open(Range=f"bytes={start}-{end - 1}"), s3.upload_part, **upload, PartNumber=number)
+            parts.append({"PartNumber": number, "ETag": stored["ETag"]})
+            advance(end - start)
+        return s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    except ERRORS:
+        with contextlib.suppress(*ERRORS):
+            s3.abort_multipart_upload(**upload)
+        raise

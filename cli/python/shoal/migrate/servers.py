@@ -1,12 +1,15 @@
 """Requests to the two servers, and to the swarm through the shoal command."""
 
 import base64
+import contextlib
+import functools
 import hashlib
 import os
 import subprocess
-from collections.abc import Callable, Iterable, Iterator
+import time
+from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, as_completed, wait
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, TypeVar
 from xml.etree import ElementTree
 
 import boto3  # type: ignore[import-not-found, import-untyped, unused-ignore]
@@ -18,27 +21,26 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 ClientError = botocore.exceptions.ClientError
+CONNECTION_ERRORS = (botocore.exceptions.ConnectionError, botocore.exceptions.HTTPClientError)
 ERRORS = (MigrationError, ClientError, botocore.exceptions.BotoCoreError, OSError)
+ATTEMPTS_MAX = 5
 JOBS_MAX = 64
 TIMEOUT_S = 300
+TRANSIENT_STATUSES = (429, 500, 502, 503, 504)
+STATUS_DISK_FULL = 507
 STATUS_DEGRADED = 7  # of "shoal status"
 
 
-class Version(NamedTuple):
-    id: str
-    etag: str  # empty for a delete marker
-    size: int
-    modified: str
-    is_marker: bool
+@functools.cache
+def _session() -> Any:
+    """Each session parses the model of the S3 API, so the servers share one."""
+    return boto3.session.Session()
 
 
 class Server:
     def __init__(self, url: str, root: tuple[str, str], *, read_only: bool) -> None:
         self.url, self.root, self._read_only = url.rstrip("/"), root, read_only
-        self._session = boto3.session.Session()
-        self._session.events.register("before-send", self._guard)
-        self._session.events.register("after-call.s3.ListObjectVersions", _keep_order)
-        self._region = self._session.region_name or "us-east-1"
+        self._region = _session().region_name or "us-east-1"
         self._http = botocore.httpsession.URLLib3Session(os.environ.get("AWS_CA_BUNDLE", True), timeout=TIMEOUT_S)
         self.s3 = self.client(root)
         # A blind retry of a request that adds a version could add it twice.
@@ -48,7 +50,7 @@ class Server:
         if self._read_only and request.method not in ("GET", "HEAD"):
             raise AssertionError(f"a {request.method} request would change the source")
 
-    def client(self, key: tuple[str, str] | None, attempts: int = 5) -> Any:
+    def client(self, key: tuple[str, str] | None, attempts: int = ATTEMPTS_MAX) -> Any:
         access_key, secret_key = key or (None, None)
         config = botocore.config.Config(
             signature_version="s3v4" if key else botocore.UNSIGNED,
@@ -59,7 +61,7 @@ class Server:
             request_checksum_calculation="when_required",
             response_checksum_validation="when_required",
         )
-        client = self._session.client(
+        client = _session().client(
             "s3",
             self._region,
             endpoint_url=self.url,
@@ -67,6 +69,7 @@ class Server:
             aws_secret_access_key=secret_key,
             config=config,
         )
+        client.meta.events.register("before-send", self._guard)
         for put in ("PutObject", "CreateMultipartUpload"):  # Unlike AWS, both servers store any metadata.
             client.meta.events.unregister(f"before-parameter-build.s3.{put}", botocore.handlers.validate_ascii_metadata)
         return client
@@ -85,30 +88,29 @@ class Server:
         request = botocore.awsrequest.AWSRequest("GET", f"{self.url}/{path}")
         return bool(self._http.send(request.prepare()).status_code == 200)
 
+    def _get_with_retries(self, path: str) -> Any:
+        for attempt in range(ATTEMPTS_MAX - 1):
+            with contextlib.suppress(*CONNECTION_ERRORS):
+                if (response := self.send("GET", path)).status_code not in TRANSIENT_STATUSES:
+                    return response
+            time.sleep(2**attempt / 2)
+        return self.send("GET", path)
+
     def get(self, path: str) -> bytes:
         """Returns an empty document if there is none."""
-        response = self.send("GET", path)
+        response = self._get_with_retries(path)
         return b"" if response.status_code == 404 else _content(response)
 
     def put(self, path: str, document: bytes) -> None:
         """An empty document removes the setting."""
         _content(self.send("PUT" if document else "DELETE", path, document))
 
-    def versions(self, bucket: str, prefix: str = "") -> Iterator[tuple[str, Version]]:
-        """The versions of a key come newest first."""
-        for page in self.s3.get_paginator("list_object_versions").paginate(Bucket=bucket, Prefix=prefix):
-            objects, markers = iter(page.get("Versions", ())), iter(page.get("DeleteMarkers", ()))
-            for is_marker in page["Order"]:
-                entry = next(markers if is_marker else objects)
-                etag, size, modified = entry.get("ETag", ""), entry.get("Size", 0), entry["LastModified"].isoformat()
-                yield entry["Key"], Version(entry["VersionId"], etag, size, modified, is_marker)
 
-
-def _keep_order(http_response: Any, parsed: dict[str, Any], **_: object) -> None:
-    """boto3 separates delete markers from versions, and their times are too coarse to merge them again."""
-    if http_response.status_code == 200:
-        tags = (element.tag for element in parse_xml(http_response.content))
-        parsed["Order"] = [tag == "DeleteMarker" for tag in tags if tag in ("Version", "DeleteMarker")]
+def is_outage(error: Any) -> bool:
+    """Whether the error can have a cause that affects every object."""
+    if isinstance(error, ClientError):
+        return error.response["ResponseMetadata"]["HTTPStatusCode"] in (*TRANSIENT_STATUSES, STATUS_DISK_FULL)
+    return isinstance(error, (*CONNECTION_ERRORS, OSError))
 
 
 def _content(response: Any) -> bytes:
@@ -136,7 +138,7 @@ def shoal(command: list[str], *arguments: str, stdin: str = "") -> str:
     return result.stdout
 
 
-def in_parallel(jobs: int, function: Callable[[T], R], items: Iterable[T]) -> Iterator[R]:
+def in_parallel(jobs: int, function: Callable[[T], R], items: Iterable[T]) -> Generator[R, None, None]:
     """Unlike Executor.map, it takes an item only when a thread is free. The results come in any order."""
     with ThreadPoolExecutor(jobs) as pool:
         running: set[Future[R]] = set()

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+from .listing import Version
 from .report import MigrationError
-from .servers import Version
 
 FORMAT = "1"
 # A power cut can lose the latest rows. The next run recognizes those copies by their content (bucket_copy.py).
@@ -19,8 +19,18 @@ SCHEMA = """
     CREATE TABLE IF NOT EXISTS facts (kind, name, value, PRIMARY KEY (kind, name));
     CREATE TABLE IF NOT EXISTS copies (bucket, key, old_id, stamp, new_id, new_etag, labels, compared,
                                        PRIMARY KEY (bucket, key, new_id));
-    CREATE TEMP TABLE listed (side, key, id, etag, size, modified, is_marker);
+    CREATE TEMP TABLE listed (side, key, id, etag, size, modified, is_marker, labels, encryption);
     CREATE INDEX listed_keys ON listed (key, side);
+    CREATE TEMP TABLE changed (key PRIMARY KEY);
+"""
+# A key is unchanged if each of its listed versions, on both sides, pairs up with the record of a compared copy.
+FIND_CHANGES = """
+    INSERT OR IGNORE INTO changed SELECT key FROM (
+        SELECT key, side, id, modified || ' ' || etag AS stamp, labels, 1 AS is_listed FROM listed WHERE side = 'old'
+        UNION ALL SELECT key, side, id, etag, '', 1 FROM listed WHERE side = 'new'
+        UNION ALL SELECT key, 'old', old_id, stamp, labels, 0 FROM copies WHERE bucket = ? AND compared
+        UNION ALL SELECT key, 'new', new_id, new_etag, '', 0 FROM copies WHERE bucket = ? AND compared
+    ) GROUP BY key, side, id, stamp, labels HAVING count(*) != 2 OR sum(is_listed) != 1
 """
 
 
@@ -80,8 +90,9 @@ class State:
         self.extend_listing(side, versions)
 
     def extend_listing(self, side: str, versions: Iterable[tuple[str, Version]]) -> None:
-        for key, version in versions:
-            self._query("INSERT INTO listed VALUES (?, ?, ?, ?, ?, ?, ?)", side, key, *version)
+        rows = ((side, key, *version) for key, version in versions)
+        with self._lock:
+            self._db.executemany("INSERT INTO listed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
 
     def totals(self, side: str) -> tuple[int, int]:
         count, size = self._query("SELECT count(*), sum(size) FROM listed WHERE side = ?", side)[0]
@@ -90,10 +101,27 @@ class State:
     def key_count(self, side: str) -> int:
         return int(self._query("SELECT count(DISTINCT key) FROM listed WHERE side = ?", side)[0][0])
 
-    def listed_keys(self) -> Iterator[str]:
+    def has_kms(self) -> bool:
+        return bool(self._query("SELECT 1 FROM listed WHERE encryption LIKE 'aws:kms%' LIMIT 1"))
+
+    def find_changes(self, bucket: str) -> int:
+        """Compares the listings with the copies. Returns the size of the changed keys in MinIO."""
+        self._query("DELETE FROM changed")
+        self._query(FIND_CHANGES, bucket, bucket)
+        return int(self._query("SELECT total(size) FROM listed WHERE side = 'old' AND key IN changed")[0][0])
+
+    def changed_keys(self) -> Iterator[str]:
         key = ""
-        while key := self._query("SELECT min(key) FROM listed WHERE key > ?", key)[0][0]:
+        while key := self._query("SELECT min(key) FROM changed WHERE key > ?", key)[0][0]:
             yield key
+
+    def listed_copies(self, bucket: str) -> Iterator[tuple[str, Copy, bool]]:
+        """The copies of objects whose key MinIO lists, each with that key and whether it is the current version."""
+        sql = """SELECT *, (SELECT id FROM listed WHERE key = copies.key AND side = 'old' ORDER BY rowid) AS current
+                 FROM copies WHERE bucket = ? AND labels != '' AND current IS NOT NULL ORDER BY key"""
+        for _, key, *fields, current_id in self._db.execute(sql, (bucket,)):
+            copy = Copy(*fields)
+            yield key, copy, copy.old_id == current_id
 
     def history(self, side: str, key: str) -> list[Version]:
         """The oldest version comes first."""
