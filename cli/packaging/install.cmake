@@ -11,7 +11,8 @@ function(shoal_unit name unit_description unit_suffix)
 endfunction()
 shoal_unit(shoal.service "Shoal storage node" "")
 shoal_unit(shoal@.service "Shoal storage node %i" "-%i")
-set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service)
+set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service
+          ${packaging}/shoal-mirror@.service)
 set(configurations ${packaging}/node.conf ${packaging}/agent.conf)
 
 function(shoal_gateway_unit command title)
