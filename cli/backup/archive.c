@@ -432,9 +432,17 @@ static int remove_temporary(struct archive *a, int directory_fd, const char *nam
     return CLI_DONE;
 }
 
+struct digest archive_id_of_space(const struct digest *swarm, const char *space) {
+    const struct digest_part parts[] = {{swarm->bytes, sizeof(swarm->bytes)}, {space, strlen(space)}};
+    struct digest id;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &id);
+    return id;
+}
+
 int archive_prepare(struct archive *a, const struct digest *swarm) {
     if (!a->is_new && !digest_equal(&a->swarm, swarm)) {
-        cli_error("%s has the backups of another swarm; use a new directory, also after a restore or a rescue",
+        cli_error("%s has the backups of another swarm, or was written with another --space; use a new directory, also "
+                  "after a restore or a rescue",
                   a->path);
         return CLI_PRECONDITION;
     }

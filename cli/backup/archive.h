@@ -55,6 +55,9 @@ int archive_open(struct archive *a, const char *path, enum archive_use use);
 void archive_close(struct archive *a);
 /* Before the first write: refuses the backup of another swarm, creates missing parts and removes temporary files. */
 int archive_prepare(struct archive *a, const struct digest *swarm);
+/* Takes the place of the swarm's id in the backup of one space. No release then mixes its snapshots with others, which
+ * they would push out. */
+struct digest archive_id_of_space(const struct digest *swarm, const char *space);
 /* Prints the cause in errno for a file of the directory. */
 int archive_fail(const struct archive *a, const char *action, const char *name);
 

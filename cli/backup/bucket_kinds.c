@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/backup/digest_map.h"
+#include "cli/backup/saved_bucket.h"
 #include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
 #include "crypto/sealed_file.h"
@@ -178,10 +179,10 @@ static bool has_gateway_encryption(struct catalog *catalog, const char *bucket, 
 /* Returns the members that the bucket's entry lacks. Only a bucket with a record has a kind. */
 static json_t *find_missing(struct catalog *catalog, const struct catalog_item *bucket, uint64_t format,
                             struct layout_survey *layouts) {
-    struct shoal_bucket_options record;
+    struct bucket_description saved = {.modes.sse = SHOAL_SSE_OFF};
     struct shoal_key_id id;
-    CHECK(catalog_get_record(bucket->value, &record));
-    if (record.created_ms == 0 || catalog_get_key_id(bucket->value, &id)) {
+    CHECK(saved_bucket_decode(bucket->value, &saved));
+    if (saved.created_ms == 0 || bucket_is_encrypted(&saved)) {
         return record_pack("{}");
     }
     if (find_key_id(catalog, bucket->name, format, &id)) {
@@ -189,7 +190,7 @@ static json_t *find_missing(struct catalog *catalog, const struct catalog_item *
     }
     const bool is_flattened = format == ARCHIVE_FORMAT_LOG && was_file_system(catalog, bucket->name, layouts);
     const bool lacks_sse =
-        record.sse == SHOAL_SSE_UNCHANGED && has_gateway_encryption(catalog, bucket->name, record.created_ms);
+        saved.modes.sse == SHOAL_SSE_OFF && has_gateway_encryption(catalog, bucket->name, saved.created_ms);
     return record_pack("{so*so*}", "flattened", is_flattened ? json_true() : NULL, "sse",
                        lacks_sse ? record_number(SHOAL_SSE_DEFAULT) : NULL);
 }

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/backup/inodes.h"
+#include "cli/backup/saved_bucket.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "cli/backup/plain_file.h"
@@ -66,6 +67,15 @@ json_t *catalog_get_value(struct catalog *c, const char *key) {
     json_t *value = json_loads(text, 0, NULL);
     free(text);
     return value;
+}
+
+bool catalog_has_space(struct catalog *c, const char *name) {
+    char *key = catalog_key("space", name, NULL);
+    char *value = catalog_get(c, key);
+    const bool exists = value != NULL;
+    free(value);
+    free(key);
+    return exists;
 }
 
 struct catalog_cursor *catalog_scan_bucket(struct catalog *c, const char *bucket) {
@@ -217,75 +227,6 @@ bool catalog_get_fence(const json_t *key, const json_t *value, uint8_t id[CATALO
     return valid;
 }
 
-bool catalog_get_bucket(const json_t *value, struct shoal_bucket_settings *out) {
-    uint64_t versions = 0;
-    bool valid = record_get_number(value, "changed_ms", &out->changed_ms) &&
-                 record_get_number(value, "versions", &versions) && versions <= SHOAL_VERSIONS_MAX &&
-                 record_get_number(value, "keep_ms", &out->keep_ms) &&
-                 record_get_number(value, "files_max", &out->files_max) &&
-                 record_get_number(value, "bytes_max", &out->bytes_max);
-    out->versions = (uint32_t)versions;
-    return valid;
-}
-
-static bool get_record_members(const json_t *record, struct shoal_bucket_options *out) {
-    uint64_t versioning = 0, retention = 0, days = 0, years = 0;
-    out->owner = json_string_value(json_object_get(record, "owner"));
-    if (!out->owner || !record_get_number(record, "created_ms", &out->created_ms)) {
-        return false;
-    }
-    if (!record_get_number(record, "versioning", &versioning) || versioning > SHOAL_VERSIONING_SUSPENDED) {
-        return false;
-    }
-    if (!record_get_number(record, "retention", &retention) || retention > SHOAL_RETENTION_COMPLIANCE) {
-        return false;
-    }
-    if (!record_get_number(record, "days", &days) || days > UINT32_MAX) {
-        return false;
-    }
-    if (!record_get_number(record, "years", &years) || years > UINT32_MAX) {
-        return false;
-    }
-
-    out->object_lock = json_is_true(json_object_get(record, "object_lock"));
-    out->versioning = (int)versioning;
-    out->default_retention = (int)retention;
-    out->default_days = (uint32_t)days;
-    out->default_years = (uint32_t)years;
-    return true;
-}
-
-bool catalog_get_record(const json_t *value, struct shoal_bucket_options *out) {
-    const json_t *record = json_object_get(value, "record");
-    *out = (struct shoal_bucket_options){.size = sizeof(*out)};
-    if (record && !get_record_members(record, out)) {
-        return false;
-    }
-    if (!json_object_get(value, "sse")) {
-        return true;
-    }
-    return record_get_number(value, "sse", &out->sse) && out->sse <= SHOAL_SSE_REQUIRED;
-}
-
-bool catalog_get_storage(const json_t *value, struct shoal_storage_policy *out) {
-    const json_t *storage = json_object_get(value, "storage");
-    uint64_t storage_class = 0, compression = 0;
-    *out = (struct shoal_storage_policy){.size = sizeof(*out)};
-    if (!storage) {
-        return true;
-    }
-    const bool valid = record_get_number(storage, "class", &storage_class) && storage_class <= SHOAL_CLASS_CODED &&
-                       record_get_number(storage, "after_ms", &out->after_ms) &&
-                       record_get_number(storage, "compression", &compression) && compression <= SHOAL_COMPRESS_ZSTD;
-    out->storage_class = (int)storage_class;
-    out->compression = (int)compression;
-    return valid;
-}
-
-bool catalog_storage_is_default(const struct shoal_storage_policy *policy) {
-    return policy->storage_class == SHOAL_CLASS_REPLICATED && policy->compression == SHOAL_COMPRESS_NONE;
-}
-
 bool catalog_get_space(const json_t *value, struct shoal_space_options *out) {
     const json_t *history = json_object_get(value, "history");
     *out = (struct shoal_space_options){.size = sizeof(*out)};
@@ -325,13 +266,8 @@ static bool file_is_valid(const struct catalog_item *item) {
 static bool key_is_valid(struct catalog *c, const struct catalog_item *item) {
     uint8_t value[SHOAL_VALUE_MAX];
     size_t size = 0;
-    char *key = catalog_key("space", item->name, NULL);
-    char *space = catalog_get(c, key);
-    bool valid = space && strlen(item->part) <= SHOAL_KEY_MAX &&
-                 record_get_bytes(json_object_get(item->value, "value"), value, sizeof(value), &size);
-    free(space);
-    free(key);
-    return valid;
+    return catalog_has_space(c, item->name) && strlen(item->part) <= SHOAL_KEY_MAX &&
+           record_get_bytes(json_object_get(item->value, "value"), value, sizeof(value), &size);
 }
 
 static bool starts_with(const struct catalog_entry *entry, const char *prefix) {
@@ -353,9 +289,8 @@ static bool item_is_valid(struct catalog *c, const struct catalog_entry *entry, 
         return catalog_get_fence(item->key, item->value, id, &(struct shoal_fence){0});
     }
     if (starts_with(entry, CATALOG_KIND("bucket"))) {
-        return catalog_get_bucket(item->value, &(struct shoal_bucket_settings){0}) &&
-               catalog_get_storage(item->value, &(struct shoal_storage_policy){0}) &&
-               catalog_get_record(item->value, &(struct shoal_bucket_options){0});
+        return strlen(item->name) <= SHOAL_BUCKET_MAX &&
+               saved_bucket_decode(item->value, &(struct bucket_description){0});
     }
     return starts_with(entry, CATALOG_KIND("file")) && file_is_valid(item);
 }

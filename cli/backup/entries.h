@@ -16,6 +16,7 @@ char *catalog_key(const char *kind, const char *name, const char *part /* or NUL
 char *catalog_file_name(const char *key);
 /* Returns the parsed value, for the caller to release, or NULL. */
 json_t *catalog_get_value(struct catalog *c, const char *key);
+bool catalog_has_space(struct catalog *c, const char *name);
 
 /* Scans the files whose names start with the bucket and a slash. */
 struct catalog_cursor *catalog_scan_bucket(struct catalog *c, const char *bucket);
@@ -56,14 +57,8 @@ bool catalog_ends_with_marker(const json_t *versions);
 #define CATALOG_FENCE_ID_MAX 512
 bool catalog_get_fence(const json_t *key, const json_t *value, uint8_t id[CATALOG_FENCE_ID_MAX],
                        struct shoal_fence *out);
-bool catalog_get_bucket(const json_t *value, struct shoal_bucket_settings *out);
-/* Without a record, `created_ms` is 0. The owner points into `value`. */
-bool catalog_get_record(const json_t *value, struct shoal_bucket_options *out);
-/* A bucket with the default policy has none in the backup. */
-bool catalog_get_storage(const json_t *value, struct shoal_storage_policy *out);
 /* Without history settings, those members are 0. */
 bool catalog_get_space(const json_t *value, struct shoal_space_options *out);
-bool catalog_storage_is_default(const struct shoal_storage_policy *policy);
 
 bool catalog_is_valid(struct catalog *c);
 /* The catalogue must be valid. It remembers the result until it changes. */

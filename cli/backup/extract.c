@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/backup/inodes.h"
 #include "cli/backup/partial.h"
+#include "cli/backup/saved_sse.h"
 #include "cli/tree/kind.h"
 #include "cli/tree/remote_index.h"
 #include "crypto/check.h"
@@ -129,7 +131,7 @@ static int open_file(struct tree_file *file) {
     json_t *value = find_current(file->side->tree->ctx, file->entry, saved);
     const bool has_inode = saved->version.inode != NULL;
     describe(name, saved, &file->metadata);
-    file->size = saved->version.size;
+    file->size = saved_sse_plain_size(&saved->version);
     file->attributes = saved->version.attributes;
     file->system = saved->version.system;
     file->has_plain_digest = !saved->version.extents;
@@ -176,6 +178,8 @@ static int read_file(struct tree_file *file, tree_sink *sink, void *ctx) {
     int rc;
     if (saved->key) {
         rc = version_read_sealed(params->archive, name, &saved->version, saved->key, &saved->seal, pass_bytes, &out);
+    } else if (saved_sse_is_ciphertext(&saved->version)) {
+        rc = saved_sse_read(params->archive, name, &saved->version, pass_bytes, &out);
     } else {
         rc = version_read(params->archive, name, &saved->version, pass_bytes, &out, &(bool){false});
     }
@@ -192,7 +196,7 @@ static int read_file(struct tree_file *file, tree_sink *sink, void *ctx) {
 static const char *find_obstacle(const char *name, const struct saved_version *version, bool to_directory) {
     const uint32_t mode = version->attributes.mode;
     struct saved_xattr xattr;
-    if (version->size > 0 && version_has_sse(version)) {
+    if (!to_directory && saved_sse_is_ciphertext(version)) {
         return "an object with server-side encryption";
     }
     if (!to_directory && seal_is_present(version->system.summary, version->system.summary_size, NULL)) {
@@ -232,6 +236,15 @@ struct extraction {
     struct saved_file file;
 };
 
+/* The digest of the plain text costs a second reading. It is needed only if the directory may have the file. */
+static int examine_ciphertext(const struct extraction *x, const char *name, struct shoal_digest *digest) {
+    const struct partial_params *params = x->side->tree->ctx;
+    if (access(x->side->transfer->to, F_OK) != 0) {
+        return saved_sse_check_key(name, &x->file.version);
+    }
+    return saved_sse_digest(params->archive, name, &x->file.version, digest);
+}
+
 static void add_entry(void *ctx, const char *stored, const struct saved_version *version, bool is_current) {
     struct extraction *x = ctx;
     struct transfer *t = x->side->transfer;
@@ -260,8 +273,12 @@ static void add_entry(void *ctx, const char *stored, const struct saved_version 
 
     char put_name[SHOAL_NAME_MAX + 1];
     const bool is_respelled = find_put_name(&x->file, name, put_name);
-    struct shoal_file listed = {.name = is_respelled ? put_name : name, .size = version->size};
+    struct shoal_file listed = {.name = is_respelled ? put_name : name, .size = saved_sse_plain_size(version)};
     memcpy(listed.digest.bytes, version->digest.bytes, DIGEST_SIZE);
+    if (saved_sse_is_ciphertext(version) && examine_ciphertext(x, name, &listed.digest) != CLI_DONE) {
+        t->failed++;
+        return;
+    }
     listed.attributes.mode = version->attributes.mode | (version->inode ? METADATA_ESCAPED : 0);
     struct tree_entry *entry = remote_index_add(x->entries, "", to_directory, &listed);
     describe(name, &x->file, &entry->metadata);

@@ -1,7 +1,7 @@
 /* The order of a restore:
  *
  *   1. Claim the swarm with a key that names the snapshot, and raise the era.
- *   2. Create the buckets' records, lift their limits, and store the files.
+ *   2. Create the buckets with their restrictions, lift their limits, and store the files.
  *   3. Record that the files are complete, because the next step may expire old versions and refuse writes.
  *   4. Set the buckets' settings, the spaces and the fences.
  *   5. Remove the claim. */
@@ -13,6 +13,8 @@
 #include <string.h>
 
 #include "cli/backup/bucket_kinds.h"
+#include "cli/backup/saved_bucket.h"
+#include "cli/bucket/copy.h"
 #include "cli/term/bucket_keys.h"
 #include "cli/term/web_spaces.h"
 #include "crypto/check.h"
@@ -21,20 +23,8 @@
 
 #define FILES_KEY "files-complete"
 #define CLAIM_SIZE 96
-#define BATCH_BYTES ((size_t)64 * 1024) /* of keys and values; with one more of each, a transaction still fits */
-#define QUOTA_LIFTED ((uint64_t)1 << 62)
 
 /* ---- the claim -------------------------------------------------------------------------------------------------- */
-
-/* Frees the operation. It is no error if nothing was found. */
-static int end_lookup(struct shoal_op *op, int status) {
-    int rc = CLI_DONE;
-    if (status != SHOAL_ERR_NOT_FOUND) {
-        rc = cli_report(op, status);
-    }
-    shoal_op_free(op);
-    return rc;
-}
 
 /* Leaves `out` empty if the key does not exist. */
 static int read_claim(struct shoal *shoal, const char *key, char out[CLAIM_SIZE]) {
@@ -42,7 +32,7 @@ static int read_claim(struct shoal *shoal, const char *key, char out[CLAIM_SIZE]
     struct shoal_op *op = shoal_kv_get(shoal, LOAD_SPACE, key, NULL);
     int status = shoal_key_next(op, &entry);
     (void)snprintf(out, CLAIM_SIZE, "%s", status == 0 ? entry->value : "");
-    return end_lookup(op, status);
+    return cli_end_lookup(op, status);
 }
 
 static int refuse_data(const char *kind, const char *name) {
@@ -137,121 +127,57 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
 
 /* ---- buckets, spaces and fences --------------------------------------------------------------------------------- */
 
-/* NULL selects the defaults. */
-static int set_bucket(struct shoal *shoal, const char *name, struct shoal_bucket_settings *settings) {
-    const struct shoal_bucket *existing;
-    struct shoal_op *op = shoal_bucket_list(shoal, name);
-    int status = shoal_bucket_next(op, &existing);
-    if (settings) {
-        settings->changed_ms = status == 0 ? existing->settings.changed_ms : 0;
-    }
-    TRY(end_lookup(op, status));
-    return cli_finish(shoal_bucket_set(shoal, name, settings));
-}
-
-/* The policy is set before the files are loaded, so that they take no more space than they did. */
-static int set_storage(struct shoal *shoal, const struct catalog_item *item) {
-    const struct shoal_storage_policy *found;
-    struct shoal_storage_policy saved;
-    CHECK(catalog_get_storage(item->value, &saved));
-    struct shoal_op *op = shoal_bucket_storage(shoal, item->name);
-    int status = shoal_bucket_storage_result(op, &found);
-    saved.changed_ms = status == 0 ? found->changed_ms : 0;
-    TRY(end_lookup(op, status == SHOAL_ERR_VERSION ? SHOAL_ERR_NOT_FOUND : status));
-    if (saved.changed_ms == 0 && catalog_storage_is_default(&saved)) {
-        return CLI_DONE;
-    }
-    return cli_finish(shoal_bucket_set_storage(shoal, item->name, &saved));
-}
-
-static bool has_default_settings(const struct catalog_item *item) {
-    struct shoal_bucket_settings settings;
-    struct shoal_storage_policy policy;
-    CHECK(catalog_get_bucket(item->value, &settings));
-    CHECK(catalog_get_storage(item->value, &policy));
-    return settings.changed_ms == 0 && catalog_storage_is_default(&policy);
-}
-
-/* Restoring the defaults also resets the storage policy. */
-static int restore_settings(struct shoal *shoal, const struct catalog_item *item) {
-    struct shoal_bucket_settings settings;
-    CHECK(catalog_get_bucket(item->value, &settings));
-    return set_bucket(shoal, item->name, has_default_settings(item) ? NULL : &settings);
-}
-
-static int create_file_system(struct shoal *shoal, const struct catalog_item *item,
-                              const struct shoal_bucket_options *saved) {
+static void warn_if_flattened(const struct catalog_item *item) {
     if (kinds_is_flattened(item->value)) {
         cli_error("warning: release 0.3.0 has saved the file system %s without its hard links, extended attributes and "
                   "the mode of its root, which is now 1777",
                   item->name);
     }
-    return cli_finish(shoal_bucket_create(shoal, item->name,
-                                          SHOAL_OPTIONS(shoal_bucket_options, .adopt = true, .owner = saved->owner,
-                                                        .created_ms = saved->created_ms, .layout = SHOAL_LAYOUT_FS)));
 }
 
-/* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
- * versioning is not suspended, and there is no default retention or encryption. */
-static int create_record(struct shoal *shoal, const struct catalog_item *item) {
+/* An empty bucket of this name may exist with another record. */
+static int replace_record(struct shoal *shoal, const struct bucket_description *bucket) {
     const struct shoal_bucket *existing;
-    struct shoal_bucket_options saved;
-    CHECK(catalog_get_record(item->value, &saved));
-    struct shoal_op *op = shoal_bucket_list(shoal, item->name);
-    int status = shoal_bucket_next(op, &existing);
+    struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
+    const int status = shoal_bucket_next(op, &existing);
     const uint64_t found_ms = status == 0 ? existing->record.created_ms : 0;
-    TRY(end_lookup(op, status));
-
-    const bool is_restored = found_ms != 0 && found_ms == saved.created_ms;
-    if (found_ms != 0 && !is_restored) {
-        TRY(cli_finish(shoal_bucket_delete(shoal, item->name, NULL)));
+    TRY(cli_end_lookup(op, status));
+    if (found_ms != 0 && found_ms == bucket->created_ms) {
+        return bucket_write_modes(shoal, bucket);
     }
-
-    const bool is_fs = catalog_bucket_is_fs(item->value) || kinds_is_flattened(item->value);
-    if (!is_restored && is_fs) {
-        return create_file_system(shoal, item, &saved);
+    if (found_ms != 0) {
+        TRY(cli_finish(shoal_bucket_delete(shoal, bucket->name, NULL)));
     }
-    struct shoal_key_id key_id;
-    if (!is_restored && catalog_get_key_id(item->value, &key_id)) {
-        TRY(cli_finish(shoal_bucket_create(shoal, item->name,
-                                           SHOAL_OPTIONS(shoal_bucket_options, .owner = saved.owner,
-                                                         .created_ms = saved.created_ms, .key_id = key_id))));
-    }
-    if (saved.created_ms == 0) {
+    if (!bucket->has_record) {
         return CLI_DONE;
     }
-    return cli_finish(shoal_bucket_update(
-        shoal, item->name,
-        SHOAL_OPTIONS(shoal_bucket_options, .adopt = true, .owner = saved.owner, .created_ms = saved.created_ms,
-                      .versioning = saved.versioning ? SHOAL_VERSIONING_ENABLED : SHOAL_VERSIONING_OFF,
-                      .object_lock = saved.object_lock)));
+    return bucket_create_record(shoal, bucket);
 }
 
-/* Before protocol version 11, a default exists only among the gateways' settings, which a whole restore loads. */
-static int restore_sse(struct shoal *shoal, const char *bucket, uint64_t sse) {
-    const int status =
-        shoal_finish(shoal_bucket_update(shoal, bucket, SHOAL_OPTIONS(shoal_bucket_options, .sse = sse)));
-    if (status == SHOAL_ERR_VERSION && sse == SHOAL_SSE_DEFAULT) {
-        cli_error("warning: this swarm cannot record the default encryption of bucket %s; upgrade it, and run 'shoal "
-                  "bucket set %s sse=default'",
-                  bucket, bucket);
-        return CLI_DONE;
-    }
-    return cli_report_last(status);
+/* Until the files are complete, the bucket has its restrictions of access, but nothing that would refuse, alter, remove
+ * or announce a saved version. The other rules arrive with their space. */
+static int open_bucket(struct shoal *shoal, struct bucket_description *bucket) {
+    bucket->modes =
+        (struct bucket_modes){.versioning = bucket->modes.versioning ? SHOAL_VERSIONING_ENABLED : SHOAL_VERSIONING_OFF,
+                              .object_lock = bucket->modes.object_lock,
+                              .sse = SHOAL_SSE_OFF};
+    (void)json_object_del(bucket->rules, S3_ENCRYPTION_SETTING);
+    (void)json_object_del(bucket->rules, BUCKET_RULE_LIFECYCLE);
+    (void)json_object_del(bucket->rules, BUCKET_RULE_EVENTS);
+    TRY(bucket_write_rules(shoal, bucket));
+    TRY(replace_record(shoal, bucket));
+    TRY(bucket_write_settings(shoal, bucket->name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX}));
+    return bucket_write_storage(shoal, bucket);
 }
 
-static int complete_record(struct shoal *shoal, const struct catalog_item *item) {
-    struct shoal_bucket_options saved;
-    CHECK(catalog_get_record(item->value, &saved));
-    if (saved.sse > SHOAL_SSE_OFF) {
-        TRY(restore_sse(shoal, item->name, saved.sse));
+/* Restoring the default settings also resets the storage policy. */
+static int complete_bucket(struct shoal *shoal, const struct bucket_description *bucket) {
+    if (bucket->settings.changed_ms == 0 && bucket_has_default_storage(bucket)) {
+        TRY(cli_finish(shoal_bucket_set(shoal, bucket->name, NULL)));
+    } else {
+        TRY(bucket_write_settings(shoal, bucket->name, &bucket->settings));
     }
-    saved.sse = SHOAL_SSE_UNCHANGED;
-    bool differs = saved.versioning == SHOAL_VERSIONING_SUSPENDED || saved.default_retention != SHOAL_RETENTION_NONE;
-    if (differs) {
-        return cli_finish(shoal_bucket_update(shoal, item->name, &saved));
-    }
-    return CLI_DONE;
+    return bucket_write_modes(shoal, bucket);
 }
 
 static int check_key(void *ctx, struct shoal *shoal, const struct catalog_item *bucket) {
@@ -272,8 +198,8 @@ static int check_key(void *ctx, struct shoal *shoal, const struct catalog_item *
         const struct shoal_bucket *existing;
         struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
         const int status = shoal_bucket_next(op, &existing);
-        differs = status == 0;
-        rc = end_lookup(op, status);
+        differs = status == 0 && (existing->record.created_ms != 0 || existing->files + existing->old_versions > 0);
+        rc = cli_end_lookup(op, status);
     }
     if (differs) {
         cli_error("bucket %s is not encrypted with the same key in the backup and in the swarm; restore into a swarm "
@@ -290,113 +216,41 @@ int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool r
     return catalog_each_item(catalog, CATALOG_KIND("bucket"), &w);
 }
 
-int load_missing_bucket(struct shoal *shoal, const struct catalog_item *bucket) {
-    const struct shoal_bucket *existing;
-    struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
-    const int status = shoal_bucket_next(op, &existing);
-    TRY(end_lookup(op, status));
-    if (status == 0) {
+static int prepare_bucket(const struct partial_params *params, const struct catalog_item *item,
+                          struct bucket_copy *copy) {
+    char warning[BUCKET_WARNING_SIZE];
+    TRY(bucket_find(copy->shoal, item->name, &copy->target));
+    const bool is_missing = bucket_is_missing(&copy->target);
+    if (params->dry_run && (is_missing || params->updates_buckets)) {
         return CLI_DONE;
     }
-    TRY(create_record(shoal, bucket));
-    TRY(complete_record(shoal, bucket));
-    if (!has_default_settings(bucket)) {
-        TRY(restore_settings(shoal, bucket));
+    if (is_missing && copy->source->has_record && copy->target.access != SHOAL_ACCESS_ADMIN) {
+        cli_error("bucket %s: permission denied: restoring a missing bucket needs admin access", item->name);
+        return CLI_FAILED;
     }
-    return set_storage(shoal, bucket);
+    if (is_missing) {
+        warn_if_flattened(item);
+        TRY(bucket_copy_create(copy));
+    }
+    if (params->updates_buckets) {
+        copy->omits_lifecycle = copy->omits_events = true; /* An old rule must not remove newer files. */
+        TRY(bucket_copy_update(copy));
+    }
+    bucket_copy_review(copy, warning);
+    if (warning[0] != '\0') {
+        cli_error("%s", warning);
+    }
+    return CLI_DONE;
 }
 
-struct key_batch {
-    struct shoal_step steps[SHOAL_TXN_STEPS_MAX];
-    size_t count, size;
-    char bytes[BATCH_BYTES + SHOAL_KEY_MAX + 1 + SHOAL_VALUE_MAX];
-};
-
-static void batch_add(struct key_batch *batch, const struct catalog_entry *entry) {
-    struct catalog_item item;
-    struct shoal_step *step = &batch->steps[batch->count++];
-    catalog_item_init(&item, entry);
-    CHECK(item.part && batch->size < BATCH_BYTES);
-    const size_t key_size = strlen(item.part) + 1;
-    CHECK(key_size <= SHOAL_KEY_MAX + 1);
-    char *key = memcpy(batch->bytes + batch->size, item.part, key_size);
-    char *value = key + key_size;
-    *step = (struct shoal_step){.kind = SHOAL_STEP_PUT, .key = key, .value = value};
-    CHECK(record_get_bytes(json_object_get(item.value, "value"), value, SHOAL_VALUE_MAX, &step->value_size));
-    batch->size += key_size + step->value_size;
-    catalog_item_release(&item);
-}
-
-/* The catalogue sorts keys as JSON text, in which quotes and escapes disturb their order. `out` maps each key of the
- * space, in hexadecimal, to its key in the catalogue. */
-static void sort_keys(struct catalog *catalog, const char *space, struct catalog *out) {
-    char *prefix = catalog_key("space", space, NULL);
-    prefix[strlen(prefix) - 1] = ','; /* ["space",NAME] becomes the prefix of ["space",NAME,KEY] */
-    struct catalog_cursor *keys = catalog_scan(catalog, prefix);
-    for (const struct catalog_entry *entry = catalog_next(keys); entry; entry = catalog_next(keys)) {
-        json_t *parts = json_loads(entry->key, 0, NULL);
-        const char *key = json_string_value(json_array_get(parts, 2));
-        char *copy = strdup(entry->key);
-        CHECK(key && copy);
-        catalog_set(out, record_text(record_pack("[o]", record_hex(key, strlen(key)))), copy);
-        json_decref(parts);
-    }
-    catalog_cursor_free(keys);
-    free(prefix);
-}
-
-/* Writes the keys in their order, so that a reader that sees one of them also sees all earlier ones. */
-static int load_keys(struct shoal *shoal, struct catalog *catalog, const char *space) {
-    struct key_batch *batch = malloc(sizeof(*batch));
-    struct catalog sorted;
-    CHECK(batch);
-    catalog_init(&sorted, catalog->files.archive);
-    sort_keys(catalog, space, &sorted);
-
-    struct catalog_cursor *keys = catalog_scan(&sorted, "");
-    const struct catalog_entry *entry = catalog_next(keys);
-    int rc = CLI_DONE;
-    while (rc == CLI_DONE && entry) {
-        batch->count = batch->size = 0;
-        for (; entry && batch->count < SHOAL_TXN_STEPS_MAX && batch->size < BATCH_BYTES; entry = catalog_next(keys)) {
-            char *value = catalog_get(catalog, entry->value);
-            CHECK(value);
-            batch_add(batch, &(const struct catalog_entry){.key = entry->value, .value = value});
-            free(value);
-        }
-        rc = cli_finish(shoal_txn(shoal, space, batch->steps, batch->count, NULL));
-    }
-
-    catalog_cursor_free(keys);
-    catalog_clear(&sorted);
-    free(batch);
+int load_selected_bucket(const struct partial_params *params, struct shoal *shoal, const struct catalog_item *item) {
+    struct bucket_description saved;
+    struct bucket_copy copy = {.shoal = shoal, .source = &saved};
+    saved_bucket_load(params->catalog, item, &saved);
+    const int rc = prepare_bucket(params, item, &copy);
+    bucket_description_release(&copy.target.description);
+    bucket_description_release(&saved);
     return rc;
-}
-
-/* The history of a restore shows states that the space never had, such as a large value of etcd without its parts. */
-static int drop_history(struct shoal *shoal, const char *name) {
-    const struct shoal_space *space;
-    struct shoal_op *op = shoal_space_stat(shoal, name);
-    const int status = shoal_space_next(op, &space);
-    int rc = cli_report(op, status);
-    if (status == 0 && space->oldest_revision < space->revision) {
-        rc = cli_finish(shoal_space_compact(shoal, name, space->revision));
-    }
-    shoal_op_free(op);
-    return rc;
-}
-
-/* Loads the keys with the quota lifted and then sets the saved quota, which may be below the size of the space. */
-static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
-    struct shoal_space_options settings;
-    CHECK(catalog_get_space(item->value, &settings));
-    TRY(cli_finish(shoal_space_set_quota(shoal, item->name, QUOTA_LIFTED)));
-    TRY(load_keys(shoal, catalog, item->name));
-    if (settings.history_ms == 0) {
-        return cli_finish(shoal_space_set_quota(shoal, item->name, settings.quota_bytes)); /* needs no protocol 11 */
-    }
-    TRY(cli_finish(shoal_space_set(shoal, item->name, &settings)));
-    return drop_history(shoal, item->name);
 }
 
 /* No client of the old swarm holds a lock in the new one. So the fence rises to the start of the new era, which also
@@ -418,17 +272,23 @@ static uint32_t new_era(const struct load_params *p) {
 }
 
 static int lift_limits(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
-    (void)ctx;
-    TRY(create_record(shoal, item));
-    TRY(set_bucket(shoal, item->name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX}));
-    return set_storage(shoal, item);
+    const struct load_params *p = ctx;
+    struct bucket_description bucket;
+    warn_if_flattened(item);
+    saved_bucket_load(p->catalog, item, &bucket);
+    const int rc = open_bucket(shoal, &bucket);
+    bucket_description_release(&bucket);
+    return rc;
 }
 
 static int load_entry(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
     const struct load_params *p = ctx;
     if (strcmp(item->kind, "bucket") == 0) {
-        TRY(restore_settings(shoal, item));
-        return complete_record(shoal, item);
+        struct bucket_description bucket;
+        saved_bucket_load(p->catalog, item, &bucket);
+        const int rc = complete_bucket(shoal, &bucket);
+        bucket_description_release(&bucket);
+        return rc;
     }
     if (strcmp(item->kind, "fence") == 0) {
         return load_fence(shoal, item, new_era(p));
@@ -436,7 +296,7 @@ static int load_entry(void *ctx, struct shoal *shoal, const struct catalog_item 
     if (item->part) {
         return CLI_DONE;
     }
-    return load_space(shoal, p->catalog, item);
+    return load_space(shoal, p->catalog, item->name);
 }
 
 static int for_each(const struct load_params *p, const char *prefix,

@@ -3,6 +3,7 @@
 #define SHOAL_BACKUP_LOAD_H
 
 #include "cli/backup/entries.h"
+#include "cli/backup/partial.h"
 #include "cli/term/connect.h"
 #include "cli/term/progress.h"
 
@@ -33,8 +34,19 @@ int load_check_space(const struct load_params *params);
 /* A restore sends names and bytes as they were saved. This refuses buckets that are now encrypted differently. */
 int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool replaces_records);
 
-/* Gives a bucket that the swarm does not have its saved record, settings and storage policy. */
-int load_missing_bucket(struct shoal *shoal, const struct catalog_item *bucket);
+/* Before its selected files: creates a missing bucket as it was saved, and warns if an existing one is weaker. */
+int load_selected_bucket(const struct partial_params *params, struct shoal *shoal, const struct catalog_item *item);
+
+/* load_space.c: stores the saved keys and settings of a space. */
+int load_space(struct shoal *shoal, struct catalog *catalog, const char *name);
+
+struct space_rollback {
+    const char *name;
+    bool overwrite, dry_run;
+    uint64_t saved, replaced, removed; /* output: the snapshot's keys; present keys with another value; all others */
+};
+/* load_space.c: makes a space of a running swarm equal to the saved one, at higher revisions than either had. */
+int load_space_over(const struct load_params *params, struct space_rollback *rollback);
 
 /* The state that the uploads of one restore share between threads. */
 struct load_sender {

@@ -6,6 +6,7 @@
 #include "cli/backup/blocks.h"
 #include "cli/backup/digest_map.h"
 #include "cli/backup/load.h"
+#include "cli/backup/saved_bucket.h"
 #include "cli/backup/selection.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
@@ -19,16 +20,16 @@ struct lower_bound {
 
 static struct shoal_storage_policy policy_of(struct catalog *catalog, const char *name) {
     char bucket[FULL_NAME_SIZE];
-    struct shoal_storage_policy policy = {0};
+    struct bucket_description saved = {0};
     bucket[strcspn(selection_full_name(name, bucket), "/")] = '\0';
     char *key = catalog_key("bucket", bucket, NULL);
     json_t *value = catalog_get_value(catalog, key);
     if (value) {
-        CHECK(catalog_get_storage(value, &policy));
+        CHECK(saved_bucket_decode(value, &saved));
     }
     json_decref(value);
     free(key);
-    return policy;
+    return saved.storage;
 }
 
 static void add_version(void *ctx, const char *name, const struct saved_version *version, bool is_current) {

@@ -261,7 +261,7 @@ static int merge_entry(void *ctx, struct shoal *shoal, const struct catalog_item
     if (strcmp(item->kind, "file") == 0) {
         rc = merge_file(&m, item->value);
     } else {
-        rc = load_missing_bucket(shoal, item);
+        rc = load_selected_bucket(merger->params, shoal, item);
     }
     if (rc != CLI_DONE) {
         merger->failure = rc;
@@ -288,9 +288,7 @@ int partial_merge(const struct partial_params *params) {
     progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
 
     TRY(load_check_keys(params->args, params->catalog, false));
-    if (!params->dry_run) {
-        TRY(merge_all(&m, CATALOG_KIND("bucket"), &failed));
-    }
+    TRY(merge_all(&m, CATALOG_KIND("bucket"), &failed));
     int rc = merge_all(&m, CATALOG_KIND("file"), &failed);
     if (rc != CLI_UNAVAILABLE) {
         const int loaded = load_trees(&trees);

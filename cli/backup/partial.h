@@ -10,7 +10,8 @@ struct partial_params {
     const struct archive *archive;
     struct catalog *catalog; /* without lost versions */
     const struct saved_keys *keys;
-    bool overwrite; /* replace files that differ */
+    bool overwrite;       /* replace files that differ */
+    bool updates_buckets; /* --bucket-settings */
     bool dry_run, json;
 };
 

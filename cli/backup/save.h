@@ -12,6 +12,7 @@ struct save_params {
     struct archive *archive;
     struct catalog *previous; /* versions that it has are not read again, */
     bool full;                /* unless this is set */
+    struct catalog *rules;    /* receives the S3 rules of each bucket that is listed */
 };
 
 /* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content
@@ -29,8 +30,11 @@ struct save_context {
 /* save_tree.c, for save_files: adds the files of a bucket with the layout fs. */
 int save_tree(const struct save_context *params, const char *bucket);
 
-/* Adds the spaces, each at one revision. Counts the keys that it leaves out because they have a lease. */
-int save_spaces(struct shoal *shoal, struct catalog *out, uint64_t *ret_leased_keys);
+/* Adds the spaces, or the only one that is named, each at one revision. Counts the keys that it leaves out because they
+ * have a lease. */
+int save_spaces(struct shoal *shoal, const char *only /* or NULL */, struct catalog *out, uint64_t *ret_leased_keys);
+/* After save_spaces: adds the rules of the buckets that were deleted since their files were saved. */
+int save_deleted_rules(const struct save_params *params, struct catalog *out);
 int save_fences(struct shoal *shoal, struct catalog *out);
 
 #endif

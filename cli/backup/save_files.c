@@ -13,9 +13,8 @@
 
 #include "cli/backup/digest_map.h"
 #include "cli/backup/listing.h"
-#include "cli/lib/shoal_encryption.h"
 #include "cli/backup/save.h"
-#include "cli/term/fs_call.h"
+#include "cli/backup/saved_bucket.h"
 #include "cli/term/progress.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
@@ -455,99 +454,51 @@ static bool submit_name(void *saver, struct listed_name *listed) {
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
-static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy,
-                               bool is_fs) {
-    const struct shoal_bucket_settings *settings = &bucket->settings;
-    const struct shoal_bucket_record *record = &bucket->record;
-    json_t *value =
-        record_pack("{sososososo}", "changed_ms", record_number(settings->changed_ms), "versions",
-                    record_number(settings->versions), "keep_ms", record_number(settings->keep_ms), "files_max",
-                    record_number(settings->files_max), "bytes_max", record_number(settings->bytes_max));
-    if (is_fs) {
-        add_member(value, "layout", record_number(SHOAL_LAYOUT_FS));
-    }
-    if (record->created_ms != 0) {
-        add_member(value, "record",
-                   record_pack("{sosssisbsisoso}", "created_ms", record_number(record->created_ms), "owner",
-                               record->owner, "versioning", record->versioning, "object_lock", record->object_lock,
-                               "retention", record->default_retention, "days", record_number(record->default_days),
-                               "years", record_number(record->default_years)));
-    }
-    if (policy && !catalog_storage_is_default(policy)) {
-        add_member(value, "storage",
-                   record_pack("{sisosi}", "class", policy->storage_class, "after_ms", record_number(policy->after_ms),
-                               "compression", policy->compression));
-    }
-    return value;
-}
-
-static int describe_encryption(struct shoal *shoal, const char *bucket, json_t *out) {
-    struct shoal_op *op = shoal_bucket_key_id(shoal, bucket);
-    struct shoal_key_id id;
-    int sse = SHOAL_SSE_OFF;
-    const int rc = cli_report(op, shoal_bucket_key_id_result(op, &id));
-    if (rc != CLI_DONE) {
-        goto done;
-    }
-    if (memcmp(&id, &(const struct shoal_key_id){0}, sizeof(id)) != 0) {
-        add_member(out, "key_id", record_hex(id.bytes, sizeof(id.bytes)));
-    }
-    if (shoal_bucket_sse_result(op, &sse) == 0 && sse != SHOAL_SSE_OFF) {
-        add_member(out, "sse", record_number((uint64_t)sse));
-    }
-done:
-    shoal_op_free(op);
-    return rc;
-}
-
-/* Saves the bucket's settings. It may have been removed since it was listed, so a missing storage policy is no
- * error. */
-static int save_bucket(struct file_saver *s, const struct shoal_bucket *bucket, bool is_fs) {
-    const struct shoal_storage_policy *policy;
-    struct shoal_op *op = shoal_bucket_storage(s->params.shoal, bucket->name);
-    int status = shoal_bucket_storage_result(op, &policy);
-    int rc = CLI_DONE;
-    if (status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_VERSION) {
-        rc = cli_report(op, status);
-    }
-    if (rc == CLI_DONE) {
-        json_t *value = describe_bucket(bucket, status == 0 ? policy : NULL, is_fs);
-        rc = describe_encryption(s->params.shoal, bucket->name, value);
-        catalog_set(s->catalog, catalog_key("bucket", bucket->name, NULL), record_text(value));
-    }
-    shoal_op_free(op);
-    return rc;
-}
-
 /* Notes a bucket with the layout fs when it first appears. One snapshot cannot have files of both layouts in a bucket.
  */
-static int check_layout(struct file_saver *s, const char *bucket, bool *ret_is_fs) {
-    char *key = catalog_key("bucket", bucket, NULL);
+static int check_layout(struct file_saver *s, const struct bucket_description *bucket) {
+    char *key = catalog_key("bucket", bucket->name, NULL);
     json_t *earlier = catalog_get_value(s->catalog, key);
-    int rc = fs_check_layout(s->params.shoal, bucket, ret_is_fs);
-    if (rc != CLI_DONE) {
-        goto done;
-    }
-    if (earlier && catalog_bucket_is_fs(earlier) != *ret_is_fs) {
-        cli_error("the bucket %s was removed during the backup", bucket);
+    int rc = CLI_DONE;
+    if (earlier && catalog_bucket_is_fs(earlier) != bucket->is_fs) {
+        cli_error("the bucket %s was removed during the backup", bucket->name);
         rc = CLI_FAILED;
-    } else if (!earlier && *ret_is_fs) {
-        record_append(s->trees, json_string(bucket));
+    } else if (!earlier && bucket->is_fs) {
+        record_append(s->trees, json_string(bucket->name));
     }
-done:
     json_decref(earlier);
     free(key);
     return rc;
 }
 
-static int list_bucket(struct file_saver *s, const struct shoal_bucket *bucket, struct catalog *names) {
-    bool is_fs = false;
-    TRY(check_layout(s, bucket->name, &is_fs));
-    TRY(save_bucket(s, bucket, is_fs));
-    if (is_fs) {
-        return CLI_DONE;
+/* The files of a bucket that is deleted during the backup stay in the snapshot, so its description must stay too. */
+static void save_description(struct file_saver *s, const struct bucket_description *bucket) {
+    char *key = catalog_key("bucket", bucket->name, NULL);
+    char *value = bucket->has_record ? NULL : catalog_get(s->catalog, key);
+    if (!value) {
+        value = record_text(saved_bucket_encode(bucket));
     }
-    return listing_add_bucket(s->params.shoal, bucket->name, bucket->record.versioning != SHOAL_VERSIONING_OFF, names);
+    catalog_set(s->catalog, key, value);
+    saved_bucket_add_rules(s->params.rules, bucket);
+}
+
+static int list_bucket(struct file_saver *s, const struct shoal_bucket *listed, struct catalog *names) {
+    struct bucket_description bucket;
+    int rc = bucket_describe(s->params.shoal, listed, SHOAL_ACCESS_ADMIN, &bucket);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    rc = check_layout(s, &bucket);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    save_description(s, &bucket);
+    if (!bucket.is_fs) {
+        rc = listing_add_bucket(s->params.shoal, bucket.name, bucket.modes.versioning != SHOAL_VERSIONING_OFF, names);
+    }
+done:
+    bucket_description_release(&bucket);
+    return rc;
 }
 
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */

@@ -1,5 +1,8 @@
 /* Saves the spaces and the fences. */
+#include <string.h>
+
 #include "cli/backup/save.h"
+#include "cli/backup/saved_bucket.h"
 #include "cli/term/web_spaces.h"
 #include "crypto/errors.h"
 
@@ -67,13 +70,13 @@ static int save_space(struct shoal *shoal, const struct shoal_space *space, stru
     return rc;
 }
 
-int save_spaces(struct shoal *shoal, struct catalog *out, uint64_t *ret_leased_keys) {
+int save_spaces(struct shoal *shoal, const char *only, struct catalog *out, uint64_t *ret_leased_keys) {
     const struct shoal_space *space;
     struct shoal_op *op = shoal_space_list_current(shoal);
     int status = 0, rc = CLI_DONE;
     *ret_leased_keys = 0;
     while ((status = shoal_space_next(op, &space)) == 0) {
-        if (is_web_space(space->name)) {
+        if (is_web_space(space->name) || (only && strcmp(space->name, only) != 0)) {
             continue;
         }
         rc = save_space(shoal, space, out, ret_leased_keys);
@@ -84,6 +87,41 @@ int save_spaces(struct shoal *shoal, struct catalog *out, uint64_t *ret_leased_k
     rc = cli_report(op, status);
 done:
     shoal_op_free(op);
+    return rc;
+}
+
+static int add_rules_if_deleted(struct shoal *shoal, const struct bucket_description *saved, struct catalog *out) {
+    const struct shoal_bucket *present;
+    if (json_object_size(saved->rules) == 0) {
+        return CLI_DONE;
+    }
+    struct shoal_op *op = shoal_bucket_head(shoal, saved->name);
+    const int status = shoal_bucket_next(op, &present);
+    if (status != 0 || present->record.created_ms != saved->created_ms) {
+        saved_bucket_add_rules(out, saved);
+    }
+    return cli_end_lookup(op, status == SHOAL_ERR_NO_BUCKET ? SHOAL_ERR_NOT_FOUND : status);
+}
+
+int save_deleted_rules(const struct save_params *params, struct catalog *out) {
+    struct catalog deleted;
+    int rc = CLI_DONE;
+    if (!catalog_has_space(out, S3_CONFIG_SPACE)) {
+        return CLI_DONE;
+    }
+    catalog_init(&deleted, params->archive);
+    struct catalog_cursor *cursor = catalog_scan(out, CATALOG_KIND("bucket"));
+    for (const struct catalog_entry *entry; rc == CLI_DONE && (entry = catalog_next(cursor));) {
+        struct catalog_item item;
+        struct bucket_description saved;
+        catalog_item_init(&item, entry);
+        saved_bucket_load(params->rules, &item, &saved);
+        rc = add_rules_if_deleted(params->shoal, &saved, &deleted);
+        bucket_description_release(&saved);
+        catalog_item_release(&item);
+    }
+    catalog_cursor_free(cursor);
+    catalog_move(out, &deleted);
     return rc;
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/saved_bucket.h"
 #include "cli/term/format.h"
 #include "node/base/name_escape.h"
 #include "crypto/check.h"
@@ -177,6 +178,23 @@ void selection_apply(const struct file_selection *s, struct catalog *catalog, bo
             matched[i] = true;
         }
     }
+}
+
+void selection_add_rules(struct catalog *catalog, struct catalog *selected) {
+    struct catalog rules;
+    catalog_init(&rules, catalog->files.archive);
+    struct catalog_cursor *cursor = catalog_scan(selected, CATALOG_KIND("bucket"));
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        struct catalog_item item;
+        struct bucket_description bucket;
+        catalog_item_init(&item, entry);
+        saved_bucket_load(catalog, &item, &bucket);
+        saved_bucket_add_rules(&rules, &bucket);
+        bucket_description_release(&bucket);
+        catalog_item_release(&item);
+    }
+    catalog_cursor_free(cursor);
+    catalog_move(selected, &rules);
 }
 
 struct version_printer {

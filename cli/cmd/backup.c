@@ -19,10 +19,11 @@
 
 struct backup_run {
     bool json, full;
+    const char *space; /* NULL: the whole swarm */
     struct shoal *shoal;
     struct archive archive;
     struct saved_snapshot snapshot; /* the new one; `keep` is 0 until it is known */
-    struct catalog previous, catalog;
+    struct catalog previous, catalog, rules;
     struct catalog_totals totals;
     uint64_t read_bytes, leased_keys;
 };
@@ -73,11 +74,25 @@ static void load_previous(struct backup_run *b) {
     }
 }
 
-static int fill_catalog(struct backup_run *b, const struct cli_args *args) {
-    const struct save_params params = {
-        .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous, .full = b->full};
+static int fill_with_space(struct backup_run *b) {
+    TRY(save_spaces(b->shoal, b->space, &b->catalog, &b->leased_keys));
+    if (!catalog_has_space(&b->catalog, b->space)) {
+        cli_error("backup: there is no space %s; 'shoal space ls' lists the spaces", b->space);
+        return CLI_NOT_FOUND;
+    }
+    return CLI_DONE;
+}
+
+static int fill_with_swarm(struct backup_run *b, const struct cli_args *args) {
+    const struct save_params params = {.args = args,
+                                       .shoal = b->shoal,
+                                       .archive = &b->archive,
+                                       .previous = &b->previous,
+                                       .full = b->full,
+                                       .rules = &b->rules};
     TRY(save_files(&params, &b->catalog, &b->read_bytes));
-    TRY(save_spaces(b->shoal, &b->catalog, &b->leased_keys));
+    TRY(save_spaces(b->shoal, NULL, &b->catalog, &b->leased_keys));
+    TRY(save_deleted_rules(&params, &b->catalog));
     return save_fences(b->shoal, &b->catalog);
 }
 
@@ -97,9 +112,16 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     b->snapshot.began_ms = sys_wall_ms();
     TRY(read_era(b, &swarm)); /* first, because its refusal names the access that a backup needs */
     TRY(check_not_restoring(b->shoal));
+    if (b->space) {
+        TRY(fill_with_space(b)); /* first, so that a mistyped name does not claim the directory */
+        swarm = archive_id_of_space(&swarm, b->space);
+    }
     TRY(archive_prepare(&b->archive, &swarm));
     load_previous(b);
-    int rc = fill_catalog(b, args);
+    int rc = CLI_DONE;
+    if (!b->space) {
+        rc = fill_with_swarm(b, args);
+    }
     if (b->full) {
         catalog_clear(&b->previous); /* the catalogue is written anew */
     }
@@ -174,7 +196,9 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
 
     catalog_init(&b->previous, &b->archive);
     catalog_init(&b->catalog, &b->archive);
+    catalog_init(&b->rules, &b->archive);
     rc = write_archive(b, args, path);
+    catalog_clear(&b->rules);
     bool is_incomplete = false;
     if (rc == CLI_DONE) {
         is_incomplete = maintain_report_lost(&b->snapshot, &b->catalog) > 0;
@@ -210,6 +234,12 @@ static int backup_run(struct cli_args *args) {
     if (verify && (b.full || b.snapshot.keep > 0)) {
         return cli_refuse(args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
     }
+    if (verify && b.space) {
+        return cli_refuse(args, "backup: --verify checks all of BACKUP, so it takes no --space");
+    }
+    if (b.space && shoal_check_name(b.space, strlen(b.space), NULL) != 0) {
+        return cli_refuse(args, "backup: --space needs the name of a space, as 'shoal space ls' shows it");
+    }
     if (verify) {
         return maintain_report(args->operands[0], true, b.json);
     }
@@ -220,6 +250,8 @@ static const struct cli_option options[] = {
     {"keep", 0, "N", "Keep the newest N intact snapshots, also in later runs. The default is 7.",
      CLI_COUNT(struct backup_run, snapshot.keep, 1, ARCHIVE_KEEP_MAX),
      .refusal = "backup: --keep needs a number from 1 to {most}"},
+    {"space", 0, "NAME", "Save only this space. It needs a BACKUP directory of its own.",
+     CLI_TEXT(struct backup_run, space)},
     {"full", 0, NULL, "Read all files again, and repair corrupt blocks in BACKUP.", CLI_FLAG(struct backup_run, full)},
     {"verify", 0, NULL, "Check every snapshot in BACKUP against its checksums, without a swarm.", CLI_NO_FIELD},
     {CLI_BANDWIDTH_OPTION},
@@ -229,7 +261,7 @@ static const struct cli_option options[] = {
 const struct cli_command command_backup = {
     .name = "backup",
     .summary = "back up the whole swarm to a local directory",
-    .synopsis = "  shoal backup [-d DIR] [--keep N] [--full] [--bwlimit RATE] [--json] BACKUP\n"
+    .synopsis = "  shoal backup [-d DIR] [--space NAME] [--keep N] [--full] [--bwlimit RATE] [--json] BACKUP\n"
                 "  shoal backup --verify [--json] BACKUP\n",
     .options = options,
     .description = "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"

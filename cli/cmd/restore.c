@@ -1,4 +1,4 @@
-/* shoal restore: lists a backup, loads a snapshot into a new swarm, or restores some of its files. */
+/* shoal restore: lists a backup, loads a snapshot into a new swarm, or restores some of its files or a space. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 #include "cli/backup/maintain.h"
 #include "cli/backup/partial.h"
 #include "cli/backup/selection.h"
+#include "cli/gateways/etcd/key.h"
 #include "cli/jobs/job_print.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
@@ -23,9 +24,9 @@
 #define ALL_SNAPSHOTS UINT64_MAX
 
 struct restore_options {
-    bool json, verify, list, skip_corrupt, overwrite, dry_run, force, has_version;
+    bool json, verify, list, skip_corrupt, overwrite, dry_run, force, has_version, updates_buckets;
     uint64_t number; /* 0: the newest */
-    const char *directory, *folder;
+    const char *directory, *folder, *space;
     struct file_selection selection;
 };
 
@@ -158,6 +159,71 @@ done:
     return rc;
 }
 
+/* ---- one space -------------------------------------------------------------------------------------------------- */
+
+/* Kubernetes would act on each state between the present one and the saved one. */
+static int refuse_etcd_gateways(struct shoal *shoal, const char *space) {
+    const struct shoal_key *member;
+    struct shoal_op *op = shoal_kv_list(shoal, space, ETCD_MEMBER_PREFIX, NULL);
+    const int status = shoal_key_next(op, &member);
+    TRY(cli_end_lookup(op, status));
+    if (status == 0) {
+        cli_error("an etcd gateway serves space %s; stop its gateways first, and wait 30 seconds if one was killed",
+                  space);
+        return CLI_PRECONDITION;
+    }
+    return CLI_DONE;
+}
+
+static int roll_back_space(struct load_params *params, const struct restore_options *o) {
+    struct space_rollback rollback = {.name = o->space, .overwrite = o->overwrite, .dry_run = o->dry_run};
+    const uint64_t number = params->snapshot->number;
+    if (!catalog_has_space(params->catalog, o->space)) {
+        cli_error("snapshot %" PRIu64 " has no space %s; check the name, or select another with --snapshot", number,
+                  o->space);
+        return CLI_NOT_FOUND;
+    }
+    TRY(cli_connect(params->args, NULL, -1, &params->shoal));
+    if (!o->dry_run) {
+        TRY(refuse_etcd_gateways(params->shoal, o->space));
+    }
+    TRY(load_space_over(params, &rollback));
+
+    if (o->json) {
+        JSON_LINE(stdout, json_uint("snapshot", number), json_text("space", o->space),
+                  json_uint("keys", rollback.saved), json_uint("replaced", rollback.replaced),
+                  json_uint("removed", rollback.removed));
+    } else {
+        printf("%s space %s from snapshot %" PRIu64 ": keys %" PRIu64 ", replaced %" PRIu64 ", removed %" PRIu64 "\n",
+               o->dry_run ? "would restore" : "restored", o->space, number, rollback.saved, rollback.replaced,
+               rollback.removed);
+    }
+    return cli_finish_output();
+}
+
+static int restore_space(const struct cli_args *args, const struct restore_options *o) {
+    struct archive archive;
+    struct saved_snapshot snapshot = {0};
+    struct catalog catalog;
+    struct load_params params = {.args = args, .archive = &archive, .snapshot = &snapshot, .catalog = &catalog};
+    int rc = blocks_open(&archive, args->operands[0], ARCHIVE_READ);
+    catalog_init(&catalog, &archive);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    rc = read_snapshot(&archive, o->number, &snapshot, &catalog);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    rc = roll_back_space(&params, o);
+done:
+    shoal_close(params.shoal);
+    catalog_clear(&catalog);
+    json_decref(snapshot.catalog);
+    blocks_close(&archive);
+    return rc;
+}
+
 /* ---- selected files --------------------------------------------------------------------------------------------- */
 
 static void warn_if_encrypted(struct catalog *catalog, const struct saved_keys *keys, const char *bucket) {
@@ -208,6 +274,7 @@ static int select_files(const struct archive *archive, const struct restore_opti
 
     saved_keys_load(o->selection.keys, &whole);
     selection_apply(&o->selection, &whole, matched, out);
+    selection_add_rules(&whole, out);
     if (o->number != ALL_SNAPSHOTS) {
         explain_unmatched(&o->selection, matched, &whole);
     }
@@ -297,6 +364,7 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
                                           .catalog = &files,
                                           .keys = o->selection.keys,
                                           .overwrite = o->overwrite,
+                                          .updates_buckets = o->updates_buckets,
                                           .dry_run = o->dry_run,
                                           .json = o->json};
     int rc = select_files(archive, o, o->number, matched, &snapshot, &files);
@@ -364,7 +432,16 @@ static int read_number(const struct cli_value *value) {
 }
 
 static int check_options(struct cli_args *args, const struct restore_options *o) {
-    const bool is_partial = o->selection.count > 0 || o->directory || o->folder;
+    const bool is_partial = o->selection.count > 0 || o->directory || o->folder || o->space;
+    if (o->space && (o->selection.count > 0 || o->directory || o->folder || o->list)) {
+        return cli_refuse(args, "restore: --space takes no file name, and neither --to, --to-folder nor --list");
+    }
+    if (o->space && shoal_check_name(o->space, strlen(o->space), NULL) != 0) {
+        return cli_refuse(args, "restore: --space needs the name of a space, as 'shoal space ls' shows it");
+    }
+    if (o->updates_buckets && (o->selection.count == 0 || o->directory || o->folder || o->list)) {
+        return cli_refuse(args, "restore: --bucket-settings applies only to files that return under their own names");
+    }
     if (o->directory && o->folder) {
         return cli_refuse(args, "restore: give only one of --to and --to-folder");
     }
@@ -417,6 +494,9 @@ static int restore_run(struct cli_args *args) {
         o.folder = folder;
     }
 
+    if (o.space) {
+        return restore_space(args, &o);
+    }
     const bool lists_snapshots = o.list && o.number == 0 && o.selection.count == 0;
     if (o.verify || lists_snapshots) {
         return maintain_report(args->operands[0], o.verify, o.json);
@@ -437,7 +517,11 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct restore_options, directory)},
     {"to-folder", 0, "FOLDER", "Store the files as FOLDER/BUCKET/KEY, in any kind of bucket.",
      CLI_TEXT(struct restore_options, folder)},
-    {"overwrite", 0, NULL, "Replace files that differ from the snapshot.", CLI_FLAG(struct restore_options, overwrite)},
+    {"space", 0, "NAME", "Restore only this space, into a running swarm.", CLI_TEXT(struct restore_options, space)},
+    {"bucket-settings", 0, NULL, "Give existing buckets their saved protections, quotas and S3 rules.",
+     CLI_FLAG(struct restore_options, updates_buckets)},
+    {"overwrite", 0, NULL, "Replace files or a space that differ from the snapshot.",
+     CLI_FLAG(struct restore_options, overwrite)},
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.", CLI_FLAG(struct restore_options, dry_run)},
     {"skip-corrupt", 0, NULL, "Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.",
      CLI_FLAG(struct restore_options, skip_corrupt)},
@@ -458,6 +542,7 @@ const struct cli_command command_restore = {
                 "  shoal restore --to PATH [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP [NAME...]\n"
                 "  shoal restore [-d DIR] --to-folder FOLDER [OPTION...] BACKUP [NAME...]\n"
                 "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--force] [--json] BACKUP\n"
+                "  shoal restore [-d DIR] --space NAME [--snapshot N] [--overwrite] [-n] [--json] BACKUP\n"
                 "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
                 "  shoal restore --verify [--json] BACKUP\n",
     .options = options,

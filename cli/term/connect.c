@@ -44,6 +44,15 @@ int cli_finish(struct shoal_op *op) {
     return exit_code;
 }
 
+int cli_end_lookup(struct shoal_op *op, int status) {
+    int rc = CLI_DONE;
+    if (status != SHOAL_ERR_NOT_FOUND) {
+        rc = cli_report(op, status);
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
 int cli_read_bandwidth(const struct cli_value *v) {
     const bool has_unit = v->text[strspn(v->text, "0123456789.")] != '\0'; /* rsync and rclone would assume KiB */
     if (!has_unit || parse_rate(v->text, &v->args->bandwidth) != 0 || v->args->bandwidth < BANDWIDTH_MIN) {

@@ -49,5 +49,7 @@ int cli_report(const struct shoal_op *op, int status);
 int cli_report_last(int status);
 /* Waits for the operation, reports it and frees it. */
 int cli_finish(struct shoal_op *op);
+/* As cli_report, but SHOAL_ERR_NOT_FOUND is no error. It frees the operation. */
+int cli_end_lookup(struct shoal_op *op, int status);
 
 #endif

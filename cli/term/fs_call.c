@@ -82,8 +82,7 @@ int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out)
     return CLI_DONE;
 }
 
-/* Otherwise the node would refuse the request for the layout, and log that. */
-static bool may_use_whole_bucket(struct shoal *s, const char *bucket) {
+bool fs_may_use_whole_bucket(struct shoal *s, const char *bucket) {
     const struct shoal_client *rights = NULL;
     if (!shoal_is_remote(s)) {
         return true;
@@ -106,7 +105,7 @@ static bool may_use_whole_bucket(struct shoal *s, const char *bucket) {
 
 const char *fs_layout_name(struct shoal *s, const char *bucket) {
     bool is_fs = false;
-    if (!may_use_whole_bucket(s, bucket)) {
+    if (!fs_may_use_whole_bucket(s, bucket)) {
         return NULL;
     }
     if (find_layout(s, bucket, false, &is_fs) != 0) {

@@ -11,6 +11,8 @@ int fs_call_or_report(struct shoal *s, const char *bucket, const struct shoal_fs
                       struct shoal_fs_call call, const struct shoal_fs_result **ret_result);
 /* Returns an exit code. Buckets that do not exist, and those of an earlier release, are flat. */
 int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs);
+/* Whether the client's prefixes allow that check. Otherwise the node would refuse it, and log that. */
+bool fs_may_use_whole_bucket(struct shoal *s, const char *bucket);
 /* Returns "fs" or "flat", or NULL if the client may not know or the request fails. It prints nothing. */
 const char *fs_layout_name(struct shoal *s, const char *bucket);
 

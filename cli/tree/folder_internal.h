@@ -19,6 +19,12 @@ int folder_apply(struct transfer *t);
 
 /* folder_pair.c: fails a pass over ciphertext if a bucket has been replaced since tree_pair_folders. */
 int folder_check_pair(const struct transfer *t);
+/* folder_bucket.c: creates, updates or reviews the target's bucket, in each whole run and at most once a minute in
+ * others. */
+int folder_prepare_bucket(const struct transfer *t);
+/* folder_bucket.c: creates the target's bucket like the source's, with its key id, if it is new. */
+int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
+                            bool *ret_is_new);
 
 /* folder_compare.c: sets `is_equal` in a source that is no directory. */
 int folder_compare(struct transfer *t);

@@ -39,19 +39,6 @@ static int refuse_reader(const struct tree_options *options, const struct paired
     return exit_code;
 }
 
-static int find_record(const struct paired_bucket *b, bool *ret_exists) {
-    const struct shoal_bucket *bucket;
-    struct shoal_op *op = shoal_bucket_head(b->shoal, b->name);
-    const int rc = shoal_bucket_next(op, &bucket);
-    int exit_code = CLI_DONE;
-    *ret_exists = rc == 0;
-    if (rc != SHOAL_ERR_NO_BUCKET) {
-        exit_code = cli_report(op, rc);
-    }
-    shoal_op_free(op);
-    return exit_code;
-}
-
 /* A seal binds a file to its whole key, and hides the names and times that patterns and --update need. */
 static bool can_copy_ciphertext(const struct tree_options *options, const struct tree *source,
                                 const struct tree *target) {
@@ -67,26 +54,21 @@ static int refuse_plain_copy(const struct tree_options *options, const struct pa
     return CLI_FAILED;
 }
 
-static int create_with_key(const struct tree_options *options, const struct paired_bucket *from,
-                           struct paired_bucket *to) {
-    bool exists;
-    TRY(find_record(to, &exists));
-    if (exists || !can_copy_ciphertext(options, from->tree, to->tree)) {
+static int create_with_key(struct tree_options *options, const struct paired_bucket *from, struct paired_bucket *to) {
+    const struct tree_side source = {.tree = from->tree, .shoal = from->shoal};
+    const struct tree_side target = {.tree = to->tree, .shoal = to->shoal};
+    bool is_new = false;
+    if (can_copy_ciphertext(options, from->tree, to->tree)) {
+        TRY(folder_create_encrypted(options, &source, &target, &is_new));
+    }
+    if (!is_new) {
         return refuse_plain_copy(options, from, to);
     }
     to->key_id = from->key_id;
-    if (options->dry_run) {
-        return CLI_DONE;
-    }
-    const int rc = shoal_finish(
-        shoal_bucket_create(to->shoal, to->name, SHOAL_OPTIONS(shoal_bucket_options, .key_id = to->key_id)));
-    if (rc == SHOAL_ERR_EXISTS) { /* It has files, but no record. */
-        return refuse_plain_copy(options, from, to);
-    }
-    return cli_report_last(rc);
+    return CLI_DONE;
 }
 
-static int pair_buckets(const struct tree_options *options, struct paired_bucket *from, struct paired_bucket *to) {
+static int pair_buckets(struct tree_options *options, struct paired_bucket *from, struct paired_bucket *to) {
     TRY(examine_bucket(from));
     TRY(examine_bucket(to));
     TRY(refuse_reader(options, to));
@@ -113,7 +95,7 @@ static int find_key_id(const struct tree_side *side, struct shoal_key_id *out, b
     return bucket_keys_find_id(side->shoal, folder_bucket(side->tree->root, bucket), out, ret_is_encrypted);
 }
 
-int folder_check_pair(const struct transfer *t) {
+static int check_keys(const struct transfer *t) {
     const struct cli_args *source = t->source_side.tree->swarm;
     struct shoal_key_id from, to;
     bool is_encrypted;
@@ -132,8 +114,14 @@ int folder_check_pair(const struct transfer *t) {
     return CLI_FAILED;
 }
 
-int tree_pair_folders(const struct tree_options *options, struct tree *source, struct tree *target) {
+int folder_check_pair(const struct transfer *t) {
+    TRY(check_keys(t));
+    return folder_prepare_bucket(t);
+}
+
+int tree_pair_folders(struct tree_options *options, struct tree *source, struct tree *target) {
     struct paired_bucket from = {.tree = source}, to = {.tree = target};
+    options->bucket.target = source->swarm ? target : NULL;
     const int exit_code = pair_buckets(options, &from, &to);
     shoal_close(from.shoal);
     shoal_close(to.shoal);

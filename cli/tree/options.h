@@ -14,11 +14,20 @@ extern const struct cli_option tree_common_options[], tree_local_options[], tree
     "The first --include or --exclude that matches a path decides. If a pattern has no effect but\n"   \
     "resembles a file that would be deleted or overwritten, the command changes nothing.\n"
 
+/* The state of folder_bucket.c, which lasts from one run to the next. */
+struct tree_bucket {
+    bool updates;        /* --bucket-settings */
+    struct tree *target; /* NULL unless tree_pair_folders has paired two folders */
+    uint64_t due_ms;
+    struct digest last_warning;
+};
+
 struct tree_options {
     const struct cli_args *args;
     const char *command;
     struct plan_options plan;
     struct filter filter;
+    struct tree_bucket bucket;
     struct metadata_policy policy;
     bool dry_run, verbose, json, one_file_system;
     bool warns_of_newer;

@@ -60,7 +60,7 @@ struct tree_pass {
 
 /* Call it once for a folder and a source that is no directory, before tree_sync. If the files are to travel as
  * ciphertext, it sets `ciphertext` in both `swarm`s. Prints errors and returns an exit code. */
-int tree_pair_folders(const struct tree_options *options, struct tree *source, struct tree *target);
+int tree_pair_folders(struct tree_options *options, struct tree *source, struct tree *target);
 /* Compares and copies. Without `pass`, it takes the whole tree and prints a summary. Prints errors and returns an exit
  * code. An empty, unmounted, unreachable or partly listed source deletes nothing (I17), also with `paths`. */
 int tree_sync(struct tree_options *options, const struct tree *source, const struct tree *target,

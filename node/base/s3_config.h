@@ -7,6 +7,8 @@
 #define S3_CONFIG_SPACE "s3-system/config"
 #define S3_BUCKET_ROW "bucket/"
 #define S3_BUCKET_ROW_FORMAT S3_BUCKET_ROW "%s/%" PRIu64 "/%s" /* the bucket, its date of creation and a setting */
+#define S3_NOTIFY_ROW "notify/"
+#define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
 
 /* Gateways of release 0.4.0 know a bucket's default encryption only as this setting, and so do all gateways before
  * protocol version 11. A bucket has the default if its record or this row has it. */

@@ -124,6 +124,15 @@ found 2 --arcs 4
 gateway 2
 expect 0 'a running gateway does not prevent a restore' shoal 2 restore "$work/backup"
 history_is_compacted 'the history of a restore counts as compacted'
+shoal 2 space set k8s size=1GB >/dev/null
+check 'a lease after the backup' '.ID == "77"' /lease/grant '{"ID": 77, "TTL": 3600}'
+check 'a value beyond the saved quota' '.header' /kv/put "{\"key\": \"later\", \"value\": \"$large\", \"lease\": 77}"
+first=$(jq -r .header.revision "$work/response")
+stop_node etcd
+expect 0 'the space is rolled back' shoal 2 restore --space k8s --overwrite "$work/backup"
+gateway 2
+check 'the later key is gone, at a higher revision' ".count == null and (.header.revision | tonumber) > $first" /kv/range '{"key": "later"}'
+history_is_compacted 'the history before a rollback counts as compacted'
 stop_node etcd
 stop_node 2
 

@@ -69,7 +69,8 @@ BEGIN {
     allow("cli/term", "node/base dht node/text cli/local")
     allow("cli/status", "cli/term")
     allow("cli/bench", "cli/term")
-    allow("cli/tree", "cli/term cli/proc")
+    allow("cli/bucket", "cli/term")
+    allow("cli/tree", "cli/bucket cli/proc")
     allow("cli/coord", "cli/term cli/proc")
     allow("cli/backup", "cli/tree")
     allow("cli/jobs", "cli/tree cli/coord")
@@ -85,7 +86,7 @@ BEGIN {
     allow("cli/cmd", "cli/mirror cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/cmd"
+    commands = "cli cli/term cli/bucket cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/tree/node_guard.h", "node/port/disk.h")

@@ -89,7 +89,7 @@ def restore_directory(bed, kind):
     assert written.keys() <= files.keys(), "it has written other names"
     for name, path in written.items():
         compare(read_local(path), files[name])
-    with may_refuse([SSE] if kind.sse else []):
+    with may_refuse([SSE] if kind.sse == "customer" else []):
         if failure:
             raise Failure(failure)
     assert written.keys() == files.keys(), "files are missing"

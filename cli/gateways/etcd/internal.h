@@ -101,7 +101,6 @@ void etcd_health_note_failure(struct etcd_gateway *gateway, int status);
 
 /* membership.c. Each gateway has the hidden key member/ID, whose value is its `member`. `settled` gets the gateway
  * after the first attempt to register, whatever its result. */
-#define ETCD_MEMBER_PREFIX ETCD_HIDDEN "member/"
 struct etcd_membership *etcd_membership_open(struct etcd_gateway *gateway, etcd_step *settled);
 /* Starts to revoke the registration, and returns whether that has ended, with any result. Call it until it has. */
 bool etcd_membership_leave(struct etcd_membership *membership);

@@ -15,8 +15,9 @@
 #include "cli/gateways/http/arena.h"
 #include "cli/lib/shoal.h"
 
-#define ETCD_HIDDEN "\xf4\x8f\xbf\xbf"       /* U+10FFFF */
-#define ETCD_ABSENT_KEY ETCD_HIDDEN "absent" /* is never written */
+#define ETCD_HIDDEN "\xf4\x8f\xbf\xbf"           /* U+10FFFF */
+#define ETCD_ABSENT_KEY ETCD_HIDDEN "absent"     /* is never written */
+#define ETCD_MEMBER_PREFIX ETCD_HIDDEN "member/" /* the running gateways */
 /* Of a stored form. A bound of a range is cut at SHOAL_KEY_MAX, and must then still be longer than every key. */
 #define ETCD_KEY_MAX 380
 

@@ -13,9 +13,8 @@
 
 #include "cli/gateways/s3/xml/document.h"
 #include "cli/lib/shoal_gateway.h"
+#include "node/base/s3_config.h"
 
-#define S3_NOTIFY_ROW "notify/"
-#define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
 #define S3_NOTIFY_ROOT "NotificationConfiguration"
 #define S3_NOTIFY_EXACT "<!--exact events-->"
 

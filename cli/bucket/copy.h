@@ -1,0 +1,25 @@
+/* Gives a copy of a bucket the description of its source, before any file arrives. */
+#ifndef SHOAL_BUCKET_COPY_H
+#define SHOAL_BUCKET_COPY_H
+
+#include "cli/bucket/description.h"
+
+#define BUCKET_WARNING_SIZE 768
+
+struct bucket_copy {
+    struct shoal *shoal; /* of the target */
+    const struct bucket_description *source;
+    struct found_bucket target;
+    /* The target keeps its own rules of these two kinds, which remove files and announce them. */
+    bool omits_lifecycle, omits_events;
+};
+
+/* Creates the missing target, as far as the client's access allows. S3 rules name their bucket, so they and the owner
+ * go only to a target of the same name. This function and the next read `target` again after a change. */
+int bucket_copy_create(struct bucket_copy *copy);
+/* Gives an existing target the source's quota and rules, and each protection that it lacks and can have. */
+int bucket_copy_update(struct bucket_copy *copy);
+/* Writes a warning if the target protects its files less than the source does, and otherwise an empty text. */
+void bucket_copy_review(const struct bucket_copy *copy, char out[BUCKET_WARNING_SIZE]);
+
+#endif

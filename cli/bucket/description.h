@@ -1,0 +1,78 @@
+/* Everything about a bucket except its files.
+ *
+ * In this folder, a function that returns an int has printed its error, and returns an exit code of command.h. */
+#ifndef SHOAL_BUCKET_DESCRIPTION_H
+#define SHOAL_BUCKET_DESCRIPTION_H
+
+#include <jansson.h>
+
+#include "cli/lib/shoal_storage.h"
+#include "node/base/s3_config.h"
+
+#define BUCKET_RULE_LIFECYCLE "lifecycle"
+#define BUCKET_RULE_EVENTS "notifications"
+
+/* The part of the record that can change. */
+struct bucket_modes {
+    int versioning;
+    bool object_lock;
+    int retention; /* this and the next two are the default for new versions */
+    uint32_t days, years;
+    int sse; /* never SHOAL_SSE_UNCHANGED */
+};
+
+struct bucket_description {
+    char name[SHOAL_BUCKET_MAX + 1];
+    struct shoal_bucket_settings settings;
+    struct shoal_storage_policy storage;
+
+    bool has_record;     /* without one, the remaining members have their defaults */
+    uint64_t created_ms; /* 0 gives a new record the present time */
+    char owner[SHOAL_OWNER_MAX + 1];
+    bool is_fs;
+    struct shoal_key_id key_id;
+    struct bucket_modes modes;
+    json_t *rules; /* the documents of S3 by name, such as "policy"; NULL: unknown, because they need admin access */
+};
+
+/* A bucket as a client finds it in a swarm. */
+struct found_bucket {
+    struct bucket_description description;
+    bool has_files, has_old_versions, exceeds_quota;
+    int access; /* of the client */
+};
+
+/* Describes the bucket that a first put creates. */
+void bucket_description_init(struct bucket_description *bucket, const char *name);
+void bucket_description_release(struct bucket_description *bucket);
+bool bucket_is_encrypted(const struct bucket_description *bucket);
+bool bucket_has_default_storage(const struct bucket_description *bucket);
+
+/* Completes a row of shoal_bucket_list. Release the description also after a failure, here and below. */
+int bucket_describe(struct shoal *shoal, const struct shoal_bucket *listed, int access, struct bucket_description *out);
+/* It is no error if the bucket is missing. A client with a part of it sees no files. */
+int bucket_find(struct shoal *shoal, const char *name, struct found_bucket *out);
+/* A deletion through S3 leaves the settings and the versions that are kept for `undo`, so those do not count. */
+bool bucket_is_missing(const struct found_bucket *found);
+
+/* Each writes one part, and can be repeated. */
+int bucket_write_settings(struct shoal *shoal, const char *name, const struct shoal_bucket_settings *settings);
+int bucket_write_storage(struct shoal *shoal, const struct bucket_description *bucket);
+int bucket_write_modes(struct shoal *shoal, const struct bucket_description *bucket); /* it turns none off */
+/* It fails if the bucket has another record, or files that do not fit its kind. */
+int bucket_create_record(struct shoal *shoal, const struct bucket_description *bucket);
+
+/* ---- rules.c ---- */
+
+/* The rules that decide on access, with those that only restrict it first. NULL ends the list. */
+extern const char *const bucket_access_rules[];
+
+/* The key of a rule in S3_CONFIG_SPACE. That of "" is the prefix of all except BUCKET_RULE_EVENTS. */
+const char *bucket_rule_row(const struct bucket_description *bucket, const char *rule, char out[SHOAL_KEY_MAX + 1]);
+/* Adds a row of that space to the known rules, if it is one of this bucket's. */
+void bucket_add_row(struct bucket_description *bucket, const char *row, const char *document, size_t size);
+int bucket_read_rules(struct shoal *shoal, struct bucket_description *bucket);
+/* Makes the swarm's rules equal to these, unless they are unknown. The record need not exist yet. */
+int bucket_write_rules(struct shoal *shoal, const struct bucket_description *bucket);
+
+#endif

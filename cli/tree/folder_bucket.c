@@ -1,0 +1,137 @@
+/* Prepares the target's bucket of a copy between two folders: creates it, updates it, or warns that it is weaker. */
+#include <string.h>
+
+#include "cli/bucket/copy.h"
+#include "cli/term/bucket_keys.h"
+#include "cli/term/fs_call.h"
+#include "cli/tree/folder_internal.h"
+#include "crypto/errors.h"
+#include "node/system/system.h"
+
+#define CHECK_INTERVAL_MS 60000
+
+struct bucket_check {
+    struct tree_options *options;
+    struct found_bucket source;
+    struct bucket_copy copy;
+    bool is_counterpart; /* the files keep their keys, so the target stands for the source's bucket */
+};
+
+static int find_buckets(struct bucket_check *check, const struct tree_side *from, const struct tree_side *to) {
+    char name[SHOAL_BUCKET_MAX + 1];
+    check->copy = (struct bucket_copy){.shoal = to->shoal,
+                                       .source = &check->source.description,
+                                       .omits_lifecycle = !check->options->plan.delete_extra,
+                                       .omits_events = true};
+    TRY(bucket_find(to->shoal, folder_bucket(to->tree->root, name), &check->copy.target));
+    TRY(bucket_find(from->shoal, folder_bucket(from->tree->root, name), &check->source));
+    if (check->source.exceeds_quota) { /* That quota would keep some of the files out of the copy. */
+        check->source.description.settings.files_max = check->source.description.settings.bytes_max = 0;
+    }
+    return CLI_DONE;
+}
+
+static void release_buckets(struct bucket_check *check) {
+    bucket_description_release(&check->source.description);
+    bucket_description_release(&check->copy.target.description);
+}
+
+int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
+                            bool *ret_is_new) {
+    struct bucket_check check = {.options = options};
+    int rc = find_buckets(&check, from, to);
+    *ret_is_new = bucket_is_missing(&check.copy.target) && !check.copy.target.has_old_versions;
+    if (rc == CLI_DONE && *ret_is_new && !options->dry_run) {
+        rc = bucket_copy_create(&check.copy);
+    }
+    release_buckets(&check);
+    return rc;
+}
+
+/* A target that keeps the source's key has been created by folder_create_encrypted. */
+static int create_plain(struct bucket_check *check) {
+    struct tree *target = check->options->bucket.target;
+    check->source.description.key_id = (struct shoal_key_id){0};
+    const int rc = bucket_copy_create(&check->copy);
+    if (rc != CLI_DONE) {
+        cli_error("%s: cannot create the bucket of %s like its source; retry, or create it with 'shoal bucket create'",
+                  check->options->command, target->root);
+        return rc;
+    }
+    target->is_file_system = check->copy.target.description.is_fs;
+    return CLI_DONE;
+}
+
+static void warn_once(const struct bucket_check *check) {
+    char warning[BUCKET_WARNING_SIZE];
+    struct digest digest;
+    bucket_copy_review(&check->copy, warning);
+    digest_of(warning, strlen(warning), &digest);
+    if (warning[0] != '\0' && !digest_equal(&digest, &check->options->bucket.last_warning)) {
+        cli_error("%s", warning);
+    }
+    check->options->bucket.last_warning = digest;
+}
+
+static int prepare_target(struct bucket_check *check) {
+    struct tree_bucket *state = &check->options->bucket;
+    const bool creates = (check->is_counterpart || state->updates) && bucket_is_missing(&check->copy.target) &&
+                         !bucket_keys_may_have(state->target->root);
+    if (bucket_is_missing(&check->source)) {
+        return CLI_DONE;
+    }
+    if (check->options->dry_run && (creates || state->updates)) {
+        return CLI_DONE;
+    }
+    if (creates) {
+        TRY(create_plain(check));
+    }
+    if (state->updates) {
+        TRY(bucket_copy_update(&check->copy));
+    }
+    warn_once(check);
+    state->due_ms = sys_boot_ms() + CHECK_INTERVAL_MS;
+    return CLI_DONE;
+}
+
+static bool covers_bucket(const struct tree_side *side) {
+    char name[SHOAL_BUCKET_MAX + 1];
+    return fs_may_use_whole_bucket(side->shoal, folder_bucket(side->tree->root, name));
+}
+
+static bool is_due(const struct transfer *t) {
+    const struct tree_bucket *state = &t->options->bucket;
+    const bool is_one_swarm = t->source_side.tree->swarm == t->target_side.tree->swarm;
+    if (!state->target || (is_one_swarm && strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0)) {
+        return false;
+    }
+    if (t->is_partial && sys_boot_ms() < state->due_ms) {
+        return false;
+    }
+    return state->updates || (covers_bucket(&t->source_side) && covers_bucket(&t->target_side));
+}
+
+int folder_prepare_bucket(const struct transfer *t) {
+    struct bucket_check check = {.options = t->options};
+    if (!is_due(t)) {
+        return CLI_DONE;
+    }
+    t->options->bucket.due_ms = 0;
+    check.is_counterpart = strcmp(t->from, t->to) == 0 || (folder_is_bucket(t->from) && folder_is_bucket(t->to));
+
+    int rc = find_buckets(&check, &t->source_side, &t->target_side);
+    if (rc == CLI_DONE) {
+        rc = prepare_target(&check);
+    } else if (!t->options->bucket.updates && !bucket_is_missing(&check.copy.target)) {
+        /* The rules are in an arc that the files do not need, and files must be able to leave a failing swarm. */
+        cli_error("warning: the settings of the two buckets were not compared");
+        t->options->bucket.due_ms = sys_boot_ms() + CHECK_INTERVAL_MS;
+        rc = CLI_DONE;
+    } else {
+        cli_error("%s: cannot read the settings of the buckets; to copy only the files, create the target with 'shoal "
+                  "bucket create', and omit --bucket-settings",
+                  t->options->command);
+    }
+    release_buckets(&check);
+    return rc;
+}

@@ -1,0 +1,388 @@
+"""Copies of buckets and spaces in a second swarm or from a backup, and the manual's failover drill."""
+
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+from harness import LIMIT_S, SHOAL, Process, Swarm, nodes, wait_for
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+SUBRESOURCES = "policy", "acl", "versioning", "object-lock", "cors", "lifecycle", "tagging", "publicAccessBlock"
+EXPIRY = {"Rules": [{"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}]}
+LOCK = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 30}}}
+
+
+class Sites:
+    """A first swarm with two keys, and an empty second one behind the login "standby"."""
+
+    def __init__(self, stack, folder):
+        self.stack, self.folder = stack, folder
+        self.first = stack.enter_context(Swarm(folder / "a"))
+        self.second = stack.enter_context(Swarm(folder / "b", has_key=False))
+        self.second.main = self.first.main
+        self.intern = self.first.new_key("intern")
+        self.first.shoal("key", "allow", "intern", "*", "--read")
+        self.near = self.first.start_gateway("--sse-keys-file", "sse.keys")
+        self.far = self.second.start_gateway("--sse-keys-file", "sse.keys")
+        self.s3 = self.near.client()
+        self.log_in("standby", "admin")
+
+    def log_in(self, name, access):
+        ticket = self.second.shoal("invite", "--client", "--name", name, "--allow", access)
+        subprocess.run([SHOAL, "login", "--as", name], input=ticket.encode(), check=True, timeout=LIMIT_S)
+
+    def seed(self):
+        self.first.shoal("backup", "seed")
+        self.second.shoal("restore", "seed")
+
+    def start(self, name, *args):
+        daemon = nodes.Daemon(self.folder / name, SHOAL, "-d", self.first.data(1), *args)
+        self.stack.callback(daemon.kill)
+        return daemon
+
+    def warnings(self, *args):
+        result = self.first.run(*args)
+        assert result.returncode == 0, result.stderr
+        return result.stderr.decode()
+
+    def fill(self, bucket, locked=False):
+        self.s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=locked)
+        if locked:
+            self.s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=LOCK)
+        deny(self.near, bucket, "secret")
+        cors = {"CORSRules": [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}]}
+        self.s3.put_bucket_cors(Bucket=bucket, CORSConfiguration=cors)
+        self.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration=EXPIRY)
+        self.s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "team", "Value": "red"}]})
+        self.s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"IgnorePublicAcls": True})
+        for key in "open", "secret":
+            self.s3.put_object(Bucket=bucket, Key=key, Body=key, ContentType="text/plain", Tagging="a=b", ACL="public-read")
+
+    def delete(self, bucket):
+        for item in self.s3.list_objects_v2(Bucket=bucket)["Contents"]:
+            self.s3.delete_object(Bucket=bucket, Key=item["Key"])
+        self.s3.delete_bucket(Bucket=bucket)
+
+    def answers(self, gateway, bucket):
+        """The responses to the application, to the denied key and to an anonymous client."""
+        targets = [f"?{name}" for name in SUBRESOURCES] + ["/open", "/open?tagging", "/secret", "/missing"]
+        found = {}
+        for key in self.first.main, self.intern, None:
+            for target in targets:
+                response = gateway.raw("GET", f"/{bucket}{target}", key=key)
+                headers = [response.headers[name] for name in ("etag", "content-type", "x-amz-object-lock-mode")]
+                found[key and key.name, target] = (response.body, headers) if response.status == 200 else response.error
+        return found
+
+    def is_denied(self, gateway, name):
+        return gateway.raw("GET", f"/{name}", key=self.intern).error == (403, "AccessDenied")
+
+
+def deny(gateway, bucket, *keys):
+    resources = [f"arn:aws:s3:::{bucket}/{key}" for key in keys]
+    statement = {"Effect": "Deny", "Principal": {"AWS": "intern"}, "Action": "s3:GetObject", "Resource": resources}
+    gateway.client().put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+
+
+def contents(gateway, bucket):
+    listed = gateway.client().list_objects_v2(Bucket=bucket).get("Contents", [])
+    return {item["Key"]: gateway.raw("GET", f"/{bucket}/{item['Key']}").body for item in listed}
+
+
+def description(swarm, bucket):
+    found = json.loads(swarm.shoal("bucket", "stat", "--json", bucket))
+    return {name: value for name, value in found.items() if name not in ("name", "created", "changed")}
+
+
+@pytest.fixture
+def sites(tmp_path_factory, monkeypatch):
+    folder = tmp_path_factory.mktemp("s")
+    monkeypatch.chdir(folder)
+    for variable in "HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME":
+        monkeypatch.setenv(variable, str(folder))
+    subprocess.run([SHOAL, "sse-key", "add", "sse.keys", "first"], check=True, timeout=LIMIT_S)
+    with contextlib.ExitStack() as stack:
+        yield Sites(stack, folder)
+
+
+# --- restored buckets ---
+
+
+def test_a_deleted_bucket_returns_with_its_rules(sites):
+    sites.fill("docs")
+    before = sites.answers(sites.near, "docs")
+    sites.first.shoal("backup", "backup")
+    sites.delete("docs")
+    assert sites.warnings("restore", "backup", "docs") == ""
+    assert sites.is_denied(sites.near, "docs/secret")
+    assert sites.answers(sites.near, "docs") == before
+
+
+def test_a_restore_warns_of_a_bucket_that_was_created_again(sites):
+    sites.fill("docs")
+    sites.first.shoal("backup", "backup")
+    sites.delete("docs")
+    sites.s3.create_bucket(Bucket="docs")
+    assert re.search("S3 policy.*--bucket-settings", sites.warnings("restore", "-n", "backup", "docs"))
+    assert sites.warnings("restore", "--bucket-settings", "backup", "docs") == ""
+    wait_for("the key is denied", lambda: sites.is_denied(sites.near, "docs/secret"))
+    assert sites.near.raw("GET", "/docs?lifecycle").status == 404
+
+
+def test_an_unfinished_restore_has_the_restrictions(sites):
+    sites.fill("docs")
+    sites.s3.put_object(Bucket="docs", Key="tail", Body=os.urandom(100_000))
+    sites.first.shoal("backup", "backup")
+    next(pathlib.Path("backup/blocks").glob("*/*")).write_bytes(b"corrupt")
+    assert sites.second.run("restore", "backup").returncode == 1
+    assert sites.second.shoal("cat", "docs/secret") == "secret"
+    assert sites.far.raw("GET", "/docs/secret", key=None).status == 403
+
+
+def test_a_bucket_that_is_deleted_during_a_backup_keeps_its_rules(sites):
+    sites.fill("docs")
+    sites.first.shoal("bucket", "create", "slow", "layout=fs")  # A file system is saved after the other buckets.
+    sites.first.shoal("put", "-", "slow/file", stdin=os.urandom(8 << 20))
+    backup = sites.start("saver", "backup", "--bwlimit", "2MiB", "backup")
+    wait_for("the flat buckets are saved", lambda: "shoal-backup" in sites.first.shoal("snapshot", "ls", "slow") or not backup.is_running())
+    sites.delete("docs")
+    assert backup.process.wait(LIMIT_S) == 0
+    sites.second.shoal("restore", "backup")
+    assert sites.is_denied(sites.far, "docs/secret")
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_a_restore_into_a_directory_decrypts(sites, layout):
+    sites.first.shoal("bucket", "create", "safe", f"layout={layout}", "sse=default")
+    sites.first.shoal("key", "allow", "main", "safe", "--read", "--write")
+    files = {str(size): os.urandom(size) for size in (0, 1, 65536, 700_001)}
+    for key, body in files.items():
+        sites.s3.put_object(Bucket="safe", Key=key, Body=body)
+    files["parts"] = os.urandom(9 << 20)
+    pathlib.Path("parts").write_bytes(files["parts"])
+    sites.s3.upload_file("parts", "safe", "parts")
+    sites.first.shoal("backup", "backup")
+
+    command, out = ("restore", "--json", "--to", "out", "backup"), pathlib.Path("out/safe")
+    keys = {"SHOAL_S3_SSE_KEYS_FILE": "sse.keys"}
+    sites.first.shoal(*command, env=keys)
+    assert {path.name: path.read_bytes() for path in out.iterdir()} == files
+    assert json.loads(sites.first.shoal(*command, env=keys))["unchanged"] == len(files)
+
+    (out / "65536").write_bytes(bytes(65536))
+    for env in {}, {"SHOAL_S3_SSE_KEYS": "shoal-sse-key:first:" + "12" * 32}:
+        result = sites.first.run(*command, "--overwrite", env=env)
+        assert (result.returncode, b"key file" in result.stderr) == (1, True)
+    assert sites.first.run(*command, env=keys).returncode == 1
+    assert (out / "65536").read_bytes() == bytes(65536)
+    sites.first.shoal(*command, "--overwrite", env=keys)
+    assert (out / "65536").read_bytes() == files["65536"]
+
+
+# --- copied buckets ---
+
+
+def test_a_new_target_answers_as_its_source(sites):
+    sites.seed()
+    sites.fill("docs", locked=True)
+    sites.first.shoal("sync", "-n", "--to-swarm", "standby", "docs", "docs")
+    assert "docs" not in sites.second.shoal("bucket", "ls")
+    assert sites.warnings("sync", "--delete", "--to-swarm", "standby", "docs", "docs") == ""
+    assert sites.answers(sites.far, "docs") == sites.answers(sites.near, "docs")
+
+
+def test_a_new_target_has_the_kind_and_the_settings(sites, monkeypatch):
+    monkeypatch.setenv("SHOAL_S3_SSE_KEYS_FILE", "sse.keys")
+    for n, kind in enumerate(["layout=fs", "--encrypt", "sse=required", "compress=zstd", "class=coded"]):
+        name = f"kind{n}"
+        sites.first.shoal("bucket", "create", name, kind, "versions=9", "keep=30d", "size=1GB")
+        sites.first.shoal("put", "-", f"{name}/file", stdin=b"text")
+        assert sites.warnings("sync", "--to-swarm", "standby", name, name) == ""
+        assert description(sites.second, name) == description(sites.first, name)
+        assert sites.second.shoal("cat", f"{name}/file") == "text"
+
+
+def test_a_copy_gets_no_setting_that_would_cost_it_files(sites):
+    sites.seed()
+    sites.fill("docs")
+    sites.first.shoal("bucket", "set", "docs", "files=1")
+    sites.first.shoal("sync", "--to-swarm", "standby", "docs", "docs")
+    assert contents(sites.far, "docs") == contents(sites.near, "docs")
+    sites.second.shoal("bucket", "set", "docs", "versions=50", "keep=90d")
+    before = description(sites.second, "docs")
+    sites.first.shoal("sync", "--bucket-settings", "--to-swarm", "standby", "docs", "docs")
+    assert description(sites.second, "docs") == before
+    assert sites.far.raw("GET", "/docs?lifecycle").error == (404, "NoSuchLifecycleConfiguration")
+
+
+def test_a_weaker_target_is_reported_and_can_be_raised(sites):
+    sites.seed()
+    sites.fill("docs", locked=True)
+    sites.log_in("writer", "write")
+    warning = sites.warnings("sync", "--to-swarm", "writer", "docs", "docs")
+    assert re.search("versioning, object lock, .*S3 policy.*--bucket-settings", warning)
+    assert sites.first.run("sync", "--bucket-settings", "--to-swarm", "writer", "docs", "docs").returncode == 1
+    assert sites.warnings("sync", "--bucket-settings", "--to-swarm", "standby", "docs", "docs") == ""
+    assert sites.is_denied(sites.far, "docs/secret")
+    assert sites.far.client().get_object_lock_configuration(Bucket="docs")["ObjectLockConfiguration"] == LOCK
+    assert "may lack" in sites.warnings("sync", "--to-swarm", "writer", "docs", "docs")
+
+    assert re.search("S3 policy.*through S3", sites.warnings("sync", "--folders", "docs", "renamed"))
+    sites.first.shoal("key", "allow", "main", "renamed", "--owner")
+    deny(sites.near, "renamed", "secret")
+    assert "S3 policy" not in sites.warnings("sync", "--folders", "docs", "renamed")
+
+
+def test_a_mirror_may_start_before_its_source_exists(sites):
+    mirror = sites.start("mirror", "sync", "--watch", "--to-swarm", "standby", "home", "home")
+    wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
+    sites.first.shoal("bucket", "create", "home", "layout=fs")
+    sites.first.shoal("put", "-", "home/file")
+    wait_for("the file arrives", lambda: sites.second.run("stat", "home/file").returncode == 0)
+    assert description(sites.second, "home")["layout"] == "fs"
+    sites.first.shoal("bucket", "create", "flat")
+    assert re.search("layout=fs.*a new one", sites.warnings("sync", "--folders", "home", "flat"))
+    assert sites.warnings("sync", "--folders", "home", "new") == ""
+
+
+def test_several_copies_may_create_one_target(sites):
+    sites.seed()
+    sites.fill("docs", locked=True)
+    folders = [f"docs/{n}" for n in range(6)]
+    for folder in folders:
+        sites.first.shoal("put", "-", f"{folder}/file")
+    with concurrent.futures.ThreadPoolExecutor(len(folders)) as pool:
+        list(pool.map(lambda folder: sites.first.shoal("sync", "--to-swarm", "standby", folder, folder), folders))
+    assert len(contents(sites.far, "docs")) == len(folders)
+
+
+# --- the drill ---
+
+
+def follow_manual(sites, heading):
+    """Runs the section's lines that begin with "shoal" at the first site, and returns its text and their output."""
+    text = (SOURCE / "cli/manual/mirror.md").read_text().split(f"### {heading}\n")[1].split("\n#")[0]
+    env, output = {**os.environ, "SHOAL_DATA": str(sites.first.data(1))}, ""
+    for line in re.findall(r"^shoal .*", text, re.MULTILINE):
+        script = 'shoal() { "$SHOAL" "$@"; }; ' + line.replace("sudo -Hu shoal-mirror ", "")
+        output += subprocess.check_output(["sh", "-c", script], env=env, text=True, timeout=LIMIT_S)
+    return text, output
+
+
+@pytest.mark.parametrize("locked", [False, True])
+def test_the_failover_drill(sites, locked):
+    sites.fill("photos", locked)
+    text, _ = follow_manual(sites, "Set up a standby")
+    unit = dict(re.findall(r"^(\w+)=(.*)", (SOURCE / "cli/packaging/shoal-mirror@.service").read_text(), re.MULTILINE))
+    options = re.search("MIRROR_OPTIONS=([^']*)", text)[1]
+    command = [*unit["ExecStart"].replace("$MIRROR_OPTIONS", options).split()[1:], "--rescan", "1s"]
+    final_statuses = 0, int(unit["RestartPreventExitStatus"])
+
+    def is_mirrored():
+        if contents(sites.far, "photos") != contents(sites.near, "photos"):
+            return False
+        return sites.answers(sites.far, "photos") == sites.answers(sites.near, "photos")
+
+    if not locked:
+        sites.second.kill(1)
+        assert sites.first.run(*command).returncode not in final_statuses
+        sites.second.start(1)
+        wait_for("the standby serves", lambda: sites.far.raw("GET", "/photos/open").status == 200)
+    mirror = sites.start("mirror", *command)
+    for key in "open", "changed", "removed", "private":
+        sites.s3.put_object(Bucket="photos", Key=key, Body=b"first", ContentType="image/png", Tagging="c=d")
+    deny(sites.near, "photos", "secret", "private")
+    wait_for("the standby is current", is_mirrored)
+    before = sites.answers(sites.near, "photos")
+    assert before["intern", "/secret"] == (403, "AccessDenied") and before["intern", "/open"][0] == b"first"
+
+    # The first site fails. Its mirror survives, as it would behind a broken link.
+    sites.first.kill(1)
+    follow_manual(sites, "Fail over")
+    probe = [SHOAL, "put", "-s", "mirror", os.devnull, "probe"]
+    wait_for("the fence holds", lambda: subprocess.run(probe, check=False, timeout=LIMIT_S).returncode == 1)
+    assert sites.answers(sites.far, "photos") == before
+    for key in "changed", "new":
+        assert sites.far.raw("PUT", f"/photos/{key}", body=b"later").status == 200
+    assert sites.far.raw("DELETE", "/photos/removed").status == 204
+    acknowledged = contents(sites.far, "photos")
+
+    sites.first.start(1)
+    sites.first.shoal("put", "-", "photos/stranded", stdin=b"only here")
+    wait_for("the old mirror is refused", lambda: "permission denied" in mirror.log_end())
+    mirror.stop()
+    assert sites.first.run(*command).returncode not in final_statuses
+    assert contents(sites.far, "photos") == acknowledged
+
+    _, output = follow_manual(sites, "Fail back")
+    assert "stranded" in output
+    wait_for("the first site serves", lambda: sites.near.raw("GET", "/photos/open").status == 200)
+    assert contents(sites.near, "photos") == acknowledged
+    assert sites.answers(sites.near, "photos") == before
+
+    wait_for("the fence is gone", lambda: subprocess.run(probe, check=False, timeout=LIMIT_S).returncode == 0)
+    mirror = sites.start("mirror", *command)
+    sites.first.shoal("restore", "before-failback", "photos/stranded")
+    wait_for("the mirror works again", is_mirrored)
+    assert contents(sites.far, "photos") == {**acknowledged, "stranded": b"only here"}
+    mirror.stop()
+
+
+# --- one space ---
+
+
+def revision(swarm, space):
+    return int(json.loads(swarm.shoal("space", "stat", "--json", space))["revision"])
+
+
+def test_a_space_rolls_back_alone(sites):
+    shoal, run = sites.first.shoal, sites.first.run
+    etcd = Process(sites.folder / "etcd", "etcd", "-d", sites.first.data(1), "--space", "k8s", "--listen", "127.0.0.1:0")
+    sites.stack.callback(etcd.kill)
+    for key in "kept", "changed", "removed", "leased", 'odd"\t':
+        shoal("kv", "put", "k8s", key, "saved")
+    shoal("put", "-", "docs/file")
+    shoal("backup", "whole")
+    saved = json.loads(shoal("backup", "--json", "--space", "k8s", "alone"))
+    assert (saved["spaces"], saved["files"]) == (1, 0)
+    assert run("backup", "--space", "k8s", "whole").returncode == run("backup", "alone").returncode == 4
+    assert run("backup", "--space", "k9s", "typo").returncode == run("restore", "--space", "k9s", "alone").returncode == 3
+    assert b"stop its gateways" in run("restore", "--overwrite", "--space", "k8s", "alone").stderr
+    etcd.stop()
+    expected = shoal("kv", "ls", "k8s")
+
+    for backup in "alone", "whole":
+        for key in "changed", 'new"\t':
+            shoal("kv", "put", "k8s", key, "later")
+        for key in "leased", "event":
+            shoal("kv", "put", "--lease", "1h", "k8s", key, "later")
+        shoal("kv", "rm", "k8s", "removed")
+        shoal("kv", "put", "k8s2", "other", backup)
+        last, other = revision(sites.first, "k8s"), revision(sites.first, "k8s2")
+        refusal = run("restore", "--space", "k8s", backup)
+        assert (refusal.returncode, b"replace 2 and remove 2" in refusal.stderr) == (4, True)
+        shoal("restore", "-n", "--overwrite", "--space", "k8s", backup)
+        assert revision(sites.first, "k8s") == last
+
+        shoal("restore", "--overwrite", "--space", "k8s", backup)
+        assert shoal("kv", "ls", "k8s") == expected and shoal("kv", "get", "k8s", "changed").strip() == "saved"
+        assert revision(sites.first, "k8s") > last and revision(sites.first, "k8s2") == other
+        assert json.loads(shoal("space", "stat", "--json", "k8s"))["leases"] == 0
+        assert b"no longer kept" in run("kv", "get", "--at", str(last), "k8s", "changed").stderr
+
+
+def test_a_space_moves_into_a_swarm_that_is_in_use(sites):
+    sites.first.shoal("kv", "put", "k8s", "key", "saved")
+    sites.first.shoal("backup", "--space", "k8s", "alone")
+    for n in range(50):
+        sites.first.shoal("kv", "put", "k8s", "key", str(n))
+    token = sites.second.shoal("lock", "acquire", "--ttl", "1h", "held").strip()
+    sites.second.shoal("restore", "--space", "k8s", "alone")
+    assert sites.second.shoal("kv", "get", "k8s", "key").strip() == "saved"
+    assert revision(sites.second, "k8s") > revision(sites.first, "k8s")
+    sites.second.shoal("lock", "release", "held", token)
