@@ -82,12 +82,14 @@ def test_a_file_without_a_content_type_gets_that_of_its_extension(s3, swarm, tre
     for name, key, expected in [
         (tree, "site/index.HTML", "text/html"),
         (tree, "a.css/unknown", "binary/octet-stream"),
-        (bucket, "index.html", "binary/octet-stream"),
+        (bucket, "index.html", "text/html"),
     ]:
         swarm.shoal("put", __file__, f"{name}/{key}")
         assert s3.head_object(Bucket=name, Key=key)["ContentType"] == expected
     s3.put_object(Bucket=tree, Key="typed.html", ContentType="a/b")
     assert s3.head_object(Bucket=tree, Key="typed.html")["ContentType"] == "a/b"
+    s3.put_object(Bucket=bucket, Key="untyped.html")
+    assert s3.head_object(Bucket=bucket, Key="untyped.html")["ContentType"] == "binary/octet-stream"
 
 
 def test_older_content_that_returns_counts_as_modified(s3, swarm, tree):

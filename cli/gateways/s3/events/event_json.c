@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/http/media_type.h"
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
@@ -65,6 +66,9 @@ static void put_content(struct json_writer *writer, struct http_arena *arena, co
     }
     json_close(writer);
 
+    if (!type && file->system.summary_size == 0) {
+        type = http_media_type(file->name);
+    }
     if (!type) {
         type = "binary/octet-stream";
     }

@@ -147,14 +147,18 @@ static uint64_t open_user_pairs(const struct s3_object *object, struct cbor_read
     return cbor_get_array(out, size) / 2;
 }
 
-/* Returns a content header of a file that was not stored through S3, or NULL. The commands and the library can set one
- * only as user metadata, as in `put --meta content-type=text/html`. Their files are recognized by a part count of 1
- * without an upload id. */
-static const char *header_from_user_metadata(struct s3_request *r, const struct s3_object *object, const char *name) {
+/* Any other file has a part count of 1 without an upload id. */
+static bool is_from_s3(const struct s3_object *object) {
     static const struct shoal_version no_upload;
+    return object->summary.part_count != 1 || memcmp(&object->upload, &no_upload, sizeof(no_upload)) != 0;
+}
+
+/* Returns a content header of a file that was not stored through S3, or NULL. The commands and the library can set one
+ * only as user metadata, as in `put --meta content-type=text/html`. */
+static const char *header_from_user_metadata(struct s3_request *r, const struct s3_object *object, const char *name) {
     struct cbor_reader reader;
     struct http_pair pair;
-    if (object->summary.part_count != 1 || memcmp(&object->upload, &no_upload, sizeof(no_upload)) != 0) {
+    if (is_from_s3(object)) {
         return NULL;
     }
     for (uint64_t left = open_user_pairs(object, &reader); next_user_pair(r, object, &reader, &left, &pair);) {
@@ -179,8 +183,8 @@ static const char *response_value(struct s3_request *r, const struct s3_object *
     if (!value && header->override) {
         value = header_from_user_metadata(r, object, header->name);
     }
-    if (!value && strcmp(header->name, "content-type") == 0 && r->settings->is_fs) {
-        value = http_media_type(r->key); /* A mount cannot store one. */
+    if (!value && strcmp(header->name, "content-type") == 0 && (!is_from_s3(object) || r->settings->is_fs)) {
+        value = http_media_type(r->key); /* Neither `sync` nor a mount can store one. */
     }
     if (!value && strcmp(header->name, "content-type") == 0) {
         bool is_folder = object->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
