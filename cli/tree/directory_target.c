@@ -18,6 +18,9 @@
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
+/* The mode of a root that is still to get its stored metadata. The run after a crash recognizes it. */
+#define UNFINISHED_ROOT (S_ISVTX | S_IRWXU)
+
 static void fail_if(struct tree_restoring *r, struct tree_entry *entry, int error) {
     if (error) {
         (void)transfer_error(r->transfer, r->transfer->to, entry->path, strerror(error));
@@ -89,7 +92,8 @@ static void relock_directories(struct tree_restoring *r) {
 
 /* A directory stays private until it gets its own mode. */
 static int make_directory(int parent, const char *base, const struct tree_entry *entry) {
-    if (!sys_make_directory(parent, base, entry->metadata.mode != 0 ? S_IRWXU : ACCESSPERMS)) {
+    const mode_t private_mode = entry->parent ? S_IRWXU : UNFINISHED_ROOT;
+    if (!sys_make_directory(parent, base, entry->metadata.mode != 0 ? private_mode : ACCESSPERMS)) {
         return -1;
     }
     return 0;
@@ -293,6 +297,8 @@ int directory_apply(struct transfer *t) {
     struct interrupt interrupt;
     if (t->target_side.root < 0) {
         TRY(create_root(t));
+    } else if (t->destination.all[0]->is_implied && t->source.all[0]->changes && t->source.all[0]->metadata.mode != 0) {
+        (void)fchmod(t->target_side.root, UNFINISHED_ROOT); /* finish_directories reports a lack of permission */
     }
     struct tree_restoring r = {.transfer = t, .root = t->target_side.root};
     if (t->pass) {
@@ -308,9 +314,12 @@ int directory_apply(struct transfer *t) {
     return CLI_DONE;
 }
 
-/* An existing root keeps its own metadata. The exception is an empty directory, such as the mount point of a new disk,
- * in a restore with owners. A shared directory like /tmp is never changed. */
+/* An existing root keeps its own metadata. The exceptions are an unfinished one, and an empty directory, such as the
+ * mount point of a new disk, in a restore with owners. A shared directory like /tmp is never changed. */
 static bool is_blank_root(const struct transfer *t) {
+    if ((t->destination.all[0]->metadata.mode & (S_ISVTX | ACCESSPERMS)) == UNFINISHED_ROOT) {
+        return true;
+    }
     if (!(t->source.all[0]->metadata.flags & METADATA_OWNER)) {
         return false;
     }

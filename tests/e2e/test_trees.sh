@@ -154,6 +154,10 @@ refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1"
 [ "$(kill -l $?)" = XFSZ ] || fail "get -r is not ended by the limit"
 [ -z "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves $(ls -A "$work/killed")"
 ok "get -r that is killed leaves no part of a file"
+for directory in killed whole; do
+    shoal 1 get -r tree/deep/er/ "$work/$directory" >/dev/null || fail "get -r"
+done
+[ "$(stat -c '%a %y' "$work/killed")" = "$(stat -c '%a %y' "$work/whole")" ] || fail "its repetition leaves the top directory unfinished"
 
 # --- what is no file, or leads out ----------------------------------------------------------------------------------
 
