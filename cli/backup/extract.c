@@ -16,8 +16,6 @@
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
 
-#define ACCESS_ACL "system.posix_acl_access"
-
 /* The current version of a name, as its user has stored it. */
 struct saved_file {
     struct saved_version version;
@@ -59,57 +57,40 @@ static json_t *find_current(const struct partial_params *params, const struct tr
     return value;
 }
 
-/* A put gives the inode only the ACL, so the record may have more. */
-static bool is_recorded(const struct buf *xattrs, const struct file_metadata *put) {
-    return xattrs->size > 0 && memmem(put->xattrs, put->xattrs_size, xattrs->bytes, xattrs->size);
-}
-
-/* The inode overrides the record of a put, which a mount does not show. Its links belong together within the bucket. */
+/* The inode overrides the record of a put, as in node/machine/fs/records.c. */
 static void describe_inode(const char *name, const struct saved_version *version, struct file_metadata *out) {
     struct shoal_fs_stat stat;
     struct saved_xattr xattr;
     struct buf xattrs;
-    const bool had_acl = (out->flags & METADATA_UNDER_ACL) && metadata_has_xattr(out, ACCESS_ACL);
+    if (out->flags & METADATA_UNDER_ACL) { /* The inode has the ACL, unless a mount has removed it. */
+        file_xattrs_remove(out->xattrs, &out->xattrs_size, XATTR_ACCESS_ACL);
+    }
     CHECK(inode_get_stat(version, &stat));
     out->mode = version->attributes.mode;
     out->mtime_ns = version->attributes.mtime_ns;
-    out->flags = (out->flags & (METADATA_LINKED | METADATA_SPARSE)) | METADATA_ESCAPED | METADATA_OWNER;
+    out->flags =
+        (out->flags & (METADATA_LINKED | METADATA_SPARSE | METADATA_MORE_XATTRS)) | METADATA_ESCAPED | METADATA_OWNER;
     if (version->extents) {
         out->flags |= METADATA_SPARSE;
     }
     if (stat.links > 1 && !S_ISDIR(stat.mode)) {
         out->flags |= METADATA_LINKED;
-        memset(out->link_id, 0, sizeof(out->link_id));
-        out->link_depth = 0;
-        put_u64(out->link_id, stat.inode);
-        for (const char *slash = name; (slash = strchr(slash, '/')); slash++) {
-            out->link_depth++;
-        }
+        const char *key = strchr(name, '/') ? strchr(name, '/') + 1 : name;
+        out->link = file_link_of_inode(stat.inode, key, strlen(key));
     }
     out->uid = stat.uid;
     out->gid = stat.gid;
 
     buf_init(&xattrs, SIZE_MAX);
+    buf_append(&xattrs, out->xattrs, out->xattrs_size);
     for (size_t i = 0; inode_get_xattr(version, i, &xattr); i++) {
-        uint8_t size[sizeof(uint16_t)];
-        if (strncmp(xattr.name, INODE_OWN_XATTRS, strlen(INODE_OWN_XATTRS)) == 0) {
-            continue;
+        if (strncmp(xattr.name, INODE_OWN_XATTRS, strlen(INODE_OWN_XATTRS)) != 0) {
+            file_xattrs_set(&xattrs, &(const struct file_xattr){xattr.name, xattr.value, xattr.size});
         }
-        put_u16(size, (uint16_t)xattr.size);
-        buf_append(&xattrs, xattr.name, strlen(xattr.name) + 1);
-        buf_append(&xattrs, size, sizeof(size));
-        buf_append(&xattrs, xattr.value, xattr.size);
     }
     CHECK(!xattrs.error);
-    if (had_acl && is_recorded(&xattrs, out)) {
-        buf_release(&xattrs);
-    } else if (xattrs.size > 0) {
-        metadata_release(out);
-        out->xattrs = xattrs.bytes;
-        out->xattrs_size = xattrs.size;
-    } else if (had_acl) { /* A mount has removed it. */
-        metadata_release(out);
-    }
+    metadata_release(out);
+    buf_detach(&xattrs, &out->xattrs, &out->xattrs_size);
 }
 
 static void describe(const char *name, const struct saved_file *file, struct file_metadata *out) {
@@ -141,8 +122,10 @@ static int open_file(struct tree_file *file) {
     }
 
     const struct shoal_attributes pairs = metadata_pairs(&saved->put);
+    metadata_fit(&file->metadata, &pairs);
+    file->entry->metadata.flags |= file->metadata.flags & METADATA_MORE_XATTRS;
     if (metadata_encode(&file->metadata, &pairs, &file->space, &file->attributes) != 0) {
-        return transfer_error(t, "", name, "its extended attributes exceed 2000 bytes; restore it with --to");
+        return transfer_error(t, "", name, "its metadata exceeds 2000 bytes; restore it with --to");
     }
     return CLI_DONE;
 }

@@ -12,6 +12,7 @@
 #include "node/base/name_escape.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
+#include "cli/tree/omissions.h"
 #include "cli/tree/output.h"
 #include "cli/term/parse.h"
 #include "cli/term/progress.h"
@@ -240,6 +241,10 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
         return exit_code;
     }
 
+    const bool restores_xattrs = !g->partial && g->output.directory >= 0 && g->options.policy.xattrs;
+    if (restores_xattrs && (metadata->flags & METADATA_MORE_XATTRS)) {
+        omissions_warn_of_xattrs(g->name);
+    }
     struct metadata_failure failure = {0};
     if (!g->partial) {
         failure = output_restore(&g->output, metadata);

@@ -118,6 +118,9 @@ int directory_compare(const struct tree_side *side, struct tree_entries *local, 
     if (!side->tree->is_scratch) {
         scan_secrets(&scan, local, stored);
     }
+    for (size_t i = 0; is_source(side) && i < local->count; i++) {
+        metadata_fit(&local->all[i]->metadata, &options->pairs);
+    }
     scan_digests(&scan, local, stored, &options->filter, &options->plan);
     return sse_compare(side->transfer, side->root, local, stored);
 }
@@ -137,7 +140,8 @@ static int open_regular(struct tree_file *file) {
         return fail_file(file, strerror(errno));
     }
     uint32_t mode = upload->opened.st_mode;
-    if (!options->policy.xattrs) {
+    const bool may_lack_acl = (entry->metadata.flags & METADATA_MORE_XATTRS) && mode != entry->metadata.mode;
+    if (!options->policy.xattrs || may_lack_acl) {
         mode = metadata_narrow_mode((struct metadata_file){.fd = upload->fd}, mode);
     }
     if (mode != entry->metadata.mode || upload->opened.st_uid != entry->metadata.uid) {
@@ -170,6 +174,7 @@ static int open_file(struct tree_file *file) {
     CHECK(asprintf(&path, "%s/%s", file->side->tree->root, entry->path) >= 0);
     upload->path = file->ctx = path;
     upload->in_tree = true;
+    upload->may_omit_xattrs = file->side->transfer->options->plan.skip_unchanged;
     upload->metadata = &entry->metadata;
     upload->xattr_error = entry->error;
     upload->options.attributes = file->side->transfer->options->pairs;

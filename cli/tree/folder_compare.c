@@ -13,11 +13,6 @@ static bool same_bytes(struct s3_record_bytes a, struct s3_record_bytes b) {
     return a.size == b.size && (a.size == 0 || memcmp(a.bytes, b.bytes, a.size) == 0);
 }
 
-static bool same_attributes(const struct shoal_attributes *a, const struct shoal_attributes *b) {
-    return ((a->mode ^ b->mode) & ~METADATA_ACL_FLAGS) == 0 && a->mtime_ns == b->mtime_ns &&
-           same_bytes((struct s3_record_bytes){a->user, a->user_size}, (struct s3_record_bytes){b->user, b->user_size});
-}
-
 static struct s3_record_details details_of(const struct shoal_system *system) {
     static const uint8_t empty_array[] = {0x80};
     struct s3_record_details details;
@@ -94,22 +89,40 @@ static bool same_content(struct tree_file *from, struct tree_file *to) {
     return memcmp(&of_from, &of_to, sizeof(of_to)) == 0;
 }
 
-/* Without pairs, `user` is empty, or has an empty array before its record. */
-static struct s3_record_bytes pairs_of(const struct tree_file *file) {
-    const struct shoal_attributes pairs = metadata_pairs(&file->attributes);
-    return (struct s3_record_bytes){pairs.user, pairs.user_size > 1 ? pairs.user_size : 0};
+/* Without pairs, `user` is empty, or has an empty array before its record. A malformed one counts as a whole. */
+static struct s3_record_bytes pairs_of(const struct shoal_attributes *attributes) {
+    struct file_record record;
+    if (!file_record_decode(attributes->mode, attributes->user, attributes->user_size, &record) ||
+        !(attributes->mode & METADATA_RECORD)) {
+        record.pairs_size = attributes->user_size;
+    }
+    return (struct s3_record_bytes){attributes->user, record.pairs_size > 1 ? record.pairs_size : 0};
 }
 
-static bool same_under_acl(const struct tree_file *from, const struct tree_file *to) {
+static struct s3_record_bytes xattrs_of(const struct file_metadata *m) {
+    return (struct s3_record_bytes){m->xattrs, metadata_knows_xattrs(m) ? m->xattrs_size : 0};
+}
+
+/* The other flags depend on the place of a file, or on the way in which it was written. */
+static bool same_flags(const struct file_metadata *from, const struct file_metadata *to) {
+    const uint32_t differing = from->flags ^ to->flags;
+    return !(differing & (METADATA_OWNER | METADATA_SPARSE | METADATA_MOUNT)) &&
+           !(differing & from->flags & METADATA_ESCAPED);
+}
+
+static bool same_metadata(const struct tree_file *from, const struct tree_file *to) {
     const struct file_metadata *a = &from->metadata, *b = &to->metadata;
-    if (!to->side->transfer->options->plan.has_acls || !(b->flags & METADATA_UNDER_ACL)) {
+    const bool to_file_system = to->side->transfer->options->plan.to_file_system;
+    if (a->mtime_ns != b->mtime_ns || !same_bytes(pairs_of(&from->attributes), pairs_of(&to->attributes))) {
         return false;
     }
-    if ((a->flags ^ b->flags) & METADATA_NO_XATTRS) { /* A mount has changed a recorded ACL. */
+    if (!same_bytes(xattrs_of(a), xattrs_of(b)) || !metadata_same_link(a, b, to_file_system)) {
         return false;
     }
-    return a->mtime_ns == b->mtime_ns && metadata_same_under_acl(a, b) && metadata_same_xattrs(a, b) &&
-           same_bytes(pairs_of(from), pairs_of(to));
+    if (a->mode == b->mode && a->uid == b->uid && a->gid == b->gid && same_flags(a, b)) {
+        return true;
+    }
+    return to_file_system && (b->flags & METADATA_UNDER_ACL) && metadata_same_under_acl(a, b);
 }
 
 /* The ETag stays when an object is encrypted in place or gets another master key. Its copy must follow, or it would
@@ -125,7 +138,7 @@ static bool is_equal(struct tree_file *from, struct tree_file *to) {
     if (lacks_encryption(from, to)) {
         return false;
     }
-    if (!same_attributes(&from->attributes, &to->attributes) && !same_under_acl(from, to)) {
+    if (!same_metadata(from, to)) {
         return false;
     }
     if (!to->side->tree->is_sealed && !folder_same_headers(&from->system, &to->system)) {
@@ -154,6 +167,9 @@ static int compare_files(void *ctx, struct pool_worker *worker, void *job) {
 }
 
 static bool may_be_equal(const struct tree_entry *from, const struct tree_entry *to) {
+    if (from->state != ENTRY_PRESENT) {
+        return false;
+    }
     if (!from->name || !to || !to->name || from->size != to->size || from->metadata.mtime_ns != to->metadata.mtime_ns) {
         return false;
     }
@@ -169,8 +185,7 @@ static bool listings_show_equal(const struct transfer *t, const struct tree_entr
     if (to->is_revised || from->metadata.mode != to->metadata.mode) {
         return false;
     }
-    return ((from->metadata.flags ^ to->metadata.flags) & ~METADATA_ACL_FLAGS) == 0 &&
-           digest_equal(&from->digest, &to->digest);
+    return same_flags(&from->metadata, &to->metadata) && digest_equal(&from->digest, &to->digest);
 }
 
 int folder_compare(struct transfer *t) {

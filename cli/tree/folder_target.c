@@ -137,11 +137,22 @@ static int send_file(struct tree_file *file, struct folder_delta *delta, struct 
     return upload_send(upload, options, supply, file);
 }
 
+static void adapt_attributes(const struct tree_entry *entry, const char *name, struct buf *space,
+                             struct shoal_attributes *attributes) {
+    attributes->mode &= ~METADATA_ACL_FLAGS;
+    if (entry->name) {
+        file_record_for_copy(attributes->mode, strchr(entry->name, '/') + 1, strchr(name, '/') + 1, space,
+                             &attributes->user, &attributes->user_size);
+        CHECK(!space->error);
+    }
+}
+
 /* Takes the content from `delta`, unless that is NULL. */
 static int open_and_send(struct tree_storing *s, struct tree_file file, struct folder_delta *delta, const char *name,
                          struct shoal_change_options options) {
     struct transfer *t = s->transfer;
-    struct buf record;
+    struct buf record, user;
+    buf_init(&user, SIZE_MAX);
     buf_init(&record, SIZE_MAX);
     file.is_examined = delta != NULL;
     int exit_code = tree_file_open(&file);
@@ -149,7 +160,7 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, struct f
         file.upload.shoal = file.worker->shoal;
         file.upload.name = name;
         options.attributes = file.attributes;
-        options.attributes.mode &= ~METADATA_ACL_FLAGS;
+        adapt_attributes(file.entry, name, &user, &options.attributes);
         options.system = system_of(s, &file, &record);
         exit_code = send_file(&file, delta, &options);
     } else if (exit_code == CLI_NOT_FOUND && delta) {
@@ -161,6 +172,7 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, struct f
     t->uploaded += file.upload.size;
     tree_file_close(&file);
     buf_release(&record);
+    buf_release(&user);
     return exit_code;
 }
 
@@ -339,9 +351,9 @@ static bool changes_a_type(const struct transfer *t) {
     return false;
 }
 
-static bool mentions_acls(const struct tree_entries *entries) {
+static bool has_acls_or_links(const struct tree_entries *entries) {
     for (size_t i = 0; i < entries->count; i++) {
-        if (entries->all[i]->metadata.flags & METADATA_UNDER_ACL) {
+        if ((entries->all[i]->metadata.flags & METADATA_UNDER_ACL) || entries->all[i]->is_hard_link) {
             return true;
         }
     }
@@ -358,8 +370,8 @@ int folder_examine(struct transfer *t) {
     if (plan->delete_extra && changes_a_type(t)) {
         TRY(folder_find_layout(t->target_side.tree, &plan->stages));
     }
-    if (!plan->has_acls && mentions_acls(&t->destination)) { /* A copy in a flat bucket has the flag too. */
-        TRY(folder_find_layout(t->target_side.tree, &plan->has_acls));
+    if (!plan->to_file_system && has_acls_or_links(&t->destination)) { /* A copy in a flat bucket has the flags too. */
+        TRY(folder_find_layout(t->target_side.tree, &plan->to_file_system));
     }
     if (plan_keeps_names(plan)) {
         return folder_compare(t);
@@ -368,7 +380,7 @@ int folder_examine(struct transfer *t) {
     return remote_index_load_records(t, &t->destination, &t->source);
 }
 
-/* Extended attributes that cannot be stored are an error in every run, not only when the file has changed. */
+/* Extended attributes that cannot be read are an error in every run, not only when the file has changed. */
 static void report_incomplete(struct transfer *t) {
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];

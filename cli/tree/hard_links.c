@@ -74,11 +74,11 @@ static void record_group(struct tree_entries *entries, const struct link_candida
     for (size_t i = 0; i < count; i++) {
         struct tree_entry *entry = entries->all[group[i].index];
         entry->metadata.flags |= METADATA_LINKED;
-        memcpy(entry->metadata.link_id, id.bytes, sizeof(entry->metadata.link_id));
-        entry->metadata.link_depth = 1;
+        memcpy(entry->metadata.link.id, id.bytes, sizeof(entry->metadata.link.id));
+        entry->metadata.link.depth = 1;
         for (const char *at = entry->path + shared; *at != '\0'; at++) {
             if (*at == '/') {
-                entry->metadata.link_depth++;
+                entry->metadata.link.depth++;
             }
         }
     }
@@ -94,7 +94,7 @@ static bool stored_key(const struct tree_entry *entry, struct digest *out) {
         return false;
     }
     const struct tree_entry *folder = entry;
-    uint64_t above_root = metadata->link_depth;
+    uint64_t above_root = metadata->link.depth;
     for (; above_root > 0 && folder->parent; above_root--) {
         folder = folder->parent;
     }
@@ -103,7 +103,7 @@ static bool stored_key(const struct tree_entry *entry, struct digest *out) {
                                 metadata->mtime_ns, metadata->uid, metadata->gid};
     const struct digest_part parts[] = {
         {folder->path, strlen(folder->path)},
-        {metadata->link_id, sizeof(metadata->link_id)},
+        {metadata->link.id, sizeof(metadata->link.id)},
         {numbers, sizeof(numbers)},
         {&entry->digest, sizeof(entry->digest)},
         {metadata->xattrs ? metadata->xattrs : (const uint8_t *)"", metadata->xattrs_size}};

@@ -6,12 +6,9 @@
 #include <sys/stat.h>
 
 #include "crypto/check.h"
-#include "node/base/codec.h"
 #include "node/base/posix_acl.h"
 #include "node/system/libc.h"
 
-#define MODE_BITS 0xffffu
-#define RECORD_FIELDS 5
 #define NS_PER_S 1000000000
 
 void metadata_release(struct file_metadata *m) {
@@ -20,133 +17,104 @@ void metadata_release(struct file_metadata *m) {
     m->xattrs_size = 0;
 }
 
+static struct file_record record_of(const struct file_metadata *m, const struct shoal_attributes *pairs) {
+    const bool has_owner = m->flags & METADATA_OWNER;
+    return (struct file_record){.pairs = pairs->user,
+                                .pairs_size = pairs->user_size,
+                                .uid = has_owner ? m->uid : 0,
+                                .gid = has_owner ? m->gid : 0,
+                                .link = m->link,
+                                .xattrs = m->xattrs,
+                                .xattrs_size = m->xattrs_size};
+}
+
+void metadata_fit(struct file_metadata *m, const struct shoal_attributes *pairs) {
+    const struct file_record record = record_of(m, pairs);
+    const size_t space = file_record_xattr_space(&record);
+    if (m->xattrs_size <= space) {
+        return;
+    }
+    m->flags |= METADATA_MORE_XATTRS;
+    (void)file_xattrs_fit(m->xattrs, &m->xattrs_size, space);
+    if (m->xattrs_size > space) { /* Only the access ACL is left. */
+        m->mode = metadata_mode_without_acl(m);
+        metadata_release(m);
+    }
+}
+
 int metadata_encode(const struct file_metadata *m, const struct shoal_attributes *pairs, struct buf *space,
                     struct shoal_attributes *out) {
-    bool has_owner = m->flags & METADATA_OWNER, is_linked = m->flags & METADATA_LINKED;
+    const struct file_record record = record_of(m, pairs);
     *out = (struct shoal_attributes){
         .mode = m->mode | m->flags, .mtime_ns = m->mtime_ns, .user = pairs->user, .user_size = pairs->user_size};
-    const bool has_other_owner = has_owner && (m->uid != 0 || m->gid != 0);
 
     /* The flag alone stands for root, so most of root's files need no record. */
-    if (!has_other_owner && !is_linked && m->xattrs_size == 0) {
+    if (record.uid == 0 && record.gid == 0 && !(m->flags & METADATA_LINKED) && m->xattrs_size == 0) {
         return 0;
     }
 
     buf_clear(space);
-    if (pairs->user_size > 0) {
-        buf_append(space, pairs->user, pairs->user_size);
-    } else {
-        cbor_put_array(space, 0);
-    }
-
-    cbor_put_array(space, RECORD_FIELDS);
-    cbor_put_uint(space, has_owner ? m->uid : 0);
-    cbor_put_uint(space, has_owner ? m->gid : 0);
-    cbor_put_uint(space, m->link_depth);
-    cbor_put_bytes(space, m->link_id, sizeof(m->link_id));
-    cbor_put_bytes(space, m->xattrs, m->xattrs_size);
+    file_record_encode(&record, space);
     out->mode |= METADATA_RECORD;
     out->user = space->bytes;
     out->user_size = space->size;
     return space->error;
 }
 
-static void skip_pairs(const struct shoal_attributes *attributes, struct cbor_reader *out) {
-    size_t size = 0;
-    cbor_reader_init(out, attributes->user, attributes->user_size);
-    for (uint64_t texts = cbor_get_array(out, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
-        (void)cbor_get_text(out, SHOAL_ATTRIBUTES_MAX, &size);
-    }
-}
-
 struct shoal_attributes metadata_pairs(const struct shoal_attributes *attributes) {
-    struct cbor_reader reader;
-    if (attributes->user_size == 0) {
-        return (struct shoal_attributes){0};
-    }
-    skip_pairs(attributes, &reader);
-    return (struct shoal_attributes){.user = attributes->user, .user_size = reader.error ? 0 : reader.offset};
+    struct file_record record;
+    (void)file_record_decode(0, attributes->user, attributes->user_size, &record);
+    return (struct shoal_attributes){.user = record.pairs, .user_size = record.pairs_size};
 }
 
 static bool decode_record(const struct shoal_attributes *attributes, struct file_metadata *m) {
-    struct cbor_reader reader;
-    size_t size = 0;
-    skip_pairs(attributes, &reader);
-
-    const uint64_t fields = cbor_get_array(&reader, SHOAL_ATTRIBUTES_MAX);
-    cbor_require(&reader, fields >= RECORD_FIELDS);
-    m->uid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1); /* to chown(2), -1 means "no change" */
-    m->gid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1);
-    m->link_depth = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
-    cbor_get_fixed(&reader, m->link_id, sizeof(m->link_id));
-
-    const uint8_t *xattrs = cbor_get_bytes(&reader, SHOAL_ATTRIBUTES_MAX, &size);
-    if (reader.error == 0 && size > 0) {
-        m->xattrs = malloc(size);
-        CHECK(m->xattrs);
-        memcpy(m->xattrs, xattrs, size);
-        m->xattrs_size = size;
+    struct file_record record;
+    if (!file_record_decode(attributes->mode, attributes->user, attributes->user_size, &record)) {
+        return false;
     }
-    return reader.error == 0;
+    m->uid = record.uid;
+    m->gid = record.gid;
+    m->link = record.link;
+    if (record.xattrs_size > 0) {
+        m->xattrs = malloc(record.xattrs_size);
+        CHECK(m->xattrs);
+        memcpy(m->xattrs, record.xattrs, record.xattrs_size);
+        m->xattrs_size = record.xattrs_size;
+    }
+    return true;
 }
 
 void metadata_decode(const struct shoal_attributes *attributes, struct file_metadata *out) {
-    *out = (struct file_metadata){.mode = attributes->mode & MODE_BITS,
-                                  .flags = attributes->mode & ~(MODE_BITS | METADATA_RECORD),
+    *out = (struct file_metadata){.mode = attributes->mode & METADATA_MODE_BITS,
+                                  .flags = attributes->mode & ~(METADATA_MODE_BITS | METADATA_RECORD),
                                   .mtime_ns = attributes->mtime_ns};
     if (!(attributes->mode & METADATA_RECORD)) {
         out->flags &= ~(uint32_t)METADATA_LINKED;
-    } else if (attributes->user_size == 0 || !decode_record(attributes, out)) {
+    } else if (!decode_record(attributes, out)) {
         out->flags = (out->flags & ~(uint32_t)(METADATA_OWNER | METADATA_LINKED)) | METADATA_NO_XATTRS;
     }
 }
 
-bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out) {
-    if (*offset >= m->xattrs_size) {
-        return false;
-    }
-    size_t left = m->xattrs_size - *offset;
-    const uint8_t *at = m->xattrs + *offset;
-    size_t head = strnlen((const char *)at, left) + 1 + sizeof(uint16_t);
-    if (head > left) {
-        return false;
-    }
-    if (get_u16(at + head - sizeof(uint16_t)) > left - head) {
-        return false;
-    }
-
-    *out = (struct metadata_xattr){
-        .name = (const char *)at, .value = at + head, .size = get_u16(at + head - sizeof(uint16_t))};
-    *offset += head + out->size;
-    return true;
+bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct file_xattr *out) {
+    return file_xattrs_next(m->xattrs, m->xattrs_size, offset, out);
 }
 
 bool metadata_has_xattr(const struct file_metadata *m, const char *name) {
-    struct metadata_xattr xattr;
-    for (size_t at = 0; metadata_next_xattr(m, &at, &xattr);) {
-        if (strcmp(xattr.name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return file_xattrs_find(m->xattrs, m->xattrs_size, name, &(struct file_xattr){0});
 }
 
-static bool find_acl(const struct file_metadata *m, struct metadata_xattr *out) {
-    for (size_t at = 0; metadata_knows_xattrs(m) && metadata_next_xattr(m, &at, out);) {
-        if (strcmp(out->name, "system.posix_acl_access") == 0) {
-            return fs_acl_valid(out->value, out->size);
-        }
-    }
-    return false;
+static bool find_acl(const struct file_metadata *m, struct file_xattr *out) {
+    return metadata_knows_xattrs(m) && file_xattrs_find(m->xattrs, m->xattrs_size, XATTR_ACCESS_ACL, out) &&
+           fs_acl_valid(out->value, out->size);
 }
 
 uint32_t metadata_mode_without_acl(const struct file_metadata *m) {
-    struct metadata_xattr acl;
+    struct file_xattr acl;
     return find_acl(m, &acl) ? fs_acl_narrow(acl.value, acl.size, m->mode) : m->mode;
 }
 
 bool metadata_same_under_acl(const struct file_metadata *from, const struct file_metadata *to) {
-    struct metadata_xattr acl;
+    struct file_xattr acl;
     uint32_t compared = S_IFMT | S_IRWXU;
     const bool brings_acl = find_acl(from, &acl);
     if (brings_acl && !find_acl(to, &acl)) {
@@ -180,7 +148,7 @@ bool metadata_xattr_allowed(const char *name, const struct metadata_policy *poli
 }
 
 static bool restrict_xattrs(struct file_metadata *m, const struct metadata_policy *policy) {
-    struct metadata_xattr xattr;
+    struct file_xattr xattr;
     size_t kept = 0, before = m->xattrs_size;
     for (size_t at = 0, from = 0; metadata_next_xattr(m, &at, &xattr); from = at) {
         if (metadata_xattr_allowed(xattr.name, policy)) {
@@ -217,7 +185,7 @@ static uint32_t unsafe_mode_bits(const struct file_metadata *m, const struct met
 
 /* A file system may have changed the mode since the ACL was recorded. */
 static void apply_mode_to_acl(struct file_metadata *m) {
-    struct metadata_xattr acl;
+    struct file_xattr acl;
     if (m->mode != 0 && find_acl(m, &acl)) {
         fs_acl_chmod(m->xattrs + (acl.value - m->xattrs), acl.size, m->mode);
     }
@@ -255,7 +223,7 @@ bool metadata_knows_xattrs(const struct file_metadata *m) {
     return !(m->flags & METADATA_NO_XATTRS) && (m->xattrs_size > 0 || (m->flags & (METADATA_OWNER | METADATA_LINKED)));
 }
 
-static bool next_compared_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out) {
+static bool next_compared_xattr(const struct file_metadata *m, size_t *offset, struct file_xattr *out) {
     while (metadata_next_xattr(m, offset, out)) {
         if (strcmp(out->name, "security.selinux") != 0) {
             return true;
@@ -264,19 +232,36 @@ static bool next_compared_xattr(const struct file_metadata *m, size_t *offset, s
     return false;
 }
 
-bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b) {
-    struct metadata_xattr of_a, of_b;
-    size_t in_a = 0, in_b = 0;
-    while (next_compared_xattr(a, &in_a, &of_a)) {
-        if (!next_compared_xattr(b, &in_b, &of_b)) {
+static bool includes_xattrs(const struct file_metadata *whole, const struct file_metadata *part) {
+    struct file_xattr wanted, found;
+    for (size_t at = 0; next_compared_xattr(part, &at, &wanted);) {
+        if (!file_xattrs_find(whole->xattrs, whole->xattrs_size, wanted.name, &found)) {
             return false;
         }
-        if (strcmp(of_a.name, of_b.name) != 0 || of_a.size != of_b.size ||
-            memcmp(of_a.value, of_b.value, of_a.size) != 0) {
+        if (found.size != wanted.size || memcmp(found.value, wanted.value, found.size) != 0) {
             return false;
         }
     }
-    return !next_compared_xattr(b, &in_b, &of_b);
+    return true;
+}
+
+bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b) {
+    return includes_xattrs(a, b) && includes_xattrs(b, a);
+}
+
+bool metadata_has_xattrs_of(const struct file_metadata *local, const struct file_metadata *from) {
+    if (!metadata_knows_xattrs(from)) {
+        return true;
+    }
+    return includes_xattrs(local, from) && ((from->flags & METADATA_MORE_XATTRS) || includes_xattrs(from, local));
+}
+
+bool metadata_same_link(const struct file_metadata *from, const struct file_metadata *to, bool to_file_system) {
+    const bool same_id = memcmp(from->link.id, to->link.id, sizeof(to->link.id)) == 0;
+    if (file_link_is_of_inode(&to->link)) {
+        return same_id || to_file_system; /* A copy has its own depth. */
+    }
+    return same_id && from->link.depth == to->link.depth;
 }
 
 uint64_t metadata_time_of(const struct timespec *t) {

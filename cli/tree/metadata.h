@@ -1,12 +1,4 @@
-/* The metadata of a file, and its encoding in the attributes that a node stores with each name. Pure.
- *
- * Nodes do not interpret attributes, and release 0.1.0 masks the mode and stops reading after the user's pairs. So:
- *
- *   mode, bits 16 and up    the flags below, which every listing returns
- *   user, after the pairs   with METADATA_RECORD, the CBOR array [uid, gid, link_depth, link_id, xattrs]
- *
- * xattrs is a byte string: for each attribute in order of name, the terminated name, a 16-bit size and the value.
- * Readers ignore further array items. */
+/* The metadata of a file, which node/base/file_record.h encodes in its stored attributes. Pure. */
 #ifndef SHOAL_METADATA_H
 #define SHOAL_METADATA_H
 
@@ -14,33 +6,15 @@
 #include <stdint.h>
 #include <time.h>
 
-#include "node/base/buf.h"
+#include "node/base/file_record.h"
 #include "cli/lib/shoal.h"
-
-#define METADATA_LINK_ID_SIZE 16
-
-enum metadata_flag {
-    METADATA_ESCAPED = 1 << 16,   /* the name is to be decoded, see node/base/name_escape.h */
-    METADATA_RECORD = 1 << 17,    /* the record is present; only in the encoding */
-    METADATA_OWNER = 1 << 18,     /* uid and gid are known; both are 0 without a record */
-    METADATA_SPARSE = 1 << 19,    /* the file had holes */
-    METADATA_LINKED = 1 << 20,    /* the file had other hard links in its tree */
-    METADATA_NO_XATTRS = 1 << 21, /* its extended attributes are unknown, rather than absent */
-    METADATA_MOUNT = 1 << 22,     /* the directory was a mount point */
-    METADATA_UNDER_ACL = 1 << 23, /* set by a file system: an ACL may override the mode and the owner of a put */
-    METADATA_KEEPS_ACL = 1 << 24, /* likewise: no put has brought the file's ACL, so a put without one keeps it */
-};
-#define METADATA_ACL_FLAGS ((uint32_t)(METADATA_UNDER_ACL | METADATA_KEEPS_ACL))
 
 struct file_metadata {
     uint32_t mode; /* type and permissions; 0 if unknown */
     uint32_t flags;
     uint64_t mtime_ns; /* modulo 2^64 */
     uint32_t uid, gid;
-    /* Hard links to one file share the id and the folder that is link_depth components above each of them. The record
-     * holds no path, so it cannot point outside a tree, and a copy of the tree is not linked to the original. */
-    uint32_t link_depth;
-    uint8_t link_id[METADATA_LINK_ID_SIZE];
+    struct file_link link;
     uint8_t *xattrs; /* owned */
     size_t xattrs_size;
 };
@@ -54,13 +28,9 @@ struct metadata_policy {
     bool setuid;     /* also set-user-ID bits and file capabilities */
 };
 
-struct metadata_xattr {
-    const char *name;
-    const uint8_t *value;
-    size_t size;
-};
-
 void metadata_release(struct file_metadata *m);
+/* Leaves out the extended attributes for which these pairs leave no space, and then sets METADATA_MORE_XATTRS. */
+void metadata_fit(struct file_metadata *m, const struct shoal_attributes *pairs);
 /* Sets `out` to the metadata and the user's pairs in `pairs`. It points into `space`, which the caller initializes with
  * a limit of SHOAL_ATTRIBUTES_MAX. Returns ERR_TOO_LARGE if the record does not fit. */
 int metadata_encode(const struct file_metadata *m, const struct shoal_attributes *pairs, struct buf *space,
@@ -74,13 +44,17 @@ struct shoal_attributes metadata_pairs(const struct shoal_attributes *attributes
 bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy);
 
 /* Iterates over the extended attributes; *offset starts at 0. */
-bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out);
+bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct file_xattr *out);
 bool metadata_has_xattr(const struct file_metadata *m, const char *name);
 bool metadata_xattr_allowed(const char *name, const struct metadata_policy *policy);
 /* A missing attribute means "none" only if the writer recorded more than release 0.1.0 did. */
 bool metadata_knows_xattrs(const struct file_metadata *m);
 /* Ignores SELinux labels, which the local policy assigns to every new file. */
 bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b);
+/* Whether a restore of `from` would leave the extended attributes of a local file as they are. */
+bool metadata_has_xattrs_of(const struct file_metadata *local, const struct file_metadata *from);
+/* For a stored copy. As with rsync, unchanged files that are linked in a file system are not separated. */
+bool metadata_same_link(const struct file_metadata *from, const struct file_metadata *to, bool to_file_system);
 /* Returns the mode for a copy that does not get the recorded ACL. */
 uint32_t metadata_mode_without_acl(const struct file_metadata *m);
 /* For a file with METADATA_UNDER_ACL: compares only the parts of the mode and the owner that a put would set. */

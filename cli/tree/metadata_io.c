@@ -15,7 +15,7 @@
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
-#define NAMES_SIZE 4096 /* more than can be stored */
+#define NAMES_SIZE 65536 /* the limit of listxattr(2) */
 #define STAT_BLOCK_SIZE 512
 
 struct metadata_policy metadata_default_policy(void) {
@@ -23,67 +23,60 @@ struct metadata_policy metadata_default_policy(void) {
     return (struct metadata_policy){.owners = is_root, .xattrs = true, .privileged = is_root};
 }
 
-static int compare_names(const void *a, const void *b) {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static ssize_t get_xattr(struct metadata_file file, const char *name, uint8_t *value, size_t size) {
     return file.fd >= 0 ? fgetxattr(file.fd, name, value, size) : lgetxattr(file.path, name, value, size);
 }
 
+/* The kernel allocates the size that it is given, and most files have no attributes. */
+static ssize_t list_xattrs(struct metadata_file file, char list[NAMES_SIZE]) {
+    const ssize_t size = file.fd >= 0 ? flistxattr(file.fd, NULL, 0) : llistxattr(file.path, NULL, 0);
+    if (size <= 0) {
+        return size;
+    }
+    return file.fd >= 0 ? flistxattr(file.fd, list, NAMES_SIZE) : llistxattr(file.path, list, NAMES_SIZE);
+}
+
 uint32_t metadata_narrow_mode(struct metadata_file file, uint32_t mode) {
     uint8_t acl[FS_ACL_MAX];
-    const ssize_t size = get_xattr(file, "system.posix_acl_access", acl, sizeof(acl));
+    const ssize_t size = get_xattr(file, XATTR_ACCESS_ACL, acl, sizeof(acl));
     return size > 0 && fs_acl_valid(acl, (size_t)size) ? fs_acl_narrow(acl, (size_t)size, mode) : mode;
 }
 
-static int append_xattr(struct metadata_file file, const char *name, struct buf *out) {
-    uint8_t value[SHOAL_ATTRIBUTES_MAX], size_field[sizeof(uint16_t)];
+/* It keeps more than a record holds; metadata_fit decides. */
+static int add_xattr(struct metadata_file file, const char *name, struct buf *all, uint32_t *flags) {
+    uint8_t value[FS_ACL_MAX];
     const ssize_t size = get_xattr(file, name, value, sizeof(value));
-    if (size < 0) {
-        if (errno == ENODATA) {
-            return 0;
-        }
-        return errno == ERANGE ? E2BIG : errno;
+    if (size < 0 && errno != ERANGE) {
+        return errno == ENODATA ? 0 : errno;
     }
-
-    put_u16(size_field, (uint16_t)size);
-    buf_append(out, name, strlen(name) + 1);
-    buf_append(out, size_field, sizeof(size_field));
-    buf_append(out, value, (size_t)size);
-    return out->error ? E2BIG : 0;
+    if (size < 0 && strcmp(name, XATTR_ACCESS_ACL) == 0) {
+        return E2BIG; /* The mode alone may grant more. */
+    }
+    if (size >= 0) {
+        file_xattrs_set(all, &(const struct file_xattr){name, value, (size_t)size});
+    } else {
+        *flags |= METADATA_MORE_XATTRS;
+    }
+    return all->error ? ENOMEM : 0;
 }
 
 static int read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m) {
     char list[NAMES_SIZE];
-    const char *names[NAMES_SIZE / 2];
-    size_t count = 0;
-    ssize_t size;
-
-    if (file.fd >= 0) {
-        size = flistxattr(file.fd, list, sizeof(list));
-    } else {
-        size = llistxattr(file.path, list, sizeof(list));
-    }
+    const ssize_t size = list_xattrs(file, list);
     if (size <= 0) {
         if (size == 0 || errno == ENOTSUP || errno == ENOSYS) {
             return 0;
         }
-        return errno == ERANGE ? E2BIG : errno;
+        return errno;
     }
 
-    for (const char *name = list; name < list + size && count < NAMES_SIZE / 2; name += strlen(name) + 1) {
-        if (metadata_xattr_allowed(name, policy)) {
-            names[count++] = name;
-        }
-    }
-
-    qsort((void *)names, count, sizeof(names[0]), compare_names);
     struct buf all;
     int error = 0;
-    buf_init(&all, SHOAL_ATTRIBUTES_MAX);
-    for (size_t i = 0; i < count; i++) {
-        error = append_xattr(file, names[i], &all);
+    buf_init(&all, SIZE_MAX);
+    for (const char *name = list; name < list + size; name += strlen(name) + 1) {
+        if (metadata_xattr_allowed(name, policy)) {
+            error = add_xattr(file, name, &all, &m->flags);
+        }
         if (error != 0) {
             goto done;
         }
@@ -146,7 +139,7 @@ static void remove_other_xattrs(int fd, const struct file_metadata *m, struct me
     static const char security[] = "security.";
     const struct metadata_policy policy = metadata_default_policy();
     char list[NAMES_SIZE];
-    ssize_t size = flistxattr(fd, list, sizeof(list));
+    ssize_t size = list_xattrs((struct metadata_file){.fd = fd}, list);
     const bool has_failed = size < 0 && errno != ENOTSUP && errno != ENOSYS;
     note_failure(failure, has_failed, "extended attributes", "--no-xattrs");
     for (ssize_t at = 0; at < size; at += (ssize_t)strlen(list + at) + 1) {
@@ -159,7 +152,7 @@ static void remove_other_xattrs(int fd, const struct file_metadata *m, struct me
 }
 
 static void apply_xattrs(struct metadata_file file, const struct file_metadata *m, struct metadata_failure *failure) {
-    struct metadata_xattr xattr;
+    struct file_xattr xattr;
     for (size_t at = 0; metadata_next_xattr(m, &at, &xattr);) {
         int rc;
         if (file.fd >= 0) {
@@ -178,7 +171,9 @@ static void replace_xattrs(int fd, const struct file_metadata *m, struct metadat
     if (fstat(fd, &st) == 0 && !(st.st_mode & S_IWUSR)) {
         is_unlocked = fchmod(fd, (st.st_mode & ALLPERMS) | S_IWUSR) == 0;
     }
-    remove_other_xattrs(fd, m, failure);
+    if (!(m->flags & METADATA_MORE_XATTRS)) {
+        remove_other_xattrs(fd, m, failure);
+    }
     apply_xattrs((struct metadata_file){.fd = fd}, m, failure);
     if (is_unlocked) {
         note_failure(failure, fchmod(fd, st.st_mode & ALLPERMS), "mode", "--no-xattrs");

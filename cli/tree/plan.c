@@ -195,9 +195,11 @@ static bool same_owner(const struct planner *p, const struct file_metadata *from
 static bool same_metadata(const struct planner *p, const struct file_metadata *from, const struct file_metadata *to) {
     if (!is_restore(p)) {
         const bool same_xattrs = (from->flags & METADATA_NO_XATTRS) || metadata_same_xattrs(from, to);
-        const bool same_link =
-            from->link_depth == to->link_depth && memcmp(from->link_id, to->link_id, sizeof(to->link_id)) == 0;
-        if (p->options->has_acls && (to->flags & METADATA_UNDER_ACL)) {
+        const bool same_link = metadata_same_link(from, to, p->options->to_file_system);
+        if (S_ISDIR(from->mode) && (from->flags & ~to->flags & METADATA_MORE_XATTRS)) {
+            return false; /* A restore would remove them from the directory. */
+        }
+        if (p->options->to_file_system && (to->flags & METADATA_UNDER_ACL)) {
             return metadata_same_under_acl(from, to) && same_xattrs && same_link;
         }
         return from->mode == to->mode && same_owner(p, from, to) && same_xattrs && same_link;
@@ -206,7 +208,7 @@ static bool same_metadata(const struct planner *p, const struct file_metadata *f
     const bool compares_setgid = S_ISDIR(to->mode) && (from->flags & METADATA_OWNER);
     uint32_t ignored = (compares_setgid ? S_ISUID : S_ISUID | S_ISGID) & ~from->mode;
     bool same_mode = from->mode == 0 ? !S_ISLNK(to->mode) : from->mode == (to->mode & ~ignored);
-    return same_mode && same_owner(p, from, to) && (!metadata_knows_xattrs(from) || metadata_same_xattrs(from, to));
+    return same_mode && same_owner(p, from, to) && metadata_has_xattrs_of(to, from);
 }
 
 static bool same_content(const struct tree_entry *a, const struct tree_entry *b) {

@@ -13,11 +13,11 @@ enum plan_direction { PLAN_STORE, PLAN_RESTORE, PLAN_COPY, PLAN_MOVE };
 struct plan_options {
     enum plan_direction direction;
     bool skip_unchanged;
-    bool checksum;      /* compare digests instead of times */
-    bool keep_existing; /* a file that differs from its source is an obstacle */
-    bool keeps_newer;   /* a file stays if it was modified later than its source */
-    bool stages;        /* the destination is a folder that cannot hold a file and a directory of one name */
-    bool has_acls;      /* the destination is a file system, and has entries with METADATA_UNDER_ACL */
+    bool checksum;       /* compare digests instead of times */
+    bool keep_existing;  /* a file that differs from its source is an obstacle */
+    bool keeps_newer;    /* a file stays if it was modified later than its source */
+    bool stages;         /* the destination is a folder that cannot hold a file and a directory of one name */
+    bool to_file_system; /* the destination has the layout fs; only known if it has ACLs or hard links */
     bool delete_extra;
     bool allow_empty;
     uint64_t max_delete; /* files and links */

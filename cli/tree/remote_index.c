@@ -88,7 +88,8 @@ struct tree_entry *remote_index_add(struct tree_entries *entries, const char *pr
         path[kept - 1] = '\0';
     }
 
-    bool is_directory = name[size - 1] == '/' && listed->size == 0;
+    const bool is_stand_in = listed->attributes.mode & METADATA_STAND_IN; /* It may hide any number of files. */
+    const bool is_directory = is_stand_in || (name[size - 1] == '/' && listed->size == 0);
     if (listed->attributes.mode & METADATA_ESCAPED) {
         name_unescape(path);
     }
@@ -102,6 +103,8 @@ struct tree_entry *remote_index_add(struct tree_entries *entries, const char *pr
     entry->state = is_inside || !for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
     if (entry->state == ENTRY_PRESENT && is_special(listed->attributes.mode) && listed->size == 0) {
         entry->state = ENTRY_SPECIAL;
+    } else if (is_stand_in) {
+        entry->state = ENTRY_UNREADABLE;
     }
 
     entry->name = strdup(name);

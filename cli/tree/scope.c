@@ -14,7 +14,7 @@ static bool is_regular(const char *component, size_t size) {
     memcpy(text, component, size);
     text[size] = '\0';
     const bool is_empty_or_dots = size <= 2 && strspn(text, ".") == size;
-    return !is_empty_or_dots && name_is_plain(text) && !name_has_escapes(text);
+    return !is_empty_or_dots && name_is_plain(text) && !name_has_escapes(text) && !strstr(text, FILE_STAND_IN_MARK);
 }
 
 /* A component that a name and a path may spell differently is found by listing the directory above it. */

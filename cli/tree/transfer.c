@@ -146,7 +146,7 @@ static const char *state_text(const struct tree_entry *entry) {
         }
         return "the path is too long to store: a key has at most 1024 bytes, after any encryption";
     default:
-        return strerror(entry->error);
+        return entry->metadata.flags & METADATA_STAND_IN ? FILE_STAND_IN_TEXT : strerror(entry->error);
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "cli/term/name_args.h"
 #include "cli/tree/kind.h"
+#include "cli/tree/omissions.h"
 #include "cli/tree/remote_index.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -167,6 +168,7 @@ static int run(struct transfer *t, struct tree_scope *scope) {
     TRY(target->examine(t));
     if (!t->is_applied && transfer_plan(t)) {
         TRY(target->apply(t));
+        omissions_warn(t);
         t->is_applied = true;
     }
     return transfer_finish(t);

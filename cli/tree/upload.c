@@ -245,7 +245,7 @@ int upload_read(void *upload, tree_sink *sink, void *ctx) {
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 void upload_report_xattrs(const char *path, int error) {
-    cli_error("%s: stored without its extended attributes: %s; use --no-xattrs to accept that", path,
+    cli_error("%s: stored without some extended attributes: %s; use --no-xattrs to accept that", path,
               error == E2BIG ? "with --meta they may have at most 2000 bytes" : strerror(error));
 }
 
@@ -262,14 +262,11 @@ void upload_print_savings(uint64_t size, uint64_t before, uint64_t sent) {
 }
 
 int upload_describe(struct upload *u, struct buf *space, struct shoal_attributes *out) {
-    int rc = metadata_encode(u->metadata, &u->options.attributes, space, out);
-    if (rc != 0 && u->metadata->xattrs_size > 0) {
-        metadata_release(u->metadata);
-        u->metadata->flags |= METADATA_NO_XATTRS;
+    metadata_fit(u->metadata, &u->options.attributes);
+    if (!u->may_omit_xattrs && (u->metadata->flags & METADATA_MORE_XATTRS)) {
         u->xattr_error = E2BIG;
-        rc = metadata_encode(u->metadata, &u->options.attributes, space, out);
     }
-    if (rc != 0) {
+    if (metadata_encode(u->metadata, &u->options.attributes, space, out) != 0) {
         cli_error("%s: --meta leaves no space for the owner or hard links: shorten it, or use --no-owners", u->path);
         return CLI_FAILED;
     }

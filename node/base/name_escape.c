@@ -6,10 +6,15 @@
 
 #include "node/base/codec.h"
 
-#define ESCAPE_SIZE 3 /* bytes of UTF-8 for U+EF00 to U+EFFF */
+#define CHARACTER_MAX 4 /* bytes */
 
-/* Returns the byte for which the first character stands, or 0 if it is not an escape. */
-static uint8_t escaped_byte(const uint8_t *text) {
+void name_escape_byte(uint8_t byte, uint8_t out[NAME_ESCAPE_SIZE]) {
+    out[0] = 0xee;
+    out[1] = (uint8_t)(0xbc | byte >> 6);
+    out[2] = (uint8_t)(0x80 | (byte & 0x3f));
+}
+
+uint8_t name_escaped_byte(const uint8_t *text) {
     if (text[0] != 0xee || (text[1] & 0xfc) != 0xbc || (text[2] & 0xc0) != 0x80) {
         return 0;
     }
@@ -20,11 +25,9 @@ static uint8_t escaped_byte(const uint8_t *text) {
     return byte;
 }
 
-/* Returns the size of the first character if it can be stored as it is, or else 0. */
-static size_t plain_size(const uint8_t *text) {
+size_t name_character_size(const uint8_t *text, size_t left) {
     if (text[0] < 0x80) {
-        const bool is_control = text[0] < ' ' || text[0] == 0x7f;
-        return is_control ? 0 : 1;
+        return 1;
     }
     size_t size = 2;
     if (text[0] >= 0xf0) {
@@ -32,28 +35,34 @@ static size_t plain_size(const uint8_t *text) {
     } else if (text[0] >= 0xe0) {
         size = 3;
     }
-    if (strnlen((const char *)text, size) < size || !cbor_is_text(text, size)) {
-        return 0;
-    }
+    return size <= left && cbor_is_text(text, size) ? size : 0;
+}
 
+/* Returns the size of the first character if it can be stored as it is, or else 0. */
+static size_t plain_size(const uint8_t *text) {
+    if (text[0] < 0x80) {
+        const bool is_control = text[0] < ' ' || text[0] == 0x7f;
+        return is_control ? 0 : 1;
+    }
     bool is_c1_control = text[0] == 0xc2 && text[1] < 0xa0;
-    if (is_c1_control || escaped_byte(text) != 0) {
+    if (is_c1_control || name_escaped_byte(text) != 0) {
         return 0;
     }
-    return size;
+    return name_character_size(text, strnlen((const char *)text, CHARACTER_MAX));
 }
 
 bool name_escape(const char *path, char *out, size_t out_size) {
     size_t used = 0;
     for (const uint8_t *at = (const uint8_t *)path; *at != '\0';) {
-        const uint8_t escape[ESCAPE_SIZE] = {0xee, (uint8_t)(0xbc | *at >> 6), (uint8_t)(0x80 | (*at & 0x3f))};
+        uint8_t escape[NAME_ESCAPE_SIZE];
         const uint8_t *stored = at;
         size_t size = plain_size(at);
         if (size > 0) {
             at += size;
         } else {
+            name_escape_byte(*at, escape);
             stored = escape;
-            size = ESCAPE_SIZE;
+            size = NAME_ESCAPE_SIZE;
             at++;
         }
         if (used + size >= out_size) {
@@ -85,10 +94,10 @@ bool name_escape_unless_text(const char *path, char *out, size_t out_size) {
 void name_unescape(char *name) {
     uint8_t *out = (uint8_t *)name;
     for (const uint8_t *at = out; *at != '\0';) {
-        uint8_t byte = escaped_byte(at);
+        uint8_t byte = name_escaped_byte(at);
         if (byte != 0) {
             *out++ = byte;
-            at += ESCAPE_SIZE;
+            at += NAME_ESCAPE_SIZE;
         } else {
             *out++ = *at++;
         }
@@ -98,7 +107,7 @@ void name_unescape(char *name) {
 
 bool name_has_escapes(const char *name) {
     for (; *name != '\0'; name++) {
-        if (escaped_byte((const uint8_t *)name) != 0) {
+        if (name_escaped_byte((const uint8_t *)name) != 0) {
             return true;
         }
     }
@@ -107,8 +116,8 @@ bool name_has_escapes(const char *name) {
 
 bool name_is_plain(const char *name) {
     for (size_t size; *name != '\0'; name += size) {
-        if (escaped_byte((const uint8_t *)name) != 0) {
-            size = ESCAPE_SIZE;
+        if (name_escaped_byte((const uint8_t *)name) != 0) {
+            size = NAME_ESCAPE_SIZE;
         } else {
             size = plain_size((const uint8_t *)name);
         }

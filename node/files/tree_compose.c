@@ -4,6 +4,7 @@
  * the source of a move or the completed upload. Equal chunks are still stored once. */
 #include <stdlib.h>
 
+#include "node/base/file_record.h"
 #include "node/base/s3_record.h"
 #include "node/files/tree_internal.h"
 
@@ -139,6 +140,19 @@ static void rename_applied(void *ctx, int status, const struct raft_config *conf
 
 static void read_piece(struct tree_compose *c);
 
+/* The links of an inode belong together in its whole bucket. Those of a copy must not reach another copy. */
+static void describe_copy(struct tree_compose *c, struct attributes attributes) {
+    struct buf user;
+    buf_init(&user, ATTRIBUTES_USER_MAX);
+    file_record_for_copy(attributes.mode, c->from.key, c->to.key, &user, &attributes.user, &attributes.user_size);
+    if (user.error) {
+        fail(c, user.error, NULL);
+    } else {
+        put_describe_private(c->put, &attributes);
+    }
+    buf_release(&user);
+}
+
 static void piece_begun(void *ctx, const struct files_head *head) {
     struct tree_compose *c = ctx;
     const struct piece *piece = &c->pieces[c->taken];
@@ -152,7 +166,7 @@ static void piece_begun(void *ctx, const struct files_head *head) {
     } else if (compose_hides_encryption(&c->request, &head->attributes)) {
         fail(c, ERR_DENIED, S3_RECORD_ENCRYPTED);
     } else if (c->request.kind == FILES_COPY || c->request.kind == FILES_MOVE) {
-        put_describe_private(c->put, &head->attributes);
+        describe_copy(c, head->attributes);
     } else if (!has_version && piece->part == 0 && c->request.upload.part == 0 && same_name) {
         put_replace(c->put, &head->version); /* so that a concurrent append is not lost */
     }

@@ -1,4 +1,5 @@
 /* Sends requests by path to the group that holds a bucket's tree, and turns their refusals into errors. */
+#include "node/base/file_record.h"
 #include "node/files/tree_internal.h"
 
 #define NS_PER_MS 1000000
@@ -36,9 +37,11 @@ static struct space_bytes encode(const struct fs_path_request *request, struct b
 void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request,
                 struct staleness *staleness, groups_cb *cb, void *ctx) {
     struct groups *g = f->params.groups;
+    struct fs_path_request gated = *request;
     struct buf data;
+    gated.has_records = groups_has_feature(g, FEATURE_FS_RECORDS);
     const struct query q = {
-        .kind = QUERY_FS, .name = tree_name(name), .fs = {.op = FS_PATH_READ, .data = encode(request, &data)}};
+        .kind = QUERY_FS, .name = tree_name(name), .fs = {.op = FS_PATH_READ, .data = encode(&gated, &data)}};
     groups_read(g, groups_of(g, name_position(&q.name)), &q, staleness, FILES_TIMEOUT_MS, cb, ctx);
     buf_release(&data);
 }
@@ -49,6 +52,7 @@ static void send_once(struct files *f, const struct name *name, struct fs_reques
     request.now_ns = (int64_t)clock_wall_ms(f->params.clock) * NS_PER_MS;
     struct command c = {.kind = COMMAND_FS, .u.fs = {.name = tree_name(name), .request = request}};
     c.u.fs.starts_history = groups_has_feature(g, FEATURE_FS_HISTORY);
+    c.u.fs.has_records = groups_has_feature(g, FEATURE_FS_RECORDS);
     groups_command_once(g, groups_of(g, name_position(&c.u.fs.name)), &c,
                         key ? key : &(const struct idempotency_key){0}, FILES_TIMEOUT_MS, cb, ctx);
 }
@@ -94,6 +98,7 @@ static const struct {
                                        "cannot also be a directory; remove it first"},
     [FS_IS_DIRECTORY] = {ERR_INVALID, "this is a directory, and in a bucket with the layout fs it cannot also be a "
                                       "file; remove it first with 'shoal rm -r'"},
+    [FS_TOO_DEEP] = {ERR_INVALID, FILE_STAND_IN_TEXT},
     [FS_TOO_LARGE] = {ERR_TOO_LARGE, "the file is too large, or is a symbolic link without a valid target"},
     [FS_NO_SPACE] = {ERR_NO_SPACE, "the bucket has as many files and directories as the layout fs allows"},
     [FS_OVER_QUOTA] = {ERR_FULL, "the bucket's quota is exceeded; remove files, or raise it with 'shoal bucket set'"},

@@ -125,6 +125,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     } else if (fs_is_change(request) && request->data.size <= FS_DATA_MAX) {
         struct command command = {.kind = COMMAND_FS, .u.fs = {.name = call->name, .request = *request}};
         command.u.fs.starts_history = groups_has_feature(groups, FEATURE_FS_HISTORY);
+        command.u.fs.has_records = groups_has_feature(groups, FEATURE_FS_RECORDS);
         groups_command_once(groups, group, &command, &params->key, FILES_TIMEOUT_MS, change_applied, call);
     } else if (request->op == FS_RENEW) {
         struct lease_name lease = {.lease = request->lease};

@@ -273,6 +273,7 @@ struct command {
             struct name name; /* See fs_name_of. */
             struct fs_request request;
             bool starts_history; /* FEATURE_FS_HISTORY */
+            bool has_records;    /* FEATURE_FS_RECORDS */
         } fs;
         struct {
             enum leases_verdict verdict;

@@ -12,10 +12,10 @@
  *
  * Refusals: FS_NO_ENTRY, there is no such key or version; FS_EXISTS, the condition does not hold; FS_INVALID, the key
  * is no path; FS_NOT_DIRECTORY and FS_IS_DIRECTORY, something of the other kind is in the way; FS_NO_INODE, the hidden
- * file has expired; FS_FOLD, the content needs a chunk. */
+ * file has expired; FS_FOLD, the content needs a chunk; FS_TOO_DEEP, the key is a stand-in. */
 enum fs_path_action {
     FS_PATH_STAT,     /* key, version, as_object */
-    FS_PATH_LIST,     /* filter, key: a bound, limit -> more. FS_INVALID -> data: a path that cannot be a key */
+    FS_PATH_LIST,     /* filter, key: a bound, limit -> more. FS_INVALID -> data: a path without a stand-in */
     FS_PATH_LIST_OLD, /* filter.prefix, key and version: the cursor, limit -> more */
 
     FS_PATH_BEGIN = 16, /* key, condition -> inode: a hidden file, which lasts like an orphan */
@@ -49,6 +49,7 @@ struct fs_path_request {
     struct space_bytes content;
     struct key_filter filter;
     uint32_t limit;
+    bool has_records; /* of a query: FEATURE_FS_RECORDS */
 };
 extern const struct schema fs_path_request_schema;
 

@@ -14,6 +14,7 @@
 #define VERSION_10_PUT_ITEMS 19
 #define FS 46
 #define VERSION_10_FS_ITEMS 21
+#define VERSION_11_FS_ITEMS 24
 #define SPACE_SET 24
 #define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
 
@@ -24,6 +25,11 @@ static const uint8_t items_max[] = {16, 10, 8, 6, 6, 7, 7, 8, 9, 8, 5,  8,  5,  
 /* Returns false if no release would decode the entry as a command. */
 static bool read_head(const uint8_t *bytes, size_t size, size_t *ret_kind, size_t *ret_items) {
     const uint8_t *command = bytes + STAMP_BYTES;
+    if (size >= STAMP_BYTES + 4 && command[0] == CBOR_ARRAY + CBOR_UINT8 && command[2] == CBOR_UINT8) {
+        *ret_kind = command[3];
+        *ret_items = command[1];
+        return true;
+    }
     if (size < STAMP_BYTES + 3 || command[0] < CBOR_ARRAY || command[0] > CBOR_ARRAY + CBOR_SHORT_MAX ||
         command[1] > CBOR_UINT8) {
         return false;
@@ -64,7 +70,8 @@ bool version_10_entry(const uint8_t *bytes, size_t size) {
 
 bool version_11_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
-    return !read_head(bytes, size, &kind, &items) || kind < VERSION_11_KINDS;
+    return !read_head(bytes, size, &kind, &items) ||
+           (kind < VERSION_11_KINDS && (kind != FS || items <= VERSION_11_FS_ITEMS));
 }
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {

@@ -1,4 +1,6 @@
 /* Programs that change and look up names; see mounts.h. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/minmax.h"
@@ -133,7 +135,11 @@ static size_t size_of(const struct program *p, uint64_t number) {
 }
 
 static void create(struct program *p, uint32_t next_step) {
-    const char *name = program_new_name(p);
+    static const char *const stems[] = {"new ", "new \xe9", "new \xe9\x80\x80", "new \xfc"}; /* Two are not UTF-8. */
+    const uint32_t number = p->mounts->names++;
+    const char *name = p->s.name;
+    (void)snprintf(p->s.name, sizeof(p->s.name), "%s%" PRIu32, stems[number % (sizeof(stems) / sizeof(*stems))],
+                   number);
     program_call(p, next_step,
                  (struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = p->mounts->directories[0], .name = name}, 0);
 }

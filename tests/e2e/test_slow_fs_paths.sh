@@ -189,13 +189,24 @@ if (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1; then
     must sync --back --delete local/ home/odd/
     [ -f local/fifo ] || fail 'sync --delete removes the namesake of a special file'
     bad=$(printf 'caf\351')
-    touch "m/odd/$bad" "local/$bad"
-    run shoal 1 sync --back --delete local/ home/odd/
-    grep -q 'not UTF-8' stderr || fail 'a name that is not UTF-8 is not reported'
-    [ "$status" -ne 0 ] || fail 'sync succeeds without a name'
-    [ -f "local/$bad" ] || fail 'sync --delete removes a file that it cannot list'
+    echo mounted >"m/odd/$bad"
     rm "m/odd/$bad"
-    ok 'sync --delete removes nothing because of a name that it cannot list'
+    must undo "home/odd/$bad"
+    must sync --back --delete local/ home/odd/
+    cmp "m/odd/$bad" "local/$bad" || fail 'a name that is not UTF-8 is not copied'
+
+    twin=$(printf 'caf\356\277\251')
+    mkdir -p "m/odd/$long/$long/$long/$long/$long/$long"
+    touch "m/odd/$twin" m/odd/zzz
+    must ls -r home/
+    expect 1 'paths without a key are errors' shoal 1 sync --back --delete local/ home/odd/
+    [ "$(grep -c 'rename it through a mount' stderr)" -eq 2 ] || fail "they are not named: $(cat stderr)"
+    [ -f local/zzz ] || fail 'a path without a key stops the copying of others'
+    expect 1 'a filter does not hide them' shoal 1 sync --back --delete --only 'caf?' local/ home/odd/
+    [ -f "local/$bad" ] || fail 'sync --delete removes a file that it cannot list'
+    mv "m/odd/$twin" m/odd/twin
+    mv "m/odd/$long/$long/$long" m/odd/short
+    expect 0 'renaming them helps' shoal 1 sync --back --delete local/ home/odd/
     fusermount3 -u m || fail 'the unmount'
 fi
 

@@ -83,10 +83,15 @@ s get -r --setuid b/risky/ trusting
 ok "set-user-ID is restored only on request"
 
 setfattr -n user.large -v "$(printf 'x%03000d' 0)" risky/shell
+setfattr -n user.large -v "$(printf 'x%03000d' 0)" risky
 for attempt in first second; do
-    refused 1 "without its extended attributes" "too large xattrs are an error in the $attempt run" \
-        "$SHOAL" sync risky b/large/
+    expect 0 "a large xattr does not fail the $attempt run" "$SHOAL" sync risky b/large/risky/
+    grep -q 'risky/shell: some extended attributes are left out' "$work/stderr" || fail "it is not reported"
 done
+mkdir around
+cp -a risky around/
+s get -r b/large/ around
+getfattr -n user.large around/risky >/dev/null || fail "a restore removes the xattr that was left out"
 s sync --no-xattrs risky b/large/
 
 # Without its capabilities, root is bound by modes like any other owner.

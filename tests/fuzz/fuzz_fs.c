@@ -63,7 +63,8 @@ static void serve(struct fuzzed *f, const struct fs_request *q) {
     } else if (fs_is_query(q)) {
         query(f, &(const struct query){.kind = QUERY_FS, .name = f->name, .fs = *q});
     } else if (fs_is_change(q)) {
-        apply(f, &(const struct command){.kind = COMMAND_FS, .u.fs = {.name = f->name, .request = *q}});
+        apply(f, &(const struct command){.kind = COMMAND_FS,
+                                         .u.fs = {.name = f->name, .request = *q, .has_records = q->now_ns % 2 == 0}});
     } else {
         query(f, &(const struct query){.kind = QUERY_FS_DUE, .from_start = true, .before_ms = q->offset});
     }

@@ -18,9 +18,11 @@ void fs_note_entry(struct fs_tree *tree, uint64_t directory, struct space_bytes 
         return;
     }
     const size_t size = path.end - path.start;
-    const size_t directory_size = size - name.size - (of_directory ? 1 : 0);
+    size_t directory_size = size;
     if (name.size > 0) {
-        note(tree, of_directory ? CHANGED_FOLDER : CHANGED_KEY, path.bytes + path.start, size);
+        const uint8_t *key = path.bytes + path.start, *slash = memrchr(key, '/', size - 1);
+        directory_size = slash ? (size_t)(slash + 1 - key) : 0;
+        note(tree, of_directory ? CHANGED_FOLDER : CHANGED_KEY, key, size);
     }
     if (directory_size > 0) {
         note(tree, CHANGED_KEY, path.bytes + path.start, directory_size);

@@ -70,8 +70,11 @@ struct fs_tree {
     struct bucket_partition partition; /* only for a command; it counts the inodes and their bytes */
     const struct fs_request *request;
     struct fs_response response;
-    struct buf data;    /* of the response, unless the handler sets that itself */
-    struct buf patches; /* of the block that fs_block_get has read */
+    struct buf data;     /* of the response, unless the handler sets that itself */
+    struct buf patches;  /* of the block that fs_block_get has read */
+    struct buf record;   /* the latest one that records.c has made */
+    bool has_records;    /* FEATURE_FS_RECORDS */
+    size_t listing_work; /* in seeks */
     uint8_t cursor[FS_NAME_MAX + 1];
     uint32_t reported;        /* counts the calls of fs_inode_report */
     uint64_t noted_directory; /* its key has a note already */
@@ -252,8 +255,9 @@ bool fs_old_row_valid(struct slice rest, struct slice value);
 struct reversed_path {
     uint8_t bytes[NAME_KEY_MAX];
     size_t start, end;
+    bool is_escaped;
 };
-/* Finds the path of a name in a directory. ERR_NOT_FOUND if it is too long. */
+/* Finds the key of a name in a directory. ERR_NOT_FOUND if it is too long. */
 int fs_path_of(const struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory,
                struct reversed_path *out);
 

@@ -14,14 +14,6 @@
 #define SET_IDS 06000u
 #define VERSION_TAG "shoal fs version"
 
-/* How clients record an owner in attributes (cli/tree/metadata.h). */
-#define MODE_BITS 0xffffu
-#define MODE_HAS_RECORD (1u << 17)
-#define MODE_HAS_OWNER (1u << 18)
-#define MODE_NO_XATTRS (1u << 21)
-#define RECORD_ITEMS 5
-#define RECORD_LINK_ID_SIZE 16
-
 /* ---- descriptions ---- */
 
 static const struct field description_fields[] = {
@@ -140,7 +132,8 @@ int fs_may_replace_by(const struct fs_tree *tree, const struct fs_inode *replace
 
 /* ---- attributes ---- */
 
-/* `user` of the attributes, cut around the owner. */
+/* `user` of the attributes, cut around the owner. Unlike file_record_decode, this accepts a malformed rest, as the
+ * replicas of every release do (I16). */
 struct owner_record {
     struct space_bytes pairs, rest;
     uint64_t items;
@@ -150,11 +143,11 @@ struct owner_record {
 static bool owner_read(const struct attributes *attributes, struct owner_record *out) {
     struct cbor_reader reader;
     size_t size = 0;
-    *out = (struct owner_record){.pairs = {attributes->user, attributes->user_size}, .items = RECORD_ITEMS};
-    if (!(attributes->mode & MODE_HAS_OWNER)) {
+    *out = (struct owner_record){.pairs = {attributes->user, attributes->user_size}, .items = FILE_RECORD_ITEMS};
+    if (!(attributes->mode & METADATA_OWNER)) {
         return false;
     }
-    if (!(attributes->mode & MODE_HAS_RECORD)) {
+    if (!(attributes->mode & METADATA_RECORD)) {
         return true; /* Without a record, the owner is root. */
     }
     if (attributes->user_size == 0) {
@@ -170,11 +163,11 @@ static bool owner_read(const struct attributes *attributes, struct owner_record 
     out->uid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1);
     out->gid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1);
     out->rest = (struct space_bytes){attributes->user + reader.offset, attributes->user_size - reader.offset};
-    return reader.error == 0 && out->items >= RECORD_ITEMS;
+    return reader.error == 0 && out->items >= FILE_RECORD_ITEMS;
 }
 
 static void owner_write(const struct owner_record *owner, const struct fs_inode *inode, struct buf *out) {
-    static const uint8_t no_link[RECORD_LINK_ID_SIZE];
+    static const uint8_t no_link[METADATA_LINK_ID_SIZE];
     if (owner->pairs.size > 0) {
         buf_append(out, owner->pairs.bytes, owner->pairs.size);
     } else {
@@ -197,16 +190,16 @@ static void owner_write(const struct owner_record *owner, const struct fs_inode 
 void fs_attributes_drop_capabilities(struct attributes *attributes) {
     static const char name[] = "security.capability";
     struct owner_record record;
-    if (!(attributes->mode & MODE_HAS_RECORD) || attributes->user_size == 0) {
+    if (!(attributes->mode & METADATA_RECORD) || attributes->user_size == 0) {
         return;
     }
     if (!memmem(attributes->user, attributes->user_size, name, sizeof(name))) {
         return;
     }
-    attributes->mode |= MODE_HAS_OWNER | MODE_NO_XATTRS;
+    attributes->mode |= METADATA_OWNER | METADATA_NO_XATTRS;
     const bool is_valid = owner_read(attributes, &record);
     attributes->user_size = is_valid ? record.pairs.size : 0;
-    attributes->mode &= ~MODE_HAS_RECORD;
+    attributes->mode &= ~METADATA_RECORD;
 }
 
 bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *out) {
@@ -226,10 +219,10 @@ void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *i
     if (!has_owner && !fs_is_directory(inode)) {
         permissions &= ~SET_IDS;
     }
-    if (attributes->mode & MODE_BITS) {
+    if (attributes->mode & METADATA_MODE_BITS) {
         inode->mode = (inode->mode & FS_TYPE) | permissions;
     }
-    if ((attributes->mode & MODE_BITS) || attributes->changed_ns != 0) {
+    if ((attributes->mode & METADATA_MODE_BITS) || attributes->changed_ns != 0) {
         inode->modified_ns = (int64_t)attributes->changed_ns;
     }
 }
@@ -239,27 +232,20 @@ static struct space_bytes recorded_acl(struct attributes attributes) {
     struct owner_record record;
     struct cbor_reader reader;
     size_t left = 0;
-    attributes.mode |= MODE_HAS_OWNER;
-    if ((attributes.mode & MODE_NO_XATTRS) || !owner_read(&attributes, &record) || record.rest.size == 0) {
+    attributes.mode |= METADATA_OWNER;
+    if ((attributes.mode & METADATA_NO_XATTRS) || !owner_read(&attributes, &record) || record.rest.size == 0) {
         return (struct space_bytes){0};
     }
     cbor_reader_init(&reader, record.rest.bytes, record.rest.size);
     (void)cbor_get_uint(&reader, UINT32_MAX);
-    (void)cbor_get_bytes(&reader, RECORD_LINK_ID_SIZE, &left);
-    const uint8_t *at = cbor_get_bytes(&reader, ATTRIBUTES_USER_MAX, &left);
-    while (reader.error == 0 && left > 0) {
-        const struct space_bytes name = {at, strnlen((const char *)at, left)};
-        const size_t head = name.size + 1 + sizeof(uint16_t);
-        if (head > left || get_u16(at + name.size + 1) > left - head) {
-            break;
+    (void)cbor_get_bytes(&reader, METADATA_LINK_ID_SIZE, &left);
+    const uint8_t *list = cbor_get_bytes(&reader, ATTRIBUTES_USER_MAX, &left);
+    struct file_xattr xattr;
+    for (size_t at = 0; reader.error == 0 && file_xattrs_next(list, left, &at, &xattr);) {
+        const bool is_acl = strcmp(xattr.name, XATTR_ACCESS_ACL) == 0 && fs_acl_valid(xattr.value, xattr.size);
+        if (is_acl && !fs_acl_is_minimal(xattr.size)) {
+            return (struct space_bytes){xattr.value, xattr.size};
         }
-        const struct space_bytes value = {at + head, get_u16(at + name.size + 1)};
-        if (fs_acl_kind(name) == FS_ACCESS_ACL && fs_acl_valid(value.bytes, value.size) &&
-            !fs_acl_is_minimal(value.size)) {
-            return value;
-        }
-        at += head + value.size;
-        left -= head + value.size;
     }
     return (struct space_bytes){0};
 }
@@ -267,15 +253,16 @@ static struct space_bytes recorded_acl(struct attributes attributes) {
 int fs_attributes_put(struct fs_tree *tree, const struct fs_place *at, struct attributes *attributes,
                       struct fs_inode *inode) {
     const struct fs_inode before = *inode;
+    TRY(fs_record_put(tree, attributes, inode));
     fs_attributes_apply(attributes, inode);
     /* ACLs have the same protocol as the history. */
-    if (!fs_has_history(tree) || !(attributes->mode & MODE_BITS) || (inode->mode & FS_TYPE) == FS_SYMLINK) {
+    if (!fs_has_history(tree) || !(attributes->mode & METADATA_MODE_BITS) || (inode->mode & FS_TYPE) == FS_SYMLINK) {
         return 0;
     }
 
     const struct space_bytes recorded = recorded_acl(*attributes);
     const uint32_t wanted = inode->mode;
-    attributes->mode &= ~FS_MODE_ACL_FLAGS;
+    attributes->mode &= ~METADATA_ACL_FLAGS;
     if (recorded.size == 0 && at->exists && (at->inode.xattr_bytes & inode->xattr_bytes & FS_ACCESS_ACL)) {
         struct fs_description replaced;
         struct fs_acl_view view;
@@ -288,7 +275,7 @@ int fs_attributes_put(struct fs_tree *tree, const struct fs_place *at, struct at
     }
     TRY(fs_acl_impose(tree, &at->directory, recorded, inode));
     if (recorded.size > 0 || inode->mode != wanted) {
-        attributes->mode |= FS_MODE_UNDER_ACL;
+        attributes->mode |= METADATA_UNDER_ACL;
     }
     return 0;
 }
@@ -299,15 +286,15 @@ static void show_inode(struct fs_tree *tree, const struct fs_inode *inode, const
     if (description->exists) {
         *out = description->attributes;
     } else {
-        *out = (struct attributes){.mode = MODE_HAS_OWNER | MODE_NO_XATTRS};
+        *out = (struct attributes){.mode = METADATA_OWNER | METADATA_NO_XATTRS};
     }
-    const bool had_mode = out->mode & MODE_BITS;
+    const bool had_mode = out->mode & METADATA_MODE_BITS;
     const bool has_default_mode = inode->mode == FS_DEFAULT_FILE || inode->mode == FS_DEFAULT_DIRECTORY;
     if (description->exists && !had_mode && has_default_mode) {
         return;
     }
 
-    out->mode = (out->mode & ~MODE_BITS) | inode->mode;
+    out->mode = (out->mode & ~METADATA_MODE_BITS) | inode->mode;
     /* A directory keeps the time of its put, which the puts of its files would otherwise replace. */
     if (!had_mode || !fs_is_directory(inode)) {
         out->changed_ns = (uint64_t)inode->modified_ns;
@@ -322,10 +309,10 @@ static void show_inode(struct fs_tree *tree, const struct fs_inode *inode, const
     buf_clear(&tree->patches);
     owner_write(&owner, inode, &tree->patches);
     if (tree->patches.error || tree->patches.size > ATTRIBUTES_USER_MAX) {
-        out->mode &= ~MODE_HAS_OWNER;
+        out->mode &= ~METADATA_OWNER;
         return;
     }
-    out->mode |= MODE_HAS_RECORD;
+    out->mode |= METADATA_RECORD;
     out->user = tree->patches.bytes;
     out->user_size = tree->patches.size;
 }
@@ -333,7 +320,7 @@ static void show_inode(struct fs_tree *tree, const struct fs_inode *inode, const
 int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
                      struct attributes *out) {
     const bool has_acl = inode->xattr_bytes & FS_ACCESS_ACL;
-    const bool is_under_acl = has_acl || (description->attributes.mode & FS_MODE_UNDER_ACL);
+    const bool is_under_acl = has_acl || (description->attributes.mode & METADATA_UNDER_ACL);
     /* Commands store the result, and a put can bring the flag while some replicas do not know it (I16). */
     if (!fs_has_history(tree) || !is_under_acl) {
         show_inode(tree, inode, description, out);
@@ -345,12 +332,12 @@ int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const s
     TRY(fs_acl_show(tree, inode, recorded, &view));
     shown.mode = view.mode;
     show_inode(tree, &shown, description, out);
-    out->mode &= ~FS_MODE_KEEPS_ACL;
-    if (out->mode & MODE_BITS) {
-        out->mode |= has_acl && !view.is_recorded ? FS_MODE_ACL_FLAGS : FS_MODE_UNDER_ACL;
+    out->mode &= ~METADATA_KEEPS_ACL;
+    if (out->mode & METADATA_MODE_BITS) {
+        out->mode |= has_acl && !view.is_recorded ? METADATA_ACL_FLAGS : METADATA_UNDER_ACL;
     }
     if (recorded.size > 0 && !view.is_recorded) { /* A copy must not bring back what a mount has revoked. */
-        out->mode |= MODE_NO_XATTRS;
+        out->mode |= METADATA_NO_XATTRS;
     }
     return 0;
 }
@@ -405,7 +392,8 @@ static int find_digest(struct fs_tree *tree, const struct fs_inode *inode, struc
 
 /* Without a put, the date is that of the last change of the inode. Its modification time may be set to anything, and a
  * lifecycle rule must not expire a file that has just arrived. */
-int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object object, bool is_whole) {
+int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_route *route,
+                  struct fs_object object, bool is_whole) {
     const uint32_t type = inode->mode & FS_TYPE;
     const uint64_t changed_ms = (uint64_t)MAX(inode->changed_ns, 0) / NS_PER_MS;
     struct fs_description description;
@@ -422,6 +410,10 @@ int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_
     }
 
     TRY(fs_attributes_of(tree, inode, &description, &object.attributes));
+    if (route) {
+        TRY(fs_record_show(tree, inode, &description, route->key, &object.attributes));
+        object.attributes.mode |= route->is_escaped ? METADATA_ESCAPED : 0;
+    }
     object.attributes.system.flags = 0;
     object.attributes.system.lock = (struct object_lock){0};
     if (is_whole) {
@@ -439,7 +431,7 @@ int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_
 /* Encodes the inode's object into `space`, by way of the response's data. */
 static int object_copy(struct fs_tree *tree, const struct fs_inode *inode, struct buf *space) {
     CHECK(tree->data.size == 0 && space->size == 0);
-    TRY(fs_object_add(tree, inode, (struct fs_object){0}, true));
+    TRY(fs_object_add(tree, inode, NULL, (struct fs_object){0}, true));
     TRY(tree->data.error);
     buf_append(space, tree->data.bytes, tree->data.size);
     return space->error;

@@ -22,12 +22,18 @@ int fs_directory_named(struct fs_tree *tree, const struct fs_inode *directory, s
 /* ERR_NOT_FOUND if the path becomes too long. */
 static int prepend(struct reversed_path *path, const uint8_t *name, size_t size, bool of_directory) {
     const size_t slash_size = of_directory ? 1 : 0;
-    if (size + slash_size > path->start) {
+    struct fs_spelling spelling;
+    if (size > FS_NAME_MAX) {
+        return ERR_CORRUPT;
+    }
+    fs_spell((struct space_bytes){name, size}, &spelling);
+    if (spelling.size + slash_size > path->start) {
         return ERR_NOT_FOUND;
     }
-    path->start -= size + slash_size;
-    memcpy(path->bytes + path->start, name, size);
-    memset(path->bytes + path->start + size, '/', slash_size);
+    path->is_escaped |= spelling.size != size;
+    path->start -= spelling.size + slash_size;
+    memcpy(path->bytes + path->start, spelling.bytes, spelling.size);
+    memset(path->bytes + path->start + spelling.size, '/', slash_size);
     return 0;
 }
 
@@ -65,7 +71,7 @@ int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t dire
     if (rc != 0) {
         return apply_ignore_corruption(tree->context, ignore_not_found(rc));
     }
-    if (!cbor_is_text(path.bytes + path.start, PATH_BYTES_MAX - path.start)) {
+    if (path.is_escaped && !tree->has_records) {
         return 0;
     }
 
@@ -199,10 +205,10 @@ int fs_old_list(struct fs_tree *tree, const struct fs_path_request *request) {
         if (rc != 0) {
             return ignore_not_found(rc);
         }
-        if (tree->response.number == request->limit || tree->data.size >= FS_LISTING_BYTES_MAX) {
+        if (fs_page_is_full(tree, request)) {
             tree->response.more = true;
             return 0;
         }
-        TRY(fs_object_add(tree, &inode, object, false));
+        TRY(fs_object_add(tree, &inode, &(const struct fs_route){.key = object.key}, object, false));
     }
 }

@@ -7,10 +7,7 @@ static int copy_directory(struct fs_tree *tree, const struct fs_inode *from, str
     struct fs_description description;
     struct buf space;
     CHECK(fs_is_directory(from) && fs_is_directory(to));
-    to->mode = from->mode;
-    to->uid = from->uid;
-    to->gid = from->gid;
-    TRY(fs_acls_copy(tree, from, to));
+    TRY(fs_directory_copy(tree, from, to));
     buf_init(&space, FS_XATTR_VALUE_MAX);
     int rc = fs_description_copy(tree, from, &space, &description);
     if (rc != 0) {

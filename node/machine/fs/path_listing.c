@@ -1,5 +1,8 @@
 /* Lists the tree in the order of its keys. Each key is found from the root, so that a folder of any delimiter is
- * skipped by raising the bound. */
+ * skipped by raising the bound.
+ *
+ * A path that has no key is listed as a stand-in, which cannot be read. A client of any release thus copies the other
+ * files and reports an error. To omit the path would let `sync --delete` remove its copy (I17, I18). */
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -7,44 +10,59 @@
 #include "crypto/minmax.h"
 #include "crypto/check.h"
 
+#define PAGE_BYTES_MAX (256 * 1024)
+#define PAGE_WORK_MAX 65536
+
 struct walked_path {
-    uint8_t bytes[KEY_BOUND_MAX + FS_NAME_MAX + 1];
+    uint8_t bytes[KEY_BOUND_MAX + sizeof(struct fs_spelling)];
     size_t size;
+    bool is_escaped, is_stand_in;
 };
+
+bool fs_page_is_full(const struct fs_tree *tree, const struct fs_path_request *request) {
+    if (tree->response.number == request->limit || tree->data.size >= PAGE_BYTES_MAX) {
+        return true;
+    }
+    return tree->response.number > 0 && tree->listing_work >= PAGE_WORK_MAX;
+}
+
+bool fs_is_stand_in(struct space_bytes key) {
+    return key.size >= FS_STAND_IN_SIZE &&
+           memcmp(key.bytes + key.size - FS_STAND_IN_SIZE, FILE_STAND_IN_MARK, FS_STAND_IN_SIZE) == 0;
+}
 
 /* Finds the directory's first entry that leads to a path at or after *at, whose first `*base` bytes are the path of the
  * directory. Raises *at if that entry is a later one, and moves *base behind it. ERR_NOT_FOUND. */
-static int descend(const struct fs_tree *tree, struct walked_path *at, size_t *base, struct fs_inode *inode) {
+static int descend(struct fs_tree *tree, struct walked_path *at, size_t *base, struct fs_inode *inode) {
     CHECK(*base <= at->size);
     const uint8_t *rest = at->bytes + *base;
     const uint8_t *slash = memchr(rest, '/', at->size - *base);
     const size_t size = slash ? (size_t)(slash + 1 - rest) : at->size - *base;
+    struct fs_child child;
     struct row_key key;
-    fs_key_of(tree, FS_TAG_ENTRY, inode->number, &key);
-    const size_t prefix = key.size;
-    fs_key_add(&key, rest, MIN(size, FS_NAME_MAX + 1));
-    TRY(fs_row_seek(tree, prefix, &key));
+    TRY(fs_child_at(tree, inode->number, (struct space_bytes){rest, size}, &child));
 
-    const size_t found = key.size - prefix;
-    if (found == 0 || found > FS_NAME_MAX + 1) {
-        return ERR_CORRUPT;
+    if (child.key.size != size || memcmp(child.key.bytes, rest, size) != 0) {
+        CHECK(*base + child.key.size <= sizeof(at->bytes));
+        memcpy(at->bytes + *base, child.key.bytes, child.key.size);
+        at->size = *base + child.key.size;
     }
-    if (found != size || memcmp(key.bytes + prefix, rest, size) != 0) {
-        CHECK(*base + found <= sizeof(at->bytes));
-        memcpy(at->bytes + *base, key.bytes + prefix, found);
-        at->size = *base + found;
-    }
-    *base += found;
+    *base += child.key.size;
+    at->is_escaped |= child.key.size != child.name.size;
+    at->is_stand_in = child.is_stand_in;
+    fs_key_of(tree, FS_TAG_ENTRY, inode->number, &key);
+    fs_key_add(&key, child.name.bytes, child.name.size);
     return fs_entry_get(tree, &key, inode);
 }
 
 /* Raises *at to the next key, or to the start of a path that is too long for one. ERR_NOT_FOUND. */
-static int next_key(const struct fs_tree *tree, struct walked_path *at, struct fs_inode *out) {
+static int next_key(struct fs_tree *tree, struct walked_path *at, struct fs_inode *out) {
     size_t base = 0;
     bool is_key = false;
     while (!is_key && base <= NAME_KEY_MAX) {
         if (base == 0) {
             out->number = FS_ROOT;
+            at->is_escaped = false;
         }
         const int rc = descend(tree, at, &base, out);
         if (rc == ERR_NOT_FOUND && base > 0) { /* The directory has no further entry, so continue behind it. */
@@ -53,7 +71,7 @@ static int next_key(const struct fs_tree *tree, struct walked_path *at, struct f
             base = 0;
             continue;
         }
-        if (rc != 0) {
+        if (rc != 0 || at->is_stand_in) {
             return rc;
         }
         if (base == at->size) {
@@ -70,27 +88,55 @@ static void path_set(struct walked_path *at, const void *bytes, size_t size) {
     at->size = size;
 }
 
-/* A path that cannot be a key fails the listing. To omit it would let `sync --delete` remove its local copy (I17). */
+/* Turns a path that is too long into a stand-in for all further paths that begin like it. Returns false if that would
+ * leave the listing's prefix, or not advance. */
+static bool shorten(const struct key_filter *filter, struct walked_path *at) {
+    size_t size = NAME_KEY_MAX - FS_STAND_IN_SIZE;
+    while (fs_is_continuation(at->bytes[size])) {
+        size--;
+    }
+    if (size < filter->prefix.size || memcmp(at->bytes + size, FILE_STAND_IN_MARK, FS_STAND_IN_SIZE) >= 0) {
+        return false;
+    }
+    memcpy(at->bytes + size, FILE_STAND_IN_MARK, FS_STAND_IN_SIZE);
+    at->size = size + FS_STAND_IN_SIZE;
+    at->is_stand_in = true;
+    return true;
+}
+
+static int refuse_path(struct fs_tree *tree, const struct walked_path *at) {
+    buf_clear(&tree->data);
+    buf_append(&tree->data, at->bytes, at->size - (at->is_stand_in ? FS_STAND_IN_SIZE : 0));
+    return ERR_FS_INVALID;
+}
+
+static void add_bare_object(struct fs_tree *tree, const struct fs_object *object) {
+    schema_encode(&fs_object_schema, object, &tree->data);
+    tree->response.number++;
+}
+
 static int add_key(struct fs_tree *tree, const struct key_filter *filter, struct walked_path *at,
                    const struct fs_inode *inode) {
-    const size_t folder = key_filter_folder_size(filter, (const char *)at->bytes, at->size);
-    struct fs_object object = {.key = {at->bytes, at->size}, .kind = ENTRY_CURRENT};
+    const size_t folder = key_filter_folder_size(filter, (const char *)at->bytes, MIN(at->size, NAME_KEY_MAX));
     struct key_bound next;
-    if (folder) {
-        object.key.size = folder;
-        object.kind = ENTRY_FOLDER;
+    if (!folder && at->size > NAME_KEY_MAX && !shorten(filter, at)) {
+        return refuse_path(tree, at);
     }
-    if (object.key.size > NAME_KEY_MAX || !cbor_is_text(object.key.bytes, object.key.size)) {
-        buf_clear(&tree->data);
-        buf_append(&tree->data, object.key.bytes, object.key.size);
-        return ERR_FS_INVALID;
+    struct fs_object object = {.key = {at->bytes, folder ? folder : at->size}, .kind = ENTRY_CURRENT};
+    const bool needs_records = !folder && at->is_stand_in;
+    if ((needs_records && !tree->has_records) || !cbor_is_text(object.key.bytes, object.key.size)) {
+        return refuse_path(tree, at);
     }
 
     if (folder) {
-        schema_encode(&fs_object_schema, &object, &tree->data);
-        tree->response.number++;
+        object.kind = ENTRY_FOLDER;
+        add_bare_object(tree, &object);
+    } else if (at->is_stand_in) {
+        object.version = fs_version_of(inode);
+        object.attributes.mode = FS_FILE | METADATA_STAND_IN | (at->is_escaped ? METADATA_ESCAPED : 0);
+        add_bare_object(tree, &object);
     } else {
-        TRY(fs_object_add(tree, inode, object, false));
+        TRY(fs_object_add(tree, inode, &(const struct fs_route){object.key, at->is_escaped}, object, false));
     }
     key_bound_after(filter, (struct key_bytes){(const char *)object.key.bytes, object.key.size}, &next);
     path_set(at, next.bytes, next.size);
@@ -116,7 +162,7 @@ int fs_path_list(struct fs_tree *tree, const struct fs_path_request *request) {
         if (!has_prefix) {
             return 0;
         }
-        if (tree->response.number == request->limit || tree->data.size >= FS_LISTING_BYTES_MAX) {
+        if (fs_page_is_full(tree, request)) {
             tree->response.more = true;
             return 0;
         }

@@ -8,10 +8,9 @@
 #define PURGE_MAX FS_PAGE_MAX /* old versions that one command discards */
 
 static int respond_with(struct fs_tree *tree, struct fs_inode inode) {
-    const bool is_query = !tree->context;
     CHECK(tree->data.size == 0);
     tree->response = (struct fs_response){0};
-    return fs_object_add(tree, &inode, (struct fs_object){0}, is_query);
+    return fs_object_add(tree, &inode, NULL, (struct fs_object){0}, false);
 }
 
 static bool is_current(const struct fs_place *at, const struct fs_version *version) {
@@ -24,6 +23,9 @@ static int version_get(struct fs_tree *tree, const struct fs_path_request *reque
     *out = at->inode;
     if (is_current(at, &request->version)) {
         return 0;
+    }
+    if (tree->has_records && !at->exists && fs_is_stand_in(at->key)) {
+        return ERR_FS_TOO_DEEP;
     }
     if (request->as_object || fs_version_is_blank(&request->version)) {
         return ERR_FS_NO_ENTRY;
@@ -52,15 +54,16 @@ int fs_path_read(struct fs_tree *tree) {
     }
 
     TRY(request_decode(tree, &request));
+    tree->has_records = request.has_records;
     if (request.action == FS_PATH_LIST) {
         return fs_path_list(tree, &request);
     }
     if (request.action == FS_PATH_LIST_OLD) {
         return fs_old_list(tree, &request);
     }
-    TRY(fs_place_find(tree, request.key, &at));
+    TRY(fs_place_find(tree, request.key, FS_NAMES_LITERAL, &at));
     TRY(version_get(tree, &request, &at, &inode));
-    return respond_with(tree, inode);
+    return fs_object_add(tree, &inode, &(const struct fs_route){at.key, at.is_escaped}, (struct fs_object){0}, true);
 }
 
 /* ---- checks ---- */
@@ -122,7 +125,7 @@ static int unlink_key(struct fs_tree *tree, const struct fs_place *at) {
     const struct fs_request removal = {.op = FS_REMOVE,
                                        .flags = at->of_directory ? FS_OF_DIRECTORY : 0,
                                        .inode = at->directory.number,
-                                       .name = at->name};
+                                       .name = fs_name_bytes(&at->name)};
     CHECK(at->inode.number != 0 && at->obstacle == 0);
     TRY(fs_run(tree, fs_remove, removal));
     return note_unlink(tree, at);
@@ -138,7 +141,7 @@ static int link_key(struct fs_tree *tree, struct fs_place *at, const struct attr
     }
     CHECK(at->missing == 0);
     TRY(fs_orphan_adopt(tree, inode));
-    return fs_entry_link(tree, at->directory.number, at->name, inode);
+    return fs_entry_link(tree, at->directory.number, fs_name_bytes(&at->name), inode);
 }
 
 static int path_begin(struct fs_tree *tree, const struct fs_path_request *request, struct fs_place *at) {
@@ -228,8 +231,9 @@ static int put_file(struct fs_tree *tree, const struct fs_path_request *request,
     return respond_with(tree, inode);
 }
 
-static bool differ_only_in_time(const struct attributes *a, const struct attributes *b) {
-    return a->mode != 0 && ((a->mode ^ b->mode) & ~FS_MODE_ACL_FLAGS) == 0 && a->user_size == b->user_size &&
+static bool differ_only_in_time(const struct fs_tree *tree, const struct attributes *a, const struct attributes *b) {
+    const uint32_t ignored = METADATA_ACL_FLAGS | (tree->has_records ? METADATA_MORE_XATTRS : 0);
+    return a->mode != 0 && ((a->mode ^ b->mode) & ~ignored) == 0 && a->user_size == b->user_size &&
            (a->user_size == 0 || memcmp(a->user, b->user, a->user_size) == 0);
 }
 
@@ -243,7 +247,8 @@ static int date_directory(struct fs_tree *tree, const struct fs_place *at, struc
     }
     TRY(fs_description_get(tree, &at->inode, &before));
     TRY(fs_attributes_of(tree, &at->inode, &before, &shown));
-    if (before.exists && before.standing == FS_NAMED && differ_only_in_time(&shown, &description->attributes)) {
+    TRY(fs_record_show(tree, &at->inode, &before, at->key, &shown));
+    if (before.exists && before.standing == FS_NAMED && differ_only_in_time(tree, &shown, &description->attributes)) {
         description->stored_ms = before.stored_ms;
     } else {
         fs_history_restart(tree);
@@ -274,10 +279,7 @@ static int put_directory(struct fs_tree *tree, const struct fs_path_request *req
     CHECK(fs_is_directory(&inode));
     if (old) {
         fs_attributes_apply(&description->attributes, &inode);
-        inode.mode = old->mode;
-        inode.uid = old->uid;
-        inode.gid = old->gid;
-        TRY(fs_acls_copy(tree, old, &inode));
+        TRY(fs_directory_copy(tree, old, &inode));
     } else {
         TRY(fs_attributes_put(tree, at, &description->attributes, &inode));
     }
@@ -337,7 +339,7 @@ static int check_move(const struct fs_tree *tree, const struct fs_path_request *
 
 static int path_move(struct fs_tree *tree, const struct fs_path_request *request, struct fs_place *from) {
     struct fs_place to;
-    TRY(fs_place_find(tree, request->to_key, &to));
+    TRY(fs_place_find(tree, request->to_key, from->is_escaped ? FS_NAMES_DECODED : FS_NAMES_LITERAL, &to));
     TRY(check_move(tree, request, from, &to));
 
     TRY(fs_place_make(tree, &to, &(const struct attributes){0}));
@@ -346,9 +348,9 @@ static int path_move(struct fs_tree *tree, const struct fs_path_request *request
     } else {
         const struct fs_request move = {.op = FS_RENAME,
                                         .inode = from->directory.number,
-                                        .name = from->name,
+                                        .name = fs_name_bytes(&from->name),
                                         .to_inode = to.directory.number,
-                                        .to_name = to.name};
+                                        .to_name = fs_name_bytes(&to.name)};
         TRY(fs_run(tree, fs_rename, move));
     }
     const struct fs_inode moved = tree->response.inode;
@@ -539,7 +541,8 @@ int fs_path_change(struct fs_tree *tree) {
         return ERR_FS_INVALID;
     }
 
-    TRY(fs_place_find(tree, request.key, &at));
+    const bool decodes = request.action != FS_PATH_PUT || (request.attributes.mode & METADATA_ESCAPED);
+    TRY(fs_place_find(tree, request.key, decodes ? FS_NAMES_DECODED : FS_NAMES_LITERAL, &at));
     TRY(actions[request.action](tree, &request, &at));
     /* These actions keep the history correct themselves. It cannot describe the others, so it restarts after them. */
     const bool minds_history =

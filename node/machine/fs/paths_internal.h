@@ -2,6 +2,11 @@
 #ifndef SHOAL_MACHINE_FS_PATHS_H
 #define SHOAL_MACHINE_FS_PATHS_H
 
+#include <string.h>
+
+#include "crypto/minmax.h"
+#include "node/base/file_record.h"
+#include "node/base/name_escape.h"
 #include "node/machine/fs/fs_internal.h"
 #include "node/wire/fs_path.h"
 
@@ -10,10 +15,6 @@
 #define FS_DEFAULT_FILE (FS_FILE | 0644u)
 #define FS_DEFAULT_DIRECTORY (FS_DIRECTORY | 0755u)
 #define FS_DEFAULT_UMASK 022u
-/* In attributes; see cli/tree/metadata.h. */
-#define FS_MODE_UNDER_ACL (1u << 23)
-#define FS_MODE_KEEPS_ACL (1u << 24)
-#define FS_MODE_ACL_FLAGS (FS_MODE_UNDER_ACL | FS_MODE_KEEPS_ACL)
 
 /* A directory that is not FS_NAMED vanishes with its last key, and is a key itself only while it is empty. */
 enum fs_standing {
@@ -66,12 +67,78 @@ bool fs_version_is_blank(const struct fs_version *version);
 /* The attributes of the inode, which point into the transaction or into tree->patches. */
 int fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
                      struct attributes *out);
-/* Completes the object from the inode, and adds it to the response. */
-int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object object, bool is_whole);
+/* The key by which a query has reached an inode. */
+struct fs_route {
+    struct space_bytes key;
+    bool is_escaped; /* it spells a name that is not UTF-8 */
+};
+/* Completes the object from the inode, and adds it to the response. A command gives no route, and gets the record as
+ * it is stored. */
+int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_route *route,
+                  struct fs_object object, bool is_whole);
 /* Reads the description, or makes one that shows the inode as before. Its attributes are copied to `space`. */
 int fs_description_copy(struct fs_tree *tree, const struct fs_inode *inode, struct buf *space,
                         struct fs_description *out);
 int fs_is_key(const struct fs_tree *tree, const struct fs_inode *inode, bool *ret_is);
+
+/* ---- records.c ---- */
+
+/* These two may leave the attributes pointing into tree->record, and do nothing in a command without `has_records`.
+ * The first completes the result of fs_attributes_of. The second replaces the extended attributes of the inode, which
+ * the caller writes. */
+int fs_record_show(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
+                   struct space_bytes key, struct attributes *attributes);
+int fs_record_put(struct fs_tree *tree, struct attributes *attributes, struct fs_inode *inode);
+/* Copies the mode, the owner, the ACLs and the attributes named `user.*`. The caller writes the inode. */
+int fs_directory_copy(struct fs_tree *tree, const struct fs_inode *from, struct fs_inode *to);
+
+/* ---- spelling.c ---- */
+
+#define FS_FIRST_NON_ASCII 0x80
+#define FS_STAND_IN_SIZE (sizeof(FILE_STAND_IN_MARK) - 1)
+
+/* It has space for a directory's slash. Anything longer is cut, and is then still too long for a valid name. */
+struct fs_entry_name {
+    uint8_t bytes[FS_NAME_MAX + 1];
+    size_t size;
+};
+
+struct fs_spelling {
+    uint8_t bytes[(size_t)NAME_ESCAPE_SIZE * (FS_NAME_MAX + 1) + FS_STAND_IN_SIZE];
+    size_t size;
+};
+
+/* The name that a component with escapes gives to a new entry. */
+enum fs_new_names { FS_NAMES_LITERAL, FS_NAMES_DECODED };
+
+static inline struct space_bytes fs_name_bytes(const struct fs_entry_name *name) {
+    return (struct space_bytes){name->bytes, name->size};
+}
+static inline void fs_name_set(struct fs_entry_name *name, struct space_bytes bytes) {
+    name->size = MIN(bytes.size, sizeof(name->bytes));
+    memcpy(name->bytes, bytes.bytes, name->size);
+}
+static inline bool fs_is_continuation(uint8_t byte) {
+    return (byte & 0xc0) == 0x80;
+}
+
+void fs_spell(struct space_bytes name, struct fs_spelling *out);
+void fs_unspell(struct space_bytes text, struct fs_entry_name *out);
+bool fs_begins_with_escape(const uint8_t *text, size_t size);
+/* Finds the name that a component of a key means, which may be invalid. The directory is 0 if it does not exist. */
+int fs_name_find(const struct fs_tree *tree, uint64_t directory, struct space_bytes component,
+                 enum fs_new_names new_names, struct fs_entry_name *out);
+
+/* ---- key_order.c ---- */
+
+/* An entry of a directory. The name and the key of a subdirectory end with a slash, but a stand-in's key does not. */
+struct fs_child {
+    struct fs_entry_name name;
+    struct fs_spelling key;
+    bool is_stand_in;
+};
+/* Finds the entry with the least key at or after the bound. ERR_NOT_FOUND. */
+int fs_child_at(struct fs_tree *tree, uint64_t directory, struct space_bytes bound, struct fs_child *out);
 
 /* ---- old_names.c ---- */
 
@@ -82,7 +149,8 @@ int fs_old_list(struct fs_tree *tree, const struct fs_path_request *request);
 
 /* ---- path_listing.c ---- */
 
-#define FS_LISTING_BYTES_MAX (256 * 1024) /* end a page */
+bool fs_page_is_full(const struct fs_tree *tree, const struct fs_path_request *request);
+bool fs_is_stand_in(struct space_bytes key);
 int fs_path_list(struct fs_tree *tree, const struct fs_path_request *request);
 
 /* ---- path_walk.c ---- */
@@ -90,7 +158,9 @@ int fs_path_list(struct fs_tree *tree, const struct fs_path_request *request);
 /* Where a key leads. */
 struct fs_place {
     struct space_bytes key;
-    struct space_bytes name;   /* its last component */
+    enum fs_new_names new_names;
+    bool is_escaped;           /* it spells a name that is not UTF-8 */
+    struct fs_entry_name name; /* of its last component */
     bool of_directory;         /* it ends with a slash */
     int obstacle;              /* the refusal for a key that cannot be created, or 0 */
     struct fs_inode directory; /* the deepest parent that exists */
@@ -100,7 +170,7 @@ struct fs_place {
     bool exists;               /* the inode is this key */
 };
 
-int fs_place_find(struct fs_tree *tree, struct space_bytes key, struct fs_place *out);
+int fs_place_find(struct fs_tree *tree, struct space_bytes key, enum fs_new_names new_names, struct fs_place *out);
 /* These two create the missing parents, or the first of them, with the owner that the attributes record. */
 int fs_place_make(struct fs_tree *tree, struct fs_place *at, const struct attributes *owner);
 int fs_place_make_one(struct fs_tree *tree, struct fs_place *at, const struct attributes *owner);

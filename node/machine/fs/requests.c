@@ -302,6 +302,7 @@ static int fs_apply(struct apply_context *context, const struct command *command
     result->status = context->phase != APPLY_STANDALONE ? ERR_INVALID : 0;
     TRY(fs_tree_init(&tree, context->txn, &command->u.fs.name, &command->u.fs.request));
     tree.context = context;
+    tree.has_records = command->u.fs.has_records;
     const int rc = serve_change(&tree, command->u.fs.starts_history, result);
     fs_tree_release(&tree);
     return rc;
@@ -312,6 +313,7 @@ static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_nam
 static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
                                                        {F_UINT(struct command, u.fs.request.holder), NULL},
                                                        {F_STRING(struct command, u.fs.request.scope), NULL},
+                                                       {F_BOOL(struct command, u.fs.has_records), NULL},
                                                        COMMAND_LATER_END};
 
 static bool valid(const struct command *command) {

@@ -76,6 +76,7 @@ int fs_tree_init(struct fs_tree *tree, struct txn *txn, const struct name *name,
     *tree = (struct fs_tree){.txn = txn, .name = name, .request = request};
     buf_init(&tree->data, MACHINE_ROW_MAX);
     buf_init(&tree->patches, FS_PATCHES_SIZE_MAX);
+    buf_init(&tree->record, ATTRIBUTES_USER_MAX);
     put_u64(tree->base.bytes, name_position(name));
     tree->base.bytes[sizeof(uint64_t)] = (uint8_t)name->bucket_size;
     tree->base.size = sizeof(uint64_t) + 1;
@@ -91,6 +92,7 @@ int fs_tree_init(struct fs_tree *tree, struct txn *txn, const struct name *name,
 void fs_tree_release(struct fs_tree *tree) {
     buf_release(&tree->data);
     buf_release(&tree->patches);
+    buf_release(&tree->record);
 }
 
 /* ---- plain rows ---- */

@@ -105,7 +105,7 @@ TEST(puts_and_undo_keep_acls, tree_setup, world_teardown) {
 
 TEST(acl_flags_mean_nothing_before_their_protocol) {
     const struct fs_inode inode = {.mode = FS_DEFAULT_FILE};
-    const struct fs_description put = {.exists = true, .attributes.mode = inode.mode | FS_MODE_ACL_FLAGS};
+    const struct fs_description put = {.exists = true, .attributes.mode = inode.mode | METADATA_ACL_FLAGS};
     struct fs_tree tree = {0};
     struct attributes shown;
     (void)state;
@@ -113,7 +113,7 @@ TEST(acl_flags_mean_nothing_before_their_protocol) {
     assert_int_equal(shown.mode, put.attributes.mode);
     tree.head.history_ms = 1;
     assert_int_equal(fs_attributes_of(&tree, &inode, &put, &shown), 0);
-    assert_int_equal(shown.mode, inode.mode | FS_MODE_UNDER_ACL);
+    assert_int_equal(shown.mode, inode.mode | METADATA_UNDER_ACL);
 }
 
 /* ---- scopes ---- */

@@ -1,4 +1,5 @@
 /* Requests by path to node/machine/fs: what they leave behind, and for how long. */
+#include "node/base/file_record.h"
 #include "node/base/s3_record.h"
 #include "node/wire/fs_path.h"
 #include "tests/unit/mount/fs_world.h"
@@ -18,6 +19,7 @@ static int tree_setup(void **state) {
 static struct fs_response path_run(struct world *w, struct fs_path_request p) {
     struct buf data;
     buf_init(&data, FS_DATA_MAX);
+    p.has_records = p.action < FS_PATH_BEGIN;
     schema_encode(&fs_path_request_schema, &p, &data);
     const uint8_t op = p.action < FS_PATH_BEGIN ? FS_PATH_READ : FS_PATH_CHANGE;
     const struct fs_response r =
@@ -215,7 +217,7 @@ TEST(a_change_in_place_keeps_the_metadata_but_not_the_digests, tree_setup, world
 
 TEST(a_change_in_place_drops_recorded_capabilities, tree_setup, world_teardown) {
     struct world *w = *state;
-    /* One pair, and the record of cli/tree/metadata.h with one extended attribute. */
+    /* One pair, and the record of node/base/file_record.h with one extended attribute. */
     const uint8_t user[] = "\x82\x61k\x61v\x85\0\0\0\x50ggggggggggggggg_\x57security.capability\0\0\1x";
     const uint32_t has_record = 1u << 17;
     struct fs_path_request put = {FS_PATH_PUT, bytes_of("file"), .content = bytes_of("text")};
@@ -228,6 +230,184 @@ TEST(a_change_in_place_drops_recorded_capabilities, tree_setup, world_teardown) 
     assert_true(edited.user_size >= 5);
     assert_memory_equal(edited.user, user, 5);
     assert_null(memmem(edited.user, edited.user_size, "capability", strlen("capability")));
+}
+
+/* ---- names that are no keys ---- */
+
+#define E_ACUTE "\xee\xbf\xa9" /* the escape of its byte in Latin-1 */
+#define ODD_NAMES 150
+#define ODD_KEY_SIZE 80
+
+static struct fs_response create_in(struct world *w, uint64_t directory, const char *name, uint32_t type) {
+    return tree_run(w, (struct fs_request){FS_CREATE, .inode = directory, .name = bytes_of(name), .set.mode = type});
+}
+
+/* Writes the first key at or after the bound, or "". */
+static struct fs_object list_from(struct world *w, const char *bound, char *key) {
+    const struct fs_object o = path_ok(w, (struct fs_path_request){FS_PATH_LIST, bytes_of(bound), .limit = 1});
+    (void)snprintf(key, o.key.size + 1, "%.*s", (int)o.key.size, o.key.size > 0 ? (const char *)o.key.bytes : "");
+    return o;
+}
+
+static void draw_name(uint64_t *seed, uint64_t variety, char out[ODD_KEY_SIZE]) {
+    static const char *const parts[] = {
+        "a",  "\xe9", "\x80",         E_ACUTE,    "\xef\xbc\x88",     "\xc3\xa9", "\xff", "-",
+        "\n", "\xc3", "\xe4\xb8\xad", "\xe4\xb8", "\xf0\x9f\x98\x80", "\xee",     "\x7f"};
+    size_t size = 0;
+    for (uint64_t left = 1 + draw(seed, 4); left > 0; left--) {
+        size += (size_t)snprintf(out + size, ODD_KEY_SIZE - size, "%s",
+                                 parts[draw(seed, 2 + variety % (COUNT(parts) - 1))]);
+    }
+}
+
+static void spell(const char *name, char *key) {
+    for (const uint8_t *at = (const uint8_t *)name; *at != 0;) {
+        size_t size = 1;
+        while (at[size - 1] != 0 && !cbor_is_text(at, size)) {
+            size++;
+        }
+        if (at[size - 1] != 0) {
+            key = mempcpy(key, at, size);
+            at += size;
+        } else {
+            key = mempcpy(key, (const uint8_t[]){0xee, (uint8_t)(0xbc | *at >> 6), 0x80 | (*at & 0x3f)}, 3);
+            at++;
+        }
+    }
+    *key = '\0';
+}
+
+/* Its spelling is the key of a name, unless that leads elsewhere. */
+static void find_key(struct world *w, const char *name, const struct fs_inode *inode, char key[ODD_KEY_SIZE]) {
+    spell(name, key);
+    const size_t size = strlen(key);
+    (void)snprintf(key + size, ODD_KEY_SIZE - size, "%s", fs_is_directory(inode) ? "/" : "");
+    const struct fs_path_request stat = {FS_PATH_STAT, .key = bytes_of(key)};
+    if (path_run(w, stat).refusal == FS_OK && path_ok(w, stat).inode == inode->number) {
+        assert_int_equal((path_ok(w, stat).attributes.mode & METADATA_ESCAPED) != 0, size != strlen(name));
+        return;
+    }
+    const struct fs_request twin = {FS_LOOKUP, .inode = FS_ROOT, .name = {(const uint8_t *)key, size}};
+    assert_int_not_equal(size, strlen(name));
+    assert_true(strstr(name, E_ACUTE) || tree_run(w, twin).refusal == FS_OK);
+    (void)snprintf(key + size, ODD_KEY_SIZE - size, FILE_STAND_IN_MARK);
+}
+
+static void expect_least(struct world *w, char all[][ODD_KEY_SIZE], size_t count, const char *bound) {
+    const char *least = "";
+    char key[NAME_KEY_MAX + 1];
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(all[i], bound) >= 0 && (least[0] == '\0' || strcmp(all[i], least) < 0)) {
+            least = all[i];
+        }
+    }
+    (void)list_from(w, bound, key);
+    assert_string_equal(key, least);
+}
+
+TEST(any_names_are_listed_in_the_order_of_their_keys, tree_setup, world_teardown) {
+    struct world *w = *state;
+    char names[ODD_NAMES][ODD_KEY_SIZE], all[ODD_NAMES][ODD_KEY_SIZE], bound[ODD_KEY_SIZE + 1];
+    struct fs_inode inodes[ODD_NAMES];
+    for (uint64_t round = 0, seed = 1; round < ODD_NAMES; round++) {
+        size_t count = 0;
+        for (uint64_t i = 0; i <= round; i++) {
+            draw_name(&seed, round, names[count]);
+            const struct fs_response r = create_in(w, FS_ROOT, names[count], draw(&seed, 3) ? FS_FILE : FS_DIRECTORY);
+            inodes[count] = r.inode;
+            count += r.refusal == FS_OK;
+        }
+        for (size_t i = 0; i < count; i++) {
+            find_key(w, names[i], &inodes[i], all[i]);
+        }
+        for (size_t i = 0; i < count; i++) {
+            (void)snprintf(bound, sizeof(bound), "%.*s\1", ODD_KEY_SIZE - 1, all[i]);
+            expect_least(w, all, count, bound);
+            bound[draw(&seed, strlen(bound))] = '\0';
+            expect_least(w, all, count, bound);
+            draw_name(&seed, round, bound);
+            expect_least(w, all, count, bound);
+        }
+        for (size_t i = 0; i < count; i++) {
+            const uint32_t flags = fs_is_directory(&inodes[i]) ? FS_OF_DIRECTORY : 0;
+            (void)tree_ok(w, (struct fs_request){FS_REMOVE, flags, .inode = FS_ROOT, .name = bytes_of(names[i])});
+        }
+    }
+}
+
+TEST(a_path_that_is_too_long_costs_only_itself, tree_setup, world_teardown) {
+    struct world *w = *state;
+    char name[FS_NAME_MAX + 1] = "", key[NAME_KEY_MAX + 1], bound[KEY_BOUND_MAX + 1] = "";
+    uint64_t directory = FS_ROOT;
+    memset(name, 'a', FS_NAME_MAX);
+    for (int depth = 0; depth < 6; depth++) {
+        directory = create_in(w, directory, name, FS_DIRECTORY).inode.number;
+    }
+    (void)put_text(w, "z");
+    for (int depth = 0; depth <= 4; depth++) {
+        assert_int_equal((list_from(w, bound, key).attributes.mode & METADATA_STAND_IN) != 0, depth == 4);
+        (void)snprintf(bound, sizeof(bound), "%s\1", key);
+    }
+    assert_int_equal(path_run(w, (struct fs_path_request){FS_PATH_STAT, .key = bytes_of(key)}).refusal, FS_TOO_DEEP);
+    (void)list_from(w, bound, key);
+    assert_string_equal(key, "z");
+}
+
+/* ---- records ---- */
+
+#define NOTE_RECORD "\x80\x85\0\0\0\x50ggggggggggggggg_\x57trusted.t\0\0\1xuser.n\0\0\1y"
+
+static struct fs_path_request put_with_note(const char *key, uint32_t type) {
+    return (struct fs_path_request){FS_PATH_PUT, bytes_of(key),
+                                    .attributes = {type | 0755 | METADATA_RECORD | METADATA_ESCAPED,
+                                                   .user = (const uint8_t *)NOTE_RECORD,
+                                                   .user_size = sizeof(NOTE_RECORD) - 1}};
+}
+
+static enum fs_refusal about_xattr(struct world *w, uint8_t op, const char *in_root, const char *name) {
+    const uint64_t inode =
+        tree_ok(w, (struct fs_request){FS_LOOKUP, .inode = FS_ROOT, .name = bytes_of(in_root)}).inode.number;
+    return tree_run(w, (struct fs_request){op, .inode = inode, .name = bytes_of(name)}).refusal;
+}
+
+TEST(a_mount_shares_the_name_and_the_attributes_of_a_put, tree_setup, world_teardown) {
+    struct world *w = *state;
+    const struct fs_path_request stat = {FS_PATH_STAT, .key = bytes_of(E_ACUTE "/")};
+    (void)path_ok(w, put_with_note(E_ACUTE "/", FS_DIRECTORY));
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_REMOVE, .key = stat.key});
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_RESTORE, .key = stat.key});
+    struct attributes shown = path_ok(w, stat).attributes;
+    assert_int_equal(shown.user_size, sizeof(NOTE_RECORD) - 1);
+    assert_memory_equal(shown.user, NOTE_RECORD, shown.user_size);
+
+    assert_int_equal(about_xattr(w, FS_GETXATTR, "\xe9", "trusted.t"), FS_NO_XATTR);
+    assert_int_equal(about_xattr(w, FS_REMOVEXATTR, "\xe9", "user.n"), FS_OK);
+    shown = path_ok(w, stat).attributes;
+    assert_null(memmem(shown.user, shown.user_size, "user.n", strlen("user.n")));
+
+    assert_int_equal(about_xattr(w, FS_SETXATTR, "\xe9", "user.stale"), FS_OK);
+    (void)path_ok(w, put_with_note(E_ACUTE "/", FS_DIRECTORY));
+    assert_int_equal(about_xattr(w, FS_GETXATTR, "\xe9", "user.stale"), FS_NO_XATTR);
+}
+
+/* I16 */
+TEST(a_put_of_protocol_11_keeps_its_spelling_and_its_record, tree_setup, world_teardown) {
+    struct world *w = *state;
+    const struct fs_path_request put = put_with_note(E_ACUTE, FS_FILE);
+    struct buf data;
+    buf_init(&data, FS_DATA_MAX);
+    schema_encode(&fs_path_request_schema, &put, &data);
+    const struct fs_request change = {FS_PATH_CHANGE, .data = fs_bytes_of(&data)};
+    (void)world_apply(
+        w, &(const struct command){.kind = COMMAND_FS, .u.fs = {named(TREE), change, .starts_history = true}});
+    buf_release(&data);
+    assert_int_equal(about_xattr(w, FS_GETXATTR, E_ACUTE, "user.n"), FS_NO_XATTR);
+    assert_int_equal(path_ok(w, (struct fs_path_request){FS_PATH_STAT, .key = put.key}).attributes.user_size,
+                     put.attributes.user_size);
+
+    (void)path_ok(w, put);
+    assert_int_equal(tree_rows(w, FS_TAG_ENTRY), 1);
+    assert_int_equal(about_xattr(w, FS_GETXATTR, E_ACUTE, "user.n"), FS_OK);
 }
 
 /* ---- the history ---- */

@@ -1,0 +1,84 @@
+/* Names the files whose copies lack a part of their metadata. As with a special file, that is no failure: no retry
+ * could succeed, and a failure would stop the deletions of every run. */
+#include "cli/tree/omissions.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/tree/folder_internal.h"
+
+#define NAMED_MAX 10 /* files in one run */
+
+void omissions_warn_of_xattrs(const char *name) {
+    cli_error("warning: %s: some extended attributes are left out: a copy holds 2000 bytes of them, and no ACL from a "
+              "mount; 'cp -a' through a mount keeps all",
+              name);
+}
+
+static const char *name_of(const struct transfer *t, const struct tree_entry *entry, char out[PATH_MAX]) {
+    if (entry->name) {
+        return entry->name;
+    }
+    (void)snprintf(out, PATH_MAX, "%s/%s", t->from, entry->path);
+    return out;
+}
+
+static void warn_of_xattrs(const struct transfer *t) {
+    char name[PATH_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *entry = t->source.all[i];
+        const bool is_due = t->is_partial ? entry->changes && !entry->is_directory : entry->taken;
+        if (!is_due || !(entry->metadata.flags & METADATA_MORE_XATTRS)) {
+            continue;
+        }
+        count++;
+        if (count <= NAMED_MAX) {
+            omissions_warn_of_xattrs(name_of(t, entry, name));
+        }
+    }
+    if (count > NAMED_MAX) {
+        cli_error("warning: some extended attributes of %zu more files are left out", count - NAMED_MAX);
+    }
+}
+
+static const struct tree_entry *find_copied_link(const struct transfer *t) {
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *entry = t->source.all[i];
+        if (entry->changes && (entry->is_hard_link || (entry->metadata.flags & METADATA_LINKED))) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+/* Each put makes an inode. */
+static void warn_of_links(const struct transfer *t) {
+    const struct tree_entry *link = find_copied_link(t);
+    char name[PATH_MAX];
+    bool is_fs = false;
+    if (!link || folder_find_layout(t->target_side.tree, &is_fs) != CLI_DONE || !is_fs) {
+        return;
+    }
+    cli_error("warning: a mount shows the copies of hard links, such as %s, as separate files; 'cp -a' through a mount "
+              "keeps them linked",
+              name_of(t, link, name));
+}
+
+void omissions_warn(struct transfer *t) {
+    const struct tree_options *options = t->options;
+    const bool renames =
+        options->plan.direction == PLAN_MOVE && strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0;
+    if (renames || t->gave_up != CLI_DONE) {
+        return;
+    }
+    progress_clear(&t->progress);
+    const bool is_put = options->plan.direction == PLAN_STORE && !options->plan.skip_unchanged; /* It has failed. */
+    if (options->policy.xattrs && !is_put) {
+        warn_of_xattrs(t);
+    }
+    if (t->target_side.tree->swarm) {
+        warn_of_links(t);
+    }
+}
