@@ -265,6 +265,7 @@ static void add_entry(void *ctx, const char *stored, const struct saved_version 
     listed.attributes.mode = version->attributes.mode | (version->inode ? METADATA_ESCAPED : 0);
     struct tree_entry *entry = remote_index_add(x->entries, "", to_directory, &listed);
     describe(name, &x->file, &entry->metadata);
+    entry->stored_ms = version->modified_ms;
     entry->has_record = false;
     entry->is_respelled = is_respelled;
 }

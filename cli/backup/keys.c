@@ -132,7 +132,9 @@ bool version_unseal(const struct bucket_key *key, const char *name, struct saved
     }
     version->size = ret_seal->size;
     version->digest = ret_seal->content;
-    version->attributes = (struct shoal_attributes){ret_seal->mode, ret_seal->changed_ns, version->user, user_size};
+    const bool has_time = ret_seal->mode != 0 || ret_seal->changed_ns != 0; /* See sealed_describe. */
+    const uint64_t mtime_ns = has_time ? ret_seal->changed_ns : version->attributes.mtime_ns;
+    version->attributes = (struct shoal_attributes){ret_seal->mode, mtime_ns, version->user, user_size};
     version->system = (struct shoal_system){0};
     return true;
 }

@@ -9,6 +9,7 @@
 #include "cli/backup/load.h"
 #include "cli/backup/selection.h"
 #include "cli/lib/shoal_encryption.h"
+#include "cli/tree/file_time.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/s3_master_keys.h"
@@ -133,7 +134,8 @@ static int put_version(struct file_loader *l, struct shoal *shoal, const char *n
     const bool first = memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) == 0;
     return load_content(&l->sender, shoal, name, &source,
                         SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
-                                      .attributes = source.attributes, .system = source.system, .lock = source.lock),
+                                      .attributes = attributes_of_copy(source.attributes, source.modified_ms),
+                                      .system = source.system, .lock = source.lock),
                         version);
 }
 

@@ -14,6 +14,7 @@
 #include "cli/backup/selection.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/tree/file_time.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -147,7 +148,8 @@ static int check_current(const struct name_merge *m, const struct shoal_file *cu
         m->merger->unchanged++;
     } else if (health != VERSION_REPAIRED) {
         TRY(store(m, version,
-                  SHOAL_OPTIONS(shoal_change_options, .if_version = current->version, .attributes = current->attributes,
+                  SHOAL_OPTIONS(shoal_change_options, .if_version = current->version,
+                                .attributes = attributes_of_copy(current->attributes, current->modified_ms),
                                 .system = current->system, .lock = current->lock)));
         m->merger->repaired++;
     }
@@ -168,7 +170,8 @@ static int restore_version(const struct name_merge *m, const struct saved_versio
     if (!only_plans(m, if_absent ? "restore" : "overwrite")) {
         TRY(store(m, version,
                   SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
-                                .attributes = version->attributes, .system = version->system, .lock = version->lock)));
+                                .attributes = attributes_of_copy(version->attributes, version->modified_ms),
+                                .system = version->system, .lock = version->lock)));
     }
     m->merger->restored++;
     return CLI_DONE;

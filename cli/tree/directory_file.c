@@ -6,13 +6,12 @@
 #include <unistd.h>
 
 #include "cli/tree/directory_internal.h"
+#include "cli/tree/file_time.h"
 #include "cli/tree/metadata_io.h"
 #include "crypto/errors.h"
 #include "node/system/kernel.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
-
-#define NS_PER_MS 1000000
 
 struct file_restoring {
     struct tree_restoring *tree;
@@ -95,9 +94,14 @@ static int check_not_edited(struct file_restoring *f) {
 
 /* With the time of its download, a file could seem newer to --update than its next version. */
 static int date_for_update(struct file_restoring *f) {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(f->entry->stored_ms * NS_PER_MS)};
-    const bool needs_date = f->tree->transfer->options->plan.keeps_newer && f->source.metadata.mode == 0;
-    if (needs_date && futimens(f->temp.fd, times) != 0) {
+    const struct transfer *t = f->tree->transfer;
+    const struct file_metadata *metadata = &f->source.metadata;
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
+                                      metadata_timespec(metadata_original_ns(0, 0, f->entry->stored_ms))};
+    const bool keeps_times =
+        t->options->plan.keeps_newer || (!t->options->policy.nothing && !t->target_side.tree->is_scratch);
+    const bool needs_date = keeps_times && metadata->mode == 0 && metadata->mtime_ns == 0;
+    if (needs_date && futimens(f->temp.fd, times) != 0 && t->options->plan.keeps_newer) {
         return fail(f, strerror(errno));
     }
     return CLI_DONE;

@@ -2,6 +2,7 @@
  * it reads both descriptions, and as a last resort the content. */
 #include <string.h>
 
+#include "cli/tree/file_time.h"
 #include "cli/tree/folder_internal.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
@@ -113,7 +114,8 @@ static bool same_flags(const struct file_metadata *from, const struct file_metad
 static bool same_metadata(const struct tree_file *from, const struct tree_file *to) {
     const struct file_metadata *a = &from->metadata, *b = &to->metadata;
     const bool to_file_system = to->side->transfer->options->plan.to_file_system;
-    if (a->mtime_ns != b->mtime_ns || !same_bytes(pairs_of(&from->attributes), pairs_of(&to->attributes))) {
+    if (!stored_times_match(a->mode, a->mtime_ns, b->mtime_ns) ||
+        !same_bytes(pairs_of(&from->attributes), pairs_of(&to->attributes))) {
         return false;
     }
     if (!same_bytes(xattrs_of(a), xattrs_of(b)) || !metadata_same_link(a, b, to_file_system)) {
@@ -170,7 +172,10 @@ static bool may_be_equal(const struct tree_entry *from, const struct tree_entry 
     if (from->state != ENTRY_PRESENT) {
         return false;
     }
-    if (!from->name || !to || !to->name || from->size != to->size || from->metadata.mtime_ns != to->metadata.mtime_ns) {
+    if (!from->name || !to || !to->name || from->size != to->size) {
+        return false;
+    }
+    if (!stored_times_match(from->metadata.mode, from->metadata.mtime_ns, to->metadata.mtime_ns)) {
         return false;
     }
     return from->metadata.mode == to->metadata.mode || (to->metadata.flags & METADATA_UNDER_ACL);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/tree/directory_internal.h"
+#include "cli/tree/file_time.h"
 #include "cli/tree/folder_internal.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/sse.h"
@@ -159,7 +160,7 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, struct f
     if (exit_code == CLI_DONE) {
         file.upload.shoal = file.worker->shoal;
         file.upload.name = name;
-        options.attributes = file.attributes;
+        options.attributes = attributes_of_copy(file.attributes, file.entry->stored_ms);
         adapt_attributes(file.entry, name, &user, &options.attributes);
         options.system = system_of(s, &file, &record);
         exit_code = send_file(&file, delta, &options);
@@ -227,8 +228,8 @@ static int share_or_send(struct tree_storing *s, struct pool_worker *worker, str
     return send_entry(s, worker, entry, name, options);
 }
 
-/* A file without a mode is dated by the end of its put. Its copy would thus seem newer than a version that was stored
- * during the transfer, so that version is copied at once. */
+/* A copy that shares its content takes no attributes, so a file without a mode gets the time of the copying. It would
+ * thus seem newer than a version that was stored meanwhile, so that version is copied at once. */
 static int sync_entry(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name) {
     struct transfer *t = s->transfer;
     struct shoal_change_options options = condition_of(t, entry);

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/tree/file_time.h"
 #include "cli/tree/hard_links.h"
 #include "crypto/check.h"
 
 #define FIRST_CAPACITY 64
-#define NS_PER_MS 1000000
 
 struct planner {
     struct tree_entries *source, *destination;
@@ -239,11 +239,6 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *entry
     return entry->size == other->size && same_time(entry, other);
 }
 
-/* A file without a mode, such as one from S3, has only the time at which it was stored. */
-static int64_t modified_ns(const struct tree_entry *entry) {
-    return (int64_t)(entry->metadata.mode != 0 ? entry->metadata.mtime_ns : entry->stored_ms * NS_PER_MS);
-}
-
 static bool has_newer_copy(const struct planner *p, const struct tree_entry *entry) {
     const struct tree_entry *other = entry->counterpart;
     if (!p->options->skip_unchanged || !other || entry->is_directory) {
@@ -252,7 +247,7 @@ static bool has_newer_copy(const struct planner *p, const struct tree_entry *ent
     if (entry->metadata.mode == 0 && same_content(entry, other)) {
         return false; /* only the copying was later */
     }
-    return modified_ns(other) > modified_ns(entry);
+    return entry_modified_ns(other) > entry_modified_ns(entry);
 }
 
 static bool is_linked_already(const struct tree_entry *entry) {

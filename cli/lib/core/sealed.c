@@ -96,11 +96,14 @@ bool sealed_describe(const struct bucket_key *key, const char *name, struct seal
         return false;
     }
 
+    /* A copy that was made without the key records outside the seal when its original was stored. */
+    const bool has_time = ret_seal->mode != 0 || ret_seal->changed_ns != 0;
+    const uint64_t changed_ns = has_time ? ret_seal->changed_ns : description.attributes->changed_ns;
     *description.size = ret_seal->size;
     memcpy(description.digest, ret_seal->content.bytes, sizeof(ret_seal->content.bytes));
     *description.attributes = (struct attributes){
         .mode = ret_seal->mode,
-        .changed_ns = ret_seal->changed_ns,
+        .changed_ns = changed_ns,
         .system = {.lock = stored.lock, .flags = stored.flags & SYSTEM_VERSIONED, .revision = stored.revision}};
     if (user_size > 0) {
         description.attributes->user = user;

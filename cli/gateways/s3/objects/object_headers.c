@@ -304,6 +304,9 @@ void s3_inherit_metadata(struct s3_request *r, struct s3_object *object, const s
         headers[object->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
     }
     object->attributes = source->attributes;
+    if (object->attributes.mode == 0) {
+        object->attributes.mtime_ns = 0; /* A restored source has its original's time, but this is a new write. */
+    }
 }
 
 /* ---- MinIO's formats -------------------------------------------------------------------------------------------- */
