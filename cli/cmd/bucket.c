@@ -752,7 +752,8 @@ const struct cli_command command_bucket = {
         "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
         "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
         "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
-        "and keep= alone implies versions=100.\n\n"
+        "and keep= alone implies versions=100. With 100 versions and a TIME, the 32 newest stay, and the\n"
+        "others are thinned so that they cover TIME.\n\n"
         "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
         "seconds, so a bucket can exceed its quota briefly.\n\n"
         "versioning=enabled keeps every version until it is removed explicitly, as in S3, whatever\n"
@@ -769,7 +770,7 @@ const struct cli_command command_bucket = {
         "compress=zstd compresses the files that are written from now on, where that saves at least an\n"
         "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n\n"
         "Examples:\n\n"
-        "    shoal bucket set backup versions=10 keep=30d\n"
+        "    shoal bucket set backup keep=30d\n"
         "    shoal bucket create video class=coded\n",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = bucket_run,

@@ -13,6 +13,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/term/name_args.h"
+#include "node/base/thinning.h"
 #include "node/system/system.h"
 
 #define TIME_TEXT_MAX 64
@@ -135,6 +136,7 @@ struct snapshot {
     size_t count, capacity;
     uint32_t version_limit; /* of the bucket */
     bool is_incomplete;
+    bool warns_of_thinning; /* the bucket thins its versions, and no warning has been printed yet */
     /* The name whose versions are being listed: */
     char name[SHOAL_NAME_MAX + 1];
     uint32_t kept_count;
@@ -191,6 +193,13 @@ static bool collect(void *ctx, const struct shoal_file *file) {
         return true;
     }
 
+    if (s->warns_of_thinning && s->kept_count > THINNING_SPARED) {
+        cli_error(
+            "warning: %s, and possibly other files, may be from an earlier time: the bucket thins the versions of "
+            "a file that changes often",
+            file->name);
+        s->warns_of_thinning = false;
+    }
     if (s->count == s->capacity) {
         s->capacity = 2 * s->capacity + FIRST_CAPACITY;
         s->versions = reallocarray(s->versions, s->capacity, sizeof(*s->versions));
@@ -267,6 +276,7 @@ static int read_retention(struct shoal *shoal, const char *name, struct snapshot
     }
 
     s->version_limit = keeps_all ? UINT32_MAX : b->versions;
+    s->warns_of_thinning = !keeps_all && thinning_applies(b->versions, b->keep_ms);
     const bool may_have_expired = b->keep_ms > 0 && s->at_ms + b->keep_ms < sys_wall_ms();
     s->is_incomplete = !keeps_all && (b->versions == 0 || may_have_expired);
     if (s->is_incomplete) {

@@ -86,8 +86,10 @@ static int apply_entry(struct txn *txn, struct apply_op *batch, const struct raf
 
     batch->effects.alone = batch->alone;
     at.stamp_ms = batch->row.stamp_ms;
-    const struct machine_place place = {
-        .index = entry->index, .term = entry->term, .config_index = batch->row.config.index};
+    const struct machine_place place = {.index = entry->index,
+                                        .term = entry->term,
+                                        .config_index = batch->row.config.index,
+                                        .may_thin = stamp_may_thin(entry)};
     return machine_apply(txn, &batch->arc, at, place, entry->data + head, entry->size - head, &batch->results,
                          &batch->effects);
 }

@@ -704,6 +704,7 @@ void time_entries_start(struct groups *g);
 /* stamps.c */
 bool stamp_guessed(const struct raft_entry *entry);  /* Whether the time since the previous command is an estimate. */
 bool stamp_measured(const struct raft_entry *entry); /* Whether the stamp leaves out downtime. */
+bool stamp_may_thin(const struct raft_entry *entry); /* See struct machine_place. */
 /* Returns the size of the stamp within the entry. */
 uint32_t stamp_read(const struct raft_entry *entry, struct machine_time *out);
 bool stamp_follows(uint64_t last_ms, uint64_t next_ms); /* False for a stamp that is older, or implausibly far ahead. */

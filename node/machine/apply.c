@@ -74,6 +74,7 @@ int machine_apply(struct txn *txn, const struct machine_arc *arc, struct machine
                                     .index = in.index,
                                     .term = in.term,
                                     .config_index = in.config_index,
+                                    .may_thin = in.may_thin,
                                     .effects = effects};
     struct command decoded;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];

@@ -22,6 +22,7 @@ struct apply_context {
     uint64_t stamp_ms, wall_ms; /* See struct machine_time. */
     uint64_t index, term;       /* Of the log entry. */
     uint64_t config_index;      /* See struct machine_place. */
+    bool may_thin;              /* See struct machine_place. */
     uint64_t revision;          /* The revision that the command gives to spaces; see space_revision_load. */
     uint32_t changes;           /* Number of keys changed so far, in all spaces. */
     enum apply_phase phase;

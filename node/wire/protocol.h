@@ -68,6 +68,7 @@
     X(SPACE_PAGES, 11, "history settings and extended reads of spaces")    \
     X(ROLES, 11, "giving a node a role")                                   \
     X(FS_RECORDS, 12, "all names and attributes of a file system")         \
+    X(THINNING, 12, "thinning old versions by age")                        \
     X(KEY_RESERVE, 12, "writing keys while files fill the disks")          \
     X(LINEAGE, 12, "checking the restarts that a peer has missed")
 

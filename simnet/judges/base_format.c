@@ -3,6 +3,7 @@
 #define STAMP_BYTES 16
 #define DATE_OFFSET 8
 #define DATE_MEASURED 0x40 /* Version 11 added this flag to the first byte of the date. */
+#define DATE_MAY_THIN 0x20 /* Version 12 added this one. */
 #define CBOR_ARRAY 0x80
 #define CBOR_SHORT_MAX 23 /* The largest number that fits in the first byte (RFC 8949 §3). */
 #define CBOR_UINT8 0x18
@@ -76,4 +77,8 @@ bool version_11_entry(const uint8_t *bytes, size_t size) {
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {
     return size < STAMP_BYTES || !(bytes[DATE_OFFSET] & DATE_MEASURED);
+}
+
+bool version_11_stamp(const uint8_t *bytes, size_t size) {
+    return size < STAMP_BYTES || !(bytes[DATE_OFFSET] & DATE_MAY_THIN);
 }

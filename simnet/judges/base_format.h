@@ -17,5 +17,6 @@ bool version_10_entry(const uint8_t *bytes, size_t size);
 bool version_11_entry(const uint8_t *bytes, size_t size);
 /* Checks the times that precede the command, which are the same in all versions up to 10. */
 bool version_10_stamp(const uint8_t *bytes, size_t size);
+bool version_11_stamp(const uint8_t *bytes, size_t size);
 
 #endif

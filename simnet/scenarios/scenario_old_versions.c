@@ -15,6 +15,9 @@
 #define SETTLED_MS 15000
 #define COUNTED_MS 4000 /* A cached usage count has expired after this time. */
 #define OVER_MS 130000  /* Two of the leader's scans for expired versions. */
+#define DAY_MS 86400000
+#define REWRITES (BUCKET_VERSIONS_MAX + 20)
+#define REWRITTEN_SIZE 40000 /* Bytes. Just too large to be inline. */
 #define ROUNDS 6
 /* A version that was current for this long, by any node's clock, is kept when it is replaced. */
 #define SEEN_MS 15000
@@ -85,6 +88,46 @@ void scenario_old_versions_restored(struct script *s) {
         script_expect(s, fixture_restore(d, 1 + i % 3, first) == 0, "a replaced version cannot be restored");
         script_expect(s, fixture_get(d, 3, "a") == 0, "a restored version cannot be read");
     }
+    fixture_end(d);
+}
+
+/* Returns the put of the version before the burst. Node 3 misses its end, and has to catch up. */
+static const struct fixture_call *rewrite_often(struct sim_fixture *d, const char *name) {
+    const struct fixture_call *first = put(d, 1, name);
+    for (uint32_t i = 0; i < REWRITES; i++) {
+        if (i == REWRITES - ROUNDS) {
+            fixture_crash(d, 3, SIM_CRASH_PROCESS);
+        }
+        const uint64_t size = i % 3 == 0 ? REWRITTEN_SIZE : 100;
+        script_expect(d->script, fixture_put(d, 1 + i % 2, name, size) == 0, "a file cannot be replaced");
+    }
+    fixture_start(d, 3);
+    fixture_run_for(d, SETTLED_MS);
+    return first;
+}
+
+static void upgrade(struct sim_fixture *d, uint32_t node) {
+    fixture_crash(d, node, SIM_CRASH_PROCESS);
+    swarm_node(&d->stage.swarm, node)->protocol_cap = 0;
+    fixture_start(d, node);
+    fixture_run_for(d, OVER_MS);
+}
+
+/* The final audit checks that exactly the kept versions have chunks. */
+void scenario_old_versions_thinned(struct script *s) {
+    struct fixture_options options = three;
+    options.protocol_cap = feature_version(FEATURE_THINNING) - 1;
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    keep(d, BUCKET_VERSIONS_MAX, DAY_MS);
+    upgrade(d, 1);
+    upgrade(d, 2);
+    script_expect(s, fixture_restore(d, 1, rewrite_often(d, "a")) == ERR_NOT_FOUND,
+                  "versions are thinned before the upgrade is finalized");
+
+    upgrade(d, 3);
+    script_expect(s, fixture_restore(d, 1, rewrite_often(d, "b")) == 0,
+                  "a burst of writes has displaced the version before it");
+    script_expect(s, fixture_get(d, 3, "b") == 0, "a restored version cannot be read");
     fixture_end(d);
 }
 

@@ -252,6 +252,8 @@
     X(old_versions_retained, "old-versions-retained",                                                                  \
       "retained versions outlast their settings, a crash and two full disks")                                          \
     X(old_versions_full, "old-versions-full", "the retention of removed files while two disks are full")               \
+    X(old_versions_thinned, "old-versions-thinned",                                                                    \
+      "I23, a file is rewritten very often, during and after an upgrade")                                              \
     X(quota, "quota", "a bucket reaches its quota")                                                                    \
     X(truncated, "truncated", "a node restarts after its uncommitted entries were truncated")                          \
     X(outbox_alone, "outbox-alone", "I7, files are removed while their chunks' groups are unavailable for a minute")   \

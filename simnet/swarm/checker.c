@@ -316,6 +316,9 @@ static uint64_t first_unseen(const struct checker_view *v, const struct raft *r,
 _Static_assert(PROTOCOL_NEWEST == 12, "oldest_member_reads needs a case for each earlier version");
 
 static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e) {
+    if (!version_11_stamp(e->data, e->size)) {
+        return false;
+    }
     if (!programs_has_older(swarm, 11)) {
         return version_11_entry(e->data, e->size);
     }

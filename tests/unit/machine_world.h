@@ -75,8 +75,8 @@ static inline struct command_result world_apply_bytes(struct world *w, const uin
     buf_clear(&w->response);
     struct txn *t = begin(w->store, true);
     const struct machine_time at = {w->stamp_ms, w->stamp_ms};
-    assert_int_equal(machine_apply(t, &w->arc, at, (struct machine_place){++w->index, w->term, w->config_index}, bytes,
-                                   size, &w->response, &w->effects),
+    assert_int_equal(machine_apply(t, &w->arc, at, (struct machine_place){++w->index, w->term, w->config_index, true},
+                                   bytes, size, &w->response, &w->effects),
                      0);
     assert_int_equal(store_commit(t), 0);
     assert_int_equal(command_result_decode(w->response.bytes, w->response.size, &r), 0);

@@ -26,6 +26,9 @@
 #define STAMP_GUESSED (UINT64_C(1) << 63)
 /* This one marks a stamp that leaves out downtime. Only such entries record jumps (FEATURE_CLOCK_JUMPS). */
 #define STAMP_MEASURED (UINT64_C(1) << 62)
+/* This one lets the command thin old versions (FEATURE_THINNING). Many kinds of command can add such a version. */
+#define STAMP_MAY_THIN (UINT64_C(1) << 61)
+_Static_assert(PEER_WALL_MAX < STAMP_MAY_THIN, "no date reaches the flags");
 
 bool stamp_guessed(const struct raft_entry *entry) {
     return entry->size >= STAMP_SIZE && (get_u64(entry->data + sizeof(uint64_t)) & STAMP_GUESSED) != 0;
@@ -35,11 +38,15 @@ bool stamp_measured(const struct raft_entry *entry) {
     return entry->size >= STAMP_SIZE && (get_u64(entry->data + sizeof(uint64_t)) & STAMP_MEASURED) != 0;
 }
 
+bool stamp_may_thin(const struct raft_entry *entry) {
+    return entry->size >= STAMP_SIZE && (get_u64(entry->data + sizeof(uint64_t)) & STAMP_MAY_THIN) != 0;
+}
+
 static struct machine_time entry_time(const struct raft_entry *entry) {
     struct machine_time at = {0};
     if (entry->kind == RAFT_ENTRY_COMMAND && entry->size >= STAMP_SIZE) {
         at.stamp_ms = get_u64(entry->data);
-        at.wall_ms = get_u64(entry->data + sizeof(at.stamp_ms)) & ~(STAMP_GUESSED | STAMP_MEASURED);
+        at.wall_ms = get_u64(entry->data + sizeof(at.stamp_ms)) & ~(STAMP_GUESSED | STAMP_MEASURED | STAMP_MAY_THIN);
         /* A snapshot cannot carry a higher value. */
         at.wall_ms = MIN(at.wall_ms, PEER_WALL_MAX);
     }
@@ -161,8 +168,9 @@ struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]) {
     struct machine_time now = stamps_now(r);
     const uint64_t guessed = r->time.timed ? 0 : STAMP_GUESSED;
     const uint64_t measured = leaves_out_downtime(r) ? STAMP_MEASURED : 0;
+    const uint64_t may_thin = groups_has_feature(r->groups, FEATURE_THINNING) ? STAMP_MAY_THIN : 0;
     put_u64(out, now.stamp_ms);
-    put_u64(out + sizeof(now.stamp_ms), now.wall_ms | guessed | measured);
+    put_u64(out + sizeof(now.stamp_ms), MIN(now.wall_ms, PEER_WALL_MAX) | guessed | measured | may_thin);
     r->time = (struct replica_time){
         .last = now, .timed = true, .at_ms = clock_now_ms(r->groups->params.clock), .predates_jumps = lacks_jumps(r)};
     return now;

@@ -17,6 +17,10 @@ struct expiry_rules {
 /* Returns whether an undo version has expired. `nth` is the number of newer undo versions of its name. */
 bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint64_t ended_ms);
 
+/* thinning.c. Takes the end times of a name's undo versions, newest first, and returns the index of the one to delete.
+ */
+uint32_t thinning_choose(const uint64_t ended_ms[BUCKET_VERSIONS_MAX]);
+
 /* Recovers the full name from a row. Returns 0 or ERR_CORRUPT. */
 int old_version_name_of(struct slice key, struct slice value, struct name *out);
 

@@ -1,6 +1,9 @@
 /* Undo versions: keeps replaced and removed versions in PAST, and deletes them when they expire. */
+#include <string.h>
+
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/thinning.h"
 #include "node/machine/command_row_internal.h"
 #include "node/machine/files/old_versions_internal.h"
 #include "crypto/minmax.h"
@@ -134,9 +137,70 @@ static int next_end_time(struct apply_context *context, const struct name *file,
     return ignore_not_found(rc);
 }
 
+/* A version that goes instead of the oldest one. The next older version takes over its end time, because a reader of a
+ * past time would take a gap for a removal of the file. */
+struct thinning {
+    bool is_due;
+    struct row_key removed, extended;
+};
+
+/* Only reads, because a command must find corrupt rows before its first write. */
+static int plan_thinning(struct apply_context *context, const struct name *file, const struct bucket_settings *settings,
+                         struct thinning *out) {
+    const struct expiry_rules rules = {.settings = *settings, .now_ms = context->stamp_ms};
+    uint64_t ended_ms[BUCKET_VERSIONS_MAX];
+    struct version versions[BUCKET_VERSIONS_MAX];
+    struct row_key name;
+    struct slice key = {0}, value;
+    uint32_t count = 0;
+    out->is_due = false;
+    if (!context->may_thin || !thinning_applies(settings->versions, settings->lasts_ms)) {
+        return 0;
+    }
+
+    int rc = first_undo(context, file, &name, &key);
+    while (rc == 0 && !old_version_is_expired(&rules, count, old_version_key_ended(key))) {
+        CHECK(count < BUCKET_VERSIONS_MAX);
+        ended_ms[count] = old_version_key_ended(key);
+        memcpy(versions[count].bytes, key.bytes + key.size - VERSION_SIZE, VERSION_SIZE);
+        count++;
+        rc = next_undo(context, &name, key, &key);
+    }
+    TRY(ignore_not_found(rc));
+    if (count < BUCKET_VERSIONS_MAX) {
+        return 0;
+    }
+
+    const uint32_t nth = thinning_choose(ended_ms);
+    out->is_due = true;
+    row_key_old_version(file, ended_ms[nth], &versions[nth], &out->removed);
+    row_key_old_version(file, ended_ms[nth + 1], &versions[nth + 1], &out->extended);
+    TRY(apply_ignore_corruption(context, apply_get_row(context, TABLE_OLD_VERSIONS, &out->removed, &value)));
+    return apply_ignore_corruption(context, apply_get_row(context, TABLE_OLD_VERSIONS, &out->extended, &value));
+}
+
+static int thin(struct apply_context *context, const struct name *name, const struct thinning *thinning,
+                struct bucket_partition *partition) {
+    struct name_head head;
+    struct slice value;
+    struct row_key key;
+    const int rc = name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(&thinning->extended), &value, &head);
+    TRY(apply_ignore_corruption(context, rc));
+    if (rc != 0) { /* A corrupt version goes in place of the intact one. */
+        return machine_old_versions_forget(context, name, &thinning->extended, partition);
+    }
+
+    row_key_old_version(name, old_version_key_ended(row_key_slice(&thinning->removed)), &head.version, &key);
+    buf_append(&context->row, value.bytes, value.size);
+    TRY(apply_put_row(context, TABLE_OLD_VERSIONS, &key));
+    TRY(apply_del_row(context, TABLE_OLD_VERSIONS, &thinning->extended));
+    return machine_old_versions_forget(context, name, &thinning->removed, partition);
+}
+
 int machine_old_versions_add(struct apply_context *context, const struct name *name, struct slice row,
                              const struct name_head *head, struct bucket_partition *partition) {
     struct row_key key;
+    struct thinning thinning;
     uint64_t ended = 0;
     /* The bucket keeps no undo versions, so the chunks are released at once. */
     if (partition->value.settings.versions == 0) {
@@ -146,12 +210,16 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
         return machine_outbox_add(context, name, &head->version, head->chunks);
     }
     TRY(prune(context, name, &(const struct pruning){.reads_only = true, .one_more = true}, partition));
+    TRY(plan_thinning(context, name, &partition->value.settings, &thinning));
     TRY(next_end_time(context, name, &ended));
     partition->value.count.old_versions++;
     partition->value.count.old_bytes += head->size;
     row_key_old_version(name, ended, &head->version, &key);
     buf_append(&context->row, row.bytes, row.size);
     TRY(apply_put_row(context, TABLE_OLD_VERSIONS, &key));
+    if (thinning.is_due) {
+        TRY(thin(context, name, &thinning, partition));
+    }
     return prune(context, name, &(const struct pruning){0}, partition);
 }
 

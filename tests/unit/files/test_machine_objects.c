@@ -610,3 +610,20 @@ TEST(a_lock_ends_by_measured_time, world_setup, world_teardown) {
     w->stamp_ms += HOUR_MS;
     assert_int_equal(apply(w, rm_as(REMOVAL_NOW)), 0);
 }
+
+TEST(thinning_spares_the_versions_of_a_bucket_with_versioning, world_setup, world_teardown) {
+    struct world *w = *state;
+    const struct bucket_settings thins = {.changed_ms = 1, .versions = BUCKET_VERSIONS_MAX, .lasts_ms = HOUR_MS};
+    struct name_row row;
+    create(w, VERSIONING_ENABLED, false);
+    assert_int_equal(apply(w, bucket_of(NAME, thins)), 0);
+    for (uint32_t i = 1; i <= MANY; i++) {
+        assert_int_equal(apply(w, put_object(i)), 0);
+        if (i == MANY / 2) {
+            assert_int_equal(set_versioning(w, VERSIONING_SUSPENDED), 0);
+        }
+    }
+    for (uint32_t i = 1; i <= MANY / 2; i++) {
+        assert_int_equal(find(w, numbered(i), &row), 0);
+    }
+}

@@ -1,6 +1,8 @@
 /* Old versions of replaced and removed files: their retention and restoration. Also the rows of buckets. */
 #include "tests/unit/machine_world.h"
 
+#include "node/base/thinning.h"
+
 #define HOUR_MS (3600ull * 1000)
 
 static int apply_status(struct world *w, struct command c) {
@@ -129,6 +131,69 @@ TEST(test_a_file_that_is_written_again_and_again, world_setup, world_teardown) {
         assert_int_equal(apply_status(w, put_inline("f", v, "x")), 0);
     }
     assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 5);
+}
+
+static struct version numbered(uint32_t number) {
+    struct version version = versioned(1);
+    put_u32(version.bytes + 1, number);
+    return version;
+}
+
+static void put_numbered(struct world *w, uint32_t number, uint64_t lasts_ms) {
+    struct command c = put_inline("f", 1, "x");
+    c.u.put.version = numbered(number);
+    assert_int_equal(apply_status(w, c), 0);
+    w->stamp_ms += lasts_ms;
+}
+
+static bool is_kept(struct world *w, uint32_t number) {
+    struct name_row row;
+    const struct query q = {.kind = QUERY_VERSION, .name = named("f"), .version = numbered(number)};
+    assert_int_equal(world_query(w, &q), 0);
+    return machine_name_response(w->response.bytes, w->response.size, w->space, &row) == 0;
+}
+
+TEST(thinned_versions_cover_the_keep_time, world_setup, world_teardown) {
+    enum { PUTS = 5000, PER_PERIOD = 2000, STEP_MS = 5000 };
+    struct world *w = *state;
+    keeps(w, "f", BUCKET_VERSIONS_MAX, (uint64_t)PER_PERIOD * STEP_MS);
+    for (uint32_t age = PUTS; age-- > 0;) {
+        put_numbered(w, age, STEP_MS);
+    }
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), BUCKET_VERSIONS_MAX);
+    assert_int_equal(partition_of(w, "f").count.old_versions, BUCKET_VERSIONS_MAX);
+
+    uint32_t last = 0;
+    for (uint32_t age = 1; age < PUTS; age++) {
+        if (is_kept(w, age)) {
+            assert_in_range(age - last, 1, last < THINNING_SPARED ? 1 : age / 6);
+            last = age;
+        }
+    }
+    assert_in_range(last, PER_PERIOD, PER_PERIOD * 6 / 5);
+}
+
+TEST(lasting_versions_outlive_bursts, world_setup, world_teardown) {
+    enum { NIGHTS = 7, BURST = 200 };
+    struct world *w = *state;
+    keeps(w, "f", BUCKET_VERSIONS_MAX, HOUR_MS * 24 * 30);
+    for (uint32_t i = 0; i < NIGHTS * BURST; i++) {
+        put_numbered(w, i, i % BURST == 0 ? 24 * HOUR_MS : 5000);
+    }
+    for (uint32_t night = 0; night < NIGHTS; night++) {
+        assert_true(is_kept(w, night * BURST));
+    }
+}
+
+TEST(a_lower_count_keeps_the_newest_versions, world_setup, world_teardown) {
+    struct world *w = *state;
+    keeps(w, "f", BUCKET_VERSIONS_MAX - 1, HOUR_MS);
+    for (uint32_t age = 2 * BUCKET_VERSIONS_MAX; age-- > 0;) {
+        put_numbered(w, age, 1000);
+    }
+    for (uint32_t age = 0; age < 2 * BUCKET_VERSIONS_MAX; age++) {
+        assert_int_equal(is_kept(w, age), age < BUCKET_VERSIONS_MAX);
+    }
 }
 
 /* A kept version retains its references. */
