@@ -301,3 +301,7 @@ void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms) {
     free(d->paths);
     d->paths = NULL;
 }
+
+bool dirty_has_leftovers(const struct dirty_paths *d) {
+    return !set_is_empty(&d->missing) || !set_is_empty(&d->held);
+}

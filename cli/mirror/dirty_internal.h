@@ -12,7 +12,7 @@
 #include "cli/tree/tree.h"
 
 #define DIRTY_MAX 16384         /* in one set; more become a mark of the whole tree */
-#define DIRTY_WRITING_MS 5000   /* the longest wait for a file to be closed */
+#define DIRTY_WRITING_MS 5000   /* the wait for a file to be closed, before a pass examines it */
 #define DIRTY_QUIET_MS 250      /* deletions wait until the source has had no further one for this long */
 #define DIRTY_POSTPONE_MS 60000 /* but no longer than this */
 #define DIRTY_RETRY_MIN_MS 1000
@@ -65,6 +65,8 @@ void dirty_listed(struct dirty_paths *d, const char *path, const struct shoal_ve
 void dirty_failed(struct dirty_paths *d, const char *path);
 void dirty_postponed(struct dirty_paths *d, const char *path); /* a deletion, without `may_delete` */
 void dirty_end(struct dirty_paths *d, bool has_succeeded, uint64_t now_ms);
+/* Whether a deletion or a retry is waiting. */
+bool dirty_has_leftovers(const struct dirty_paths *d);
 
 /* The target has every reported change that is older than this. */
 uint64_t dirty_lag_ms(const struct dirty_paths *d, uint64_t now_ms);

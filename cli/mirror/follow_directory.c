@@ -199,10 +199,34 @@ static void restart(struct directory_follower *f) {
 
 /* ---- events ---- */
 
+/* A new empty file is probably about to be written. */
+static void file_changed(struct directory_follower *f, const char *path, uint32_t mask) {
+    struct pacing *pacing = &f->mirror->pacing;
+    struct stat st = {0};
+    if (mask & (IN_MODIFY | IN_CREATE | IN_MOVED_TO)) {
+        st = status_of(f, path);
+    }
+    const bool is_begun = (mask & IN_CREATE) && S_ISREG(st.st_mode) && st.st_size == 0 && st.st_nlink == 1;
+    const bool is_written = is_begun || (mask & IN_MODIFY);
+
+    dirty_add(mirror_lock(f->mirror), is_written ? MARK_WRITING : MARK_ENTRY, path);
+    if (is_written && S_ISREG(st.st_mode)) {
+        const struct file_sample sample = {(uint64_t)st.st_size, (int64_t)metadata_time_of(&st.st_mtim)};
+        pacing_written(pacing, path, sample, sys_boot_ms());
+    } else if (mask & IN_CLOSE_WRITE) {
+        pacing_closed(pacing, path);
+    } else if (mask & IN_MOVE) {
+        pacing_moved(pacing, path, (uint64_t)st.st_size, sys_boot_ms());
+    } else if (mask & NAME_EVENTS) {
+        pacing_replaced(pacing, path);
+    }
+    mirror_unlock(f->mirror);
+}
+
 static void child_changed(struct directory_follower *f, const char *path, uint32_t mask) {
     bool is_deep = (mask & NAME_EVENTS) != 0;
     if (!(mask & IN_ISDIR)) {
-        mirror_mark(f->mirror, mask & IN_MODIFY ? MARK_WRITING : MARK_ENTRY, path);
+        file_changed(f, path, mask);
         return;
     }
     if (mask & IN_MOVE) {

@@ -6,8 +6,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "cli/mirror/compared_internal.h"
 #include "cli/mirror/dirty_internal.h"
+#include "cli/mirror/hold_internal.h"
 #include "cli/mirror/mirror.h"
+#include "cli/mirror/pacing_internal.h"
 
 enum source_id_state {
     SOURCE_ID_UNKNOWN,
@@ -30,11 +33,14 @@ struct mirror {
     atomic_bool is_halted; /* the source may have lost files, so no further pass runs */
     struct mirror_source_id source_id;
     struct mirror_disk *disks;
+    struct deletion_hold hold;
+    struct compared_files compared;
     bool has_succeeded;                  /* some pass has */
     bool had_source_key, had_target_key; /* at the start */
 
     pthread_mutex_t mutex; /* guards the rest */
     struct dirty_paths dirty;
+    struct pacing pacing;
     uint64_t copied, bytes, removed, whole_passes, failed_passes;
 };
 
@@ -48,6 +54,9 @@ void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
  * they could not begin. */
 int follow_directory(struct mirror *mirror);
 int follow_folder(struct mirror *mirror);
+
+/* hooks.c */
+struct tree_hooks mirror_hooks(struct mirror *mirror);
 
 /* source_id.c, for a stored source. The first two print errors and return an exit code. */
 int mirror_source_load(struct mirror *mirror, const struct mirror_options *options);

@@ -3,6 +3,7 @@
 
 #include "cli/gateways/http/metrics_server.h"
 #include "cli/mirror/internal.h"
+#include "crypto/minmax.h"
 #include "node/base/prometheus.h"
 #include "node/system/system.h"
 
@@ -10,12 +11,14 @@ static void write_metrics(void *ctx, struct buf *out) {
     struct mirror *mirror = ctx;
     struct prometheus writer = {.out = out};
     const struct dirty_paths *dirty = mirror_lock(mirror);
+    const uint64_t now_ms = sys_boot_ms();
+    const uint64_t marked_ms = dirty_lag_ms(dirty, now_ms), deferred_ms = pacing_lag_ms(&mirror->pacing, now_ms);
     const struct {
         const char *name, *type, *help;
         uint64_t value;
     } rows[] = {
         {"shoal_sync_lag_seconds", "gauge", "Age of the oldest change that the target may lack.",
-         dirty_lag_ms(dirty, sys_boot_ms()) / 1000},
+         MAX(marked_ms, deferred_ms) / 1000},
         {"shoal_sync_copied_files_total", "counter", "Files copied.", mirror->copied},
         {"shoal_sync_copied_bytes_total", "counter", "Size of the files copied.", mirror->bytes},
         {"shoal_sync_removed_files_total", "counter", "Files removed from the target.", mirror->removed},

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "cli/gateways/http/metrics_server.h"
 #include "cli/mirror/internal.h"
@@ -140,7 +141,11 @@ static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
     if (!mirror_disks_are_present(mirror, true)) {
         return CLI_FAILED;
     }
-    if (!pass->postponed && !mirror->options->plan.allow_empty && !mirror_disks_are_present(mirror, false)) {
+    if (!mirror->source->swarm && access(mirror->source->root, F_OK) != 0) {
+        hold_everything(&mirror->hold);
+    }
+    const bool faces_deletions = !pass->postponed || mirror->hold.is_active;
+    if (faces_deletions && !mirror->options->plan.allow_empty && !mirror_disks_are_present(mirror, false)) {
         pass->postponed = path_failed;
     }
     const int exit_code = tree_sync(mirror->options, mirror->source, mirror->target, pass);
@@ -172,6 +177,9 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     (void)fflush(stdout);
 
     dirty_end(mirror_lock(mirror), exit_code == CLI_DONE, sys_boot_ms());
+    if (exit_code == CLI_DONE) {
+        pacing_settle(&mirror->pacing);
+    }
     mirror->copied += pass.counts.copied;
     mirror->bytes += pass.counts.bytes;
     mirror->removed += pass.counts.removed;
@@ -190,7 +198,12 @@ static void run_passes(struct mirror *mirror, int interrupt_fd) {
         if (mirror->is_halted) {
             continue;
         }
-        const bool is_due = dirty_begin(mirror_lock(mirror), sys_boot_ms(), &batch);
+        struct dirty_paths *dirty = mirror_lock(mirror);
+        if (!dirty_has_leftovers(dirty)) {
+            hold_expire_arrivals(&mirror->hold, sys_boot_ms());
+        }
+        pacing_mark_due(&mirror->pacing, dirty, sys_boot_ms());
+        const bool is_due = dirty_begin(dirty, sys_boot_ms(), &batch);
         mirror_unlock(mirror);
         if (is_due) {
             run_pass(mirror, &batch, interrupt_fd);
@@ -247,6 +260,9 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
 
     mirror.had_source_key = may_decrypt(&mirror);
     mirror.had_target_key = may_encrypt(&mirror);
+    hold_open(&mirror.hold, &tree->plan, source, target);
+    compared_open(&mirror.compared, source, target);
+    tree->hooks = mirror_hooks(&mirror);
     interrupt_open(&interrupt);
     dirty_init(&mirror.dirty, options->rescan_ms ? options->rescan_ms : RESCAN_DEFAULT_MS, sys_boot_ms());
     if (!options->metrics_listen || mirror_metrics_open(&mirror, options->metrics_listen)) {
@@ -255,6 +271,10 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
         mirror.exit_code = CLI_FAILED;
     }
     metrics_server_close(mirror.metrics);
+    tree->hooks = (struct tree_hooks){0};
+    compared_close(&mirror.compared);
+    hold_close(&mirror.hold);
+    pacing_release(&mirror.pacing);
     dirty_release(&mirror.dirty);
     mirror_disks_release(&mirror);
     sys_close(mirror.stop_fd);

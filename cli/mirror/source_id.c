@@ -1,11 +1,7 @@
 /* Ties a mirror to the swarm of its source, also across restarts. A rescued, restored or replaced swarm has another id,
  * and may lack files of which the target has the only copy. */
 #include <errno.h>
-#include <libgen.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/lib/shoal_gateway.h"
 #include "cli/mirror/internal.h"
@@ -18,55 +14,6 @@
 
 /* ---- the file ---- */
 
-/* Adds the components from last to first. The result is the same before and after the directory is created. */
-static void add_directory(struct digest_state *key, const char *directory) {
-    char given[PATH_MAX], real[PATH_MAX];
-    (void)snprintf(given, sizeof(given), "%s", directory);
-    for (char *path = given;; path = dirname(path)) {
-        if (realpath(path, real)) {
-            path = memcpy(given, real, strlen(real) + 1);
-        }
-        if (strcmp(path, "/") == 0 || strcmp(path, ".") == 0) {
-            return;
-        }
-        const char *name = basename(path);
-        digest_add(key, name, strlen(name) + 1);
-    }
-}
-
-/* The source's login or data directory is no part of the name, because a rescue or a restore often changes it. */
-static void format_file_name(const struct mirror *mirror, char out[ID_TEXT_SIZE]) {
-    const struct tree *target = mirror->target;
-    struct digest_state key;
-    struct digest digest;
-    digest_begin(&key);
-    digest_add(&key, mirror->source->root, strlen(mirror->source->root) + 1);
-    if (target->swarm) {
-        const char *login = target->swarm->swarm ? target->swarm->swarm : "";
-        digest_add(&key, target->root, strlen(target->root) + 1);
-        digest_add(&key, login, strlen(login));
-    } else {
-        add_directory(&key, target->root);
-    }
-    digest_end(&key, &digest);
-    hex_encode(digest.bytes, sizeof(digest.bytes), out);
-}
-
-static void find_file(const struct mirror *mirror, char out[PATH_MAX]) {
-    const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
-    char name[ID_TEXT_SIZE];
-    int size = -1;
-    format_file_name(mirror, name);
-    if (state && state[0] == '/') {
-        size = snprintf(out, PATH_MAX, "%s/shoal/mirrors/%s", state, name);
-    } else if (home && home[0] == '/') {
-        size = snprintf(out, PATH_MAX, "%s/.local/state/shoal/mirrors/%s", home, name);
-    }
-    if (size < 0 || size >= PATH_MAX) {
-        out[0] = '\0';
-    }
-}
-
 static bool read_id(const char *file, struct shoal_digest *out) {
     char text[ID_TEXT_SIZE] = "";
     if (sys_read_file(AT_FDCWD, file, 0, text, sizeof(text) - 1) < 0) {
@@ -76,33 +23,23 @@ static bool read_id(const char *file, struct shoal_digest *out) {
 }
 
 static bool write_id(const char *path, const struct shoal_digest *id) {
-    char text[ID_TEXT_SIZE], temporary[PATH_MAX + 16];
-    const struct sys_file content = {.bytes = text, .size = sizeof(text), .mode = 0600};
+    char text[ID_TEXT_SIZE];
     hex_encode(id->bytes, sizeof(id->bytes), text);
     text[sizeof(text) - 1] = '\n';
-    (void)snprintf(temporary, sizeof(temporary), "%s.%d", path, (int)getpid());
-    if (!sys_make_parents(path, 0700) || !sys_replace_file(AT_FDCWD, temporary, path, &content)) {
-        return false;
-    }
-    /* The directories may be new as well. An older one above them may be unreadable or read-only. */
-    for (char *slash = strrchr(temporary, '/'); slash != temporary; slash = strrchr(temporary, '/')) {
-        *slash = '\0';
-        (void)sys_sync_parent(AT_FDCWD, temporary);
-    }
-    return true;
+    return state_write(path, text, sizeof(text));
 }
 
 /* ---- the comparison ---- */
 
 int mirror_source_load(struct mirror *mirror, const struct mirror_options *options) {
     struct mirror_source_id *known = &mirror->source_id;
-    find_file(mirror, known->file);
+    state_find_file(mirror->source, mirror->target, "", known->file);
     if (options->has_source_id) {
         known->id = options->source_id;
         known->state = SOURCE_ID_GIVEN;
         return CLI_DONE;
     }
-    if (access(known->file, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES)) {
+    if (state_is_absent(known->file)) {
         return CLI_DONE;
     }
     if (!read_id(known->file, &known->id)) {
@@ -140,7 +77,8 @@ void mirror_halt(struct mirror *mirror, struct shoal *source) {
         hex_encode(id.bytes, sizeof(id.bytes), text);
     }
     cli_error("sync: the swarm of %s has been rescued, restored or replaced, and may have lost files, so nothing more "
-              "is copied or deleted; first copy them back from the target, and then accept this swarm by restarting "
+              "is copied or deleted; first copy them back from the target with 'sync --update', and then accept this "
+              "swarm by restarting "
               "with --source-id %s",
               mirror->source->root, text);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/tree/directory_internal.h"
+#include "cli/tree/live_files.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/scan.h"
 #include "cli/tree/sse.h"
@@ -94,6 +95,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
                                .interrupt_fd = t->interrupt_fd};
     if (is_source(side)) {
         scan.defers_xattrs = !options->plan.skip_unchanged;
+        scan.accepts_vanished = options->plan.skip_unchanged;
         scan.drops_acls = !options->policy.xattrs;
     } else {
         scan.only = options->plan.delete_extra ? NULL : &t->source;
@@ -131,13 +133,40 @@ static int fail_file(const struct tree_file *file, const char *cause) {
     return transfer_error(file->side->transfer, file->side->tree->root, file->entry->path, cause);
 }
 
+static int fail_to_open(const struct tree_file *file, int error) {
+    if (error == ENOENT && transfer_accept_vanished(file->side->transfer, file->entry)) {
+        return CLI_NOT_FOUND;
+    }
+    return fail_file(file, strerror(error));
+}
+
+static void warn_of_database(const struct tree_file *file) {
+    struct transfer *t = file->side->transfer;
+    if (file->side->tree->is_scratch || t->options->has_warned_of_database) {
+        return;
+    }
+    const char *remedy = live_database_remedy(file->side->root, file->entry, file->upload.fd);
+    if (remedy && !atomic_exchange(&t->options->has_warned_of_database, true)) {
+        progress_clear(&t->progress);
+        cli_error(
+            "warning: %s belongs to a database that is in use, so its copy may be corrupt; exclude such databases, "
+            "and store the output of %s",
+            file->upload.path, remedy);
+    }
+}
+
 static int open_regular(struct tree_file *file) {
     const struct tree_options *options = file->side->transfer->options;
     struct tree_entry *entry = file->entry;
     struct upload *upload = &file->upload;
     upload->fd = safe_open(file->side->root, entry->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
     if (upload->fd < 0 || fstat(upload->fd, &upload->opened) != 0) {
-        return fail_file(file, strerror(errno));
+        return fail_to_open(file, errno);
+    }
+    warn_of_database(file);
+    const bool was_rewritten = upload->opened.st_ino != entry->inode || (uint64_t)upload->opened.st_size < entry->size;
+    if (options->hooks.repeats && was_rewritten && live_find_writer(file->side->root, entry->path) == WRITER_PRESENT) {
+        return fail_file(file, "it is being written anew, so it is not stored yet");
     }
     uint32_t mode = upload->opened.st_mode;
     const bool may_lack_acl = (entry->metadata.flags & METADATA_MORE_XATTRS) && mode != entry->metadata.mode;
@@ -161,7 +190,7 @@ static int open_regular(struct tree_file *file) {
 static int open_link(struct tree_file *file) {
     const ssize_t size = safe_read_link(file->side->root, file->entry->path, (char *)file->worker->block, PATH_MAX);
     if (size < 0) {
-        return fail_file(file, strerror(errno));
+        return fail_to_open(file, errno);
     }
     file->size = (uint64_t)size;
     return CLI_DONE;

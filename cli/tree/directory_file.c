@@ -41,6 +41,11 @@ static int fail(struct file_restoring *f, const char *cause) {
     return transfer_error(f->tree->transfer, f->tree->transfer->to, f->entry->path, cause);
 }
 
+static int fail_with(struct file_restoring *f, int error) {
+    f->entry->lacks_space = error == ENOSPC || error == EDQUOT;
+    return fail(f, strerror(error));
+}
+
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_restoring *f = ctx;
     int error = 0;
@@ -62,7 +67,7 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     f->taken += size;
     progress_add(&f->tree->transfer->progress, size);
     if (error) {
-        return fail(f, strerror(error));
+        return fail_with(f, error);
     }
     return CLI_DONE;
 }
@@ -102,7 +107,7 @@ static int date_for_update(struct file_restoring *f) {
         t->options->plan.keeps_newer || (!t->options->policy.nothing && !t->target_side.tree->is_scratch);
     const bool needs_date = keeps_times && metadata->mode == 0 && metadata->mtime_ns == 0;
     if (needs_date && futimens(f->temp.fd, times) != 0 && t->options->plan.keeps_newer) {
-        return fail(f, strerror(errno));
+        return fail_with(f, errno);
     }
     return CLI_DONE;
 }
@@ -119,7 +124,7 @@ static int write_link(struct file_restoring *f, uint64_t size) {
         return fail(f, strerror(EINVAL));
     }
     if (symlinkat(target, f->parent, f->temp.name) != 0) {
-        return fail(f, strerror(errno));
+        return fail_with(f, errno);
     }
 
     f->temp.is_named = true;
@@ -127,7 +132,7 @@ static int write_link(struct file_restoring *f, uint64_t size) {
     f->failure = metadata_apply_link(f->parent, above, f->temp.name, &f->source.metadata);
     TRY(check_not_edited(f));
     if (renameat(f->parent, f->temp.name, f->parent, f->base) != 0) {
-        return fail(f, strerror(errno));
+        return fail_with(f, errno);
     }
     f->temp.is_named = false;
     return CLI_DONE;
@@ -139,11 +144,11 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     const bool starts_private = f->source.metadata.mode != 0 || keeps_mode;
     int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
     if (error) {
-        return fail(f, strerror(error));
+        return fail_with(f, error);
     }
     TRY(receive(f));
     if ((f->source.metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)size) != 0) {
-        return fail(f, strerror(errno));
+        return fail_with(f, errno);
     }
 
     if (replaced && !(f->source.metadata.flags & METADATA_OWNER) && S_ISREG(replaced->metadata.mode)) {
@@ -152,20 +157,20 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     }
     f->failure = metadata_apply(f->temp.fd, &f->source.metadata);
     if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
-        return fail(f, strerror(errno));
+        return fail_with(f, errno);
     }
     TRY(date_for_update(f));
     /* Sync before replacing a file, so that a crash cannot lose both versions. New files share one syncfs at the
      * end. */
     const bool needs_sync = replaced || !sys_syncfs_reports_errors();
     if (needs_sync && !f->tree->transfer->target_side.tree->is_scratch && fsync(f->temp.fd) != 0) {
-        return fail(f, strerror(errno));
+        return fail_with(f, errno);
     }
 
     TRY(check_not_edited(f));
     error = temp_file_commit(&f->temp, f->base);
     if (error) {
-        return fail(f, strerror(error));
+        return fail_with(f, error);
     }
     return CLI_DONE;
 }

@@ -23,6 +23,7 @@
 
 static void fail_if(struct tree_restoring *r, struct tree_entry *entry, int error) {
     if (error) {
+        entry->lacks_space = error == ENOSPC || error == EDQUOT;
         (void)transfer_error(r->transfer, r->transfer->to, entry->path, strerror(error));
         transfer_fail(r->transfer, entry);
     }
@@ -246,11 +247,6 @@ static void discard_staged(struct tree_restoring *r) {
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
-/* The planner emits the destructive actions last, and their kinds are the last of enum action_kind. */
-static bool has_destructive_actions(const struct tree_plan *plan) {
-    return plan->count > 0 && plan->actions[plan->count - 1].kind >= ACTION_DELETE;
-}
-
 static void execute(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
     unlock_directories(r);
@@ -258,7 +254,7 @@ static void execute(struct tree_restoring *r) {
     transfer_run(t, 1 << ACTION_TRANSFER, restore_file, r);
     transfer_run(t, 1 << ACTION_LINK, restore_hard_link, r);
     /* The new files must be durable before old ones are deleted, or a crash could lose both. */
-    if (has_destructive_actions(&t->plan)) {
+    if (plan_is_destructive(&t->plan)) {
         sync_file_systems(r);
     }
     if (transfer_may_delete(t)) {

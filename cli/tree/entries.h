@@ -14,6 +14,7 @@ enum entry_state {
     ENTRY_SPECIAL,    /* a device, socket or named pipe */
     ENTRY_NODE,       /* the data directory of a node */
     ENTRY_SECRET,     /* a local file with one of Shoal's own secrets */
+    ENTRY_VANISHED,   /* it was removed from the source during the run */
     ENTRY_UNREADABLE, /* see `error` */
     ENTRY_UNNAMEABLE  /* a local path that is too long for a name, or a name that leads out of the tree */
 };
@@ -29,6 +30,9 @@ struct tree_entry {
     bool has_other_files; /* source: the filter takes a file below it, which the listing may not show */
     bool has_failed;      /* it still differs after the run */
     bool is_marked;       /* a pass has named it or a directory above it, so an equal size and time prove nothing */
+    bool is_new;          /* source: an earlier pass has just created its copy, so a file may have moved here */
+    bool is_deferred;     /* source: it is being written, so this run keeps its copy */
+    bool lacks_space;     /* source: it has failed because the destination is full */
     bool has_digest;
     struct file_metadata metadata;
     uint64_t size;
@@ -36,7 +40,7 @@ struct tree_entry {
 
     /* Local entries. */
     bool is_unlocked; /* a restore has made this directory writable for the time being */
-    uint64_t device, inode, link_count;
+    uint64_t device, inode, link_count, ctime_ns;
     uint64_t precision_ns; /* of times on its file system; 0 means exact */
 
     /* Stored entries. */
@@ -52,17 +56,23 @@ struct tree_entry {
     bool is_equal;     /* source: the folder that is the destination has an equal copy */
 
     /* Set by the planner. */
-    bool taken;                      /* by the filter */
-    bool is_protected;               /* destination: it or something below it must stay */
-    bool has_files;                  /* source: it is a file, or one is below it */
-    bool blocked;                    /* source: it cannot be transferred */
-    bool changes;                    /* source: it is transferred, or its content changes */
-    struct tree_entry *counterpart;  /* the entry of the same path and kind on the other side */
-    struct tree_entry *link_target;  /* source: the first hard link to the same file */
-    const struct tree_entry *staged; /* source: itself or a directory above it, see ACTION_SWAP */
+    bool taken;                        /* by the filter */
+    bool is_protected;                 /* destination: it or something below it must stay */
+    bool has_files;                    /* source: it is a file, or one is below it */
+    bool blocked;                      /* source: it cannot be transferred */
+    bool changes;                      /* source: it is transferred, or its content changes */
+    struct tree_entry *counterpart;    /* the entry of the same path and kind on the other side */
+    struct tree_entry *link_target;    /* source: the first hard link to the same file */
+    const struct tree_entry *staged;   /* source: itself or a directory above it, see ACTION_SWAP */
+    const struct tree_entry *moved_to; /* destination: it is deleted, but the source has it under this path */
 
     char path[]; /* relative to the root, which is ""; no empty components and no final slash */
 };
+
+/* Whether the plan deletes this file of the destination, and the source has it under no other path. */
+static inline bool entry_is_lost(const struct tree_entry *entry) {
+    return !entry->is_directory && !entry->is_protected && !entry->moved_to;
+}
 
 struct tree_entries {
     struct tree_entry **all;

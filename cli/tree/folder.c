@@ -236,6 +236,9 @@ static int open_file(struct tree_file *file) {
     if (rc == SHOAL_ERR_NOT_FOUND && file->is_examined) {
         return CLI_NOT_FOUND;
     }
+    if (rc == SHOAL_ERR_NOT_FOUND && transfer_accept_vanished(t, entry)) {
+        return CLI_NOT_FOUND;
+    }
     TRY(transfer_report(t, file->op, rc));
 
     if (memcmp(&stored->version, &entry->version, sizeof(stored->version)) != 0) {

@@ -75,6 +75,9 @@ static int pair_buckets(struct tree_options *options, struct paired_bucket *from
     if (!to->tree->is_sealed) {
         TRY(folder_find_layout(to->tree, &to->tree->is_file_system));
     }
+    if (from->tree->swarm && !from->tree->is_sealed) {
+        TRY(folder_find_layout(from->tree, &from->tree->is_file_system));
+    }
     if (!from->tree->is_sealed) {
         return CLI_DONE;
     }

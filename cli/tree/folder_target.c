@@ -107,6 +107,10 @@ static struct shoal_system system_of(struct tree_storing *s, const struct tree_f
     return (struct shoal_system){space->bytes, summary_size, space->bytes + summary_size, space->size - summary_size};
 }
 
+static bool means_full(int status) {
+    return status == SHOAL_ERR_FULL || status == SHOAL_ERR_NO_SPACE;
+}
+
 static int gather(void *ctx, const uint8_t *bytes, size_t size) {
     struct tree_file *file = ctx;
     struct upload *upload = &file->upload;
@@ -168,6 +172,7 @@ static int open_and_send(struct tree_storing *s, struct tree_file file, struct f
         exit_code = DELTA_UNUSABLE;
     }
 
+    file.entry->lacks_space = means_full(file.upload.status);
     t->already_stored += file.upload.before;
     t->sent += delta ? delta->downloaded : file.upload.sent;
     t->uploaded += file.upload.size;
@@ -221,6 +226,10 @@ static int share_or_send(struct tree_storing *s, struct pool_worker *worker, str
                          struct shoal_change_options options) {
     if (may_share_content(s->transfer, entry)) {
         const int rc = shoal_finish(shoal_copy(worker->shoal, entry->name, name, &options));
+        entry->lacks_space = means_full(rc);
+        if (rc == SHOAL_ERR_NOT_FOUND && transfer_accept_vanished(s->transfer, entry)) {
+            return CLI_NOT_FOUND;
+        }
         if (rc != SHOAL_ERR_DENIED) { /* otherwise the target may need server-side encryption */
             return cli_report_last(rc);
         }

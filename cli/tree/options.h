@@ -3,6 +3,7 @@
 #define SHOAL_TREE_OPTIONS_H
 
 #include "cli/term/options.h"
+#include "cli/tree/hooks.h"
 #include "cli/tree/plan.h"
 
 /* Tables of a struct tree_options: for every command, for those that use a local tree, and for those that write one. */
@@ -28,6 +29,8 @@ struct tree_options {
     struct plan_options plan;
     struct filter filter;
     struct tree_bucket bucket;
+    struct tree_hooks hooks;
+    _Atomic bool has_warned_of_database;
     struct metadata_policy policy;
     bool dry_run, verbose, json, one_file_system;
     bool warns_of_newer;

@@ -7,6 +7,7 @@
 
 #include "cli/tree/file_time.h"
 #include "cli/tree/hard_links.h"
+#include "cli/tree/moves.h"
 #include "crypto/check.h"
 
 #define FIRST_CAPACITY 64
@@ -361,6 +362,11 @@ static void find_changes(struct planner *p) {
         if (!entry->taken || entry->blocked) {
             continue;
         }
+        if (entry->is_deferred) {
+            entry->blocked = true;
+            p->plan->selected++;
+            continue;
+        }
 
         bool unchanged;
         if (entry->link_target && !entry->link_target->blocked) {
@@ -465,6 +471,7 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
     }
 
     find_changes(&p);
+    out->losses = out->deletions - moves_find(source, destination, plan_keeps_names(options));
     /* A source without files is probably a mistake, and would empty the destination. */
     const bool is_empty = out->selected == 0 && !source->all[0]->has_other_files;
     if (is_empty && out->deletions > 0 && out->failures == 0 && !options->allow_empty) {
@@ -475,7 +482,7 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
 
     emit_changes(&p);
     emit_destructive(&p);
-    out->refusal = out->deletions > options->max_delete ? PLAN_TOO_MANY : PLAN_ACCEPTED;
+    out->refusal = out->losses > options->max_delete ? PLAN_TOO_MANY : PLAN_ACCEPTED;
 }
 
 void plan_release(struct tree_plan *plan) {
@@ -485,4 +492,73 @@ void plan_release(struct tree_plan *plan) {
 
 bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded) {
     return all_succeeded && plan->failures == 0 && plan->refusal == PLAN_ACCEPTED;
+}
+
+bool plan_is_destructive(const struct tree_plan *plan) {
+    return plan->count > 0 && plan->actions[plan->count - 1].kind >= ACTION_DELETE;
+}
+
+/* ---- withdrawing deletions --------------------------------------------------------------------------------------- */
+
+static void withdraw_protected(struct tree_plan *plan) {
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->actions[i].kind != ACTION_DELETE || !plan->actions[i].entry->is_protected) {
+            plan->actions[count++] = plan->actions[i];
+        }
+    }
+    plan->count = count;
+}
+
+void plan_spare_unreplaced(struct tree_plan *plan) {
+    for (size_t i = 0; i < plan->count; i++) {
+        struct tree_entry *entry = plan->actions[i].entry;
+        if (!entry->moved_to || entry->moved_to->state != ENTRY_VANISHED) {
+            continue;
+        }
+        for (; entry; entry = entry->parent) {
+            entry->is_protected = true;
+        }
+    }
+    withdraw_protected(plan);
+}
+
+static bool has_failed_for_space(const struct tree_entry *entry) {
+    for (const struct tree_entry *at = entry; entry->has_failed && at; at = at->parent) {
+        if (at->lacks_space) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_expendable(const struct tree_entries *source, const struct tree_entry *entry) {
+    for (const struct tree_entry *at = entry; at; at = at->parent) {
+        if (entries_find(source, at->path, !at->is_directory)) {
+            return false;
+        }
+    }
+    return entry_is_lost(entry);
+}
+
+bool plan_make_room(struct tree_plan *plan, const struct tree_entries *source, uint64_t failures) {
+    uint64_t for_space = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->actions[i].kind == ACTION_SWAP) {
+            return false;
+        }
+        for_space += has_failed_for_space(plan->actions[i].entry);
+    }
+    if (plan->losses == 0 || !plan_may_delete(plan, for_space == failures)) {
+        return false;
+    }
+
+    for (size_t i = 0; i < plan->count; i++) {
+        struct tree_entry *entry = plan->actions[i].entry;
+        if (plan->actions[i].kind == ACTION_DELETE && !is_expendable(source, entry)) {
+            entry->is_protected = entry->has_failed = true;
+        }
+    }
+    withdraw_protected(plan);
+    return true;
 }

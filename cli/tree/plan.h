@@ -20,7 +20,7 @@ struct plan_options {
     bool to_file_system; /* the destination has the layout fs; only known if it has ACLs or hard links */
     bool delete_extra;
     bool allow_empty;
-    uint64_t max_delete; /* files and links */
+    uint64_t max_delete; /* files and links that have not moved */
 };
 
 /* Actions appear in the order of the listings, except for ACTION_DELETE and ACTION_VACATE, which list a directory after
@@ -48,7 +48,8 @@ struct plan_action {
 enum plan_refusal {
     PLAN_ACCEPTED,
     PLAN_EMPTY_SOURCE, /* the plan has no actions */
-    PLAN_TOO_MANY      /* the plan has its transfers, but nothing is deleted */
+    PLAN_TOO_MANY,     /* the plan has its transfers, but nothing is deleted */
+    PLAN_HELD          /* likewise, at the request of a hook */
 };
 
 struct tree_plan {
@@ -56,6 +57,7 @@ struct tree_plan {
     size_t count, capacity;
     enum plan_refusal refusal;
     uint64_t selected, unchanged, deletions; /* files and links */
+    uint64_t losses;                         /* the deletions without those of moved files */
     uint64_t failures;                       /* number of ACTION_FAIL */
     uint64_t kept_newer, replaced_newer;     /* files and links that differ, and are newer in the destination */
     const struct tree_entry *first_newer;    /* of the latter */
@@ -67,6 +69,12 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
 void plan_release(struct tree_plan *plan);
 /* `all_succeeded`: every action that is not destructive has run without error, and its result is durable. */
 bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded);
+bool plan_is_destructive(const struct tree_plan *plan);
+/* These run after the transfers, and withdraw deletions. The first keeps a moved file whose new path has vanished. */
+void plan_spare_unreplaced(struct tree_plan *plan);
+/* Returns true if a full destination has caused all `failures`, and deletions can make room. Only the files that
+ * nothing replaces are then deleted (I17); the other deletions get `has_failed`. */
+bool plan_make_room(struct tree_plan *plan, const struct tree_entries *source, uint64_t failures);
 /* Returns true if the planner will compare the digests of two files or links, so the local one has to be computed. */
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options);

@@ -36,6 +36,7 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
     entry->size = entry->is_directory ? 0 : (uint64_t)st->st_size;
     entry->device = st->st_dev;
     entry->inode = st->st_ino;
+    entry->ctime_ns = metadata_time_of(&st->st_ctim);
     entry->link_count = st->st_nlink;
     entry->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &entry->metadata);
     if (params->drops_acls) {
@@ -151,6 +152,11 @@ void scan_tree(const struct scan_params *params, const struct tree_scope *scope,
             mark_unreadable(entry, EINTR);
         } else {
             read_directory(params, scope, out, entry);
+        }
+    }
+    for (size_t i = 1; params->accepts_vanished && i < out->count; i++) {
+        if (out->all[i]->error == ENOENT) {
+            out->all[i]->state = ENTRY_VANISHED;
         }
     }
     entries_finish(out);

@@ -15,8 +15,9 @@ struct scan_params {
     const struct node_guard *guard;  /* or NULL */
     const struct tree_entries *only; /* if set, paths that are not in this listing are passed over */
     struct metadata_policy policy;
-    bool drops_acls;    /* the modes are for copies without ACLs */
-    bool defers_xattrs; /* those of regular files are read when the file is open, which is cheaper */
+    bool drops_acls;       /* the modes are for copies without ACLs */
+    bool defers_xattrs;    /* those of regular files are read when the file is open, which is cheaper */
+    bool accepts_vanished; /* a directory that is removed during the scan is no error */
     bool one_file_system;
     int interrupt_fd;
 };

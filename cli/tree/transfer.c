@@ -15,6 +15,7 @@
 #include "cli/tree/filter_review.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/secret_file.h"
+#include "cli/tree/snapshot_listing.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
@@ -127,12 +128,24 @@ void transfer_fail(struct transfer *t, struct tree_entry *entry) {
     t->failed++;
 }
 
+/* A staged entry is about to replace another one, which must then stay. */
+bool transfer_accept_vanished(const struct transfer *t, struct tree_entry *entry) {
+    if (!t->options->plan.skip_unchanged || t->options->at_ms != SNAPSHOT_NOW || entry->staged) {
+        return false;
+    }
+    entry->state = ENTRY_VANISHED;
+    entry->blocked = true;
+    return true;
+}
+
 static const char *state_text(const struct tree_entry *entry) {
     switch (entry->state) {
     case ENTRY_MOUNT:
         return "on another file system: its content is left out";
     case ENTRY_SPECIAL:
         return "not a regular file, directory or symbolic link: left out";
+    case ENTRY_VANISHED:
+        return "removed during the run: left out";
     case ENTRY_NODE:
         return "the data directory of a Shoal node: left out";
     case ENTRY_SECRET:
@@ -299,6 +312,10 @@ bool transfer_plan(struct transfer *t) {
     if (t->has_doubtful_pattern) {
         return false;
     }
+    const bool is_held = options->hooks.holds_deletions && options->hooks.holds_deletions(options->hooks.ctx, t);
+    if (is_held && t->plan.refusal == PLAN_ACCEPTED) {
+        t->plan.refusal = PLAN_HELD;
+    }
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         cli_error("%s: %s has no files, so --delete would remove %" PRIu64
                   " from %s; check that the source is mounted, or use --allow-empty",
@@ -353,10 +370,15 @@ struct action_runner {
 
 static int run_action(void *ctx, struct pool_worker *worker, void *action) {
     const struct action_runner *runner = ctx;
+    struct tree_entry *entry = ((struct plan_action *)action)->entry;
     const int exit_code = runner->work(runner->ctx, worker, action);
+    if (entry->state == ENTRY_VANISHED) {
+        report_problem(runner->transfer, &(const struct plan_action){.kind = ACTION_SKIP, .entry = entry});
+        return CLI_DONE;
+    }
     if (exit_code != CLI_DONE) {
         transfer_note_error(runner->transfer, exit_code);
-        ((struct plan_action *)action)->entry->has_failed = true;
+        entry->has_failed = true;
     }
     return exit_code;
 }
@@ -395,11 +417,14 @@ static void postpone_deletions(const struct transfer *t) {
 bool transfer_may_delete(struct transfer *t) {
     const struct tree_options *options = t->options;
     bool may = plan_may_delete(&t->plan, t->failed == 0 && t->gave_up == CLI_DONE);
+    if (!may && options->hooks.repeats && t->gave_up == CLI_DONE) {
+        may = plan_make_room(&t->plan, &t->source, t->failed);
+    }
     progress_clear(&t->progress);
     if (t->plan.refusal == PLAN_TOO_MANY) {
         cli_error("%s: nothing is deleted: %" PRIu64 " files in %s are not in the source, and --max-delete is %" PRIu64,
-                  options->command, t->plan.deletions, t->to, options->plan.max_delete);
-    } else if (!may && t->plan.deletions > 0) {
+                  options->command, t->plan.losses, t->to, options->plan.max_delete);
+    } else if (!may && t->plan.deletions > 0 && t->plan.refusal != PLAN_HELD) {
         cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", options->command,
                   t->to);
     }
@@ -410,6 +435,7 @@ bool transfer_may_delete(struct transfer *t) {
         postpone_deletions(t);
         return false;
     }
+    plan_spare_unreplaced(&t->plan);
     return may;
 }
 

@@ -43,9 +43,8 @@ struct transfer {
     bool is_applied;
     char stage[TEMP_NAME_SIZE]; /* the start of the temporary names of staged entries */
     struct json_writer json;    /* valid with --json once an action is listed */
-    uint64_t skipped;
     atomic_bool has_checked_sse, has_noted_error;
-    atomic_ullong failed, removed, already_stored;
+    atomic_ullong failed, skipped, removed, already_stored;
     atomic_ullong uploaded, sent; /* bytes of the stored files, and those that were sent for them */
 };
 
@@ -77,6 +76,9 @@ void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tr
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
 /* As cli_report, but silent after an interrupt. Thread-safe. */
 int transfer_report(struct transfer *t, const struct shoal_op *op, int status);
+/* Call it when a listed entry of the source is gone. If it returns true, the action must end with an error code but no
+ * message, and counts as left out. Thread-safe. */
+bool transfer_accept_vanished(const struct transfer *t, struct tree_entry *entry);
 /* Counts a failure outside of transfer_run, after its error has been printed. */
 void transfer_fail(struct transfer *t, struct tree_entry *entry);
 /* Gives the pass this thread's last error, unless it has one. Thread-safe. */

@@ -54,6 +54,11 @@ static bool lacks_target(const struct transfer *t) {
     return t->options->plan.direction == PLAN_RESTORE && t->target_side.root < 0;
 }
 
+static bool needs_whole(const struct transfer *t) {
+    const struct tree_hooks *hooks = &t->options->hooks;
+    return hooks->needs_whole && hooks->needs_whole(hooks->ctx, t);
+}
+
 static int list_enough(struct transfer *t, struct tree_scope *scope) {
     struct tree_options *options = t->options;
     for (;;) {
@@ -68,7 +73,10 @@ static int list_enough(struct transfer *t, struct tree_scope *scope) {
         if (lacks_target(t)) {
             scope_make_whole(scope);
         } else if (!options->has_odd_names && !scope_widen(scope, &t->source, &t->destination)) {
-            return CLI_DONE;
+            if (!needs_whole(t)) {
+                return CLI_DONE;
+            }
+            scope_make_whole(scope);
         }
     }
 }
@@ -147,6 +155,7 @@ static void mark_named_paths(struct transfer *t, const struct tree_scope *scope)
 
 static int run(struct transfer *t, struct tree_scope *scope) {
     const struct tree_kind_ops *target = t->target_side.tree->kind;
+    const struct tree_hooks *hooks = &t->options->hooks;
     TRY(begin_side(&t->source_side));
     TRY(list_enough(t, scope));
 
@@ -164,12 +173,18 @@ static int run(struct transfer *t, struct tree_scope *scope) {
     if (t->pass && t->pass->check_source) {
         TRY(t->pass->check_source(t->pass->ctx, t->source_side.shoal));
     }
+    if (hooks->listed) {
+        hooks->listed(hooks->ctx, t);
+    }
 
     TRY(target->examine(t));
     if (!t->is_applied && transfer_plan(t)) {
         TRY(target->apply(t));
         omissions_warn(t);
         t->is_applied = true;
+    }
+    if (hooks->applied && t->is_applied && t->gave_up == CLI_DONE) {
+        hooks->applied(hooks->ctx, t);
     }
     return transfer_finish(t);
 }

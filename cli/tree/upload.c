@@ -146,6 +146,11 @@ static bool same_time(const struct timespec *a, const struct timespec *b) {
     return a->tv_sec == b->tv_sec && a->tv_nsec == b->tv_nsec;
 }
 
+static bool was_renamed(const struct upload *u) {
+    struct stat st;
+    return u->in_tree && lstat(u->path, &st) != 0 && errno == ENOENT;
+}
+
 /* A file that is rewritten while it is read would be stored as it never was; one that only grows is stored as it was
  * when opened. A writer can restore the mtime but not the ctime, which also changes harmlessly with the mode and the
  * number of links. Returns the cause for which the file must not be stored, or NULL. */
@@ -167,7 +172,7 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     }
 
     bool is_ctime_explained = st.st_nlink != was->st_nlink || st.st_mode != was->st_mode;
-    const bool hides_write = !is_ctime_explained && !same_time(&st.st_ctim, &was->st_ctim);
+    const bool hides_write = !is_ctime_explained && !same_time(&st.st_ctim, &was->st_ctim) && !was_renamed(u);
     if (st.st_size != was->st_size || !same_time(&st.st_mtim, &was->st_mtim) || hides_write) {
         return "it was changed while it was read, so it is not stored; retry";
     }

@@ -42,6 +42,14 @@ mv top/disk/next top/disk/site
 signal CONT "$(pid_of down)"
 converges 'one replaces the other, with equal sizes and times' top/disk out
 [ "$(grep -c 'whole tree' down.log)" -eq 1 ] || fail 'a change has cost a whole comparison'
+expect 0 'a single copy' shoal 1 sync --folders home/ once/
+stop down
+mv top/disk/site top/disk/next
+mv top/disk/previous top/disk/site
+expect 0 'and another after a swap' shoal 1 sync --folders home/ once/
+must_be_same 1 once/site/page top/disk/site/page
+mirror down -d 1 --back out home/
+converges 'a restarted mirror notices that swap' top/disk out
 churn top/disk 1
 converges 'random changes through a mount arrive' top/disk out
 stop down

@@ -230,6 +230,19 @@ holds race/file second
 expect 0 "and during a download" racing AFTER_OPEN "echo third | '$SHOAL' put -s far - race/file" race/ "$work/race"
 syncs "the download does not seem newer" '.fetched == 1' -s far -u --back race race
 
+mkdir brief && echo 1 >brief/kept && echo 22 >brief/old
+syncs "two files" '.stored == 2' brief brief
+mv brief/old brief/new && touch brief/temporary
+expect 0 "files vanish after the listing" \
+    env AFTER_LIST='rm brief/temporary; mv brief/new brief/newer' "$TOOLS/tree_pass" 1 "$work/brief" brief/ ''
+warns 'temporary: removed during the run'
+holds brief/old 22
+syncs "a moved file does not count for --max-delete" '.removed == 1' --delete --max-delete 0 brief brief
+for target in brief-copy/ "$work/brief-copy"; do
+    store brief/temporary text
+    expect 0 "a stored file vanishes" env AFTER_LIST="'$SHOAL' rm brief/temporary" "$TOOLS/tree_pass" 1 brief/ "$target" ''
+done
+
 mkdir linked edited && echo stored >linked/a && ln linked/a linked/b && touch -d '1 hour ago' edited/b
 syncs "hard links" '.stored == 2' -s far linked linked
 expect 1 "an edit of a file that is to become a link" racing AFTER_OPEN 'echo edit >edited/b' linked/ "$work/edited"

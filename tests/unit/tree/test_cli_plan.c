@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "cli/tree/plan.h"
+#include "crypto/minmax.h"
 #include "tests/unit/test.h"
 
 #define SEEDS 20000
@@ -239,6 +240,17 @@ static void run(struct world *w, bool fails) {
 
 /* ---- properties -------------------------------------------------------------------------------------------------- */
 
+/* Counts the deleted files for which no new path has the same content. */
+static size_t count_lost(const struct world *before, const struct world *w) {
+    int lost[3] = {0}; /* by content */
+    for (int n = 1; n < NODES; n++) {
+        const int had = before->destination.nodes[n].file, has = w->destination.nodes[n].file;
+        lost[had] += has == 0;
+        lost[has] -= had == 0;
+    }
+    return (size_t)MAX(lost[1], 0) + (size_t)MAX(lost[2], 0);
+}
+
 static void check_result(const struct world *before, const struct world *w) {
     bool has_files = false;
     for (int n = 0; n < NODES; n++) {
@@ -253,7 +265,7 @@ static void check_result(const struct world *before, const struct world *w) {
             REQUIRE(w, to->directory || !from->directory);
         }
     }
-    REQUIRE(w, w->deleted_files <= w->options.max_delete);
+    REQUIRE(w, count_lost(before, w) <= w->options.max_delete);
     REQUIRE(w, w->deleted_files == 0 || has_files || w->options.allow_empty);
 }
 

@@ -1,0 +1,21 @@
+/* Remembers which file was at each path of the source when the whole tree was last compared. Another file there, as
+ * after a swap of directories, is compared by content even if it has the same size and time. */
+#ifndef SHOAL_MIRROR_COMPARED_H
+#define SHOAL_MIRROR_COMPARED_H
+
+#include "cli/mirror/state_internal.h"
+#include "cli/tree/transfer.h"
+
+struct compared_files {
+    char file[PATH_MAX];
+    struct file_set set;
+    bool is_known; /* The first run trusts size and time. */
+};
+
+void compared_open(struct compared_files *compared, const struct tree *source, const struct tree *target);
+void compared_close(struct compared_files *compared);
+/* The hooks `listed` and `applied`, with a struct compared_files. */
+void compared_mark_others(void *ctx, struct transfer *t);
+void compared_remember(void *ctx, const struct transfer *t);
+
+#endif

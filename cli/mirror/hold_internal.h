@@ -1,0 +1,36 @@
+/* Holds back a mirror's deletions after its source has lost most of its files, or a disk (I23).
+ *
+ * A hold covers the files that the target has when it begins. It lasts until each of them is in the source again, or
+ * the user has removed it from the target. A restore that is nearly complete therefore does not end it, and a later
+ * temporary file does not prolong it. Only a comparison of the whole tree can end it. */
+#ifndef SHOAL_MIRROR_HOLD_H
+#define SHOAL_MIRROR_HOLD_H
+
+#include "cli/mirror/state_internal.h"
+#include "cli/tree/transfer.h"
+
+struct deletion_hold {
+    char file[PATH_MAX]; /* exists during a hold */
+    bool is_enabled, is_active;
+    struct file_set covered; /* if it is empty during a hold, the next whole pass fills it */
+    struct file_set arrived; /* the recent new paths, to which files may have moved */
+    uint64_t first_arrival_ms, last_arrival_ms;
+    uint64_t peak, peak_ms; /* the most files that the target has recently had, and when */
+    uint64_t allowance;     /* the missing files that partial passes may still find before a hold could be due */
+};
+
+void hold_open(struct deletion_hold *hold, const struct plan_options *options, const struct tree *source,
+               const struct tree *target);
+void hold_close(struct deletion_hold *hold);
+/* Begins a hold without a listing, because the source's directory is gone. */
+void hold_everything(struct deletion_hold *hold);
+/* Call it when no deletion is pending. */
+void hold_expire_arrivals(struct deletion_hold *hold, uint64_t now_ms);
+
+/* The parts of the hooks `needs_whole`, `listed` and `holds_deletions`. `is_complete`: the pass includes all paths that
+ * have failed earlier, and so all held deletions. */
+bool hold_needs_whole(struct deletion_hold *hold, const struct transfer *t, bool is_complete);
+void hold_mark_arrivals(struct deletion_hold *hold, struct transfer *t);
+bool hold_review(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms);
+
+#endif

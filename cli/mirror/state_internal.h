@@ -1,0 +1,31 @@
+/* The files in which a pair of a source and a target is remembered between runs, and the sets that they hold. */
+#ifndef SHOAL_MIRROR_STATE_H
+#define SHOAL_MIRROR_STATE_H
+
+#include <limits.h>
+
+#include "cli/tree/tree.h"
+
+/* Writes the path of the pair's file with this suffix, or "" if there is no state directory. */
+void state_find_file(const struct tree *source, const struct tree *target, const char *suffix, char out[PATH_MAX]);
+bool state_is_absent(const char *file);
+/* Replaces the file durably. Returns false with errno set. */
+bool state_write(const char *file, const void *bytes, size_t size);
+
+/* A set of files, in 8 bytes each. It starts as all zeros. */
+struct file_set {
+    uint64_t *keys;
+    size_t count, capacity;
+    bool is_sorted;
+    uint64_t saved_ms; /* since 1970 */
+};
+
+uint64_t file_set_key(const char *path);
+void file_set_add(struct file_set *set, uint64_t key);
+bool file_set_has(struct file_set *set, uint64_t key);
+void file_set_clear(struct file_set *set);
+/* Returns whether the file exists. If it is unreadable or corrupt, the set stays empty. */
+bool file_set_load(struct file_set *set, const char *file);
+bool file_set_save(struct file_set *set, const char *file); /* as state_write */
+
+#endif

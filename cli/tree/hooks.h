@@ -1,0 +1,24 @@
+/* Lets a caller that remembers earlier runs take part in the decisions of this one. Each function may be NULL. */
+#ifndef SHOAL_TREE_HOOKS_H
+#define SHOAL_TREE_HOOKS_H
+
+#include <stdbool.h>
+
+struct transfer;
+
+struct tree_hooks {
+    /* Receives partial listings. If it returns true, the run lists the whole trees instead. */
+    bool (*needs_whole)(void *ctx, const struct transfer *t);
+    /* Receives the final listings. It may set `is_marked`, `is_new` and `is_deferred` in the source. */
+    void (*listed)(void *ctx, struct transfer *t);
+    /* Receives each plan. If it returns true, the run deletes nothing and fails. It prints the reason itself. */
+    bool (*holds_deletions)(void *ctx, const struct transfer *t);
+    /* Runs once every action has been tried. */
+    void (*applied)(void *ctx, const struct transfer *t);
+    /* The caller repeats a failed run, and runs again after each change. A run may then delete files to make room, and
+     * leaves out a file that has shrunk since the listing. */
+    bool repeats;
+    void *ctx;
+};
+
+#endif

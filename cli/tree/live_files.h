@@ -1,0 +1,14 @@
+/* Recognizes local files that another program is writing. */
+#ifndef SHOAL_TREE_LIVE_FILES_H
+#define SHOAL_TREE_LIVE_FILES_H
+
+#include "cli/tree/entries.h"
+
+enum file_writer { WRITER_UNKNOWN, WRITER_NONE, WRITER_PRESENT };
+
+/* Whether any process has this regular file open for writing. Only its owner and root can find out. */
+enum file_writer live_find_writer(int root, const char *path);
+/* Returns the command that copies it safely if the open file shows a database in use, and otherwise NULL. */
+const char *live_database_remedy(int root, const struct tree_entry *entry, int fd);
+
+#endif
