@@ -170,26 +170,6 @@ struct group_disk {
     struct backlog *backlog; /* NULL if the group has none. */
 };
 
-/* Compares the size of a snapshot with that of the state that it replaces. */
-struct snapshot_sizes {
-    uint64_t staged_bytes, old_bytes;
-    struct machine_cursor old; /* The old state is measured up to here. */
-};
-
-/* A snapshot that a replica is receiving. */
-struct snapshot_in {
-    uint64_t from, term, index, index_term;
-    struct machine_time time;
-    struct raft_config config;
-    uint32_t node;       /* The sender. */
-    uint32_t next;       /* Number of the next expected piece. */
-    bool staging;        /* A piece is being written. */
-    uint64_t contact_ms; /* Arrival time of the last piece. */
-    struct snapshot_sizes sizes;
-    uint64_t diff_from; /* Only the differences from the state at this index are staged; 0 if all rows are. */
-    struct machine_diff diff;
-};
-
 /* Packed because of QUIESCED_GROUP_BYTES. */
 struct __attribute__((packed)) removed_replica {
     uint64_t id;

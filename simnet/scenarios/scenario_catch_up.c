@@ -398,6 +398,81 @@ void scenario_snapshot_pinned(struct script *s) {
     end_with_space(d);
 }
 
+#define OUTDATED_FILES (2 * MANY_FILES)
+
+/* Returns a swarm whose last nodes, a minority, are down and full. They have missed the removal of all their files, and
+ * the puts of `files` others. */
+static struct sim_fixture *with_outdated_minority(struct script *s, uint32_t nodes, uint32_t files) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){
+                               .nodes = nodes, .replicas = nodes, .bits = 1, .small_disks = nodes, .small_logs = true});
+    d->stage.swarm.low_on_disk = true;
+    change_files(d, USER_PUT, ARC, 0, OUTDATED_FILES);
+    fixture_run_for(d, 5000);
+    for (uint32_t node = nodes / 2 + 2; node <= nodes; node++) {
+        sim_disk_fill(fixture_host(d, node), 3 * MIB);
+        fixture_run_for(d, 2000); /* The stores return their spare pages. */
+        sim_disk_fill(fixture_host(d, node), 3 * MIB);
+        fixture_crash(d, node, SIM_CRASH_POWER);
+    }
+    fixture_run_for(d, 5000);
+    change_files(d, USER_PUT, ARC, OUTDATED_FILES, files);
+    change_files(d, USER_REMOVE, ARC, 0, OUTDATED_FILES);
+    fixture_run_for(d, SOON_MS);
+    return d;
+}
+
+static void expect_catch_up(struct sim_fixture *d, uint32_t node) {
+    const struct replica_wait w = {d, node, fixture_info(d, 1, ARC).commit};
+    script_expect(d->script, fixture_run_until(d, 10 * SOON_MS, has_applied, &w), "a full follower stays behind");
+}
+
+static void expect_outdated_state(struct sim_fixture *d, uint32_t node) {
+    script_expect(d->script, fixture_rows(d, node, DISK_META, TABLE_NAMES) == OUTDATED_FILES,
+                  "node %" PRIu32 " has given up its state", node);
+}
+
+void scenario_drop_state(struct script *s) {
+    struct sim_fixture *d = with_outdated_minority(s, 3, MANY_FILES);
+    fixture_start(d, 3);
+    expect_catch_up(d, 3);
+    end_with_space(d);
+}
+
+void scenario_drop_crash(struct script *s) {
+    struct sim_fixture *d = with_outdated_minority(s, 3, MANY_FILES);
+    sim_disk_limit_txns(fixture_host(d, 3), 2 * FILE_SIZE);
+    fixture_start(d, 3);
+    cut_power_during(d, 3, MACHINE_WIPE);
+    script_expect(s, fixture_info(d, 3, ARC).missing == RAFT_EMPTY, "a dropped state counts as intact");
+    fixture_isolate(d, 3, false);
+    expect_catch_up(d, 3);
+    end_with_space(d);
+}
+
+void scenario_drop_futile(struct script *s) {
+    struct sim_fixture *d = with_outdated_minority(s, 3, OUTDATED_FILES + FILES);
+    fixture_start(d, 3);
+    fixture_run_for(d, 3 * SOON_MS);
+    expect_outdated_state(d, 3);
+    end_with_space(d);
+}
+
+/* Nodes 4 and 5 are both intact, and would each complete the other's quorum. */
+void scenario_drop_minority(struct script *s) {
+    struct sim_fixture *d = with_outdated_minority(s, 5, MANY_FILES);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_start(d, 4);
+    fixture_start(d, 5);
+    fixture_run_for(d, 3 * SOON_MS);
+    expect_outdated_state(d, 4);
+    expect_outdated_state(d, 5);
+    fixture_start(d, 3);
+    expect_catch_up(d, 4);
+    expect_catch_up(d, 5);
+    end_with_space(d);
+}
+
 static void limit_background(struct sim_fixture *d, uint32_t node, uint64_t rate) {
     struct raw_client *c = raw_connect(d, node, 1);
     const struct client_message m = {.kind = CLIENT_BANDWIDTH, .u.bandwidth = {UINT64_MAX, rate}};

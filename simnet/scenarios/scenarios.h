@@ -392,6 +392,10 @@
     X(snapshot_slow_link, "snapshot-slow-link", "a slow link must not let a snapshot fill its sender's disk")          \
     X(snapshot_hung_receiver, "snapshot-hung-receiver", "I21, the same while its receiver does not respond")           \
     X(snapshot_pinned, "snapshot-pinned", "an installation that a foreign reader stalls continues when that ends")     \
+    X(drop_state, "drop-state", "I21: a full follower drops its state for a snapshot that fits only in its place")     \
+    X(drop_crash, "drop-crash", "I1: a state that is half dropped is never used")                                      \
+    X(drop_futile, "drop-futile", "a full follower keeps its state if the snapshot would not fit in its place")        \
+    X(drop_minority, "drop-minority", "I23: full followers keep their states until a quorum has a newer one")          \
     X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
     X(snapshot_broken, "snapshot-broken", "no row of a broken transfer gets into the next snapshot")                   \
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \

@@ -4,21 +4,14 @@
 # shellcheck shell=dash
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/small_disks.sh
+. "$e2e/small_disks.sh"
 rounds=${ROUNDS:-2}
 (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1 || skip 'mounting needs fuse3 and access to /dev/fuse'
 
 at_end() {
     fusermount3 -uzq "$work/mount"
-    umount "$work"/disk? 2>/dev/null
-}
-
-make_disk() { # N MIB
-    mkdir "$work/disk$1"
-    truncate -s "$2M" "$work/$1.img"
-    mkfs.ext4 -q -b 4096 -m 0 -N 256 "$work/$1.img" || skip 'mkfs.ext4 is not installed'
-    mount -o loop "$work/$1.img" "$work/disk$1" 2>/dev/null || skip 'no image can be mounted'
-    mkdir "$work/disk$1/node"
-    ln -s "disk$1/node" "$work/$1"
+    remove_disks
 }
 
 # Stores batches of 4 MB until one is refused. A batch has files of each size in equal parts.

@@ -1,14 +1,18 @@
 /* Receives a snapshot. Its pieces are staged on disk. After the last piece the Raft core decides whether to accept it,
  * and state_job.c replaces the old state. A crash before that leaves the old state, and staged rows that are discarded
- * later. */
+ * later.
+ *
+ * If the pieces do not fit beside the old state, the rest of the transfer only measures them. If they would fit in its
+ * place, state_drop.c drops it, and the transfer starts again. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "crypto/minmax.h"
-#include "node/groups/internal.h"
+#include "node/groups/recovery/snapshot_in_internal.h"
 
 #define INSTALL_STEP_BYTES ((uint64_t)GROUPS_STEP_PIECES * MACHINE_PIECE_MAX)
-#define BORROWED_MAX ((uint64_t)64 << 20) /* Bounds the rows that one piece makes the writer read. */
+#define INSTALL_SPACE_MAX (2 * (MACHINE_PIECE_MAX + INSTALL_STEP_BYTES))
+#define MEASURED_MAX ((uint64_t)64 << 20) /* Bounds the rows that one piece makes the writer read. */
 
 struct stage_op {
     struct disk_op op;
@@ -18,6 +22,7 @@ struct stage_op {
     struct machine_arc arc;
     bool first, last;
     bool borrows; /* The piece fits only into the reserve. */
+    bool only_measures;
     struct snapshot_sizes sizes;
     bool is_diff;
     struct machine_diff diff;
@@ -26,24 +31,26 @@ struct stage_op {
     uint8_t bytes[];
 };
 
-/* A snapshot may borrow from the reserve if its installation frees at least as much (I21). */
-static bool old_state_repays(struct txn *txn, const struct machine_arc *arc, struct snapshot_sizes *sizes) {
+/* Measures the old state until it has `enough_bytes`. Rows after a corrupt one do not count. */
+static void measure_old(struct txn *txn, const struct machine_arc *arc, uint64_t enough_bytes,
+                        struct snapshot_sizes *sizes) {
+    const uint64_t until_bytes = MIN(enough_bytes, sizes->old_bytes + MEASURED_MAX);
     struct buf rows;
-    if (sizes->staged_bytes > sizes->old_bytes + BORROWED_MAX) {
-        return false;
-    }
-
     buf_init(&rows, PEER_BODY_MAX);
-    while (!sizes->old.done && sizes->old_bytes < sizes->staged_bytes) {
+    while (!sizes->old.done && sizes->old_bytes < until_bytes) {
         buf_clear(&rows);
-        int rc = machine_export(txn, arc, &sizes->old, MACHINE_PIECE_MAX, &rows);
-        sizes->old_bytes += rows.size;
-        if (rc) {
-            break;
+        if (machine_export(txn, arc, &sizes->old, MACHINE_PIECE_MAX, &rows) != 0) {
+            sizes->old.done = true;
         }
+        sizes->old_bytes += rows.size;
     }
     buf_release(&rows);
-    return sizes->old_bytes > 0 && sizes->old_bytes >= sizes->staged_bytes;
+}
+
+/* A snapshot may borrow from the reserve if its installation frees at least as much (I21). */
+static bool old_state_repays(struct txn *txn, const struct machine_arc *arc, struct snapshot_sizes *sizes) {
+    measure_old(txn, arc, MAX(sizes->new_bytes, 1), sizes);
+    return sizes->old_bytes > 0 && sizes->old_bytes >= sizes->new_bytes;
 }
 
 static int stage_piece(struct txn *txn, struct stage_op *s) {
@@ -59,7 +66,10 @@ static int stage_piece(struct txn *txn, struct stage_op *s) {
 
 static int stage_run(struct txn *txn, struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
-    s->sizes.staged_bytes += s->size;
+    if (s->only_measures) {
+        measure_old(txn, &s->arc, s->sizes.new_bytes + INSTALL_SPACE_MAX, &s->sizes);
+        return 0;
+    }
     if (s->borrows && !old_state_repays(txn, &s->arc, &s->sizes)) {
         s->status = ERR_NO_SPACE;
         return 0;
@@ -79,6 +89,12 @@ static int stage_run(struct txn *txn, struct disk_op *op) {
 static void abandon(struct replica *r) {
     free(r->in);
     r->in = NULL;
+    state_discard_stage(r->groups, r->group);
+}
+
+static void begin_measuring(struct replica *r) {
+    r->in->only_measures = true;
+    r->in->diff_from = 0;
     state_discard_stage(r->groups, r->group);
 }
 
@@ -151,8 +167,16 @@ static void stage_ran(struct disk_op *op) {
         s->status = ERR_STALE;
     }
 
+    /* The space of the earlier pieces and that of the old state may suffice together. */
+    if (s->status == ERR_NO_SPACE && !s->first && state_is_droppable(r, r->in->index)) {
+        begin_measuring(r);
+        s->status = 0;
+    }
+
     if (s->status) {
         abandon(r);
+    } else if (s->last && r->in->only_measures) {
+        s->status = ERR_BUSY; /* The sender's retries drive state_drop. */
     } else if (s->last) {
         install(r);
     }
@@ -180,27 +204,86 @@ static bool must_await_commits(const struct groups *g, const struct snapshot_pie
     return g->snapshots.staging_bytes > 0 && level >= DISK_LEVEL_NO_REPLICATION;
 }
 
-/* The reserve must hold the piece and a step of the installation. It serves one snapshot at a time. */
-static int claim_reserve(struct replica *r, const struct snapshot_piece *piece) {
+/* Returns the space for a piece, and for a step of the installation of `staged_bytes`. */
+static uint64_t install_space(uint64_t piece_bytes, uint64_t staged_bytes) {
+    return 2 * (piece_bytes + MIN(staged_bytes, INSTALL_STEP_BYTES));
+}
+
+static bool reserve_holds(const struct groups *g, uint64_t bytes) {
+    return disk_level(g->params.disk, bytes) != DISK_LEVEL_NO_ENTRIES;
+}
+
+/* The reserve serves one snapshot at a time. One that exceeds it may still be measured. */
+static int claim_reserve(struct replica *r, const struct snapshot_piece *piece, bool *ret_fits) {
     struct groups *g = r->groups;
     const struct replica *last = g->replicas[g->snapshots.borrower];
+    const bool is_taken = last && last != r && (last->in || last->install != INSTALL_NONE);
     uint64_t staged = piece->size;
     if (r->in && piece->number > 0) {
-        staged += r->in->sizes.staged_bytes - r->in->diff.equal_bytes;
+        staged += r->in->sizes.new_bytes - r->in->diff.equal_bytes;
     }
-    const uint64_t step = MIN(staged, INSTALL_STEP_BYTES);
-    if (disk_level(g->params.disk, 2 * (piece->size + step)) == DISK_LEVEL_NO_ENTRIES) {
+    *ret_fits = reserve_holds(g, install_space(piece->size, staged));
+    const bool may_measure = !is_taken && reserve_holds(g, 0) && state_is_droppable(r, piece->index);
+    if (!*ret_fits && !may_measure) {
         if (r->in) {
             abandon(r);
         }
         return ERR_NO_SPACE;
     }
 
-    if (last && last != r && (last->in || last->install != INSTALL_NONE)) {
+    if (is_taken) {
         return ERR_BUSY;
     }
     g->snapshots.borrower = r->group;
     return 0;
+}
+
+/* A replica that has lost or dropped its state has repaid in advance. */
+static bool must_repay(const struct replica *r) {
+    const bool had_state = r->missing == RAFT_EMPTY && !replica_is_blank(r);
+    return !had_state && !admission_is_indispensable(r);
+}
+
+/* Returns whether the measured pieces would fit in place of the old state. Growth may not use the reserve. */
+static bool fits_after_drop(const struct replica *r) {
+    const struct snapshot_sizes *sizes = &r->in->sizes;
+    if (sizes->new_bytes > sizes->old_bytes) {
+        const uint64_t growth = sizes->new_bytes - sizes->old_bytes;
+        return disk_has_space(r->groups->params.disk, DISK_META, 2 * (growth + MACHINE_PIECE_MAX));
+    }
+    const uint64_t needed =
+        sizes->new_bytes + install_space(MIN(sizes->new_bytes, MACHINE_PIECE_MAX), sizes->new_bytes);
+    return reserve_holds(r->groups, needed - MIN(needed, sizes->old_bytes));
+}
+
+/* Returns 0 for the next piece of the transfer, ERR_EXISTS for the previous one, and otherwise ERR_STALE. */
+static int check_sequence(const struct snapshot_in *in, const struct snapshot_piece *piece) {
+    if (!in || in->from != piece->from || in->index != piece->index || in->index_term != piece->index_term) {
+        return ERR_STALE;
+    }
+    if (in->next == piece->number) {
+        return 0;
+    }
+    return in->next == piece->number + 1 ? ERR_EXISTS : ERR_STALE;
+}
+
+/* accept_piece for a transfer that only measures. `sequence` is the result of check_sequence. */
+static int accept_measured(struct replica *r, const struct snapshot_piece *piece, int sequence) {
+    const bool is_complete = piece->last && sequence == ERR_EXISTS;
+    if ((is_complete || r->in->sizes.old.done) && !fits_after_drop(r)) {
+        abandon(r);
+        return ERR_NO_SPACE;
+    }
+    if (!is_complete) {
+        return sequence;
+    }
+
+    const int rc = state_drop(r);
+    if (rc == ERR_BUSY) {
+        return rc;
+    }
+    abandon(r);
+    return rc == 0 ? ERR_STALE : ERR_NO_SPACE;
 }
 
 /* Begins a transfer with its first piece, in place of any unfinished one. */
@@ -235,31 +318,34 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
     if (r->install != INSTALL_NONE || (r->in && r->in->staging) || r->groups->disks[r->group].job) {
         return ERR_BUSY;
     }
+    const int sequence = check_sequence(r->in, piece);
+    if (sequence != ERR_STALE && r->in->only_measures) {
+        return accept_measured(r, piece, sequence);
+    }
+
+    bool fits = true;
     if (needs_reserve(r->groups, piece)) {
-        TRY(claim_reserve(r, piece));
+        TRY(claim_reserve(r, piece, &fits));
     }
     if (must_await_commits(r->groups, piece)) {
         return ERR_BUSY;
     }
     if (piece->number == 0) {
-        return transfer_begin(r, node, piece);
+        TRY(transfer_begin(r, node, piece));
+    } else if (sequence != 0) {
+        return sequence;
     }
-
-    bool same =
-        r->in && r->in->from == piece->from && r->in->index == piece->index && r->in->index_term == piece->index_term;
-    if (same && r->in->next == piece->number) {
-        return 0;
+    if (!fits) {
+        begin_measuring(r);
     }
-    if (same && r->in->next == piece->number + 1) {
-        return ERR_EXISTS;
-    }
-    return ERR_STALE;
+    return 0;
 }
 
 /* Writes an accepted piece to the stage. stage_ran sends the response. */
 static void stage_begin(struct replica *r, struct peers_call *call, const struct snapshot_piece *piece) {
     struct groups *g = r->groups;
-    struct stage_op *s = calloc(1, sizeof(*s) + piece->size);
+    const size_t size = r->in->only_measures ? 0 : piece->size;
+    struct stage_op *s = calloc(1, sizeof(*s) + size);
     if (!s) {
         peers_reply(call, ERR_NOMEM, NULL, 0);
         return;
@@ -273,13 +359,15 @@ static void stage_begin(struct replica *r, struct peers_call *call, const struct
     groups_arc(g, r->group, &s->arc);
     s->first = piece->number == 0;
     s->last = piece->last;
-    s->borrows = needs_reserve(g, piece) && !admission_is_indispensable(r);
+    s->borrows = needs_reserve(g, piece) && must_repay(r);
+    s->only_measures = r->in->only_measures;
     s->sizes = r->in->sizes;
+    s->sizes.new_bytes += piece->size;
     s->is_diff = r->in->diff_from != 0;
     s->diff = r->in->diff;
-    s->size = piece->size;
-    if (piece->size) {
-        memcpy(s->bytes, piece->bytes, piece->size);
+    s->size = size;
+    if (size > 0) {
+        memcpy(s->bytes, piece->bytes, size);
     }
 
     r->in->staging = true;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "crypto/minmax.h"
-#include "node/groups/internal.h"
+#include "node/groups/recovery/snapshot_in_internal.h"
 
 /* ---- replacing --------------------------------------------------------------------------------------------------- */
 
