@@ -97,8 +97,8 @@ const struct cli_command command_etcd = {
         "  etcdctl put colour blue && shoal kv get etcd colour\n\n"
         "Every client may read and change the whole space. An address other than loopback therefore needs\n"
         "--client-ca, or --insecure.\n\n"
-        "GET /health returns 200 while the gateway can read the space, and 503 otherwise. GET /metrics\n"
-        "returns Prometheus metrics.\n\n"
+        "GET /health returns 200 while the gateway can read and write the space, and 503 otherwise.\n"
+        "GET /metrics returns Prometheus metrics.\n\n"
         "SIGTERM and SIGINT let the requests in progress finish. SIGHUP, or a change of its files, reloads\n"
         "the certificate. A gateway waits for a node that is not running.\n",
     .run = etcd_run,

@@ -107,10 +107,10 @@ check 'a full space refuses a put' '.code == 8 and (.message | test("space excee
 check 'nothing of that put is visible' '.count == null' /kv/range '{"key": "large"}'
 
 stop_node 1
-wait_for 30 'the gateway reports that its node has stopped' status_is 503 /health
+wait_for 30 'the gateway reports that its node has stopped' status_is 503 '/health?exclude=NOSPACE'
 status_is 200 /livez || fail 'the gateway is not alive'
 start 1
-wait_for 30 'the gateway recovers' status_is 200 /health
+wait_for 30 'the gateway recovers' status_is 200 '/health?exclude=NOSPACE'
 curl -s "$url/metrics" | grep -q '^shoal_etcd_requests_total{method="Put",result="NO_SPACE"} 1$' || fail 'the metrics miss the refusal'
 ok 'the gateway outlasts its node'
 stop_node etcd

@@ -1,13 +1,24 @@
 #!/bin/sh
 # Patroni, which uses the JSON API, keeps PostgreSQL's primary through faults of the etcd gateways and their nodes. It
-# promotes the replica when the primary's machine dies. It needs PyPI and micromamba.
+# promotes the replica when the primary's machine dies, although files have filled the disks. It needs PyPI and micromamba.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/etcd_lib.sh
 . "$e2e/etcd_lib.sh"
 # shellcheck source=tests/e2e/etcd_faults.sh
 . "$e2e/etcd_faults.sh"
+# shellcheck source=tests/e2e/small_disks.sh
+. "$e2e/small_disks.sh"
 venv=$etcd_tools/patroni-4.1.5
+
+at_end() {
+    remove_namespaces
+    remove_disks
+}
+
+refuses_file() {
+    ! put 1 "$work/files/aaa" "files/$(now)" 2>"$work/refusal" && grep -q 'disk full' "$work/refusal"
+}
 
 # PostgreSQL refuses to run as root. Its processes end with their PID namespace, as if their machine had died.
 start_patroni() { # N
@@ -50,6 +61,7 @@ need_conda postgresql=18.6
     python3 -m venv "$venv" &&
         "$venv/bin/pip" install --quiet --disable-pip-version-check --retries 1 'patroni[etcd3,psycopg2-binary]==4.1.5'
 } >"$work/install" 2>&1 || skip "Patroni cannot be installed from PyPI: $(tail -n 1 "$work/install")"
+for n in 1 2 3; do make_disk $n 64; done
 start_cluster
 start_patroni 1
 primary=$!
@@ -70,6 +82,10 @@ for kind in $faults; do
 done
 wait_for 60 'the replication' yields 2 'select count(*) from faults' $count
 ok 'the primary stayed, and the replica followed each setting'
+
+small_files "$work/files" 56
+expect 1 'more files than the disks hold' shoal 1 put -r "$work/files" files/
+wait_for 120 'the refusal of a single file' refuses_file
 
 signal KILL "$primary"
 fault kill_node

@@ -116,6 +116,7 @@ static void serve(struct etcd_process *process) {
     etcd_timer_init(gateway, &process->stop_timer, process);
     gateway->counts = etcd_counts_new();
     gateway->metrics = etcd_metrics_new();
+    gateway->alarm = etcd_alarm_open(gateway);
     gateway->probe = etcd_probe_open(gateway);
     gateway->membership = etcd_membership_open(gateway, space_settled);
     gateway->sweeper = etcd_sweeper_open(gateway);
@@ -127,6 +128,7 @@ static void serve(struct etcd_process *process) {
     etcd_watches_close(gateway->watches);
     etcd_sweeper_close(gateway->sweeper);
     etcd_membership_close(gateway->membership);
+    etcd_alarm_close(gateway->alarm);
     etcd_probe_close(gateway->probe);
     CHECK(gateway->request_count == 0 && gateway->held_bytes == 0);
     free(gateway->metrics);

@@ -38,6 +38,7 @@ struct etcd_gateway {
     struct etcd_counts *counts;
     struct etcd_metrics *metrics;
     struct etcd_probe *probe;
+    struct etcd_alarm *alarm;
     struct etcd_membership *membership;
     struct etcd_sweeper *sweeper;
     struct etcd_watches *watches;
@@ -98,6 +99,12 @@ struct etcd_probe *etcd_probe_open(struct etcd_gateway *gateway);
 void etcd_probe_close(struct etcd_probe *probe);
 /* Checks the health at once if this status of an operation means that the node has gone. */
 void etcd_health_note_failure(struct etcd_gateway *gateway, int status);
+
+/* alarm.c: whether the space refuses writes, because it or a disk is full. */
+struct etcd_alarm *etcd_alarm_open(struct etcd_gateway *gateway);
+void etcd_alarm_close(struct etcd_alarm *alarm);
+void etcd_alarm_note_refusal(struct etcd_alarm *alarm);
+bool etcd_alarm_is_raised(const struct etcd_alarm *alarm);
 
 /* membership.c. Each gateway has the hidden key member/ID, whose value is its `member`. `settled` gets the gateway
  * after the first attempt to register, whatever its result. */

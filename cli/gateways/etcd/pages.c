@@ -94,6 +94,17 @@ static void set_page(struct grpc_page *page, unsigned status, const char *conten
     buf_append(&page->body, text, strlen(text));
 }
 
+/* As with etcd, a full space fails /health but not /readyz, because it still serves reads and deletes. */
+static void set_health_page(const struct etcd_gateway *gateway, struct grpc_page *page) {
+    if (gateway->health != ETCD_HEALTHY) {
+        set_page(page, 503, "application/json", "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}");
+    } else if (etcd_alarm_is_raised(gateway->alarm) && !strstr(page->query, "exclude=NOSPACE")) {
+        set_page(page, 503, "application/json", "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}");
+    } else {
+        set_page(page, 200, "application/json", "{\"health\":\"true\",\"reason\":\"\"}");
+    }
+}
+
 bool etcd_page(void *ctx, const char *path, struct grpc_page *out) {
     const struct etcd_gateway *gateway = ctx;
     const bool is_healthy = gateway->health == ETCD_HEALTHY;
@@ -102,9 +113,7 @@ bool etcd_page(void *ctx, const char *path, struct grpc_page *out) {
         set_page(out, 200, "application/json",
                  "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION "\"}");
     } else if (strcmp(path, "/health") == 0) {
-        set_page(out, status, "application/json",
-                 is_healthy ? "{\"health\":\"true\",\"reason\":\"\"}"
-                            : "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}");
+        set_health_page(gateway, out);
     } else if (strcmp(path, "/readyz") == 0) {
         set_page(out, status, "text/plain", is_healthy ? "ok\n" : "no leader\n");
     } else if (strcmp(path, "/livez") == 0) {

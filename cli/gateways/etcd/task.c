@@ -53,6 +53,7 @@ void etcd_task_fail_op(struct etcd_task *task, int status) {
     const char *cause = shoal_op_error(task->op);
     etcd_health_note_failure(task->gateway, status);
     if (etcd_error_of(status) == ETCD_NO_SPACE) {
+        etcd_alarm_note_refusal(task->gateway->alarm);
         etcd_sweeper_note_full(task->gateway->sweeper, status == SHOAL_ERR_NO_SPACE);
     }
     task->failed(task, etcd_error_of(status), cause);

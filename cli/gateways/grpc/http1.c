@@ -201,7 +201,7 @@ static void start_call(struct grpc_server *s, struct http_request *request, cons
 }
 
 static void serve_page(const struct grpc_options *o, struct http_request *request, const char *path) {
-    struct grpc_page page = {0};
+    struct grpc_page page = {.query = request->target + strcspn(request->target, "?")};
     uint8_t *bytes;
     size_t size;
     buf_init(&page.body, PAGE_SIZE_MAX);

@@ -64,6 +64,7 @@ struct grpc_method {
 };
 
 struct grpc_page {
+    const char *query; /* of the request, from its question mark on, or empty; set by the server */
     unsigned status;
     const char *content_type;
     struct buf body; /* initialized by the server */
