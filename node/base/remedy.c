@@ -68,6 +68,31 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_RESTORE_QUORUM] =
         "start the nodes that are down; if they are lost, follow 'shoal status', because no removal restores a quorum",
 
+    [REMEDY_ACCEPT_LOSS] = "check the newest files; to accept the loss, stop the node and run 'shoal rescue --repair'",
+    [REMEDY_JOIN_AGAIN] =
+        "to join again, start with an empty directory and a new ticket; keep this one until 'shoal status' is ok",
+    [REMEDY_JOIN_AND_REMOVE] = "join again with an empty directory and a new ticket, then run 'shoal remove' on the "
+                               "old member; keep this directory until 'shoal status' is ok",
+    [REMEDY_RESTORE_OR_JOIN] = "restore the original, or join again with an empty directory and a new ticket; keep "
+                               "this one until 'shoal status' is ok",
+    [REMEDY_RESTORE_OR_REBUILD] =
+        "restore the matching one, or all parts of one copy. Otherwise move it away and run 'shoal node --rebuild'",
+    [REMEDY_RESTORE_OR_REFETCH] =
+        "restore the original, or move it away so that this node fetches its chunks from other nodes",
+    [REMEDY_REMOVE_COPY] = "check that the other node is running, and then remove this directory once 'shoal status' "
+                           "reports all arcs healthy",
+
+    [REMEDY_REMOVE_IF_GONE] = "run 'shoal remove {number}' if it will not return",
+    [REMEDY_CANCEL_JOIN] = "run 'shoal remove {number}' to cancel the join",
+    [REMEDY_PURGE_OR_ADD_NODE] = "remove files with 'shoal rm --now', or add a node",
+    [REMEDY_START_OR_PURGE] = "start the node that 'shoal status' names, or remove files with 'shoal rm --now'",
+    [REMEDY_RESTORE_FILE] = "repair the file with 'shoal restore BACKUP NAME'",
+    [REMEDY_REPLACE_FORGED] =
+        "put it again, or remove it with 'shoal rm --now', and with --ciphertext if its name is unreadable",
+    [REMEDY_REMOVE_VERSIONS] = "remove some with 'shoal rm --version' first",
+    [REMEDY_COPY_AND_REMOVE] = "copy the file, and remove it with 'shoal rm --fence'",
+    [REMEDY_REMOVE_KEYS] = "use 'shoal space rm --all' to remove the keys too",
+
     [REMEDY_READ_LOG] = "read the node's log before you stop it",
     [REMEDY_CHECK_DISK] = "check the disk, and restart the node when the disk works",
     [REMEDY_WATCH_DISK] = "if it happens again, replace the disk",
@@ -142,4 +167,11 @@ void remedy_print(char text[PHRASE_SIZE], struct remedy remedy) {
         add_field(text, at, &remedy);
         at = add_until(text, end + 1, "{");
     }
+}
+
+const char *remedy_refusal(char text[PHRASE_SIZE], const char *cause, struct remedy remedy) {
+    text[0] = '\0';
+    phrase_add(text, "%s; ", cause);
+    remedy_print(text, remedy);
+    return text;
 }

@@ -50,6 +50,26 @@ enum remedy_kind {
     REMEDY_REPAIR_OR_FORCE,
     REMEDY_RESTORE_QUORUM,
 
+    /* Refused starts */
+    REMEDY_ACCEPT_LOSS,
+    REMEDY_JOIN_AGAIN,
+    REMEDY_JOIN_AND_REMOVE,
+    REMEDY_RESTORE_OR_JOIN,
+    REMEDY_RESTORE_OR_REBUILD,
+    REMEDY_RESTORE_OR_REFETCH,
+    REMEDY_REMOVE_COPY,
+
+    /* Refused requests */
+    REMEDY_REMOVE_IF_GONE,
+    REMEDY_CANCEL_JOIN,
+    REMEDY_PURGE_OR_ADD_NODE,
+    REMEDY_START_OR_PURGE,
+    REMEDY_RESTORE_FILE,
+    REMEDY_REPLACE_FORGED,
+    REMEDY_REMOVE_VERSIONS,
+    REMEDY_COPY_AND_REMOVE,
+    REMEDY_REMOVE_KEYS,
+
     /* Disks */
     REMEDY_READ_LOG,
     REMEDY_CHECK_DISK,
@@ -93,5 +113,7 @@ struct remedy {
 const char *remedy_template(enum remedy_kind kind);
 /* Appends the sentence. */
 void remedy_print(char text[PHRASE_SIZE], struct remedy remedy);
+/* Writes "CAUSE; SENTENCE" to `text`, and returns that. */
+const char *remedy_refusal(char text[PHRASE_SIZE], const char *cause, struct remedy remedy);
 
 #endif

@@ -3,16 +3,17 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/base/remedy.h"
 #include "node/files/internal.h"
 
-const char *files_remedy(int status) {
+const char *files_remedy(int status, char text[PHRASE_SIZE]) {
     switch (status) {
     case ERR_UNAVAILABLE:
     case ERR_TIMEOUT:
         return "no quorum responded; check with 'shoal status' that enough nodes are running";
     case ERR_NO_SPACE:
-        return "disk full: no space left on the nodes that store this data; remove files with 'shoal rm --now', or add "
-               "a node";
+        return remedy_refusal(text, "disk full: no space left on the nodes that store this data",
+                              (struct remedy){.kind = REMEDY_PURGE_OR_ADD_NODE});
     case ERR_NOT_FOUND:
         return "no such file; see 'shoal ls'";
     case ERR_PRECONDITION:
@@ -20,8 +21,8 @@ const char *files_remedy(int status) {
     case ERR_ABORTED:
         return "the upload took too long and was aborted; retry";
     case ERR_CORRUPT:
-        return "a chunk is missing or corrupt, and no intact copy was found; repair the file with 'shoal restore "
-               "BACKUP NAME'";
+        return remedy_refusal(text, "a chunk is missing or corrupt, and no intact copy was found",
+                              (struct remedy){.kind = REMEDY_RESTORE_FILE});
     case ERR_DAMAGED:
         return "a file's metadata is corrupt on every node; look for 'damage' in the nodes' logs, which name the file";
     case ERR_STALE:
@@ -55,9 +56,9 @@ const char *files_remedy(int status) {
 
 void files_fail(struct files_result *result, int status, const char *verb, const char *name, size_t name_size,
                 const char *remedy) {
-    char shown[NAME_SHOWN_SIZE];
+    char shown[NAME_SHOWN_SIZE], text[PHRASE_SIZE];
     if (!remedy) {
-        remedy = files_remedy(status);
+        remedy = files_remedy(status, text);
     }
     name_show(name, name_size, shown);
     *result = (struct files_result){.status = status};

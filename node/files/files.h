@@ -17,6 +17,7 @@
 #ifndef SHOAL_FILES_H
 #define SHOAL_FILES_H
 
+#include "node/base/phrase.h"
 #include "node/groups/requests/idempotency.h"
 #include "node/chunks/chunks.h"
 #include "node/txns/txns.h"
@@ -68,8 +69,8 @@ struct files_result {
     struct digest chunk; /* put with a chunk_version */
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
-/* The default error text for a status. */
-const char *files_remedy(int status);
+/* The default error text for a status. It may be composed in `text`. */
+const char *files_remedy(int status, char text[PHRASE_SIZE]);
 
 /* Whether the swarm's version allows this name. */
 bool files_allow_name(const struct files *f, const struct name *name);

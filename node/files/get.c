@@ -17,6 +17,7 @@
 
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/base/remedy.h"
 #include "node/files/pin_internal.h"
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
@@ -469,7 +470,8 @@ static void part_failed(struct files_get *g, int status, bool lost) {
         if (status == ERR_NOT_FOUND) {
             status = ERR_CORRUPT;
         }
-        (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at, files_remedy(status));
+        char text[PHRASE_SIZE];
+        (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at, files_remedy(status, text));
         get_fail(g, status, remedy);
     } else {
         g->recheck = true;
@@ -758,9 +760,10 @@ static void begin_with_row(struct files_get *g, const struct name_row *row, int 
         return;
     }
     if (!reader_verifies_row(g, row) && !name_row_intact(row)) {
-        get_fail(
-            g, ERR_CORRUPT,
-            "the stored file is corrupt: it does not match its digest; repair it with 'shoal restore BACKUP NAME'");
+        char text[PHRASE_SIZE];
+        get_fail(g, ERR_CORRUPT,
+                 remedy_refusal(text, "the stored file is corrupt: it does not match its digest",
+                                (struct remedy){.kind = REMEDY_RESTORE_FILE}));
         return;
     }
 

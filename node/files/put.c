@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/base/remedy.h"
 #include "node/files/put_internal.h"
 
 void put_chunk_free(struct files_put *p, struct put_chunk *chunk) {
@@ -213,10 +214,11 @@ static void put_time_out(struct files_put *p) {
         put_fail(p, ERR_UNAVAILABLE, NULL);
         return;
     }
-    put_fail(
-        p, ERR_NO_SPACE,
-        "disk full: one node that stores this data has no space left, and another does not respond; start the node "
-        "that 'shoal status' names, or remove files with 'shoal rm --now'");
+    char text[PHRASE_SIZE];
+    put_fail(p, ERR_NO_SPACE,
+             remedy_refusal(text,
+                            "disk full: one node that stores this data has no space left, and another does not respond",
+                            (struct remedy){.kind = REMEDY_START_OR_PURGE}));
 }
 
 static void put_fire(struct timer *t) {

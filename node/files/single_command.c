@@ -6,11 +6,12 @@
 
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/base/remedy.h"
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 
-#define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
+#define TOO_MANY_VERSIONS "the name has more than 256 old versions"
 _Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
 
 struct single_command {
@@ -78,7 +79,9 @@ static void single_fail(struct single_command *s, int status, struct files_resul
     } else if (status == ERR_INVALID) {
         files_fail(result, status, s->verb, s->text, s->text_size, FILES_NO_OBJECT_LOCK);
     } else if (status == ERR_TOO_LARGE) {
-        files_fail(result, status, s->verb, s->text, s->text_size, TOO_MANY_VERSIONS);
+        char text[PHRASE_SIZE];
+        files_fail(result, status, s->verb, s->text, s->text_size,
+                   remedy_refusal(text, TOO_MANY_VERSIONS, (struct remedy){.kind = REMEDY_REMOVE_VERSIONS}));
     } else {
         files_fail_at(s->files, &s->name, result, status, s->verb, s->text, s->text_size);
     }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/base/file_record.h"
+#include "node/base/remedy.h"
 #include "node/base/s3_record.h"
 #include "node/files/tree_internal.h"
 
@@ -298,7 +299,9 @@ static void fence_read(void *ctx, int status, const struct raft_config *config, 
     if (c->is_abandoned) {
         fail(c, ERR_CLOSED, NULL);
     } else if (status == 0 && page_open(result, size, &page) == 0 && page_has_fence_of(&page, &c->from)) {
-        fail(c, ERR_REFUSED, "the name is guarded by a lock; copy the file, and remove it with 'shoal rm --fence'");
+        char text[PHRASE_SIZE];
+        fail(c, ERR_REFUSED,
+             remedy_refusal(text, "the name is guarded by a lock", (struct remedy){.kind = REMEDY_COPY_AND_REMOVE}));
     } else {
         await_stream(c);
     }

@@ -9,6 +9,7 @@
 
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/base/remedy.h"
 
 const char *parts_key_name(enum parts_key key) {
     static const char *const names[PARTS_KEYS] = {[PARTS_KEY_FOUNDING] = "identity.founding",
@@ -140,10 +141,8 @@ static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], ch
     bool meta_known = chunks->found && chunks->generation == meta->generation;
     if (log_known || meta_known) {
         const char *foreign = log_known ? "meta/" : "log/";
-        return misfit(why,
-                      "%s is from another copy of this directory; restore the matching one, or all parts of one copy. "
-                      "Otherwise move it away and run 'shoal node --rebuild'",
-                      foreign);
+        return misfit(why, "%s is from another copy of this directory; %s", foreign,
+                      remedy_template(REMEDY_RESTORE_OR_REBUILD));
     }
     return misfit(why, "log/ and meta/ are from different copies of this directory; restore all parts of one copy");
 }
@@ -175,9 +174,8 @@ void parts_without_log(struct part_row rows[DISK_ENVS]) {
 enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t id[32], char why[PARTS_WHY_MAX]) {
     const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META], *chunks = &rows[DISK_CHUNKS];
     if (!log->found || !meta->found) {
-        return misfit(
-            why, "%s/ holds no node data; restore the original, or join again with an empty directory and a new ticket",
-            log->found ? "meta" : "log");
+        return misfit(why, "%s/ holds no node data; %s", log->found ? "meta" : "log",
+                      remedy_template(REMEDY_RESTORE_OR_JOIN));
     }
     if (judge_owner(rows, id, why) == PARTS_MISFIT) {
         return PARTS_MISFIT;
@@ -187,8 +185,7 @@ enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t
     }
 
     if (chunks->found && !same_id(chunks->id, id)) {
-        return misfit(why, "chunks/ belongs to another node; restore the original, or remove it so that this node "
-                           "fetches its chunks from other nodes");
+        return misfit(why, "chunks/ belongs to another node; %s", remedy_template(REMEDY_RESTORE_OR_REFETCH));
     }
     if (chunks_go_with_log(rows)) {
         return PARTS_FIT;

@@ -34,14 +34,14 @@ static void abandon(struct service_request *r) {
     free_work(r);
 }
 
-static const char *reason_of(int status) {
+static const char *reason_of(int status, char text[PHRASE_SIZE]) {
     switch (status) {
     case ERR_LAYOUT:
         return "the bucket is not a file system; create one with 'shoal bucket create NAME layout=fs'";
     case ERR_INVALID:
         return "invalid request, or invalid name of a bucket";
     default:
-        return files_remedy(status);
+        return files_remedy(status, text);
     }
 }
 
@@ -49,7 +49,8 @@ static void call_ended(void *ctx, int status, const struct fs_response *response
     struct service_request *r = ctx;
     free_work(r);
     if (status != 0) {
-        request_refuse(r, status, reason_of(status));
+        char text[PHRASE_SIZE];
+        request_refuse(r, status, reason_of(status, text));
     } else {
         request_reply(r, &(const struct client_message){.kind = CLIENT_FS_REPLY, .u.fs_response = *response});
     }

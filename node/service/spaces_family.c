@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/remedy.h"
 #include "node/wire/name.h"
 #include "node/service/operation_internal.h"
 
@@ -142,8 +143,10 @@ static void renew_begin(struct service_request *r, const struct client_message *
 
 static void settings_applied(void *ctx, int status) {
     if (status == ERR_PRECONDITION) {
-        request_refuse(ctx, status,
-                       "the space still has keys or leases; use 'shoal space rm --all' to remove the keys too");
+        char text[PHRASE_SIZE];
+        request_refuse(
+            ctx, status,
+            remedy_refusal(text, "the space still has keys or leases", (struct remedy){.kind = REMEDY_REMOVE_KEYS}));
     } else {
         reply_status(ctx, status);
     }

@@ -16,6 +16,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/base/remedy.h"
 #include "node/swarm/nat_internal.h"
 
 #define CHANGE_ATTEMPTS_MAX 4
@@ -143,20 +144,20 @@ static bool others_up(const struct change *c) {
 
 static void refuse_step(struct change *c) {
     uint32_t node = c->row.node;
+    char text[PHRASE_SIZE];
     switch (c->row.state) {
     case MEMBER_GONE:
         finish(c, ERR_REFUSED, "node %" PRIu32 " has left the swarm permanently", node);
         break;
     case MEMBER_OUT:
-        finish(c, ERR_REFUSED,
-               "node %" PRIu32 " is out, and other nodes have taken over its data; run 'shoal remove %" PRIu32
-               "' if it will not return",
-               node, node);
+        finish(c, ERR_REFUSED, "node %" PRIu32 " %s", node,
+               remedy_refusal(text, "is out, and other nodes have taken over its data",
+                              (struct remedy){.kind = REMEDY_REMOVE_IF_GONE, .number = node}));
         break;
     case MEMBER_JOINING:
-        finish(c, ERR_REFUSED,
-               "node %" PRIu32 " has not finished joining; run 'shoal remove %" PRIu32 "' to cancel the join", node,
-               node);
+        finish(c, ERR_REFUSED, "node %" PRIu32 " %s", node,
+               remedy_refusal(text, "has not finished joining",
+                              (struct remedy){.kind = REMEDY_CANCEL_JOIN, .number = node}));
         break;
     default:
         finish(c, ERR_REFUSED, "node %" PRIu32 " is %s", node, member_state_name(c->row.state));

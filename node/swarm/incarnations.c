@@ -31,6 +31,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/base/remedy.h"
 #include "node/swarm/internal.h"
 #include "node/swarm/lineage_internal.h"
 #include "node/store/store_report.h"
@@ -688,11 +689,8 @@ static void handle_clone_report(struct incarnations *inc, uint32_t node, const s
     } else if (inc->clone_age_ms > CLONE_TIMEOUT_MS && gives_way(inc)) {
         report_failed(r->params.report, ERR_IN_USE,
                       "another node runs with this identity: node %" PRIu32 " is in contact with incarnation %" PRIu64
-                      ", and this is incarnation %" PRIu64
-                      ". One data directory is a copy of the other; check that the other node is running, and then "
-                      "remove this directory%s",
-                      node, why->heard.life.number, inc->claim.life.number,
-                      inc->rebuild == REBUILD_WAITING ? " once 'shoal status' reports all arcs healthy" : "");
+                      ", and this is incarnation %" PRIu64 ". One data directory is a copy of the other; %s",
+                      node, why->heard.life.number, inc->claim.life.number, remedy_template(REMEDY_REMOVE_COPY));
     }
 }
 

@@ -1,5 +1,6 @@
 /* Formats and delivers the node's final report; see report.h. */
 #include "node/swarm/report.h"
+#include "node/base/remedy.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -22,7 +23,8 @@ void report_failed(struct report *r, int status, const char *format, ...) {
 void report_left(struct report *r) {
     if (!r->ended) {
         r->ended = true;
-        r->left(r->ctx, "this node is no longer a member of its swarm; to join again, start with an empty directory "
-                        "and a new ticket");
+        char text[PHRASE_SIZE];
+        r->left(r->ctx, remedy_refusal(text, "this node is no longer a member of its swarm",
+                                       (struct remedy){.kind = REMEDY_JOIN_AGAIN}));
     }
 }

@@ -9,6 +9,7 @@
 #include "cli/lib/core/sealed_internal.h"
 #include "crypto/errors.h"
 #include "crypto/name_cipher.h"
+#include "node/base/remedy.h"
 
 #define ENTRIES_MAX ((size_t)1 << 24)
 
@@ -164,10 +165,8 @@ int sealed_list_next(struct client_op *op, struct client_listed *out) {
     }
 
     if (l->complete && l->forged_count > 0) {
-        client_op_fail(op, ERR_CORRUPT,
-                       "ls %s: " SEALED_FORGED " (%zu in this listing); put it again, or remove it with 'shoal rm "
-                       "--now', and with --ciphertext if its name is unreadable",
-                       l->forged, l->forged_count);
+        client_op_fail(op, ERR_CORRUPT, "ls %s: " SEALED_FORGED " (%zu in this listing); %s", l->forged,
+                       l->forged_count, remedy_template(REMEDY_REPLACE_FORGED));
     } else if (l->complete) {
         client_op_finish(op);
     }
