@@ -157,8 +157,9 @@ static void print_sources(const struct merge_run *r, const struct merge_report *
 static void print_diverging(const struct merge_run *r, const struct merge_report *report) {
     for (uint32_t i = 0; i < r->options->source_count; i++) {
         if (report->sources[i].arcs_diverging > 0) {
-            printf("%s has another state of %" PRIu32 " arcs that had only one voter. If that voter ran from an old\n"
-                   "copy, the result lacks files and keys of this directory. To read them, rescue it by itself:\n"
+            printf("%s has another state of %" PRIu32
+                   " arcs that had only one voter, or whose newest copy is corrupt.\n"
+                   "The result may lack files and keys of this directory. To read them, rescue it by itself:\n"
                    "  shoal rescue -d OTHER_DIR --from %s\n",
                    r->sources[i].path, report->sources[i].arcs_diverging, r->sources[i].path);
         }
@@ -173,6 +174,7 @@ static void print_report(const struct merge_run *r) {
     rescue_print_arcs("arcs that may lack rows, because their newest copy is corrupt: ", report->corrupt_arcs,
                       report->arcs);
     rescue_print_files(&r->watch, report->readable);
+    rescue_print_buckets(&report->repair);
     rescue_print_shortage(&report->shortage);
     print_diverging(r, report);
     printf("Each arc comes from its newest copy. Changes that reached none of these directories are lost.\n");

@@ -47,6 +47,7 @@ struct file_audit_events rescue_watch_events(struct rescue_watch *w);
 /* Runs the loop until the `done` event, and returns its status. */
 int rescue_watch_wait(struct rescue_watch *w);
 void rescue_print_losses(const struct rescue_watch *w);
+void rescue_print_buckets(const struct repair_report *report);
 void rescue_print_files(const struct rescue_watch *w, uint64_t readable);
 /* Prints nothing if no chunk lacks shards. */
 void rescue_print_shortage(const struct shard_shortage *shortage);

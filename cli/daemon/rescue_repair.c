@@ -10,18 +10,18 @@
 
 /* The other tables hold nothing that a user would miss. */
 static const char *const contents[TABLE_COUNT] = {
-    [TABLE_NAMES] = "files; missing ones of up to 32 KiB are counted, but cannot be named",
+    [TABLE_NAMES] = "files; missing ones of up to 32 KiB are counted, but named only if they have an old version",
     [TABLE_OLD_VERSIONS] = "old versions of files",
     [TABLE_REFS] = "references to chunks; they are restored from the files, and unfinished uploads are aborted",
     [TABLE_BUCKETS] = "settings of buckets, and undelivered event notifications",
-    [TABLE_FS_IN_HARD] = "file systems and their snapshots",
+    [TABLE_FS_IN_HARD] = "file systems and their snapshots; files that have lost their name move to lost+found",
     [TABLE_SPACES] = "keys of spaces, which also hold jobs and the settings of gateways",
     [TABLE_LEASES] = "leases",
     [TABLE_FENCES] = "the highest fencing tokens that files have seen",
     [TABLE_TXNS] = "unfinished transactions",
     [TABLE_CLIENTS] = "idempotency keys",
     [TABLE_ROOT] = "tickets and remote clients",
-    [TABLE_APPLIED] = "the last changes before the node stopped",
+    [TABLE_APPLIED] = "the last changes before the stop that preceded the damage",
 };
 
 static void print_report(const struct repair_report *report, const struct rescue_watch *watch) {
@@ -31,15 +31,7 @@ static void print_report(const struct repair_report *report, const struct rescue
             printf("may be incomplete: %s\n", contents[table]);
         }
     }
-    for (size_t i = 0; i < report->bucket_count; i++) {
-        const struct repair_bucket *bucket = &report->buckets[i];
-        if (bucket->names_missing > 0) {
-            printf("files missing from bucket %s: %" PRIu64 "\n", bucket->name, bucket->names_missing);
-        }
-        if (bucket->lost_settings) {
-            printf("bucket %s has lost settings; check them afterwards with 'shoal bucket stat'\n", bucket->name);
-        }
-    }
+    rescue_print_buckets(report);
     rescue_print_losses(watch);
     (void)fflush(stdout);
 }

@@ -17,7 +17,11 @@ static int compare_names(const void *a, const void *b) {
 static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
     struct rescue_watch *w = ctx;
     char text[NAME_TEXT_MAX + 1];
-    name_text(name, text);
+    if (name->bucket_size > 0) {
+        name_text(name, text);
+    } else {
+        memcpy(text, name->key, name->key_size + 1);
+    }
     if (!tfind(text, &w->names[kind], compare_names)) {
         char *copy = strdup(text);
         CHECK(copy);
@@ -79,11 +83,27 @@ void rescue_print_losses(const struct rescue_watch *w) {
         [FILE_UNREADABLE] = "files that are unreadable, because some of their data is lost",
         [FILE_VERSION_UNREADABLE] = "files with an old version that is unreadable",
         [FILE_NAME_LOST] = "files known to have been in the lost arcs (others, such as small ones, cannot be named)",
-        [FILE_ROW_LOST] = "files that have lost a version, or whose last put did not finish"};
+        [FILE_ROW_LOST] = "files that have lost a version, or whose last put did not finish",
+        [FILE_ONLY_OLD] = "files that were lost or removed, and still have an old version",
+        [SPACE_KEY_LEFT_BEHIND] = "keys that are left behind, because only an unused copy of their arc has that value",
+        [SPACE_KEYS_LOST] = "spaces that have lost keys",
+        [SPACE_NAME_LOST] = "new names of spaces whose name and settings are lost"};
     for (int kind = 0; kind < FILE_LOSSES; kind++) {
         if (w->counts[kind] > 0) {
             printf("%s: %" PRIu64 "\n", headings[kind], w->counts[kind]);
             twalk(w->names[kind], print_name);
+        }
+    }
+}
+
+void rescue_print_buckets(const struct repair_report *report) {
+    for (size_t i = 0; i < report->bucket_count; i++) {
+        const struct repair_bucket *bucket = &report->buckets[i];
+        if (bucket->names_missing > 0) {
+            printf("files missing from bucket %s: %" PRIu64 "\n", bucket->name, bucket->names_missing);
+        }
+        if (bucket->lost_settings) {
+            printf("bucket %s has lost settings; check them afterwards with 'shoal bucket stat'\n", bucket->name);
         }
     }
 }

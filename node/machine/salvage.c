@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "dht/ring.h"
 #include "node/wire/name.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/old_versions_internal.h"
@@ -17,6 +18,22 @@
 
 enum file_stage { STAGE_CURRENT, STAGE_OLD, STAGE_TREES };
 
+void salvage_cursor_set(struct salvage_cursor *cursor, struct slice key) {
+    CHECK(key.size > 0 && key.size <= sizeof(cursor->key));
+    memcpy(cursor->key, key.bytes, key.size);
+    cursor->key_size = key.size;
+}
+
+struct salvage_cursor salvage_cursor_before(const struct machine_arc *arc) {
+    struct salvage_cursor cursor = {.key_size = sizeof(arc->first)};
+    put_u64(cursor.key, arc->first);
+    return cursor;
+}
+
+bool salvage_covers(const struct salvage_scope *scope, uint64_t position) {
+    return scope->arcs[ring_arc(position, scope->bits)];
+}
+
 /* Corrupt rows are skipped. */
 static int next_row(struct txn *txn, enum txn_table table, struct salvage_cursor *cursor, struct slice *ret_value) {
     int rc = ERR_DAMAGED;
@@ -28,9 +45,7 @@ static int next_row(struct txn *txn, enum txn_table table, struct salvage_cursor
             rc = txn_seek(txn, table, after, &key, ret_value);
         }
         if (seek_has_row(rc)) {
-            CHECK(key.size > 0 && key.size <= sizeof(cursor->key));
-            memcpy(cursor->key, key.bytes, key.size);
-            cursor->key_size = key.size;
+            salvage_cursor_set(cursor, key);
         }
     }
     return rc;
@@ -87,8 +102,7 @@ int salvage_next_file(struct txn *txn, struct salvage_cursor *cursor, struct sal
     }
 }
 
-int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
-                         int (*visit)(void *ctx, const struct salvage_file *file), void *ctx) {
+int salvage_each_version(struct txn *txn, const struct machine_arc *arc, salvage_visitor *visit, void *ctx) {
     CHECK(!arc->root);
     for (enum file_stage stage = STAGE_CURRENT; stage <= STAGE_OLD; stage++) {
         struct salvage_cursor cursor = {.stage = (uint8_t)stage, .key_size = sizeof(arc->first)};
@@ -96,7 +110,7 @@ int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
         put_u64(cursor.key, arc->first);
         int rc = salvage_next_file(txn, &cursor, &file);
         while (rc == 0 && cursor.stage == stage && machine_arc_holds(arc, get_u64(cursor.key))) {
-            TRY(visit(ctx, &file));
+            TRY(visit(ctx, &(const struct salvage_version){file.version, file.is_current, .name = file.name}));
             rc = salvage_next_file(txn, &cursor, &file);
         }
         TRY(ignore_not_found(rc));

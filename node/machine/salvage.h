@@ -11,6 +11,17 @@ struct salvage_cursor {
     size_t key_size;
 };
 
+void salvage_cursor_set(struct salvage_cursor *cursor, struct slice key);
+struct salvage_cursor salvage_cursor_before(const struct machine_arc *arc);
+
+/* The part of a state that has lost rows. */
+struct salvage_scope {
+    const bool *arcs; /* 2^bits: only these are checked and changed */
+    unsigned bits;
+    bool repairs; /* a check also writes; that needs a state without corrupt rows */
+};
+bool salvage_covers(const struct salvage_scope *scope, uint64_t position);
+
 /* Identifies a loss for the user. A file in a bucket with the layout fs has the key "(inode N)". */
 struct salvage_label {
     struct name name;
@@ -39,9 +50,18 @@ struct salvage_ref {
 int salvage_next_file(struct txn *txn, struct salvage_cursor *cursor, struct salvage_file *out);
 int salvage_next_ref(struct txn *txn, struct salvage_cursor *cursor, struct salvage_ref *out);
 
-/* Visits the intact current and old versions of an arc's files, until `visit` returns an error. Trees are left out. */
-int salvage_each_version(struct txn *txn, const struct machine_arc *arc,
-                         int (*visit)(void *ctx, const struct salvage_file *file), void *ctx);
+/* A version of a file or a key, for the comparison of two copies of an arc. */
+struct salvage_version {
+    struct version id;
+    bool is_current; /* only then it has a name; a key with a lease never is */
+    bool is_key;     /* the name has no bucket, and its key is SPACE/KEY */
+    struct name name;
+};
+typedef int salvage_visitor(void *ctx, const struct salvage_version *version);
+/* These visit the versions in an arc's flat buckets, trees and spaces, until `visit` returns an error. */
+int salvage_each_version(struct txn *txn, const struct machine_arc *arc, salvage_visitor *visit, void *ctx);
+int salvage_each_tree_file(struct txn *txn, const struct machine_arc *arc, salvage_visitor *visit, void *ctx);
+int salvage_each_key(struct txn *txn, const struct machine_arc *arc, salvage_visitor *visit, void *ctx);
 
 /* fs/salvage_tree.c. The first decodes a row of TABLE_FS_IN_HARD for salvage_next_file. The second returns false unless
  * the label is that of a block. Its query tells the third whether a file with a name still has that block. */
@@ -76,6 +96,8 @@ int salvage_doubt_ref(struct txn *txn, const struct salvage_ref *ref);
 
 /* The name in a key of NAMES or PAST. Returns false for an upload, a shortened name, or a malformed key. */
 bool salvage_name_of(enum txn_table table, struct slice key, struct name *out);
+/* Moves to the next name with old versions. *ret_is_bare: it has neither a current version nor a delete marker. */
+int salvage_next_old_name(struct txn *txn, struct salvage_cursor *cursor, struct name *out, bool *ret_is_bare);
 /* Whether the version of the reference is neither stored nor being removed. */
 bool salvage_ref_is_orphan(struct txn *txn, const struct salvage_ref *ref);
 
@@ -97,16 +119,24 @@ int salvage_begin_era(struct txn *txn, const struct machine_arc *arc, uint64_t i
 int salvage_restore_root(struct txn *txn, const struct swarm_settings *settings, const struct members *members,
                          uint32_t next_node);
 
-/* ---- fs/salvage_check.c: trees that have lost rows ---- */
+/* ---- spaces/salvage_spaces.c ---- */
 
-struct salvage_tree_check {
-    const bool *arcs; /* 2^bits: only these are checked and changed */
-    unsigned bits;
-    bool repairs; /* needs a state without corrupt rows */
+struct salvage_space {
+    enum { SALVAGE_SPACE_INTACT, SALVAGE_SPACE_SHORT, SALVAGE_SPACE_RENAMED } loss;
+    struct name name; /* without a bucket; the new one, if the old one is lost */
 };
+/* Compares the next space with its head. ERR_NOT_FOUND after the last one. */
+int salvage_check_space(struct txn *txn, const struct salvage_scope *scope, struct salvage_cursor *cursor,
+                        struct salvage_space *out);
+
+/* ---- fs/salvage_check.c, fs/salvage_link.c: trees that have lost rows ---- */
+
 /* Checks the next row of any tree. ERR_DAMAGED: it belongs to the lost file *ret_lost. ERR_NOT_FOUND after the last. */
-int salvage_check_tree(struct txn *txn, const struct salvage_tree_check *check, struct salvage_cursor *cursor,
+int salvage_check_tree(struct txn *txn, const struct salvage_scope *scope, struct salvage_cursor *cursor,
                        struct name *ret_lost);
+/* Each handles the next whole tree. The first gives a name to all its inodes and blocks. ERR_NOT_FOUND. */
+int salvage_relink_tree(struct txn *txn, const struct salvage_scope *scope, struct salvage_cursor *cursor);
+int salvage_restore_markers(struct txn *txn, const struct salvage_scope *scope, struct salvage_cursor *cursor);
 /* Counts the intact directory entries of the tree in a partition. */
 int salvage_tree_entries(struct txn *txn, struct slice partition, uint64_t *ret_count);
 

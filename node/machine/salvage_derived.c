@@ -36,6 +36,28 @@ bool salvage_name_of(enum txn_table table, struct slice key, struct name *out) {
     return out->key_size <= NAME_INDEX_KEY && name_position(out) == get_u64(key.bytes);
 }
 
+int salvage_next_old_name(struct txn *txn, struct salvage_cursor *cursor, struct name *out, bool *ret_is_bare) {
+    struct row_key current;
+    struct name_head head;
+    struct slice key, value;
+    *ret_is_bare = false;
+    const int rc = txn_next(txn, TABLE_OLD_VERSIONS, (struct slice){cursor->key, cursor->key_size}, &key, &value);
+    if (!seek_has_row(rc)) {
+        return rc;
+    }
+    salvage_cursor_set(cursor, key);
+    if (rc != 0 || old_version_name_of(key, value, out) != 0 || name_head_decode(value, &head) != 0) {
+        return 0;
+    }
+
+    /* The newest version of a name comes first. */
+    memset(cursor->key + key.size - OLD_VERSIONS_TAIL, UINT8_MAX, OLD_VERSIONS_TAIL);
+    row_key_name(out, &current);
+    *ret_is_bare = !(head.attributes.system.flags & SYSTEM_MARKER) &&
+                   txn_get(txn, TABLE_NAMES, row_key_slice(&current), NULL) == ERR_NOT_FOUND;
+    return 0;
+}
+
 bool salvage_ref_is_orphan(struct txn *txn, const struct salvage_ref *ref) {
     struct row_key key;
     struct slice value;
@@ -121,8 +143,11 @@ static int restore_partition(struct apply_context *context, const struct salvage
     }
     if (row.value.kind.layout != LAYOUT_FS) {
         row.unsure = true;
-    } else if (!p->has_row) {
-        row.value.record.created_ms = CREATED_UNKNOWN_MS;
+    } else {
+        if (!p->has_row) {
+            row.value.record.created_ms = CREATED_UNKNOWN_MS;
+        }
+        TRY(machine_partition_recount(context, &row)); /* the parts of uploads */
         TRY(salvage_tree_count(context->txn, row_key_slice(&row.key), &row.value.count));
     }
     return machine_partition_put(context, &row);

@@ -11,6 +11,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/remedy.h"
 #include "node/groups/storage/stopped.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/store_report.h"
@@ -147,6 +148,7 @@ static void groups_started(void *ctx, int status) {
         report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
         return;
     }
+    journal_loss_start(n);
     rescue_start_done(n);
     int rc = create_servers(n);
     if (rc != 0) {
@@ -362,10 +364,8 @@ static void load_finish(struct boot_load *load) {
     if (self && self->state == MEMBER_GONE) {
         report_left(&n->report);
     } else if (!load->found && log->last_record > 0) {
-        report_failed(&n->report, ERR_DAMAGED,
-                      "%s; this node's membership record is lost too. Join again with an empty directory and a new "
-                      "ticket, then run 'shoal remove' on the old member",
-                      log->text);
+        report_failed(&n->report, ERR_DAMAGED, "%s; this node's membership record is lost too; %s", log->text,
+                      remedy_template(REMEDY_JOIN_AND_REMOVE));
     } else if (load->found) {
         boot_member(n, load, self);
     } else {
@@ -425,6 +425,7 @@ static int load_log(struct txn *txn, struct boot_load *load) {
     if (!load->found && !load->lost) {
         return 0;
     }
+    TRY(journal_loss_get(txn, &load->node->journal_loss));
     TRY(rescue_row_get(txn, &load->node->rescued));
     if (load->node->rescued.found) {
         roster_trust_table(load->node->roster);

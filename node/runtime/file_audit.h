@@ -16,8 +16,13 @@ enum file_loss {
     FILE_UNREADABLE,         /* the current version lacks a chunk */
     FILE_VERSION_UNREADABLE, /* a kept version lacks one */
     FILE_NAME_LOST,   /* its name was in a lost arc, and only references mention it; may be reported repeatedly */
-    FILE_LEFT_BEHIND, /* a merge has chosen a copy of its arc that may have another history */
+    FILE_LEFT_BEHIND, /* a merge has chosen a copy of its arc that is corrupt, or may have another history */
     FILE_ROW_LOST,    /* the row of one of its versions is corrupt or missing; may be reported repeatedly */
+    FILE_ONLY_OLD,    /* it has only old versions, in a partition that has lost names */
+    /* The names of the following have no bucket. Their key is SPACE or SPACE/KEY. */
+    SPACE_KEY_LEFT_BEHIND,
+    SPACE_KEYS_LOST,
+    SPACE_NAME_LOST, /* this new space gets its keys */
     FILE_LOSSES
 };
 

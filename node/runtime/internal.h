@@ -51,6 +51,9 @@ struct store_damage {
     enum { DAMAGE_NONE, DAMAGE_FOUND, DAMAGE_REPAIRED, DAMAGE_REPLACED } phase;
 };
 
+/* POSSIBLE: this start has found it, and the node may still learn that its groups have other voters. */
+enum journal_loss { JOURNAL_LOSS_NONE, JOURNAL_LOSS_POSSIBLE, JOURNAL_LOSS_STANDS };
+
 struct voter_poll {
     uint32_t node;   /* the last one that this round has queried; 0: none */
     uint32_t rounds; /* in a row that found no chunk missing or lost */
@@ -73,6 +76,7 @@ struct node {
     struct rescue_row rescued; /* found if a rescue preceded this start */
     struct repair_row repaired;
     struct store_damage damage[DISK_ENVS];
+    enum journal_loss journal_loss;
     struct voter_poll voter_poll;
     uint64_t generation;    /* given to the environments at this start (generation.c) */
     bool chunks_unverified; /* the chunk store lacks this generation, so the next start also checks all chunks */
@@ -139,6 +143,11 @@ uint32_t rescue_last_node(const struct rescue *r); /* the highest member number 
 /* rescue_start.c: the first start after a rescue */
 void rescue_start_begin(struct node *n); /* call before groups_start() */
 void rescue_start_done(struct node *n);  /* call when groups_start() has completed */
+
+/* journal_loss.c: lost records of a sole voter */
+int journal_loss_get(struct txn *txn, enum journal_loss *out); /* from DISK_LOG */
+void journal_loss_start(struct node *n); /* call after groups_start(), and before the roster settles the journal */
+void journal_loss_check(struct node *n); /* call periodically */
 
 /* generation.c: every start gives the environments a new generation number. */
 uint64_t generation_draw(struct random *random);

@@ -3,7 +3,7 @@
  *
  *   merge_new:     read_next_source -> source_read, for each source; then choose_sources
  *   merge_build:   begin_group -> read_piece -> piece_read -> piece_stored, for each piece of each group;
- *                  a group's rivals are copied first, and overwritten; then begin_audit -> files_audited
+ *                  a group's rivals are copied first, and overwritten; then arcs_copied -> begin_audit -> files_audited
  *   merge_commit:  chunks_durable -> state_durable -> log_durable
  *
  * Each of the three steps ends in finish_step, and the caller starts the next one. */
@@ -19,6 +19,7 @@
 #include "node/machine/salvage.h"
 #include "node/runtime/internal.h"
 #include "node/runtime/merge_rivals_internal.h"
+#include "node/runtime/repair_passes_internal.h"
 #include "node/store/store_report.h"
 #include "node/swarm/stored.h"
 
@@ -42,8 +43,9 @@ struct merge {
     struct rival_files left_behind;
     struct machine_cursor cursor;
     struct buf piece;
-    bool has_skipped;   /* a corrupt row */
-    uint32_t next_node; /* above all member numbers and eras so far */
+    bool has_skipped;        /* a corrupt row */
+    uint32_t next_node;      /* above all member numbers and eras so far */
+    struct repair_walk walk; /* over the corrupt arcs */
     struct file_audit *audit;
     /* The rows of the commit: */
     struct member self;
@@ -147,6 +149,10 @@ static int choose_sources(struct merge *m) {
         return ERR_NOMEM;
     }
 
+    report->repair.tables = UINT32_MAX;
+    m->walk = (struct repair_walk){.scope = {.arcs = report->corrupt_arcs, .bits = m->swarm.settings.bits},
+                                   .report = &report->repair};
+
     m->chosen[GROUPS_ROOT] = choose_source(m, GROUPS_ROOT);
     for (uint32_t arc = 0; arc < report->arcs; arc++) {
         const uint32_t source = choose_source(m, arc + 1);
@@ -245,17 +251,74 @@ static bool is_copying_rival(const struct merge *m) {
     return m->source != m->chosen[m->group];
 }
 
+static bool is_rival(const struct merge *m, uint32_t source) {
+    const uint32_t chosen = m->chosen[m->group];
+    if (source == chosen || !has_copy(m, source, m->group)) {
+        return false;
+    }
+    return is_suspect(m, chosen, m->group) ||
+           rivals_may_diverge(chosen_row(m, m->group), rescue_group(m->nodes[source], m->group));
+}
+
 /* A rival's newest files may be only in its log, so it is replayed on the target like the chosen copy. */
 static uint32_t take_next_source(struct merge *m) {
     while (m->group != GROUPS_ROOT && m->next_rival < m->params.source_count) {
         const uint32_t source = m->next_rival++;
-        const struct groups_row *row = rescue_group(m->nodes[source], m->group);
-        if (has_copy(m, source, m->group) && rivals_may_diverge(chosen_row(m, m->group), row)) {
+        if (is_rival(m, source)) {
             m->report.sources[source].arcs_diverging++;
             return source;
         }
     }
     return m->chosen[m->group];
+}
+
+/* Runs the passes from the beginning of `from` to the end of the target. */
+static int run_passes(struct merge *m, struct txn *txn, const struct machine_arc *from, bool repairs,
+                      repair_pass *const *pass) {
+    m->walk.scope.repairs = repairs;
+    for (; *pass; pass++) {
+        int rc = 0;
+        m->walk.cursor = salvage_cursor_before(from);
+        while (rc == 0) {
+            rc = (*pass)(&m->walk, txn);
+            txn_forget(txn);
+        }
+        if (rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+    }
+    return 0;
+}
+
+/* The log must not meet a tree without its head. The target has no later arc yet, so the passes cover only this one. */
+static int repair_arc(struct merge *m, struct txn *txn, const struct machine_arc *arc) {
+    static repair_pass *const listing[] = {repair_find_short_partition, repair_find_old_name, repair_check_tree_row,
+                                           repair_check_space, NULL};
+    static repair_pass *const writing[] = {repair_check_tree_row, repair_relink_tree, repair_restore_markers,
+                                           repair_restore_partition, NULL};
+    m->report.corrupt_arcs[m->group - 1] = true;
+    m->report.corrupt_count++;
+    TRY(run_passes(m, txn, arc, false, listing));
+    return run_passes(m, txn, arc, true, writing);
+}
+
+/* References and markers lie in other arcs than their names and trees. A log may have restored the name of a space. */
+static int repair_across_arcs(struct txn *txn, struct disk_op *op) {
+    static repair_pass *const passes[] = {repair_find_referenced_name, repair_restore_markers, repair_check_space,
+                                          NULL};
+    TRY(run_passes(merge_of(op), txn, &(const struct machine_arc){0}, true, passes));
+    return repair_row_put(txn, (struct repair_row){.phase = REPAIR_ROW_DONE});
+}
+
+static int skip_corrupt_row(struct merge *m, struct txn *txn, const struct machine_arc *arc) {
+    struct name name;
+    m->has_skipped = true;
+    TRY(machine_export_skip(txn, arc, &m->cursor));
+    const struct slice key = {m->cursor.key, m->cursor.key_size};
+    if (is_copying_rival(m) || !salvage_name_of(m->cursor.table, key, &name)) {
+        return 0;
+    }
+    return repair_note_loss(&m->walk, FILE_ROW_LOST, &name);
 }
 
 static int export_piece(struct txn *txn, struct disk_op *op) {
@@ -264,8 +327,7 @@ static int export_piece(struct txn *txn, struct disk_op *op) {
     buf_clear(&m->piece);
     int rc = machine_export(txn, &arc, &m->cursor, MACHINE_PIECE_MAX, &m->piece);
     if (rc == ERR_DAMAGED) {
-        m->has_skipped = true;
-        rc = machine_export_skip(txn, &arc, &m->cursor);
+        rc = skip_corrupt_row(m, txn, &arc);
     }
     return rc;
 }
@@ -279,6 +341,9 @@ static int import_piece(struct txn *txn, struct disk_op *op) {
     }
     TRY(machine_install(txn, m->group, &arc));
     TRY(salvage_index_retained(txn, &arc));
+    if (!arc.root && !is_copying_rival(m) && (m->has_skipped || is_suspect(m, m->source, m->group))) {
+        TRY(repair_arc(m, txn, &arc));
+    }
     TRY(groups_replay(txn, &arc, rescue_group(m->nodes[m->source], m->group)));
     if (is_copying_rival(m)) {
         return rivals_add(&m->left_behind, txn, &arc);
@@ -313,13 +378,7 @@ static void piece_stored(struct merge *m) {
     rivals_report(&m->left_behind, &m->params.events);
     rivals_clear(&m->left_behind);
     m->next_rival = 0;
-
-    const bool is_corrupt_arc =
-        m->group != GROUPS_ROOT && (m->has_skipped || is_suspect(m, m->chosen[m->group], m->group));
-    if (is_corrupt_arc) {
-        m->report.corrupt_arcs[m->group - 1] = true;
-        m->report.corrupt_count++;
-    }
+    repair_flush_losses(&m->walk, &m->params.events);
     m->group++;
     begin_group(m);
 }
@@ -341,6 +400,7 @@ static void piece_read(struct merge *m) {
         m->report.sources[other].arcs_used++;
     }
     m->chosen[m->group] = other;
+    repair_flush_losses(&m->walk, NULL);
     disk_write(m->target, DISK_META, prepare(m, clear_stage, begin_group));
 }
 
@@ -377,10 +437,19 @@ static void begin_audit(struct merge *m) {
         .bits = m->swarm.settings.bits,
         .lost_arcs = m->report.lost_arcs,
         .events = {.lost = file_lost, .progress = audit_progress, .done = files_audited, .ctx = m}};
+    repair_flush_losses(&m->walk, &m->params.events);
     int rc = file_audit_new(&params, &m->audit);
     if (rc != 0) {
         finish_step(m, rc);
     }
+}
+
+static void arcs_copied(struct merge *m) {
+    if (m->report.corrupt_count == 0) {
+        begin_audit(m);
+        return;
+    }
+    disk_write(m->target, DISK_META, prepare(m, repair_across_arcs, begin_audit));
 }
 
 static void begin_group(struct merge *m) {
@@ -388,7 +457,7 @@ static void begin_group(struct merge *m) {
         m->group++;
     }
     if (m->group > m->report.arcs) {
-        begin_audit(m);
+        arcs_copied(m);
         return;
     }
     m->source = take_next_source(m);
@@ -536,6 +605,8 @@ void merge_free(struct merge *m) {
     file_audit_free(m->audit);
     rivals_clear(&m->left_behind);
     buf_release(&m->piece);
+    repair_flush_losses(&m->walk, NULL);
+    free(m->report.repair.buckets);
     free(m->report.lost_arcs);
     free(m->report.corrupt_arcs);
     free(m->chosen);

@@ -6,6 +6,7 @@
  * member number, and its first start completes the rescue as after rescue_alone (rescue_start.c).
  *
  * Only a sole voter can give a group two histories. The files of its other copies are reported as FILE_LEFT_BEHIND.
+ * So are those that a corrupt copy has lost. Such a copy is repaired before its log is applied.
  *
  *   merge_new: read the sources ──▶ merge_build: copy the groups, audit the files ──▶ merge_commit */
 #ifndef SHOAL_MERGE_H
@@ -14,6 +15,7 @@
 #include "crypto/identity.h"
 #include "node/runtime/file_audit.h"
 #include "node/runtime/rescue.h"
+#include "node/runtime/state_repair.h"
 
 #define MERGE_SOURCES_MAX 64
 
@@ -28,7 +30,7 @@ struct merge_source {
     struct rescue_swarm swarm;
     uint64_t newest_ms;       /* the time of its newest change, since 1970; 0: it has none */
     uint32_t arcs, arcs_used; /* arcs that it has, and those taken from it */
-    uint32_t arcs_diverging;  /* unused arcs that may have another history than the chosen copy */
+    uint32_t arcs_diverging;  /* unused arcs that may have rows that the chosen copy lacks */
     uint32_t installing;      /* groups that are skipped, because the installation of a snapshot was interrupted */
 };
 
@@ -40,6 +42,7 @@ struct merge_report {
     bool *corrupt_arcs; /* by arc: its newest copy lacks rows; final after merge_build */
     uint64_t readable;  /* number of readable files, after merge_build */
     struct shard_shortage shortage;
+    struct repair_report repair; /* of the corrupt arcs; only its buckets are of use */
 };
 
 struct merge;

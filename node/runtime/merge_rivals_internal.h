@@ -12,11 +12,11 @@ struct rival_files {
 
 /* Whether `other` may have committed changes that `chosen` never had. */
 bool rivals_may_diverge(const struct groups_row *chosen, const struct groups_row *other);
-/* Adds the current files of the arc, while `txn` holds a rival's state. */
+/* Adds the current files and keys of the arc, while `txn` holds a rival's state. */
 int rivals_add(struct rival_files *files, struct txn *txn, const struct machine_arc *arc);
 /* Removes the current and the old versions of the arc, while `txn` holds the chosen state. */
 int rivals_subtract(struct rival_files *files, struct txn *txn, const struct machine_arc *arc);
-/* Reports each file as FILE_LEFT_BEHIND. */
+/* Reports each as FILE_LEFT_BEHIND or SPACE_KEY_LEFT_BEHIND. */
 void rivals_report(const struct rival_files *files, const struct file_audit_events *events);
 void rivals_clear(struct rival_files *files);
 

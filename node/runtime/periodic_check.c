@@ -107,6 +107,7 @@ static void check_fire(struct timer *timer) {
     log_flush_suppressed(n->params.log);
     disks_check(n);
     store_damage_check(n);
+    journal_loss_check(n);
     check_address(n);
     monitor_check(&n->monitor, &view);
     timer_start(&n->timers, &n->look, view.now_ms + CHECK_INTERVAL_MS);

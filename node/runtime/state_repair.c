@@ -1,6 +1,4 @@
-/*
- * Each of the two steps is a list of passes. A pass handles one item in each call, and ends with ERR_NOT_FOUND. One
- * disk operation is pending at a time, and makes as many calls as fit.
+/* Each of the two steps is a list of passes. One disk operation is pending at a time, and makes as many calls as fit.
  */
 #include "node/runtime/state_repair.h"
 
@@ -10,21 +8,17 @@
 #include "dht/ring.h"
 #include "node/base/container.h"
 #include "node/groups/storage/stopped.h"
-#include "node/machine/salvage.h"
 #include "node/runtime/internal.h"
+#include "node/runtime/repair_passes_internal.h"
 #include "node/store/store_report.h"
 
 #define OP_CALLS 1024
 #define OP_NAMES 64
 #define NO_GROUP UINT32_MAX
-#define BIT(table) (1u << (table))
-#define FILE_TABLES (BIT(TABLE_NAMES) | BIT(TABLE_OLD_VERSIONS))
 /* A node drops these rows by itself. A staged snapshot without its corrupt row would pass for complete. */
-#define TRANSIENT_TABLES (BIT(TABLE_STAGE) | BIT(TABLE_LOG))
+#define TRANSIENT_TABLES (TABLE_BIT(TABLE_STAGE) | TABLE_BIT(TABLE_LOG))
 
 _Static_assert(TABLE_COUNT <= 32, "a set of tables fits a number");
-
-typedef int repair_pass(struct state_repair *r, struct txn *txn);
 
 struct state_repair {
     struct disk_op op;
@@ -36,7 +30,8 @@ struct state_repair {
     uint32_t group_count;
     bool *is_affected; /* by group: the repair may change its rows */
     bool *no_arcs;
-    bool is_stopped, is_writing, is_resumed;
+    bool is_stopped, is_resumed;
+    enum journal_loss journal_loss;
     uint32_t era;               /* the highest one that may have been used */
     struct machine_time latest; /* of any group */
     uint64_t rows_deleted;
@@ -45,15 +40,17 @@ struct state_repair {
     repair_pass *const *pass; /* the list ends with NULL */
     void (*passes_ended)(struct state_repair *r);
     uint32_t item; /* the pass's table or group */
-    struct salvage_cursor cursor;
-    struct name lost[OP_NAMES]; /* found by the pending operation */
-    uint32_t lost_count;
+    struct repair_walk walk;
 };
+
+static struct state_repair *repair_of(struct repair_walk *walk) {
+    return CONTAINER(walk, struct state_repair, walk);
+}
 
 /* ---- groups ---- */
 
 static bool has_lost(const struct state_repair *r, uint32_t tables) {
-    return (r->report.tables & tables) != 0;
+    return repair_has_lost(&r->walk, tables);
 }
 
 static bool is_held(const struct state_repair *r, uint32_t group) {
@@ -88,16 +85,17 @@ static struct machine_arc arc_of(const struct state_repair *r, uint32_t group) {
 
 /* Moves the cursor to the next row, which is in the table r->item. ERR_DAMAGED: that row is corrupt. */
 static int next_row(struct state_repair *r, struct txn *txn, struct slice *ret_key) {
-    for (; r->item < TABLE_COUNT; r->item++, r->cursor.key_size = 0) {
+    for (; r->item < TABLE_COUNT; r->item++, r->walk.cursor.key_size = 0) {
         struct slice key, value;
-        if (BIT(r->item) & TRANSIENT_TABLES) {
+        if (TABLE_BIT(r->item) & TRANSIENT_TABLES) {
             continue;
         }
-        const int rc = txn_next(txn, r->item, (struct slice){r->cursor.key, r->cursor.key_size}, &key, &value);
+        const int rc =
+            txn_next(txn, r->item, (struct slice){r->walk.cursor.key, r->walk.cursor.key_size}, &key, &value);
         if (rc == 0 || rc == ERR_DAMAGED) {
-            memcpy(r->cursor.key, key.bytes, key.size);
-            r->cursor.key_size = key.size;
-            *ret_key = (struct slice){r->cursor.key, key.size};
+            memcpy(r->walk.cursor.key, key.bytes, key.size);
+            r->walk.cursor.key_size = key.size;
+            *ret_key = (struct slice){r->walk.cursor.key, key.size};
         }
         if (rc != ERR_NOT_FOUND) {
             return rc;
@@ -108,7 +106,8 @@ static int next_row(struct state_repair *r, struct txn *txn, struct slice *ret_k
 
 /* ---- the passes that list the losses ---- */
 
-static int find_corrupt_row(struct state_repair *r, struct txn *txn) {
+static int find_corrupt_row(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     struct slice key;
     const int rc = next_row(r, txn, &key);
     if (rc != ERR_DAMAGED) {
@@ -118,15 +117,17 @@ static int find_corrupt_row(struct state_repair *r, struct txn *txn) {
     if (group != NO_GROUP) {
         r->is_affected[group] = is_held(r, group);
     }
-    r->report.tables |= BIT(r->item);
+    r->report.tables |= TABLE_BIT(r->item);
     r->report.corrupt_rows++;
-    if (salvage_name_of(r->item, key, &r->lost[r->lost_count])) {
-        r->lost_count++;
+    struct name name;
+    if (!salvage_name_of(r->item, key, &name)) {
+        return 0;
     }
-    return 0;
+    return repair_note_loss(walk, FILE_ROW_LOST, &name);
 }
 
-static int find_lost_tables(struct state_repair *r, struct txn *txn) {
+static int find_lost_tables(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     struct repair_row earlier;
     TRY(repair_row_get(txn, &earlier));
     r->is_resumed = earlier.phase == REPAIR_ROW_BEGUN;
@@ -135,25 +136,26 @@ static int find_lost_tables(struct state_repair *r, struct txn *txn) {
     }
     for (enum txn_table table = 0; table < TABLE_COUNT; table++) {
         if (store_report_affects(disk_report(r->disk, DISK_META), table)) {
-            r->report.tables |= BIT(table);
+            r->report.tables |= TABLE_BIT(table);
         }
     }
     return ERR_NOT_FOUND;
 }
 
 /* The group of a missing row is unknown, and the restoring of references may write in any arc. */
-static int survey_group(struct state_repair *r, struct txn *txn) {
+static int survey_group(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     const uint32_t group = r->item++;
     if (group == r->group_count) {
         return ERR_NOT_FOUND;
     }
     const struct groups_row *row = rescue_group(r->node, group);
-    const bool affects_all = disk_report(r->disk, DISK_META)->incomplete || has_lost(r, BIT(TABLE_REFS));
+    const bool affects_all = disk_report(r->disk, DISK_META)->incomplete || has_lost(r, TABLE_BIT(TABLE_REFS));
     if (affects_all || is_sole(r, group) || row->applied.missing == RAFT_CORRUPT) {
         r->is_affected[group] = is_held(r, group);
     }
     if (is_sole(r, group) && (row->stateless || disk_report(r->disk, DISK_LOG)->last_record > 0)) {
-        r->report.tables |= BIT(TABLE_APPLIED);
+        r->report.tables |= TABLE_BIT(TABLE_APPLIED);
     }
     r->latest.stamp_ms = MAX(r->latest.stamp_ms, row->stamp_ms);
     r->latest.wall_ms = MAX(r->latest.wall_ms, row->wall_ms);
@@ -161,80 +163,6 @@ static int survey_group(struct state_repair *r, struct txn *txn) {
     const struct machine_arc arc = arc_of(r, group);
     const int rc = salvage_raise_number(txn, &arc, &r->era);
     return rc == ERR_DAMAGED ? 0 : rc;
-}
-
-static struct repair_bucket *find_bucket(const struct repair_report *report, const struct name *bucket) {
-    for (size_t i = 0; i < report->bucket_count; i++) {
-        if (strcmp(report->buckets[i].name, bucket->bucket) == 0) {
-            return &report->buckets[i];
-        }
-    }
-    return NULL;
-}
-
-static struct repair_bucket *add_bucket(struct repair_report *report, const struct name *bucket) {
-    struct repair_bucket *grown = realloc(report->buckets, (report->bucket_count + 1) * sizeof(*grown));
-    if (!grown) {
-        return NULL;
-    }
-    report->buckets = grown;
-    struct repair_bucket *entry = &grown[report->bucket_count++];
-    *entry = (struct repair_bucket){0};
-    memcpy(entry->name, bucket->bucket, sizeof(entry->name));
-    return entry;
-}
-
-static int find_short_partition(struct state_repair *r, struct txn *txn) {
-    struct salvage_partition partition;
-    TRY(salvage_next_partition(txn, &r->cursor, &partition));
-    const bool lost_settings = !partition.has_row && has_lost(r, BIT(TABLE_BUCKETS));
-    if (!r->is_affected[group_at(r, partition.position)] || (!lost_settings && partition.names_missing == 0)) {
-        return 0;
-    }
-    struct repair_bucket *entry = find_bucket(&r->report, &partition.bucket);
-    if (!entry) {
-        entry = add_bucket(&r->report, &partition.bucket);
-    }
-    if (!entry) {
-        return ERR_NOMEM;
-    }
-    entry->names_missing += partition.names_missing;
-    entry->lost_settings |= lost_settings;
-    return 0;
-}
-
-static bool is_orphan(const struct state_repair *r, struct txn *txn, const struct salvage_ref *ref) {
-    return r->is_affected[group_at(r, name_position(&ref->name))] && salvage_ref_is_orphan(txn, ref);
-}
-
-static int find_lost_name(struct state_repair *r, struct txn *txn) {
-    struct salvage_ref ref;
-    if (!has_lost(r, FILE_TABLES)) {
-        return ERR_NOT_FOUND;
-    }
-    TRY(salvage_next_ref(txn, &r->cursor, &ref));
-    /* A pending reference belongs to a recent file, or to a put that has failed. */
-    const bool may_have_existed = !ref.is_pending || find_bucket(&r->report, &ref.name);
-    if (may_have_existed && is_orphan(r, txn, &ref)) {
-        r->lost[r->lost_count++] = ref.name;
-    }
-    return 0;
-}
-
-/* Both steps run this pass. */
-static int check_tree_row(struct state_repair *r, struct txn *txn) {
-    const struct salvage_tree_check check = {.arcs = r->is_affected + 1, .bits = r->bits, .repairs = r->is_writing};
-    if (!has_lost(r, BIT(TABLE_FS_IN_HARD))) {
-        return ERR_NOT_FOUND;
-    }
-    const int rc = salvage_check_tree(txn, &check, &r->cursor, &r->lost[r->lost_count]);
-    if (rc != ERR_DAMAGED) {
-        return rc;
-    }
-    if (!r->is_writing) {
-        r->lost_count++;
-    }
-    return 0;
 }
 
 static enum repair_verdict judge(const struct state_repair *r) {
@@ -259,7 +187,7 @@ static enum repair_verdict judge(const struct state_repair *r) {
     if (state->emptied) {
         return REPAIR_NO_ROWS;
     }
-    if (has_learner || (has_lost(r, BIT(TABLE_REFS)) && !has_all_names)) {
+    if (has_learner || (has_lost(r, TABLE_BIT(TABLE_REFS)) && !has_all_names)) {
         return REPAIR_NEEDS_OTHERS;
     }
     return REPAIR_POSSIBLE;
@@ -267,7 +195,8 @@ static enum repair_verdict judge(const struct state_repair *r) {
 
 /* ---- the passes that write ---- */
 
-static int record_begin(struct state_repair *r, struct txn *txn) {
+static int record_begin(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     for (uint32_t group = 0; group < r->group_count; group++) {
         if (r->is_affected[group] && !is_sole(r, group)) {
             TRY(groups_distrust_state(txn, group, rescue_group(r->node, group)));
@@ -278,7 +207,8 @@ static int record_begin(struct state_repair *r, struct txn *txn) {
 }
 
 /* If more rows fail than were listed, the disk is getting worse, and the operator has not given those up. */
-static int delete_corrupt_row(struct state_repair *r, struct txn *txn) {
+static int delete_corrupt_row(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     struct slice key;
     const int rc = next_row(r, txn, &key);
     if (rc != ERR_DAMAGED) {
@@ -291,20 +221,9 @@ static int delete_corrupt_row(struct state_repair *r, struct txn *txn) {
     return txn_del(txn, r->item, key);
 }
 
-static int restore_partition(struct state_repair *r, struct txn *txn) {
-    struct salvage_partition partition;
-    if (!has_lost(r, FILE_TABLES | BIT(TABLE_BUCKETS))) {
-        return ERR_NOT_FOUND;
-    }
-    TRY(salvage_next_partition(txn, &r->cursor, &partition));
-    if (!r->is_affected[group_at(r, partition.position)]) {
-        return 0;
-    }
-    return salvage_restore_partition(txn, &partition);
-}
-
 /* The log is applied now, because the names in it need their references too. */
-static int restore_group(struct state_repair *r, struct txn *txn) {
+static int restore_group(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     const uint32_t group = r->item++;
     if (group == r->group_count) {
         return ERR_NOT_FOUND;
@@ -314,11 +233,11 @@ static int restore_group(struct state_repair *r, struct txn *txn) {
     }
     const struct groups_row *row = rescue_group(r->node, group);
     const struct machine_arc arc = arc_of(r, group);
-    if (arc.root && has_lost(r, BIT(TABLE_ROOT))) {
+    if (arc.root && has_lost(r, TABLE_BIT(TABLE_ROOT))) {
         TRY(salvage_restore_root(txn, &rescue_swarm_row(r->node)->settings, rescue_members(r->node),
                                  rescue_last_node(r->node) + 1));
     }
-    if (has_lost(r, BIT(TABLE_OLD_VERSIONS) | BIT(TABLE_ABORTED))) {
+    if (has_lost(r, TABLE_BIT(TABLE_OLD_VERSIONS) | TABLE_BIT(TABLE_ABORTED))) {
         TRY(salvage_index_retained(txn, &arc));
     }
     if (!is_sole(r, group)) {
@@ -326,29 +245,31 @@ static int restore_group(struct state_repair *r, struct txn *txn) {
     }
 
     TRY(groups_complete_state(txn, group, &arc, row, r->latest));
-    if (!arc.root && has_lost(r, BIT(TABLE_SPACES) | BIT(TABLE_LEASES))) {
+    if (!arc.root && has_lost(r, TABLE_BIT(TABLE_SPACES) | TABLE_BIT(TABLE_LEASES))) {
         TRY(salvage_begin_era(txn, &arc, row->last, r->era + 1));
     }
-    if (has_lost(r, BIT(TABLE_REFS))) {
+    if (has_lost(r, TABLE_BIT(TABLE_REFS))) {
         return salvage_abort_uploads(txn, &arc); /* the audit does not follow their parts */
     }
     return 0;
 }
 
 /* The leader settles a pending reference, and then frees its chunk. */
-static int release_orphan(struct state_repair *r, struct txn *txn) {
+static int release_orphan(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     struct salvage_ref ref;
-    if (!has_lost(r, FILE_TABLES | BIT(TABLE_OUTBOX))) {
+    if (!has_lost(r, FILE_TABLES | TABLE_BIT(TABLE_OUTBOX))) {
         return ERR_NOT_FOUND;
     }
-    TRY(salvage_next_ref(txn, &r->cursor, &ref));
-    if (!r->is_affected[group_at(r, ring_position(&ref.digest))] || !is_orphan(r, txn, &ref)) {
+    TRY(salvage_next_ref(txn, &r->walk.cursor, &ref));
+    if (!r->is_affected[group_at(r, ring_position(&ref.digest))] || !repair_is_orphan(walk, txn, &ref)) {
         return 0;
     }
     return salvage_doubt_ref(txn, &ref);
 }
 
-static int record_end(struct state_repair *r, struct txn *txn) {
+static int record_end(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
     TRY(repair_row_put(txn, (struct repair_row){REPAIR_ROW_DONE, r->report.tables}));
     return ERR_NOT_FOUND;
 }
@@ -361,16 +282,16 @@ static void finish(struct state_repair *r, int status) {
 
 static int pass_run(struct txn *txn, struct disk_op *op) {
     struct state_repair *r = CONTAINER(op, struct state_repair, op);
-    for (uint32_t i = 0; i < OP_CALLS && r->lost_count < OP_NAMES; i++) {
-        const int rc = (*r->pass)(r, txn);
+    for (uint32_t i = 0; i < OP_CALLS && r->walk.loss_count < OP_NAMES; i++) {
+        const int rc = (*r->pass)(&r->walk, txn);
         txn_forget(txn);
         if (rc == ERR_NOT_FOUND) {
             r->pass++;
             r->item = 0;
-            r->cursor = (struct salvage_cursor){0};
+            r->walk.cursor = (struct salvage_cursor){0};
             return 0;
         }
-        if (rc != 0 || (r->is_writing && txn_space_left(txn) == 0)) {
+        if (rc != 0 || (r->walk.scope.repairs && txn_space_left(txn) == 0)) {
             return rc;
         }
     }
@@ -384,9 +305,7 @@ static void pass_advanced(struct disk_op *op, int status) {
     if (r->is_stopped) {
         return;
     }
-    while (r->lost_count > 0) {
-        r->events.lost(r->events.ctx, FILE_ROW_LOST, &r->lost[--r->lost_count]);
-    }
+    repair_flush_losses(&r->walk, &r->events);
     if (status != 0) {
         finish(r, status);
     } else if (*r->pass) {
@@ -398,7 +317,7 @@ static void pass_advanced(struct disk_op *op, int status) {
 
 static void submit(struct state_repair *r) {
     r->op = (struct disk_op){.run = pass_run, .done = pass_advanced};
-    if (r->is_writing) {
+    if (r->walk.scope.repairs) {
         disk_write(r->disk, DISK_META, &r->op);
     } else {
         disk_read(r->disk, DISK_META, &r->op);
@@ -411,11 +330,23 @@ static void run_passes(struct state_repair *r, repair_pass *const *passes, void 
     submit(r);
 }
 
+/* The node has served since that loss, so to accept it changes no row of any group. */
+static void add_journal_loss(struct state_repair *r) {
+    if (r->report.verdict == REPAIR_NEEDLESS) {
+        memset(r->is_affected, 0, r->group_count * sizeof(bool));
+        r->report.verdict = REPAIR_POSSIBLE;
+    }
+    r->report.tables |= TABLE_BIT(TABLE_APPLIED);
+}
+
 static void losses_listed(struct state_repair *r) {
     static const enum remedy_kind remedies[] = {[REPAIR_NO_ROWS] = REMEDY_RESTORE_STATE,
                                                 [REPAIR_REPLICATED] = REMEDY_START_TO_REBUILD,
                                                 [REPAIR_NEEDS_OTHERS] = REMEDY_COMBINE_NOW};
     r->report.verdict = judge(r);
+    if (r->journal_loss != JOURNAL_LOSS_NONE) {
+        add_journal_loss(r);
+    }
     r->report.remedy = remedies[r->report.verdict];
     finish(r, 0);
 }
@@ -451,7 +382,7 @@ static void rows_restored(struct state_repair *r) {
         .bits = r->bits,
         .lost_arcs = r->no_arcs,
         .events = {.lost = file_lost, .progress = audit_progress, .done = refs_restored, .ctx = r}};
-    if (!has_lost(r, BIT(TABLE_REFS))) {
+    if (!has_lost(r, TABLE_BIT(TABLE_REFS))) {
         refs_restored(r, 0);
         return;
     }
@@ -463,23 +394,35 @@ static void rows_restored(struct state_repair *r) {
 
 /* The repair's own row now keeps the node from starting, so the store's report has only new losses from here on. */
 static void begin_durable(struct state_repair *r) {
-    static repair_pass *const passes[] = {delete_corrupt_row, check_tree_row, restore_partition,
-                                          restore_group,      release_orphan, NULL};
+    static repair_pass *const passes[] = {delete_corrupt_row,     repair_check_tree_row,    repair_relink_tree,
+                                          repair_restore_markers, repair_restore_partition, restore_group,
+                                          repair_check_space,     release_orphan,           NULL};
     disk_settle(r->disk, DISK_META);
     run_passes(r, passes, rows_restored);
 }
 
 void state_repair_apply(struct state_repair *r) {
     static repair_pass *const passes[] = {record_begin, NULL};
-    CHECK(r->report.verdict == REPAIR_POSSIBLE && !*r->pass && !r->is_writing);
-    r->is_writing = true;
+    CHECK(r->report.verdict == REPAIR_POSSIBLE && !*r->pass && !r->walk.scope.repairs);
+    r->walk.scope.repairs = true;
     run_passes(r, passes, begin_durable);
+}
+
+static int journal_loss_run(struct txn *txn, struct disk_op *op) {
+    return journal_loss_get(txn, &CONTAINER(op, struct state_repair, op)->journal_loss);
 }
 
 int state_repair_new(struct disk *disk, const struct rescue *node, const struct file_audit_events *events,
                      struct state_repair **ret_repair) {
-    static repair_pass *const passes[] = {find_corrupt_row, find_lost_tables, survey_group, find_short_partition,
-                                          find_lost_name,   check_tree_row,   NULL};
+    static repair_pass *const passes[] = {find_corrupt_row,
+                                          find_lost_tables,
+                                          survey_group,
+                                          repair_find_short_partition,
+                                          repair_find_referenced_name,
+                                          repair_find_old_name,
+                                          repair_check_tree_row,
+                                          repair_check_space,
+                                          NULL};
     struct state_repair *r = calloc(1, sizeof(*r));
     if (!r) {
         return ERR_NOMEM;
@@ -496,7 +439,11 @@ int state_repair_new(struct disk *disk, const struct rescue *node, const struct 
         state_repair_free(r);
         return ERR_NOMEM;
     }
-    run_passes(r, passes, losses_listed);
+    r->walk = (struct repair_walk){.scope = {.arcs = r->is_affected + 1, .bits = r->bits}, .report = &r->report};
+    r->pass = passes;
+    r->passes_ended = losses_listed;
+    r->op = (struct disk_op){.run = journal_loss_run, .done = pass_advanced};
+    disk_read(disk, DISK_LOG, &r->op);
     *ret_repair = r;
     return 0;
 }
@@ -515,6 +462,7 @@ void state_repair_stop(struct state_repair *r) {
 void state_repair_free(struct state_repair *r) {
     if (r) {
         file_audit_free(r->audit);
+        repair_flush_losses(&r->walk, NULL);
         free(r->report.buckets);
         free(r->is_affected);
         free(r->no_arcs);

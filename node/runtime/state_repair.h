@@ -27,6 +27,7 @@ struct repair_bucket {
     char name[NAME_BUCKET_MAX + 1];
     uint64_t names_missing; /* without the corrupt ones */
     bool lost_settings;
+    uint32_t partitions; /* a bit for each one with either loss */
 };
 
 struct repair_report {

@@ -122,6 +122,35 @@ void scenario_sole_derived(struct script *s) {
     fixture_end(d);
 }
 
+static bool counts_corruption_after_restart(struct sim_fixture *d) {
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    expect_start(d);
+    fixture_run_for(d, SOON_MS);
+    if (d->script->failed) {
+        return false;
+    }
+    const struct corruption_tally tally = node_corruption(only_node(d)->node);
+    return tally.found > tally.mended;
+}
+
+/* The state has the changes of the lost record, but the node cannot know that. */
+void scenario_sole_journal(struct script *s) {
+    struct sim_fixture *d = with_files(s);
+    fixture_keep_records(d, 1);
+    script_require(s, fixture_put(d, 1, "last", CHUNKY) == 0, "a file is stored");
+    fixture_run_for(d, SOON_MS);
+    fixture_lose_records(d, 1, 0, 1);
+    for (int i = 0; i < 3; i++) {
+        script_expect(s, counts_corruption_after_restart(d), "a restart hides the loss of journal records");
+    }
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    repair(d, 0);
+    for (int i = 0; i < 2; i++) {
+        script_expect(s, !counts_corruption_after_restart(d), "an accepted loss still counts");
+    }
+    fixture_end(d);
+}
+
 /* Each cut comes a little later. After it, the node must refuse to start unless the repair is complete. */
 void scenario_sole_cut(struct script *s) {
     struct sim_fixture *d = with_files(s);

@@ -378,6 +378,7 @@
     X(sole_unreadable, "sole-unreadable", "I23, the only copy of the names is unreadable for one start")               \
     X(sole_names, "sole-names", "I23, the only copy loses a name, and is repaired")                                    \
     X(sole_derived, "sole-derived", "I23, the only copy loses each table that follows from others")                    \
+    X(sole_journal, "sole-journal", "I23, lost records of the only journal count until a repair accepts them")         \
     X(sole_cut, "sole-cut", "I23, power cuts during the repair of lost references")                                    \
     X(state_left, "state-left", "I8, rows that rot on two nodes, and the third is lost")                               \
     X(state_differs, "state-differs", "I8, a row of a follower's state that was written wrong")                        \

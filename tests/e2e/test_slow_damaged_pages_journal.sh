@@ -26,3 +26,23 @@ expect 0 "$page is given up" with_bad_sector "$journal" "$offset" shoal 1 rescue
 with_bad_sector "$journal" "$offset" starts || fail "$page: the node does not start after the repair"
 find_missing
 ! grep -vx last "$work/missing" || fail "$page: other files are lost"
+stop_node 1
+
+page='log: a corrupt record'
+reset_node
+printf 'damaged!' | dd of="$journal" bs=1 seek="$(grep -abo the-last-file "$journal" | cut -d: -f1)" conv=notrunc status=none
+for run in first second third; do
+    start 1
+    put 1 "$work/files/last" "docs/$run" >/dev/null || fail "$page: cannot store"
+    says 1 7 '^degraded' || fail "$page: the $run start hides the loss"
+    grep -q 'shoal rescue --repair' "$work/stdout" || fail "$page: no remedy"
+    stop_node 1
+done
+refused 1 'repeat the command with --yes' "the loss needs consent" shoal 1 rescue --repair
+expect 0 "$page is given up" shoal 1 rescue --repair --yes
+for run in first second; do
+    start 1
+    wait_for 30 "$page: the verdict after the repair" says 1 0 .
+    must_be_same 1 "docs/$run" "$work/files/last"
+    stop_node 1
+done

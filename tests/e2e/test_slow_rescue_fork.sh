@@ -10,6 +10,8 @@ store() { # PREFIX
         random_file "$work/$1-$i" $((i * 10000))
         put 1 "$work/$1-$i" "files/$1-$i" || fail "a put fails"
     done
+    put 1 "$work/$1-1" "tree/folder/$1" || fail "a put into a file system fails"
+    shoal 1 kv put app "$1" value >/dev/null || fail "cannot store a key"
 }
 
 laptop_has_all() {
@@ -18,6 +20,9 @@ laptop_has_all() {
 
 found 1 --arcs 4
 join 2 1 --role part-time
+shoal 1 bucket create tree layout=fs >/dev/null || fail "cannot create a file system"
+echo common | put 1 - tree/common || fail "a put into a file system fails"
+shoal 1 kv put app common value >/dev/null || fail "cannot store a key"
 await_healthy 1 2
 stop_node 1
 cp -a "$work/1" "$work/backup"
@@ -41,7 +46,10 @@ ok "the laptop refuses an old copy that has overtaken its counters"
 
 kill_nodes 1 2
 "$SHOAL" rescue -d "$work/3" --from "$work/1" "$work/2" --yes >"$work/report" || fail "the rescue fails"
-grep -q "left behind.*: $FILES\$" "$work/report" || fail "a wrong count: $(cat "$work/report")"
+grep -qx '  tree/folder/laptop' "$work/report" || fail "the report omits a file system: $(cat "$work/report")"
+grep -qx '  app/laptop' "$work/report" || fail "the report omits a key: $(cat "$work/report")"
+! grep common "$work/report" || fail "the report names data of both histories"
+grep -q "^files.*left behind.*: $((FILES + 1))\$" "$work/report" || fail "a wrong count: $(cat "$work/report")"
 grep -qF "shoal rescue -d OTHER_DIR --from $work/2" "$work/report" || fail "no remedy: $(cat "$work/report")"
 expect 0 "the advised rescue" "$SHOAL" rescue -d "$work/4" --from "$work/2" --yes
 start 3

@@ -3,28 +3,26 @@
  *
  *   lost row   danger                              repair
  *   block      it reads as zeros                   the holes of the file become blocks that cannot be read
- *   inode      its directory cannot be listed      the entry is deleted
+ *   inode      its directory cannot be listed      a file's entry is deleted
  *   hold       its chunk is settled as dead        a hold that is never released
  *   head       new files overwrite old inodes      its numbers rise above all that are in use
- *   marker     the bucket passes for a flat one    it is written again
+ *
+ * salvage_link.c then recovers the rows that no name leads to.
  */
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "dht/ring.h"
-#include "node/machine/fs/fs_internal.h"
-#include "node/machine/salvage.h"
+#include "node/machine/fs/salvage_internal.h"
 
 #define NUMBER_SIZE sizeof(uint64_t)
 #define HOLES_MAX 65536 /* of one file; a sparse one may have billions */
 #define HOLD_FOR_EVER UINT32_MAX
 
 struct tree_row {
-    const struct salvage_tree_check *check;
+    const struct salvage_scope *scope;
+    struct fs_request request;
     struct fs_tree tree;
     struct row_key key;
     uint8_t tag; /* for a past row, that of its original */
@@ -33,23 +31,47 @@ struct tree_row {
     struct name *lost;
 };
 
-static bool covers(const struct salvage_tree_check *check, struct slice key) {
-    return check->arcs[ring_arc(get_u64(key.bytes), check->bits)];
+/* Returns ERR_DAMAGED. */
+static int report_lost(const struct tree_row *row, struct slice entry) {
+    fs_salvage_path(&row->tree, row->number, entry, row->lost);
+    return ERR_DAMAGED;
 }
 
-/* Returns ERR_DAMAGED. A name that is no text is left out. */
-static int report_lost(const struct tree_row *row, struct slice entry) {
-    char text[NAME_KEY_MAX + 1];
-    const int inode_size = snprintf(text, sizeof(text), "(inode %" PRIu64 ")", row->number);
-    *row->lost = *row->tree.name;
-    if (entry.size > 0) {
-        (void)snprintf(text + inode_size, sizeof(text) - (size_t)inode_size, "/%.*s", (int)entry.size,
-                       (const char *)entry.bytes);
+/* ---- rows in place of lost ones ---- */
+
+static uint64_t last_number_of(const struct row_key *key) {
+    return get_u64(key->bytes + key->size - NUMBER_SIZE);
+}
+
+/* The keys of its past rows continue with the epoch of their replacement. */
+static void past_prefix(const struct fs_tree *tree, const struct row_key *key, struct row_key *out) {
+    fs_key(tree, FS_TAG_PAST, out);
+    fs_key_add(out, key->bytes + tree->base.size, key->size - tree->base.size);
+    fs_key_add(out, "", 1);
+}
+
+static int put_dated(struct fs_tree *tree, const struct row_key *key, uint64_t epoch, const struct schema *schema,
+                     const void *value) {
+    uint8_t bytes[FS_EPOCH_SIZE];
+    put_u64(bytes, epoch);
+    buf_append(&tree->context->row, bytes, sizeof(bytes));
+    return fs_plain_put(tree, key, schema, value);
+}
+
+/* An earlier epoch would hide the past rows from their snapshots, and the next change would overwrite one. */
+int fs_salvage_replace(struct fs_tree *tree, const struct row_key *key, const struct schema *schema,
+                       const void *value) {
+    struct row_key past;
+    uint64_t epoch = 1;
+    int rc;
+    past_prefix(tree, key, &past);
+    const size_t prefix_size = past.size;
+    while ((rc = fs_plain_seek(tree, prefix_size, &past, NULL)) == 0 && fs_key_can_grow(&past)) {
+        epoch = last_number_of(&past);
+        fs_key_add(&past, "", 1);
     }
-    if (name_set_key(row->lost, text, strlen(text)) != 0) {
-        CHECK(name_set_key(row->lost, text, (size_t)inode_size) == 0);
-    }
-    return ERR_DAMAGED;
+    TRY(ignore_not_found(rc));
+    return put_dated(tree, key, epoch, schema, value);
 }
 
 /* ---- inodes ---- */
@@ -72,24 +94,28 @@ static int sum_blocks(struct fs_tree *tree, uint64_t inode, uint64_t *ret_bytes)
     }
 }
 
-/* The blocks date from the first epoch, so that snapshots do not show holes either. */
-static int fill_holes(struct fs_tree *tree, const struct fs_inode *inode) {
+/* For a past inode, the blocks last from the request's snapshot until the inode's replacement. */
+static int fill_holes(struct tree_row *row, const struct fs_inode *inode) {
+    struct fs_tree *tree = &row->tree;
     uint32_t filled = 0;
     for (uint64_t index = 0; index * FS_BLOCK < inode->size && filled < HOLES_MAX; index++) {
         const struct fs_block lost = {
             .revision = 1, .chunk.size = FS_BLOCK, .valid = (uint32_t)MIN(inode->size - index * FS_BLOCK, FS_BLOCK)};
-        uint8_t epoch[FS_EPOCH_SIZE];
-        struct row_key key;
-        bool exists;
+        struct row_key key, past;
+        struct slice value;
         fs_block_key(tree, inode->number, index, &key);
-        TRY(row_exists(tree->txn, TABLE_FS_IN_HARD, &key, &exists));
-        if (exists) {
+        const int rc = fs_row_get(tree, &key, &value);
+        if (rc != ERR_NOT_FOUND) {
+            TRY(rc);
             continue;
         }
-        put_u64(epoch, 1);
-        buf_append(&tree->context->row, epoch, sizeof(epoch));
-        schema_encode(&fs_block_schema, &lost, &tree->context->row);
-        TRY(apply_put_row(tree->context, TABLE_FS_IN_HARD, &key));
+        if (row->is_past) {
+            past_prefix(tree, &key, &past);
+            fs_key_add_number(&past, last_number_of(&row->key));
+            TRY(put_dated(tree, &past, tree->request->snapshot, &fs_block_schema, &lost));
+        } else {
+            TRY(fs_salvage_replace(tree, &key, &fs_block_schema, &lost));
+        }
         filled++;
     }
     return 0;
@@ -106,28 +132,29 @@ static int check_inode(struct tree_row *row) {
     if (bytes >= inode.stored) {
         return 0;
     }
-    if (row->check->repairs) {
-        TRY(fill_holes(&row->tree, &inode));
+    if (row->scope->repairs) {
+        TRY(fill_holes(row, &inode));
     }
     return report_lost(row, (struct slice){0});
 }
 
-/* ---- entries ---- */
-
-static int restore_markers(const struct tree_row *row) {
-    const struct name *name = row->tree.name;
-    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
-        struct row_key key;
-        bool exists;
-        row_key_bucket(name->bucket, name->bucket_size, partition, &key);
-        TRY(row_exists(row->tree.txn, TABLE_FS_IN_HARD, &key, &exists));
-        if (!exists && covers(row->check, row_key_slice(&key))) {
-            cbor_put_uint(&row->tree.context->row, LAYOUT_FS);
-            TRY(apply_put_row(row->tree.context, TABLE_FS_IN_HARD, &key));
-        }
+/* Checks the file as the first snapshot that has this version of its inode sees it. */
+static int check_past_inode(struct tree_row *row, uint64_t written) {
+    struct row_key snapshot;
+    fs_key_of(&row->tree, FS_TAG_SNAPSHOT, written, &snapshot);
+    TRY(fs_plain_seek(&row->tree, row->tree.base.size + 1, &snapshot, NULL));
+    row->request.snapshot = last_number_of(&snapshot);
+    if (row->request.snapshot >= last_number_of(&row->key)) {
+        return 0;
     }
-    return 0;
+    const int rc = check_inode(row);
+    if (rc == ERR_DAMAGED) {
+        return report_lost(row, (struct slice){0}); /* also if the current inode is corrupt */
+    }
+    return rc;
 }
+
+/* ---- entries ---- */
 
 static int check_entry(struct tree_row *row) {
     const size_t name_at = row->tree.base.size + 1 + NUMBER_SIZE;
@@ -136,7 +163,8 @@ static int check_entry(struct tree_row *row) {
     if (rc != ERR_CORRUPT && rc != ERR_DAMAGED) {
         return rc;
     }
-    if (row->check->repairs) {
+    const bool is_of_directory = row->key.bytes[row->key.size - 1] == '/';
+    if (row->scope->repairs && !is_of_directory) {
         TRY(apply_del_row(row->tree.context, TABLE_FS_IN_HARD, &row->key));
     }
     return report_lost(row, (struct slice){row->key.bytes + name_at, row->key.size - name_at});
@@ -176,6 +204,18 @@ static int restore_head_and_hold(struct tree_row *row, struct slice value) {
         const uint64_t epoch = get_u64(value.bytes);
         head.next_inode = MAX(head.next_inode, row->number + 1);
         head.epoch = MAX(head.epoch, epoch);
+    } else if (row->tag == FS_TAG_ORPHAN) {
+        head.next_inode = MAX(head.next_inode, last_number_of(&row->key) + 1); /* FS_REAP would delete a new file */
+    } else if (row->tag == FS_TAG_OLD) {
+        head.orphanings = MAX(head.orphanings, ~last_number_of(&row->key));
+    } else if (row->tag == FS_TAG_BACKLINK) {
+        head.backlinks = MAX(head.backlinks, FS_BACKLINKS_SOME);
+    }
+    if (row->tag == FS_TAG_ENTRY && value.size == FS_EPOCH_SIZE + NUMBER_SIZE) {
+        head.next_inode = MAX(head.next_inode, get_u64(value.bytes + FS_EPOCH_SIZE) + 1);
+    }
+    if (row->is_past) {
+        head.epoch = MAX(head.epoch, last_number_of(&row->key));
     }
     if (row->tag == FS_TAG_BLOCK && value.size > FS_EPOCH_SIZE) {
         TRY(restore_hold(row, value));
@@ -192,11 +232,11 @@ static int restore_head_and_hold(struct tree_row *row, struct slice value) {
 /* Returns false for a row without a number, such as a marker or the head. */
 static bool parse_key(struct tree_row *row, struct name *ret_tree) {
     const struct row_key *key = &row->key;
-    if (key->size <= NUMBER_SIZE) {
+    if (!fs_salvage_tree_of(row_key_slice(key), ret_tree)) {
         return false;
     }
     size_t at = NUMBER_SIZE + 1 + key->bytes[NUMBER_SIZE];
-    row->is_past = at < key->size && key->bytes[at] == FS_TAG_PAST;
+    row->is_past = key->bytes[at] == FS_TAG_PAST;
     if (row->is_past) {
         at++;
     }
@@ -205,7 +245,7 @@ static bool parse_key(struct tree_row *row, struct name *ret_tree) {
     }
     row->tag = key->bytes[at];
     row->number = get_u64(key->bytes + at + 1);
-    return fs_name_of((const char *)key->bytes + NUMBER_SIZE + 1, key->bytes[NUMBER_SIZE], ret_tree) == 0;
+    return true;
 }
 
 static int check_row(struct tree_row *row) {
@@ -214,39 +254,40 @@ static int check_row(struct tree_row *row) {
     if (rc != 0) {
         return scan_end(rc); /* the rows that depend on a corrupt one report it */
     }
-    if (row->check->repairs) {
+    const uint64_t written = value.size >= FS_EPOCH_SIZE ? get_u64(value.bytes) : 0;
+    if (row->scope->repairs) {
         TRY(restore_head_and_hold(row, value));
     }
-    /* The deletion of a bucket leaves some rows for later, but none of its root directory. */
-    const bool is_of_root = (row->tag == FS_TAG_INODE || row->tag == FS_TAG_ENTRY) && row->number == FS_ROOT;
-    if (row->check->repairs && is_of_root && !row->is_past) {
-        TRY(restore_markers(row));
+    if (row->tag == FS_TAG_INODE && row->is_past) {
+        return check_past_inode(row, written);
     }
-    if (row->tag == FS_TAG_INODE && !row->is_past) {
+    /* The rows that a rollback rewrites are of different ages, and may not match although none is lost. */
+    if (row->is_past || (fs_is_rolling_back(&row->tree) && written > row->tree.head.rollback_epoch)) {
+        return 0;
+    }
+    if (row->tag == FS_TAG_INODE) {
         return check_inode(row);
     }
-    if (row->tag == FS_TAG_ENTRY && !row->is_past) {
+    if (row->tag == FS_TAG_ENTRY) {
         return check_entry(row);
     }
     return 0;
 }
 
-int salvage_check_tree(struct txn *txn, const struct salvage_tree_check *check, struct salvage_cursor *cursor,
+int salvage_check_tree(struct txn *txn, const struct salvage_scope *scope, struct salvage_cursor *cursor,
                        struct name *ret_lost) {
-    const struct fs_request request = {0};
     struct apply_context context = {.txn = txn, .effects = &(struct machine_effects){0}};
-    struct tree_row row = {.check = check, .lost = ret_lost};
+    struct tree_row row = {.scope = scope, .lost = ret_lost};
     struct name name;
     struct slice key;
     TRY(txn_next(txn, TABLE_FS_IN_HARD, (struct slice){cursor->key, cursor->key_size}, &key, NULL));
     row_key_set(&row.key, key);
-    memcpy(cursor->key, key.bytes, key.size);
-    cursor->key_size = key.size;
-    if (!parse_key(&row, &name) || !covers(check, key)) {
+    salvage_cursor_set(cursor, key);
+    if (!parse_key(&row, &name) || !salvage_covers(scope, get_u64(key.bytes))) {
         return 0;
     }
 
-    TRY(scan_end(fs_tree_init(&row.tree, txn, &name, &request))); /* only a repair needs the head */
+    TRY(scan_end(fs_tree_init(&row.tree, txn, &name, &row.request))); /* only a repair needs the head */
     buf_init(&context.row, MACHINE_ROW_MAX);
     row.tree.context = &context;
     const int rc = check_row(&row);

@@ -5,14 +5,43 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/fs/fs_internal.h"
-#include "node/machine/salvage.h"
+#include "node/machine/fs/salvage_internal.h"
 
 #define LABEL_START "(inode "
 /* The version of a label has a check of its name, the index of a block, and the start of the nonce of its chunk. */
 #define INDEX_AT 4
 #define NONCE_AT 8
+
+bool fs_salvage_tree_of(struct slice key, struct name *out) {
+    const size_t bucket_at = sizeof(uint64_t) + 1;
+    if (key.size <= bucket_at || key.size <= bucket_at + key.bytes[bucket_at - 1]) {
+        return false;
+    }
+    return fs_name_of((const char *)key.bytes + bucket_at, key.bytes[bucket_at - 1], out) == 0;
+}
+
+/* A name that is no text is left out. */
+void fs_salvage_path(const struct fs_tree *tree, uint64_t inode, struct slice entry, struct name *out) {
+    struct reversed_path path = {.end = NAME_KEY_MAX};
+    char text[NAME_KEY_MAX + 1];
+    *out = *tree->name;
+    const bool has_path =
+        entry.size > 0 && fs_path_of(tree, inode, (struct space_bytes){entry.bytes, entry.size}, false, &path) == 0;
+    if (has_path && name_set_key(out, (const char *)path.bytes + path.start, path.end - path.start) == 0) {
+        return;
+    }
+
+    const size_t inode_size = (size_t)snprintf(text, sizeof(text), LABEL_START "%" PRIu64 ")", inode);
+    if (entry.size > 0) {
+        (void)snprintf(text + inode_size, sizeof(text) - inode_size, "/%.*s", (int)entry.size,
+                       (const char *)entry.bytes);
+    }
+    if (name_set_key(out, text, strlen(text)) != 0) {
+        CHECK(name_set_key(out, text, inode_size) == 0);
+    }
+}
 
 static bool make_label(const struct name *tree, uint64_t inode, uint64_t index, const struct fs_chunk *chunk,
                        struct salvage_label *out) {
@@ -59,17 +88,11 @@ static void take_block(struct txn *txn, const uint8_t *rest, bool is_past, struc
 bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, struct salvage_file *out) {
     const size_t number_size = sizeof(uint64_t);
     struct fs_inode inode;
-    if (key.size <= number_size) {
-        return false;
-    }
-    const size_t base = number_size + 1 + key.bytes[number_size];
-    if (key.size <= base) {
-        return false;
-    }
-    if (fs_name_of((const char *)key.bytes + number_size + 1, key.bytes[number_size], &out->name) != 0) {
+    if (!fs_salvage_tree_of(key, &out->name)) {
         return false;
     }
 
+    const size_t base = number_size + 1 + out->name.bucket_size;
     const bool is_past = key.bytes[base] == FS_TAG_PAST;
     const size_t tag_at = is_past ? base + 1 : base;
     out->is_current = false;
@@ -88,6 +111,59 @@ bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, str
     return true;
 }
 
+/* Two histories can give one number and count of changes to different files, but hardly the same times. */
+static struct version version_of(const struct fs_tree *tree, const struct fs_inode *inode) {
+    const uint64_t numbers[] = {inode->number, inode->content, inode->size, (uint64_t)inode->modified_ns,
+                                (uint64_t)inode->changed_ns};
+    const struct digest_part parts[] = {{tree->base.bytes, tree->base.size}, {numbers, sizeof(numbers)}};
+    struct digest digest;
+    struct version id;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    memcpy(id.bytes, digest.bytes, sizeof(id.bytes));
+    return id;
+}
+
+/* Returns false unless the key is that of an intact file's entry. */
+static bool read_file(struct txn *txn, const struct row_key *key, struct salvage_version *out) {
+    const struct fs_request request = {0};
+    struct name name;
+    struct fs_tree tree = {.txn = txn, .name = &name, .request = &request};
+    struct fs_inode inode;
+    if (!fs_salvage_tree_of(row_key_slice(key), &name)) {
+        return false;
+    }
+    row_key_bucket_of(&name, &tree.base);
+    const size_t directory_at = tree.base.size + 1, entry_at = directory_at + sizeof(uint64_t);
+    if (key->bytes[tree.base.size] != FS_TAG_ENTRY || key->size <= entry_at) {
+        return false;
+    }
+    if (fs_entry_get(&tree, key, &inode) != 0 || fs_is_directory(&inode)) {
+        return false;
+    }
+    *out = (struct salvage_version){.id = version_of(&tree, &inode), .is_current = true};
+    const struct slice entry = {key->bytes + entry_at, key->size - entry_at};
+    fs_salvage_path(&tree, get_u64(key->bytes + directory_at), entry, &out->name);
+    return true;
+}
+
+int salvage_each_tree_file(struct txn *txn, const struct machine_arc *arc, salvage_visitor *visit, void *ctx) {
+    struct row_key at, last;
+    machine_range(arc, &at, &last);
+    for (;;) {
+        struct salvage_version file;
+        struct slice key;
+        const int rc = txn_next(txn, TABLE_FS_IN_HARD, row_key_slice(&at), &key, NULL);
+        if (rc != 0 || key.size < sizeof(uint64_t) || !machine_arc_holds(arc, get_u64(key.bytes))) {
+            return ignore_not_found(rc);
+        }
+        row_key_set(&at, key);
+        if (read_file(txn, &at, &file)) {
+            TRY(visit(ctx, &file));
+        }
+        txn_forget(txn);
+    }
+}
+
 static void count_inode(struct slice key, struct slice value, struct bucket_count *count) {
     struct fs_inode inode;
     if (value.size < FS_EPOCH_SIZE || get_u64(key.bytes + key.size - sizeof(uint64_t)) == FS_ROOT) {
@@ -100,6 +176,7 @@ static void count_inode(struct slice key, struct slice value, struct bucket_coun
         count->names++;
         count->bytes += inode.stored;
     } else {
+        count->old_versions++;
         count->old_bytes += inode.stored;
     }
 }
