@@ -10,6 +10,7 @@ struct clients {
     struct timer timer;    /* calls intake_tick() while any body is being received */
     struct usage usage;    /* of all connections */
     size_t unused_credit;  /* granted to multiplexed requests beyond their initial credit */
+    size_t small_extra;    /* reserved for small files that take no turn (credit.c) */
     uint32_t shared_slots; /* that have pages */
 };
 

@@ -19,6 +19,8 @@
  * as much, there is no credit ahead. */
 #define UNUSED_MAX (6 * MIB)      /* on one connection */
 #define UNUSED_MAX_ALL (32 * MIB) /* on the node */
+/* The credit of all small files beyond their initial one, until they are stored. Further ones take turns. */
+#define SMALL_EXTRA_MAX (8 * MIB)
 
 static size_t beyond_initial(uint64_t credit) {
     return credit > MULTIPLEX_INITIAL_CREDIT ? credit - MULTIPLEX_INITIAL_CREDIT : 0;
@@ -46,6 +48,25 @@ static bool reserve_body(struct request_stream *s) {
         account_charge(account, RESOURCE_BODY_BYTES, charge, s->body_max);
     }
     return *charge >= s->body_max;
+}
+
+/* So does a file that is smaller than a chunk, because a turn would reserve a whole one. One more byte of credit shows
+ * whether the file is longer than announced. */
+static bool reserve_file(struct request_stream *s) {
+    struct connection *c = s->connection;
+    if (s->received > s->small_size) {
+        return false;
+    }
+    if (s->small_extra > 0 || s->small_size < MULTIPLEX_INITIAL_CREDIT) {
+        return true;
+    }
+    const size_t extra = beyond_initial(s->small_size + 1);
+    if (c->clients->small_extra + extra > SMALL_EXTRA_MAX) {
+        return false;
+    }
+    s->small_extra = extra;
+    c->clients->small_extra += extra;
+    return true;
 }
 
 static void grant_up_to(struct request_stream *s, uint64_t wanted) {
@@ -135,6 +156,8 @@ void credit_read_done(struct request_stream *s) {
     }
     if (reserve_body(s)) {
         grant_up_to(s, s->body_max - s->received);
+    } else if (reserve_file(s)) {
+        grant_up_to(s, s->small_size + 1 - s->received);
     } else if (c->trials < TRIALS_MAX && TAILQ_EMPTY(&c->queued)) {
         take_turns(s, UPLOAD_ON_TRIAL);
     } else {
@@ -155,9 +178,16 @@ void credit_use(struct request_stream *s, size_t size) {
     set_credit(s, s->credit - size);
 }
 
-void credit_release(struct request_stream *s) {
+static void end_grants(struct request_stream *s) {
     set_credit(s, 0);
     set_stage(s, UPLOAD_SMALL);
+}
+
+void credit_release(struct request_stream *s) {
+    struct clients *all = s->connection->clients;
+    CHECK(all->small_extra >= s->small_extra);
+    all->small_extra -= s->small_extra;
+    end_grants(s);
 }
 
 /* Keeps the body charged to the connection while the request runs. A transaction is charged in full, because the intake
@@ -165,7 +195,7 @@ void credit_release(struct request_stream *s) {
  * stored. */
 void credit_end(struct request_stream *s) {
     size_t most = s->body_max > 0 ? s->body_max : MULTIPLEX_INITIAL_CREDIT;
-    credit_release(s);
+    end_grants(s);
     account_charge(&s->connection->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES],
                    MIN(s->received, most));
 }

@@ -311,6 +311,9 @@ static int stream_open(struct connection *c, const struct client_message *messag
                                  .has_large_window = open.window >= CLIENT_DATA_MAX,
                                  .credit = MULTIPLEX_INITIAL_CREDIT,
                                  .body_max = op ? op->body_max : 0};
+    if (message->kind == CLIENT_PUT && message->u.put.size < CHUNK_PLAIN_MAX) {
+        s->small_size = (size_t)message->u.put.size;
+    }
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
 
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);

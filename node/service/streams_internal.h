@@ -33,6 +33,8 @@ struct request_stream {
     uint64_t credit;          /* bytes of its body that the client may still send */
     uint64_t received;        /* bytes of its body */
     size_t body_max;          /* that of its operation */
+    size_t small_size;        /* the announced size of a put that is smaller than a chunk, or else 0 */
+    size_t small_extra;       /* its part of that of struct clients */
     uint32_t weight;          /* a measure of its largest response, if it is a read */
     bool has_large_window;    /* it may get a whole chunk in one frame */
     bool reading;             /* its weight counts in the connection's `reads` */
