@@ -58,6 +58,9 @@ int shoal_stage_for(struct shoal *s, const char *staged_prefix, const char *fina
  * object. Each then sends its request only after a stat. A handle with master keys always does so, and the nodes do so
  * in a bucket with a default. */
 void shoal_protect_sse(struct shoal *s, bool protects);
+/* Whether the handle has connected to a swarm of protocol 12 or later. A put without master keys then needs no stat,
+ * and shoal_op_warning reports each put of plain text into a bucket with a default. */
+bool shoal_nodes_check_puts(struct shoal *s);
 
 /* The keys are the files BUCKET.key in $SHOAL_BUCKET_KEYS, or else in the folder `buckets` beside the logins. These
  * functions leave their message in shoal_error. A recovery key is a secret. */

@@ -126,6 +126,7 @@ struct files_put_params {
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
     bool plain_only;
     bool is_plain_text; /* with `plain_only`: its content is known not to be encrypted */
+    bool protects_sse;  /* it fails with ERR_DENIED if it would replace an SSE object */
     bool as_stored;     /* node/wire/multiplex.h */
     /* Unless zeros, the put stores its content as one chunk with a reference of this version, and commits no name.
      * `modified_ms` of the result is the time of the reference. */

@@ -195,6 +195,9 @@ bool quota_allows(struct files *f, const struct name *name, uint64_t size, bool 
 void quota_fetch(struct files *f, const struct name *name, uint64_t size, bool renames, quota_cb *done, void *ctx);
 /* quota_known.c: returns the cache entry for a name's bucket, and creates an empty one if there is none. */
 struct known_quota *quota_known(struct files *f, const struct name *name);
+/* A caller that reads the bucket anyway announces that, and reports the result. quota_allows then sends no query. */
+void quota_expect_settings(struct files *f, const struct name *name);
+void quota_note_settings(struct files *f, const struct name *name, const struct bucket_settings *settings);
 void quota_release(struct files *f);
 
 /* policy.c: the storage policy of a name's bucket */
@@ -203,6 +206,8 @@ bool policy_is_of_fs(struct files *f, const struct name *name); /* the known one
 /* After a failure it gets the defaults. */
 typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy, bool is_fs);
 void policy_fetch(struct files *f, const struct name *name, policy_cb *done, void *ctx);
+/* Reads the bucket into the caches of kinds and of quotas. */
+void policy_refresh(struct files *f, const struct name *name, files_allowed_cb *done, void *ctx);
 /* Proposes a command once in the name's group; after files_check_allowed, unless that is for BUCKET_OP_EXIST. */
 void policy_command(struct files *f, const struct name *name, enum bucket_operation operation, struct command *command,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx);

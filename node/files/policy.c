@@ -16,6 +16,7 @@ struct policy_query {
     struct name name;
     uint64_t sent_ms;
     enum bucket_operation operation;
+    bool notes_quota;
     policy_cb *done;
     files_allowed_cb *allowed; /* instead of `done`; NULL once it has been called */
     void *ctx;
@@ -119,6 +120,9 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
         rc = 0;
     }
 
+    if (rc == 0 && q->notes_quota) {
+        quota_note_settings(q->files, &q->name, &row.settings);
+    }
     if (rc == 0) {
         remember(q, &row);
         resume_in_order(q, &row.kind);
@@ -157,6 +161,12 @@ void files_check_allowed(struct files *f, const struct name *name, enum bucket_o
                          files_allowed_cb *done, void *ctx) {
     struct policy_query *q = query_begin(f, name, FILES_TIMEOUT_MS, ctx);
     q->operation = operation;
+    q->allowed = done;
+}
+
+void policy_refresh(struct files *f, const struct name *name, files_allowed_cb *done, void *ctx) {
+    struct policy_query *q = query_begin(f, name, FILES_TIMEOUT_MS, ctx);
+    q->notes_quota = true;
     q->allowed = done;
 }
 

@@ -180,8 +180,12 @@ static void put_report(struct files_put *p) {
         put_look_up(p);
         return;
     }
+    if (p->awaits_kind && p->result.status == 0 && !p->abandoned) {
+        return;
+    }
     p->reported = true;
     if (!p->abandoned) {
+        put_warn_if_plain(p);
         p->refs++;
         p->params.done(p->params.ctx, &p->result);
         put_unref(p);
@@ -276,6 +280,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->magic = PUT_MAGIC;
     p->files = f;
     p->params = *params;
+    p->target = params->protects_sse ? TARGET_UNCHECKED : TARGET_CHECKED;
     p->timer.fire = put_fire;
 
     put_u64(p->version.bytes, random_u64(f->params.random));

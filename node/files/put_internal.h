@@ -38,6 +38,9 @@ enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
 
 enum put_policy { POLICY_UNKNOWN, POLICY_REQUESTED, POLICY_KNOWN };
 
+/* The check of the file that a put would replace. UNCHECKED ──▶ READING ──▶ CHECKED */
+enum put_target { TARGET_CHECKED, TARGET_UNCHECKED, TARGET_READING };
+
 struct files_put {
     uint32_t magic;
     struct files *files;
@@ -87,8 +90,15 @@ struct files_put {
     struct sequence unconfirmed; /* stored chunks that may be shards, but need full copies */
 
     /* put_policy.c */
-    enum put_policy policy; /* whether the writer has the bucket's storage policy */
-    struct tree_put *tree;  /* it has continued in a bucket with the layout fs; the state is then OVER */
+    enum put_policy policy;  /* whether the writer has the bucket's storage policy */
+    struct tree_put *tree;   /* it has continued in a bucket with the layout fs; the state is then OVER */
+    uint32_t policy_lookups; /* pending ones, for which the chunks wait */
+    bool is_in_fs;           /* as those have found */
+
+    /* put_target.c */
+    enum put_target target;
+    void (*target_checked)(struct files_put *p);
+    bool awaits_kind; /* the warning of a success depends on a pending read of the bucket */
 };
 
 /* ---- put.c ---- */
@@ -126,6 +136,13 @@ void put_advance(struct files_put *p);
 
 /* ---- put_early.c ---- */
 void put_check_early(struct files_put *p);
+
+/* ---- put_target.c ---- */
+/* Fails the put if it would replace an SSE object. In any case it then calls `checked`, which must call put_unref. */
+void put_check_target(struct files_put *p, void (*checked)(struct files_put *p));
+/* Sends the command of an unchecked put. Its leader checks the bucket and the replaced file. */
+void put_send_guarded(struct files_put *p, struct command *command, groups_command_cb *done);
+void put_refuse_replacing(struct files_put *p);
 
 /* ---- put_retry.c ---- */
 void put_look_up(struct files_put *p);

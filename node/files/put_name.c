@@ -30,8 +30,14 @@ static void name_committed(struct files_put *p, const struct command_result *res
                                       .before = p->before,
                                       .modified_ms = result->modified_ms,
                                       .flags = result->flags};
-    put_warn_if_plain(p);
     put_over(p);
+}
+
+static void tree_target_checked(struct files_put *p) {
+    if (p->state == PUT_NAMING) {
+        put_continue_in_tree(p);
+    }
+    put_unref(p);
 }
 
 static void put_responded(struct files_put *p, int status, bool raced, const struct command_result *result) {
@@ -42,7 +48,11 @@ static void put_responded(struct files_put *p, int status, bool raced, const str
     }
 
     const bool belongs_in_tree = status == ERR_LAYOUT && !p->stays_flat;
-    if (belongs_in_tree && !p->cut) {
+    if (status == ERR_EXISTS && p->target == TARGET_UNCHECKED) {
+        put_refuse_replacing(p);
+    } else if (belongs_in_tree && p->target == TARGET_UNCHECKED) {
+        put_check_target(p, tree_target_checked);
+    } else if (belongs_in_tree && !p->cut) {
         put_continue_in_tree(p);
     } else if (belongs_in_tree) {
         put_release_references(p);
@@ -112,7 +122,9 @@ static void put_name(struct files_put *p) {
     }
     put_enter(p, PUT_NAMING);
     p->refs++;
-    if (!p->moves) {
+    if (p->target == TARGET_UNCHECKED) {
+        put_send_guarded(p, &c, put_named);
+    } else if (!p->moves) {
         policy_command(p->files, &p->name, put_operation(p), &c, &p->params.key, put_named, p);
     }
 }
@@ -156,12 +168,20 @@ static void move_checked(void *ctx, int status) {
 /* A move is a transaction, so it does not pass the check of policy_command. */
 static void check_bucket(struct files_put *p) {
     put_enter(p, PUT_CHECKING_QUOTA);
+    if (p->target == TARGET_UNCHECKED && !files_knows_allowed(p->files, &p->name, put_operation(p))) {
+        quota_expect_settings(p->files, &p->name); /* from put_send_guarded */
+    }
     if (p->moves && !files_knows_allowed(p->files, &p->name, put_operation(p))) {
         p->refs++;
         files_check_allowed(p->files, &p->name, put_operation(p), move_checked, p);
     } else {
         check_quota(p);
     }
+}
+
+static void closed_target_checked(struct files_put *p) {
+    put_advance(p);
+    put_unref(p);
 }
 
 /* Called when all data chunks are durable. Computes the digest and writes the last chunk lists. */
@@ -189,7 +209,12 @@ void put_advance(struct files_put *p) {
     if (p->state == PUT_DRAINING && p->active == 0) {
         put_close(p);
     }
-    if (p->state == PUT_CLOSING && p->active == 0) {
+    if (p->state != PUT_CLOSING || p->active > 0) {
+        return;
+    }
+    if (p->target == TARGET_UNCHECKED && !groups_has_feature(p->files->params.groups, FEATURE_GUARDS)) {
+        put_check_target(p, closed_target_checked);
+    } else if (p->target != TARGET_READING) {
         check_bucket(p);
     }
 }

@@ -29,17 +29,17 @@ void put_continue_in_tree(struct files_put *p) {
     files_stored(p->files, storing);
 }
 
-/* A failure to read the policy does not fail the put. It stores whole copies, which convert.c can code later. */
-static void policy_found(void *ctx, int status, const struct storage_policy *policy, bool is_fs) {
-    struct files_put *p = ctx;
+static void lookup_ended(struct files_put *p) {
     struct put_chunk *c;
-    (void)status;
-    CHECK(p->policy == POLICY_REQUESTED);
-    p->writer.policy = *policy;
+    CHECK(p->policy == POLICY_REQUESTED && p->policy_lookups > 0);
+    if (--p->policy_lookups > 0) {
+        put_unref(p);
+        return;
+    }
     p->policy = POLICY_KNOWN;
-    if (is_fs && depends_on_layout(p) && p->stays_flat) {
+    if (p->is_in_fs && depends_on_layout(p) && p->stays_flat) {
         put_fail(p, ERR_LAYOUT, NULL);
-    } else if (is_fs && depends_on_layout(p) && p->state <= PUT_DRAINING) {
+    } else if (p->is_in_fs && depends_on_layout(p) && p->state <= PUT_DRAINING) {
         put_continue_in_tree(p);
     }
 
@@ -51,6 +51,20 @@ static void policy_found(void *ctx, int status, const struct storage_policy *pol
     }
     put_reference_stored(p);
     put_unref(p);
+}
+
+/* A failure to read the policy does not fail the put. It stores whole copies, which convert.c can code later. */
+static void policy_found(void *ctx, int status, const struct storage_policy *policy, bool is_fs) {
+    struct files_put *p = ctx;
+    (void)status;
+    p->writer.policy = *policy;
+    p->is_in_fs = is_fs;
+    lookup_ended(p);
+}
+
+static void early_target_checked(struct files_put *p) {
+    put_advance(p); /* Content that is shorter than announced has no chunk whose end would do that. */
+    lookup_ended(p);
 }
 
 static void plain_checked(void *ctx, int status) {
@@ -66,25 +80,31 @@ static void plain_checked(void *ctx, int status) {
     }
 }
 
-bool put_has_policy(struct files_put *p) {
-    if (p->policy != POLICY_UNKNOWN) {
-        return p->policy == POLICY_KNOWN;
-    }
+static void look_up_bucket(struct files_put *p) {
     if (!files_knows_allowed(p->files, &p->name, put_operation(p))) {
-        p->policy = POLICY_REQUESTED;
+        p->policy_lookups++;
         p->refs++;
         files_check_allowed(p->files, &p->name, put_operation(p), plain_checked, p);
-        return false;
+        return;
     }
 
     const bool is_cached = policy_known(p->files, &p->name, &p->writer.policy);
     const bool may_need_tree = policy_is_of_fs(p->files, &p->name) && depends_on_layout(p);
-    if (is_cached && !may_need_tree) {
-        p->policy = POLICY_KNOWN;
-        return true;
+    if (!is_cached || may_need_tree) {
+        p->policy_lookups++;
+        p->refs++;
+        policy_fetch(p->files, &p->name, policy_found, p);
     }
-    p->policy = POLICY_REQUESTED;
-    p->refs++;
-    policy_fetch(p->files, &p->name, policy_found, p);
-    return false;
+}
+
+bool put_has_policy(struct files_put *p) {
+    if (p->policy == POLICY_UNKNOWN) {
+        look_up_bucket(p);
+        if (p->target == TARGET_UNCHECKED) {
+            p->policy_lookups++;
+            put_check_target(p, early_target_checked);
+        }
+        p->policy = p->policy_lookups > 0 ? POLICY_REQUESTED : POLICY_KNOWN;
+    }
+    return p->policy == POLICY_KNOWN;
 }

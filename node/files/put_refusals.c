@@ -30,7 +30,7 @@ bool put_was_withdrawn(const struct files_put *p, int status) {
 
 void put_warn_if_plain(struct files_put *p) {
     const struct attributes *attributes = &p->attributes.are;
-    if (p->result.status != 0 || !p->params.plain_only || name_is_upload(&p->name)) {
+    if (p->result.status != 0 || !p->params.plain_only || name_is_upload(&p->name) || put_stores_one_chunk(p)) {
         return;
     }
     if (p->tree && (attributes->mode & FS_TYPE) == FS_SYMLINK) {

@@ -57,14 +57,26 @@ static struct known_quota *remember(struct files *f, const struct name *name, bo
 
 /* ---- discovering a quota ----------------------------------------------------------------------------------------- */
 
+void quota_expect_settings(struct files *f, const struct name *name) {
+    if (!quota_known(f, name)->bounded) {
+        (void)remember(f, name, false, QUOTA_LEARN_MS);
+    }
+}
+
+void quota_note_settings(struct files *f, const struct name *name, const struct bucket_settings *settings) {
+    const bool has_quota = settings->names_max > 0 || settings->bytes_max > 0;
+    if (has_quota && !quota_known(f, name)->bounded) {
+        (void)remember(f, name, true, 0); /* The entry expires at once, so the next put counts the bucket. */
+    }
+}
+
 static void quota_learned(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct quota_query *q = ctx;
     struct bucket_row row = {0};
     (void)config;
     int rc = bucket_row_of_response(status, result, size, &row);
-    if (rc == 0 && (row.settings.names_max > 0 || row.settings.bytes_max > 0)) {
-        /* The entry expires at once, so the next put counts the bucket. */
-        (void)remember(q->files, &q->name, true, 0);
+    if (rc == 0) {
+        quota_note_settings(q->files, &q->name, &row.settings);
     }
     request_free(q);
 }
@@ -73,7 +85,7 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
 static void learn(struct files *f, const struct name *name) {
     struct groups *g = f->params.groups;
     const struct query query = {.kind = QUERY_BUCKET, .name = *name, .partition = name_partition(name)};
-    (void)remember(f, name, false, QUOTA_LEARN_MS);
+    quota_expect_settings(f, name);
     groups_query(g, groups_of(g, name_position(name)), &query, QUOTA_TIMEOUT_MS, quota_learned, request_new(f, name));
 }
 

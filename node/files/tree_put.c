@@ -62,7 +62,6 @@ static void finish(struct tree_put *t, const struct tree_response *response) {
         buf_release(&t->fill);
         tree_report(response, p->params.verb, &p->name, &p->result);
         p->result.before = response->status ? 0 : t->before;
-        put_warn_if_plain(p);
         timer_start(p->files->params.timers, &p->timer, clock_now_ms(p->files->params.clock));
     }
 }

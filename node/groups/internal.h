@@ -112,26 +112,6 @@ struct watch {
     uint64_t ms; /* Time of the last completion, or at which the queue became non-empty. */
 };
 
-/* A query. It waits for its read index, then for the state to reach that index, and then for the disk. */
-struct read {
-    struct disk_op op;
-    TAILQ_ENTRY(read) link;
-    struct groups *groups;
-    uint32_t group;
-    enum watch_kind watch;
-    uint64_t replica;        /* Id of the replica to read; 0 for a local query, which reads any local state. */
-    uint64_t index;          /* The read index; 0 until it is known. */
-    uint32_t states_changed; /* That of struct groups when the query was submitted to the disk. */
-    struct machine_arc arc;
-    struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
-    uint64_t age_ms;             /* Of the state, for a stale query; otherwise 0. */
-    struct buf query, response;
-    char corrupt_name[NAME_SHOWN_SIZE]; /* Of the file whose row has failed the query, or empty. */
-    struct peers_call *call;            /* Set for a peer's query. */
-    groups_cb *cb;                      /* Set for a local query. */
-    void *ctx;
-};
-
 /* One replica's pending write to the log store: entries, its HARD row, or both. */
 struct persist_item {
     STAILQ_ENTRY(persist_item) link;

@@ -3,6 +3,7 @@
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/requests/read_internal.h"
 #include "crypto/minmax.h"
 
 static void replica_fire(struct timer *timer) {

@@ -454,6 +454,9 @@ enum query_kind {
     QUERY_CHANGES_PAGE, /* Like QUERY_CHANGES, with `options`; node/spaces holds the response for their `wait_ms`. */
     QUERY_LEASE,        /* One lease and, unless `options.counts`, its keys; node/spaces adds the remaining time. */
     QUERY_SPACE_STATE,  /* -> page_space_next: one space, or none */
+    /* Has no response. It fails if the name's bucket refuses `operation` or is a tree, and with ERR_EXISTS if the name
+     * has an SSE object (FEATURE_GUARDS). */
+    QUERY_PUT_GUARD,
     QUERY_KINDS
 };
 
@@ -494,6 +497,7 @@ struct query {
     struct feed_request feed;
     struct changed_place changed_after; /* CHANGED, with `name` and `partition` as for LIST */
     struct fs_request fs;               /* with `name` from fs_name_of */
+    uint8_t operation;                  /* PUT_GUARD: enum bucket_operation */
     bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
 };
 void query_encode(const struct query *query, struct buf *out);

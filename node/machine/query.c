@@ -75,6 +75,27 @@ static int query_object(const struct query_context *context) {
     return response_row(context, rc, value);
 }
 
+static int query_put_guard(const struct query_context *context) {
+    const struct name *name = &context->query->name;
+    struct bucket_kind kind;
+    TRY(machine_kind_get(context->txn, name->bucket, name->bucket_size, name_partition(name), &kind));
+    TRY(bucket_kind_refusal(&kind, (enum bucket_operation)context->query->operation));
+    TRY(bucket_kind_refusal(&kind, BUCKET_OP_FLAT_NAMES));
+
+    struct row_key key;
+    struct slice value;
+    struct name_head head;
+    row_key_name(name, &key);
+    const int rc = txn_get(context->txn, TABLE_NAMES, row_key_slice(&key), &value);
+    if (rc != 0) {
+        return ignore_not_found(rc);
+    }
+    if (name_head_decode(value, &head) != 0) {
+        return ERR_CORRUPT;
+    }
+    return bucket_file_of(&head.attributes.system, head.size).form == FORM_SSE ? ERR_EXISTS : 0;
+}
+
 int machine_name_response(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
     struct cbor_reader reader;
     cbor_reader_init(&reader, bytes, size);
@@ -607,6 +628,8 @@ static const struct field_codec last_name_codec = {"name", FIELDS_NAME, put_last
 static const struct field_codec last_bucket_codec = {"partition", 2, put_last_bucket, get_last_bucket};
 
 static const struct field name_fields[] = {F_OWN(struct query, name, field_any_name)};
+static const struct field put_guard_fields[] = {F_OWN(struct query, name, field_any_name),
+                                                F_RANGE(struct query, operation, 0, BUCKET_OP_PUT_PLAIN)};
 static const struct field version_fields[] = {F_OWN(struct query, name, field_any_name),
                                               F_FIXED(struct query, version)};
 static const struct field list_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, partition),
@@ -745,6 +768,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_CLIENT] = {FIELDS(client_fields), NULL, NULL, .response = page_of_clients},
     [QUERY_CLIENTS] = {FIELDS(client_fields), NULL, NULL, .response = page_of_clients},
     [QUERY_FENCES] = {FIELDS(fences_fields), NULL, fences_belong, .response = page_of_fences},
+    [QUERY_PUT_GUARD] = {FIELDS(put_guard_fields), NULL, name_belongs, .response = query_put_guard},
     [QUERY_ERA] = {{0}, NULL, any_arc, .response = page_of_era},
     [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, .response = page_of_mark},
     [QUERY_MARKS] = {{0}, NULL, any_arc, .response = page_of_mark},
@@ -881,7 +905,7 @@ int machine_query(struct txn *txn, const struct machine_arc *arc, const uint8_t 
 
 static bool claims_of_query(const struct query *query, struct claims *out) {
     struct digest id;
-    if (query->kind == QUERY_NAME || query->kind == QUERY_OBJECT) {
+    if (query->kind == QUERY_NAME || query->kind == QUERY_OBJECT || query->kind == QUERY_PUT_GUARD) {
         claims_name(&query->name, false, out);
         return true;
     }

@@ -49,10 +49,10 @@ static void start_multiplexing(struct connection *c) {
     c->multiplexed = true;
     c->session = session_number(c->params.principal, c->client_session);
     output_read(c, SIZE_MAX);
-    (void)output_send(c, 0,
-                      &(const struct client_message){.kind = CLIENT_RESULT,
-                                                     .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST}},
-                      NULL, 0);
+    const uint32_t active = roster_versions(service_node(c->params.service)->roster)->active;
+    const struct client_message result = {
+        .kind = CLIENT_RESULT, .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST, .before = active}};
+    (void)output_send(c, 0, &result, NULL, 0);
 }
 
 /* ---- acting for another client ---------------------------------------------------------------------------------- */

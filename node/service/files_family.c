@@ -100,6 +100,7 @@ static void put_begin(struct service_request *r, const struct client_message *me
                                  .hides_deduplication = hides_deduplication(r),
                                  .plain_only = r->channel->plain_only,
                                  .is_plain_text = is_plain_text(message),
+                                 .protects_sse = message->u.put.protects_sse,
                                  .as_stored = r->channel->as_stored,
                                  .key = r->channel->key,
                                  .more = put_more,

@@ -48,7 +48,7 @@
  */
 #define CLIENT_MESSAGES(X)                                                                                             \
     X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded",            \
-      FIELDS(put), .later = 4)                                                                                         \
+      FIELDS(put), .later = 5)                                                                                         \
     X(DATA, NOTHING, "at most 1 MiB", FIELDS(data))                                                                    \
     X(END, NOTHING, "system: replaces the summary and the details of a PUT", FIELDS(end), .later = 1)                  \
     X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure", FIELDS(get), .later = 1)              \
@@ -315,6 +315,7 @@ struct client_message {
             bool bypass_governance;       /* RM */
             struct upload_ref upload;     /* PUT, COMPOSE_PIECES, UPLOAD_ABORT */
             bool offered;                 /* PUT: its body is a series of records (offer.h) */
+            bool protects_sse;            /* PUT: it fails if it would replace an SSE object (multiplex.h) */
             struct digest digest;         /* OFFER */
         } put;                            /* PUT, RM, COMPOSE; GUARD: name */
         struct {

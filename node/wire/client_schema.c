@@ -21,7 +21,8 @@ static const struct field put_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAM
                                           F_BOOL(message, u.put.as_object),
                                           F_STRUCT(message, u.put.attributes.system, system_schema),
                                           F_STRUCT(message, u.put.upload, upload_ref_schema),
-                                          F_BOOL(message, u.put.offered)};
+                                          F_BOOL(message, u.put.offered),
+                                          F_BOOL(message, u.put.protects_sse)};
 
 static const struct field offer_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
                                             F_FIXED(message, u.put.digest)};

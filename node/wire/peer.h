@@ -122,6 +122,8 @@ struct peer_ping {
     uint64_t agreed_ms;    /* from an observer: the time on which a majority of the clocks agrees; else 0 */
     enum disk_level level; /* the sender's; needs FEATURE_DISK_LEVELS */
     bool takes_keys;       /* at DISK_LEVEL_NO_DATA: small writes of keys still fit; needs FEATURE_KEY_RESERVE */
+    uint32_t majority_ms;  /* the sender's round trip to a majority; 0: unknown; needs FEATURE_DISTANCES */
+    bool is_far;           /* the sender finds that much longer than another node's; needs FEATURE_DISTANCES */
 };
 struct peer_usage {
     uint32_t node;
@@ -243,6 +245,11 @@ struct group_request {
     bool again; /* OP_PROPOSE: this is a retry, and may return the result of an earlier attempt */
     const uint8_t *bytes;
     size_t size;
+    /* The rest is for OP_PROPOSE, and needs FEATURE_GUARDS (node/groups/requests/guard.c). */
+    const uint8_t *guard; /* a query that must succeed before the command is logged */
+    size_t guard_size;
+    bool confirms_leader;       /* a deposed leader must not log the command either */
+    uint64_t voter, voter_term; /* the sender's replica and its term, or zeros */
 };
 struct group_route {
     uint32_t group;

@@ -69,8 +69,10 @@ static const struct field ping_fields[] = {
     F_RANGE(struct peer_ping, agreed_ms, 0, PEER_WALL_MAX),
     F_RANGE(struct peer_ping, level, 0, DISK_LEVEL_NO_ENTRIES),
     F_BOOL(struct peer_ping, takes_keys),
+    F_UINT(struct peer_ping, majority_ms),
+    F_BOOL(struct peer_ping, is_far),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 3};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 5};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};
@@ -101,8 +103,12 @@ const struct schema relay_schema = {SCHEMA(struct relay_request, relay_fields)};
 
 static const struct field group_request_fields[] = {F_UINT(struct group_request, group),
                                                     F_BOOL(struct group_request, again),
-                                                    F_BYTES(struct group_request, bytes, size, PEER_BODY_MAX)};
-const struct schema group_request_schema = {SCHEMA(struct group_request, group_request_fields)};
+                                                    F_BYTES(struct group_request, bytes, size, PEER_BODY_MAX),
+                                                    F_BYTES(struct group_request, guard, guard_size, PEER_BODY_MAX),
+                                                    F_BOOL(struct group_request, confirms_leader),
+                                                    F_UINT(struct group_request, voter),
+                                                    F_UINT(struct group_request, voter_term)};
+const struct schema group_request_schema = {SCHEMA(struct group_request, group_request_fields), .later = 4};
 
 static bool route_valid(const void *value) {
     const struct route *r = &((const struct group_route *)value)->route;

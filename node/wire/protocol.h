@@ -70,7 +70,9 @@
     X(FS_RECORDS, 12, "all names and attributes of a file system")         \
     X(THINNING, 12, "thinning old versions by age")                        \
     X(KEY_RESERVE, 12, "writing keys while files fill the disks")          \
-    X(LINEAGE, 12, "checking the restarts that a peer has missed")
+    X(LINEAGE, 12, "checking the restarts that a peer has missed")         \
+    X(DISTANCES, 12, "keeping leaders off far nodes")                      \
+    X(GUARDS, 12, "checking a put at its leader")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -171,6 +171,7 @@ static struct client_op *start_put(struct kind_writer *w, struct client *c) {
         s3_record_summary_encode(&(const struct s3_record_summary){.encrypted = true}, &summary);
         m.u.put.attributes.system = (struct system_part){.summary = summary.bytes, .summary_size = summary.size};
     }
+    client_protect_sse(c, !w->task.process->may_be_old && draws(&w->task, SWITCH_SSE, 2));
     struct client_op *op = client_file_request(c, NULL, &m, &body);
     buf_release(&summary);
     return op;

@@ -184,6 +184,7 @@ static void lower_protocol(struct driver_socket *k, uint8_t protocol) {
         return;
     }
     m.u.result.size = protocol;
+    m.u.result.before = 0;
     buf_clear(&k->input);
     client_encode(&m, &k->input);
 }

@@ -398,6 +398,10 @@ struct client_op *client_file_request(struct client *client, struct client_op *p
     const bool is_body_valid = !body || body->error == 0;
 
     if (is_body_valid && sse_needs_target(client, request)) {
+        struct client_message checked;
+        if (sse_leaves_to_node(client, request, &checked)) {
+            return stored_request(client, parent, &checked, body);
+        }
         return gated_request(client, parent, request, body, true);
     }
     if (needs_plain_text(request)) {
@@ -443,6 +447,10 @@ struct client_op *client_guard(struct client *client, struct client_op *parent, 
 struct client_op *client_put(struct client *client, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
     const bool for_sse = sse_needs_target(client, request);
+    struct client_message checked;
+    if (for_sse && sse_leaves_to_node(client, request, &checked)) {
+        return stored_put(client, parent, &checked, rewindable);
+    }
     if (!for_sse && keyring_lacks_key(client, request->u.put.name)) {
         return stored_put(client, parent, request, rewindable);
     }

@@ -27,6 +27,10 @@ bool keyring_applies_rules(const struct client *client) {
     return client->keyring && (client->keyring->is_of_gateway || keyring_has_master_keys(client));
 }
 
+bool client_nodes_check_puts(const struct client *client) {
+    return client->nodes_check_puts;
+}
+
 void client_protect_sse(struct client *client, bool protects) {
     client->protects_sse = protects;
 }

@@ -59,6 +59,8 @@ bool keyring_has_master_keys(const struct client *client);
 bool keyring_applies_rules(const struct client *client);
 /* As shoal_protect_sse. */
 void client_protect_sse(struct client *client, bool protects);
+/* As shoal_nodes_check_puts. */
+bool client_nodes_check_puts(const struct client *client);
 /* As shoal_stage_for. ERR_TOO_LARGE. */
 int client_stage_for(struct client *client, const char *staged_prefix, const char *final_prefix);
 

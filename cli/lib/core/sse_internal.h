@@ -9,6 +9,8 @@
 
 /* Whether this request has to wait for sse_target. */
 bool sse_needs_target(struct client *client, const struct client_message *request);
+/* Returns true if the node can check the target instead. `out` is then the request to send. */
+bool sse_leaves_to_node(struct client *client, const struct client_message *request, struct client_message *out);
 /* Reads the bucket's default, and the file that the request would replace. It fails if plain text would replace an
  * encrypted object, or if a client with master keys cannot follow the default. */
 struct client_op *sse_target(struct client_op *gate, const struct client_message *request);

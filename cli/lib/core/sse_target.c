@@ -68,6 +68,15 @@ bool sse_needs_target(struct client *client, const struct client_message *reques
     return (follows_default || may_replace(request)) && keyring_lacks_key(client, target_of(request));
 }
 
+bool sse_leaves_to_node(struct client *client, const struct client_message *request, struct client_message *out) {
+    if (request->kind != CLIENT_PUT || !client->nodes_check_puts || keyring_has_master_keys(client)) {
+        return false;
+    }
+    *out = *request;
+    out->u.put.protects_sse = true;
+    return true;
+}
+
 static bool is_pending(const struct client_op *call) {
     return call && call->status == CLIENT_PENDING;
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
+#include "node/groups/requests/read_internal.h"
 
 struct step_op {
     struct disk_op op;

@@ -14,6 +14,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/requests/read_internal.h"
 #include "node/groups/requests/idempotency.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
@@ -712,6 +713,31 @@ struct group_call *groups_command_once(struct groups *g, uint32_t group, struct 
         mark_as_retry(call);
     }
     return call;
+}
+
+void groups_call_guard(struct group_call *call, const struct query *guard, bool confirms_leader) {
+    struct group_request req;
+    struct buf query, body;
+    CHECK(call->attempts == 0 && groups_has_feature(call->groups, FEATURE_GUARDS));
+    if (call->status != 0) {
+        return;
+    }
+    buf_init(&query, PEER_BODY_MAX);
+    query_encode(guard, &query);
+    CHECK(group_request_decode(call->body.bytes, call->body.size, &req) == 0);
+    req.guard = query.bytes;
+    req.guard_size = query.size;
+    req.confirms_leader = confirms_leader;
+    if (confirms_leader) {
+        guard_attest(call->groups, &req);
+    }
+
+    buf_init(&body, PEER_BODY_MAX);
+    group_request_encode(&req, &body);
+    call->status = query.error ? query.error : body.error;
+    buf_release(&query);
+    buf_release(&call->body);
+    call->body = body;
 }
 
 void groups_call_hold(struct group_call *call) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
+#include "node/groups/requests/read_internal.h"
 
 #define QUERY_RESPONSE_MAX PEER_BODY_MAX
 
@@ -55,6 +56,10 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     }
     if (req->size == 0 || (command_traits(req->bytes, req->size) & COMMAND_OFFLINE)) {
         refuse(g, call, ERR_INVALID, r->group); /* In the log, an empty command would be a comparison entry. */
+        return;
+    }
+    if (req->guard_size > 0) {
+        guard_begin(r, call, req);
         return;
     }
 
@@ -215,6 +220,12 @@ static void changed_query_respond(struct read *read, const struct query *query) 
     groups_reply_body(read->call, &read->response);
 }
 
+/* The command itself replaces or reports a corrupt row. After ERR_LAYOUT its sender repeats the change in a tree, so a
+ * retry must first find out whether an earlier attempt was applied (I5). */
+static bool passes_guard(const struct read *read, int status) {
+    return status == 0 || status == ERR_DAMAGED || (status == ERR_LAYOUT && read->guarded.again);
+}
+
 static void query_respond(struct read *read, int status) {
     struct query query;
     const bool is_stale = read->age_ms != 0; /* It needs no leader, and gets no read lease. */
@@ -222,6 +233,8 @@ static void query_respond(struct read *read, int status) {
     const size_t size = status == 0 ? read->response.size : 0;
     if (!read->call) {
         read->cb(read->ctx, status, NULL, read->response.bytes, size);
+    } else if (read->guarded.command.size > 0 && passes_guard(read, status)) {
+        guard_passed(read);
     } else if (status == ERR_MOVED || status == ERR_NOT_LEADER) {
         groups_reply_route(read->groups, read->call, status, read->group);
     } else if (shows_state && !is_stale && query_of_tree(read->query.bytes, read->query.size, &query)) {
@@ -253,7 +266,7 @@ done:
     read_free(read);
 }
 
-static struct read *read_new(struct groups *g, uint32_t group) {
+struct read *read_new(struct groups *g, uint32_t group) {
     struct read *read = calloc(1, sizeof(*read));
     if (!read) {
         return NULL;
@@ -268,6 +281,7 @@ static struct read *read_new(struct groups *g, uint32_t group) {
     }
     buf_init(&read->query, PEER_BODY_MAX);
     buf_init(&read->response, QUERY_RESPONSE_MAX);
+    buf_init(&read->guarded.command, PEER_BODY_MAX);
     return read;
 }
 

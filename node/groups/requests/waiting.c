@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
+#include "node/groups/requests/read_internal.h"
 
 /* ---- proposals --------------------------------------------------------------------------------------------------- */
 
@@ -93,6 +94,7 @@ void pending_fail(struct replica *r, int status) {
 void read_free(struct read *read) {
     buf_release(&read->query);
     buf_release(&read->response);
+    buf_release(&read->guarded.command);
     free(read);
 }
 

@@ -729,6 +729,9 @@ static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_PARTS || kind == QUERY_UPLOADS_EXPIRED) {
         return (struct query){.kind = kind, .name = upload_named("photos/2024", 7), .limit = 9};
     }
+    if (kind == QUERY_PUT_GUARD) {
+        return (struct query){.kind = kind, .name = query_sample(QUERY_NAME).name, .operation = BUCKET_OP_PUT_PLAIN};
+    }
     if (kind == QUERY_FENCES) {
         return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};
     }

@@ -84,6 +84,8 @@ TEST(test_ping) {
                            true,
                            9,
                            DISK_LEVEL_ONLY_PURGES,
+                           true,
+                           60,
                            true};
     struct peer_ping out;
     enum peer_kind kind;
@@ -103,6 +105,7 @@ TEST(test_ping) {
     assert_int_equal(out.damage_mended, 8);
     assert_int_equal(out.disk, in.disk);
     assert_true(out.takes_keys);
+    assert_true(out.majority_ms == 60 && out.is_far);
     assert_int_equal(out.scrub.ended_ms, 1);
     assert_int_equal(out.scrub.rows, 2);
     assert_int_equal(out.scrub.chunks, UINT64_MAX);
@@ -261,7 +264,7 @@ TEST(test_chunk_put_and_get) {
 
 TEST(test_group_request) {
     struct buf b = scratch();
-    struct group_request in = {1024, true, (const uint8_t *)"command", 7};
+    struct group_request in = {1024, true, (const uint8_t *)"command", 7, (const uint8_t *)"query", 5, true, 8, 9};
     struct group_request out;
     group_request_encode(&in, &b);
     assert_int_equal(group_request_decode(b.bytes, b.size, &out), 0);
@@ -269,6 +272,8 @@ TEST(test_group_request) {
     assert_int_equal(out.group, 1024);
     assert_int_equal(out.size, 7);
     assert_memory_equal(out.bytes, "command", 7);
+    assert_memory_equal(out.guard, "query", 5);
+    assert_true(out.confirms_leader && out.voter == 8 && out.voter_term == 9);
     buf_release(&b);
 }
 

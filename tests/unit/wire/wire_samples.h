@@ -127,6 +127,8 @@ static inline void sample_pings(struct samples *s) {
                              true,
                              0,
                              DISK_LEVEL_NORMAL,
+                             false,
+                             0,
                              false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
@@ -147,6 +149,8 @@ static inline void sample_pings(struct samples *s) {
                               false,
                               0,
                               DISK_LEVEL_NORMAL,
+                              false,
+                              0,
                               false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
@@ -205,7 +209,7 @@ static inline void sample_group_bodies(struct samples *s) {
     struct relay_request relay = {3, OP_QUERY, 5000, (const uint8_t *)"question", 8};
     relay_encode(&relay, &s->buf);
     sample_done(s, "peer", "relay", "usual", 0);
-    struct group_request request = {1024, true, (const uint8_t *)"command", 7};
+    struct group_request request = {.group = 1024, .again = true, .bytes = (const uint8_t *)"command", .size = 7};
     group_request_encode(&request, &s->buf);
     sample_done(s, "peer", "group-request", "usual", 0);
 
@@ -500,6 +504,7 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         m.u.bucket.change.if_created_ms = 5;
     } else if (kind == CLIENT_PUT) { /* release 0.3.0 has frozen these two samples; see sample_newest_fields */
         m.u.put.offered = false;
+        m.u.put.protects_sse = false;
     } else if (kind == CLIENT_OPEN) {
         m.u.open.plain_only = false;
     } else if (kind == CLIENT_FS_REPLY) { /* release 0.4.0 had no wide locks */
@@ -530,6 +535,9 @@ static inline void sample_newest_fields(struct samples *s, enum client_kind kind
     schema_fill(client_schema(kind), &m, true);
     if (!with_kinds) {
         clear_fields_of_kinds(&m);
+    }
+    if (kind == CLIENT_PUT) {
+        m.u.put.protects_sse = false; /* release 0.4.0 has frozen this sample */
     }
     client_encode(&m, &s->buf);
     sample_done(s, "client", "client", name, FRAME_PREFIX);
