@@ -56,13 +56,21 @@ static int send_copy(struct shoal *shoal, const struct copy_request *copy, const
                                                  .fence_lock = copy->fence.token ? copy->fence.lock : NULL,
                                                  .fence_token = copy->fence.token};
     if (!copy->moves) {
-        return cli_finish(shoal_copy(shoal, old_name, new_name, &options));
+        struct shoal_op *op = shoal_copy(shoal, old_name, new_name, &options);
+        const int exit_code = cli_report(op, shoal_wait(op));
+        if (exit_code == CLI_DONE) {
+            bucket_sse_warn_after_put(shoal, new_name, shoal_op_warning(op) != NULL);
+        }
+        shoal_op_free(op);
+        return exit_code;
     }
     /* A writer with a stale token for one of the names must not change the other. */
     if (options.fence_token > 0) {
         TRY(cli_finish(shoal_guard(shoal, old_name, options.fence_lock, options.fence_token)));
     }
-    return cli_finish(shoal_move(shoal, old_name, new_name, &options));
+    TRY(cli_finish(shoal_move(shoal, old_name, new_name, &options)));
+    bucket_sse_warn_if_plain(shoal, new_name); /* The result of a rename in a file system has no warning. */
+    return CLI_DONE;
 }
 
 static int copy_file(struct cli_args *args, const struct copy_request *copy) {
@@ -93,7 +101,6 @@ static int copy_file(struct cli_args *args, const struct copy_request *copy) {
     const int exit_code = send_copy(shoal, copy, old_name, new_name);
     if (exit_code == CLI_DONE) {
         names_warn_of_bucket(shoal, new_name);
-        bucket_sse_warn_if_plain(shoal, new_name);
     }
     shoal_close(shoal);
     return exit_code;

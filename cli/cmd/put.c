@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,12 +18,16 @@
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/metadata_io.h"
+#include "cli/tree/ordered_jobs.h"
 #include "cli/tree/secret_file.h"
 #include "cli/tree/tree.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/minmax.h"
 #include "node/system/libc.h"
+
+#define BUFFERED_UPLOADS_MAX 12 /* that offer digests at one time */
 
 struct put {
     struct shoal_change_options change; /* common to all files */
@@ -33,10 +38,31 @@ struct put {
     bool recursive, from_command;
     int source_count;
     const char *destination; /* as typed; NULL if none was given */
-    /* The current source: */
-    struct upload upload;
+    int exit_code;           /* of the first source that has failed */
+    /* The results of put_set_name: */
     char name[2 * NAMES_TEXT_SIZE];
     bool is_escaped;
+};
+
+/* A source that is not stored as a tree. */
+struct put_source {
+    const char *path;
+    char *name;
+    bool is_escaped;
+    int exit_code;
+    bool is_left_out;
+    struct shoal_version version;
+    uint64_t size, before, sent; /* as in struct upload */
+};
+
+/* Consecutive sources that are stored at the same time. */
+struct put_series {
+    struct put *put;
+    struct put_source *sources;
+    struct shoal *shoal; /* NULL: one source at a time, with its own handle and progress line */
+    struct progress progress;
+    sem_t buffers;
+    pthread_mutex_t filter_lock;
 };
 
 static int put_read_condition(const struct cli_value *value) {
@@ -196,24 +222,28 @@ static int put_read_options(struct cli_args *args, struct put *p) {
     return meta_attach(args, &p->meta, &p->change.attributes);
 }
 
-static void print_json(const struct put *p) {
-    JSON_LINE(stdout, json_text("name", p->name), json_hex("version", p->upload.version.bytes, VERSION_SIZE),
-              json_uint("size", p->upload.size), json_uint("already_stored", p->upload.before),
-              json_uint("sent", p->upload.sent));
-}
-
-static int print_stored(const struct put *p) {
-    const struct upload *upload = &p->upload;
+static int print_stored(struct put_series *series, const struct put_source *source) {
+    const struct tree_options *options = &series->put->options;
+    const bool has_savings = source->before > 0 || source->sent != source->size;
+    const bool is_listed = series->put->recursive && (options->dry_run || (options->verbose && !options->json));
     char size[FORMAT_SIZE_MAX];
-    if (p->options.json) {
-        print_json(p);
-    } else if (upload->before > 0 || upload->sent != upload->size) {
-        format_size(upload->size, size);
+    if (options->json || has_savings || is_listed) {
+        progress_clear(&series->progress);
+    }
+    if (options->json && !is_listed) {
+        JSON_LINE(stdout, json_text("name", source->name), json_hex("version", source->version.bytes, VERSION_SIZE),
+                  json_uint("size", source->size), json_uint("already_stored", source->before),
+                  json_uint("sent", source->sent));
+    } else if (has_savings) {
+        format_size(source->size, size);
         fputs("stored ", stdout);
-        format_name(stdout, p->name, strlen(p->name));
+        format_name(stdout, source->name, strlen(source->name));
         printf(": %s", size);
-        upload_print_savings(upload->size, upload->before, upload->sent);
+        upload_print_savings(source->size, source->before, source->sent);
         putchar('\n');
+    }
+    if (is_listed) {
+        format_planned("store", source->name);
     }
     return cli_finish_output();
 }
@@ -228,46 +258,59 @@ static int put_link(struct upload *upload) {
     return upload_block(upload, (size_t)size);
 }
 
-/* Connects, and stores the opened file or the link. */
-static int put_send(struct put *p, bool is_link) {
-    struct upload *upload = &p->upload;
-    upload->block = malloc(UPLOAD_BLOCK);
-    CHECK(upload->block);
-    int exit_code = cli_connect(p->options.args, NULL, -1, &upload->shoal);
-    if (exit_code != CLI_DONE) {
-        goto done;
-    }
-
+/* Stores the opened file or the link. */
+static int put_send(const struct put_series *series, struct upload *upload, bool is_link) {
     if (is_link) {
-        exit_code = put_link(upload);
+        TRY(put_link(upload));
     } else {
-        exit_code = upload_run(upload);
+        TRY(upload_run(upload));
     }
+    if (series->shoal) {
+        progress_add_file(upload->progress, upload->size);
+    } else {
+        progress_clear(upload->progress);
+    }
+    if (series->put->destination) {
+        names_warn_of_bucket(upload->shoal, upload->name);
+    }
+    bucket_sse_warn_after_put(upload->shoal, upload->name, upload->has_warning);
+    return CLI_DONE;
+}
+
+static int put_send_alone(struct put_series *series, struct upload *upload, bool is_link) {
+    TRY(cli_connect(series->put->options.args, NULL, -1, &upload->shoal));
+    progress_init(upload->progress, upload->name, upload->expected_size);
+    const int exit_code = put_send(series, upload, is_link);
     progress_clear(upload->progress);
-    if (exit_code != CLI_DONE) {
-        goto done;
-    }
-    if (p->destination) {
-        names_warn_of_bucket(upload->shoal, p->name);
-    }
-    bucket_sse_warn_if_plain(upload->shoal, upload->name);
-done:
     shoal_close(upload->shoal);
-    free(upload->block);
+    return exit_code;
+}
+
+static int put_send_with_others(struct put_series *series, struct upload *upload, bool is_link) {
+    const bool is_buffered = upload_offers_digests(series->shoal, upload->expected_size);
+    while (is_buffered && sem_wait(&series->buffers) != 0) {
+        CHECK(errno == EINTR);
+    }
+    upload->shoal = series->shoal;
+    const int exit_code = put_send(series, upload, is_link);
+    if (is_buffered) {
+        sem_post(&series->buffers);
+    }
     return exit_code;
 }
 
 /* `link` is the status of a symbolic link that is stored as such, or NULL. */
-static int put_file(struct put *p, const char *path, char **command, const struct stat *link) {
+static int put_file(struct put_series *series, struct put_source *source, uint8_t *block, const struct stat *link) {
+    const struct put *p = series->put;
+    const char *path = source->path;
     struct file_metadata metadata = {0};
-    struct progress progress;
-    struct upload *upload = &p->upload;
-    *upload = (struct upload){.progress = &progress,
-                              .path = path,
-                              .command.argv = command,
-                              .metadata = &metadata,
-                              .name = p->name,
-                              .options = p->change};
+    struct upload *upload = &(struct upload){.progress = &series->progress,
+                                             .path = path,
+                                             .command.argv = p->from_command ? p->options.args->operands + 1 : NULL,
+                                             .metadata = &metadata,
+                                             .name = source->name,
+                                             .options = p->change};
+    upload->block = block;
     upload->options.fence_lock = p->fence.token ? p->fence.lock : NULL;
     upload->options.fence_token = p->fence.token;
 
@@ -282,80 +325,189 @@ static int put_file(struct put *p, const char *path, char **command, const struc
             goto done;
         }
     }
-    if (p->is_escaped) {
+    if (source->is_escaped) {
         metadata.flags |= METADATA_ESCAPED;
     }
 
-    progress_init(&progress, p->name, upload->expected_size);
     if (S_ISDIR(upload->opened.st_mode)) {
         cli_error("%s is a directory: store it with 'shoal put -r'", path);
         exit_code = CLI_FAILED;
         goto done;
     }
-    exit_code = put_send(p, link != NULL);
+    if (series->shoal) {
+        exit_code = put_send_with_others(series, upload, link != NULL);
+    } else {
+        exit_code = put_send_alone(series, upload, link != NULL);
+    }
+    source->version = upload->version;
+    source->size = upload->size;
+    source->before = upload->before;
+    source->sent = upload->sent;
 done:
     upload_close(upload);
     metadata_release(&metadata);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    return exit_code;
+}
+
+static bool put_leaves_out(struct put *p, const char *path, const struct stat *st) {
+    if (filter_judge(&p->options.filter, sys_base_name(path), false) != FILTER_TAKEN) {
+        return true;
     }
-    return print_stored(p);
+    if (!S_ISREG(st->st_mode) && !S_ISLNK(st->st_mode)) {
+        cli_error("%s: not a regular file, directory or symbolic link: left out", path);
+        return true;
+    }
+    if (S_ISREG(st->st_mode) && secret_file_named(path, (uint64_t)st->st_size)) {
+        cli_error("%s: " SECRET_FILE_NOTICE, path);
+        return true;
+    }
+    return false;
 }
 
 /* With -r, a source that is not a directory is treated as it would be inside one, as in "put -r * FOLDER/". */
-static int put_beside_trees(struct put *p, const char *path) {
+static int put_beside_trees(struct put_series *series, struct put_source *source, uint8_t *block) {
     struct stat st;
-    if (lstat(path, &st) != 0) {
-        cli_error("%s: %s", path, strerror(errno));
+    if (lstat(source->path, &st) != 0) {
+        cli_error("%s: %s", source->path, strerror(errno));
         return CLI_FAILED;
     }
-    if (filter_judge(&p->options.filter, sys_base_name(path), false) != FILTER_TAKEN) {
+    pthread_mutex_lock(&series->filter_lock);
+    source->is_left_out = put_leaves_out(series->put, source->path, &st);
+    pthread_mutex_unlock(&series->filter_lock);
+    if (source->is_left_out || series->put->options.dry_run) {
         return CLI_DONE;
     }
-    if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
-        cli_error("%s: not a regular file, directory or symbolic link: left out", path);
-        return CLI_DONE;
+    return put_file(series, source, block, S_ISLNK(st.st_mode) ? &st : NULL);
+}
+
+static void put_source_store(void *ctx, struct pool_worker *worker, size_t index) {
+    struct put_series *series = ctx;
+    struct put_source *source = &series->sources[index];
+    names_warn_of_dots(source->name);
+    if (series->put->recursive) {
+        source->exit_code = put_beside_trees(series, source, worker->block);
+    } else {
+        source->exit_code = put_file(series, source, worker->block, NULL);
     }
-    if (S_ISREG(st.st_mode) && secret_file_named(path, (uint64_t)st.st_size)) {
-        cli_error("%s: " SECRET_FILE_NOTICE, path);
-        return CLI_DONE;
+}
+
+static void put_note_exit(struct put *p, int exit_code) {
+    if (p->exit_code == CLI_DONE) {
+        p->exit_code = exit_code;
+    }
+}
+
+static void put_source_report(void *ctx, size_t index) {
+    struct put_series *series = ctx;
+    const struct put_source *source = &series->sources[index];
+    put_note_exit(series->put, source->exit_code);
+    if (source->exit_code == CLI_DONE && !source->is_left_out) {
+        put_note_exit(series->put, print_stored(series, source));
+    }
+}
+
+/* Returns a handle for storing several files at once, or NULL. Files that are in flight together could all pass a
+ * quota. Without a node, each source reports that itself. */
+static struct shoal *put_connect_for_many(const struct put *p, const char *name) {
+    struct shoal *shoal = NULL;
+    if (cli_connect(p->options.args, &(const struct cli_connect_params){.quiet = true}, -1, &shoal) != CLI_DONE) {
+        return NULL;
+    }
+    if (names_bucket_has_quota(shoal, name)) {
+        shoal_close(shoal);
+        return NULL;
+    }
+    return shoal;
+}
+
+static void put_series_store(struct put_series *series, size_t count) {
+    if (count > 1 && !series->put->options.dry_run) {
+        series->shoal = put_connect_for_many(series->put, series->sources->name);
+    }
+    if (series->shoal) {
+        CHECK(sem_init(&series->buffers, 0, BUFFERED_UPLOADS_MAX) == 0);
+        ordered_jobs_run(&(const struct ordered_jobs_params){.shoal = series->shoal,
+                                                             .progress = &series->progress,
+                                                             .count = count,
+                                                             .work = put_source_store,
+                                                             .report = put_source_report,
+                                                             .ctx = series});
+        progress_clear(&series->progress);
+        sem_destroy(&series->buffers);
+        shoal_close(series->shoal);
+        return;
     }
 
-    if (!p->options.dry_run) {
-        TRY(put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL));
+    struct pool_worker worker = {.block = malloc(UPLOAD_BLOCK)};
+    CHECK(worker.block);
+    for (size_t i = 0; i < count; i++) {
+        put_source_store(series, &worker, i);
+        put_source_report(series, i);
     }
-    if (p->options.dry_run || (p->options.verbose && !p->options.json)) {
-        format_planned("store", p->name);
-        return cli_finish_output();
+    free(worker.block);
+}
+
+static int put_files(struct cli_args *args, struct put *p, char *const *paths, size_t count) {
+    struct put_series series = {
+        .put = p, .sources = calloc(count, sizeof(*series.sources)), .filter_lock = PTHREAD_MUTEX_INITIALIZER};
+    int rc = CLI_END;
+    CHECK(series.sources);
+    for (size_t i = 0; i < count && rc != CLI_STOP; i++) {
+        rc = put_set_name(args, p, paths[i], false);
+        series.sources[i] = (struct put_source){.path = paths[i], .name = strdup(p->name), .is_escaped = p->is_escaped};
+        CHECK(series.sources[i].name);
     }
-    return CLI_DONE;
+    if (rc != CLI_STOP) {
+        progress_init(&series.progress, p->destination ? p->destination : p->name, PROGRESS_SIZE_UNKNOWN);
+        put_series_store(&series, count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        free(series.sources[i].name);
+    }
+    free(series.sources);
+    return rc;
+}
+
+static int put_tree(struct cli_args *args, struct put *p, const char *path) {
+    if (put_set_name(args, p, path, true) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    names_warn_of_dots(p->name);
+    const struct tree source = tree_of_directory(path), target = tree_of_folder(args, p->name);
+    p->options.pairs = p->change.attributes;
+    put_note_exit(p, tree_sync(&p->options, &source, &target, NULL));
+    return CLI_END;
+}
+
+/* Counts the leading paths that can be stored together, or returns 1. Pipes and devices are read one at a time. */
+static size_t put_series_length(char *const *paths, size_t count) {
+    struct stat st;
+    size_t length = 0;
+    while (length < count && stat(paths[length], &st) == 0 && S_ISREG(st.st_mode)) {
+        length++;
+    }
+    return MAX(length, 1);
 }
 
 /* As cp(1), it continues after a source that fails, and exits with the status of the first failure. */
 static int put_sources(struct cli_args *args, struct put *p) {
-    int exit_code = CLI_DONE;
-    for (int i = 0; i < p->source_count; i++) {
-        const char *path = args->operands[p->from_command ? 1 : i];
-        bool is_tree = put_is_tree(p, path);
-        if (put_set_name(args, p, path, is_tree) == CLI_STOP) {
+    char *const *paths = args->operands + (p->from_command ? 1 : 0);
+    for (size_t left = (size_t)p->source_count; left > 0;) {
+        size_t count = 1;
+        int rc;
+        if (put_is_tree(p, paths[0])) {
+            rc = put_tree(args, p, paths[0]);
+        } else {
+            count = put_series_length(paths, left);
+            rc = put_files(args, p, paths, count);
+        }
+        if (rc == CLI_STOP) {
             return args->exit;
         }
-        names_warn_of_dots(p->name);
-        int status;
-        if (is_tree) {
-            const struct tree source = tree_of_directory(path), target = tree_of_folder(args, p->name);
-            p->options.pairs = p->change.attributes;
-            status = tree_sync(&p->options, &source, &target, NULL);
-        } else if (p->recursive) {
-            status = put_beside_trees(p, path);
-        } else {
-            status = put_file(p, path, p->from_command ? args->operands + 1 : NULL, NULL);
-        }
-        if (exit_code == CLI_DONE) {
-            exit_code = status;
-        }
+        paths += count;
+        left -= count;
     }
-    return exit_code;
+    return p->exit_code;
 }
 
 static int put_run(struct cli_args *args) {

@@ -90,6 +90,12 @@ bool bucket_sse_is_default(struct shoal *s, const char *name) {
     return has_default_row(s, whole);
 }
 
+static void warn_of_plain_text(const char *name) {
+    cli_error("warning: the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
+              "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
+              name);
+}
+
 void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {
     const struct shoal_file *file;
     if (!bucket_sse_is_default(s, name)) {
@@ -97,9 +103,16 @@ void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {
     }
     struct shoal_op *op = shoal_op_set_timeout(shoal_stat(s, name, NULL), LOOKUP_MS);
     if (shoal_file_info(op, &file) == 0 && !file->has_sse && file->size > 0) {
-        cli_error("warning: the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
-                  "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
-                  name);
+        warn_of_plain_text(name);
     }
     shoal_op_free(op);
+}
+
+/* A user with master keys expects encryption, and so also gets the check for a default that the nodes do not know. */
+void bucket_sse_warn_after_put(struct shoal *s, const char *name, bool has_warning) {
+    if (has_warning) {
+        warn_of_plain_text(name);
+    } else if (!shoal_nodes_check_puts(s) || shoal_has_master_keys(s)) {
+        bucket_sse_warn_if_plain(s, name);
+    }
 }

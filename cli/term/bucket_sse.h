@@ -12,5 +12,7 @@ int bucket_sse_find(struct shoal *s, const char *bucket, int *ret_sse);
 bool bucket_sse_is_default(struct shoal *s, const char *name);
 /* Warns if this file, which has just been stored, is plain text in such a bucket. */
 void bucket_sse_warn_if_plain(struct shoal *s, const char *name);
+/* The same after a put or a copy, without a request if its result decides. `has_warning` is from shoal_op_warning. */
+void bucket_sse_warn_after_put(struct shoal *s, const char *name, bool has_warning);
 
 #endif

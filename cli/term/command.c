@@ -17,6 +17,11 @@
 #define UTF8_SIZE_MAX 4
 
 static _Thread_local char last_line[LINE_MAX_SIZE];
+static _Thread_local FILE *redirected;
+
+void cli_redirect_errors(FILE *stream) {
+    redirected = stream;
+}
 
 const char *cli_last_error(void) {
     return last_line;
@@ -36,7 +41,7 @@ cli_error_list(const char *format, va_list list, const char *more, const char *m
     cli_sanitise(line);
     memcpy(last_line, line, strlen(line) + 1);
     fflush(stdout);
-    fprintf(stderr, "shoal: %s%s%s\n", line, more, more_name);
+    fprintf(redirected ? redirected : stderr, "shoal: %s%s%s\n", line, more, more_name);
 }
 
 void cli_error(const char *format, ...) {

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "cli/commands.h"
 
@@ -97,6 +98,8 @@ int cli_expect_member(struct cli_args *args, int least, int most, struct cli_mem
 
 /* Prints "shoal: ..." as one line on standard error, through cli_sanitise. Give the cause and the remedy. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Sends the errors of this thread to a stream, or with NULL to standard error again. */
+void cli_redirect_errors(FILE *stream);
 /* As cli_error, with a pointer to the command's help. Sets args->exit to CLI_USAGE and returns CLI_STOP. */
 int cli_refuse(struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Replaces control characters and invisible characters with '?'. */

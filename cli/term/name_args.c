@@ -12,6 +12,7 @@
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 
+#define QUOTA_LOOKUP_MS 3000 /* It needs all arcs of the bucket, and a put only one. */
 #define S3_SCHEME "s3://"
 #define HINT_TIMEOUT_MS 2000 /* a bucket spans many arcs, and the command itself may need only one */
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -281,6 +282,21 @@ void names_warn_of_bucket(struct shoal *s, const char *name) {
                   "to store in that bucket",
                   name, name, name, name);
     }
+}
+
+bool names_bucket_has_quota(struct shoal *s, const char *name) {
+    const struct shoal_bucket *found;
+    char bucket[NAMES_TEXT_SIZE] = "default";
+    if (strchr(name, '/')) {
+        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(name, "/"), name);
+    }
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(s, bucket), QUOTA_LOOKUP_MS);
+    bool has_quota = false;
+    if (shoal_bucket_next(op, &found) == 0) {
+        has_quota = found->settings.files_max > 0 || found->settings.bytes_max > 0;
+    }
+    shoal_op_free(op);
+    return has_quota;
 }
 
 static void hint_at_buckets(struct shoal *s, const char *command) {

@@ -1,0 +1,22 @@
+/* Runs jobs on a worker pool, and prints their errors and results as if they had run one after another. */
+#ifndef SHOAL_ORDERED_JOBS_H
+#define SHOAL_ORDERED_JOBS_H
+
+#include "cli/term/progress.h"
+#include "cli/tree/worker_pool.h"
+
+struct ordered_jobs_params {
+    struct shoal *shoal; /* of all workers */
+    struct progress *progress;
+    size_t count;
+    /* Runs a job, and prints only with cli_error. */
+    void (*work)(void *ctx, struct pool_worker *worker, size_t index);
+    /* Is called for each job in turn, after its errors are printed. */
+    void (*report)(void *ctx, size_t index);
+    void *ctx;
+};
+
+/* Every job runs, whatever happens to the others. */
+void ordered_jobs_run(const struct ordered_jobs_params *params);
+
+#endif
