@@ -127,6 +127,8 @@ bool clock_monitor_ping(struct peers *p, struct peer_ping *out) {
     bool fit = p->params.events.make_ping(p->params.events.ctx, out);
     out->wall_ms = MIN(wall, PEER_WALL_MAX);
     out->pause_ms = p->pause_ms;
+    out->majority_ms = p->distance.majority_ms;
+    out->is_far = p->distance.is_far;
     out->agreed_ms = 0;
     if (p->observes && peers_has_feature(p, FEATURE_NEIGHBOURS)) {
         bool sure = false;

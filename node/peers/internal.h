@@ -204,6 +204,7 @@ struct peer {
     struct peer_ping ping;        /* the last one received */
     int64_t clock_ms;             /* its clock offset at that ping, as in struct clocks */
     struct peer_usage usage_sent; /* as this observer last forwarded it; node is 0 if it never has */
+    uint32_t round_trip_ms;       /* see peers_round_trip_ms */
 
     /* peer.c */
     struct {
@@ -363,6 +364,12 @@ struct peers {
     uint64_t pinged_ms;   /* time of the last round of pings */
     uint32_t late_ms;     /* largest recent delay of this node's own pings */
     uint32_t extra_ms;    /* the resulting extension of the timeout; see peers_late_ms */
+    struct {
+        uint64_t due_ms; /* of the next measurement */
+        uint32_t majority_ms;
+        bool is_far;
+        uint64_t holds_until_ms; /* `is_far` does not change before then */
+    } distance;
     struct joining joining;
     struct {
         uint64_t epoch, since_ms, last_ms;
@@ -585,5 +592,8 @@ int proofs_request_frame(struct link *link, const uint8_t *frame, size_t size);
 
 /* sessions.c: the events of members' sessions and of newly accepted links */
 extern const struct link_events session_events;
+
+/* distance.c */
+void distance_tick(struct peers *p); /* called with every round of pings */
 
 #endif

@@ -106,6 +106,7 @@ static void ping_fire(struct timer *timer) {
     bool idle = now >= p->used_ms + PEERS_IDLE_MS && majority;
     p->pause_ms = idle ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
 
+    distance_tick(p);
     bool fit = clock_monitor_ping(p, &round.ping);
     round.spares_idle = majority && peers_has_feature(p, FEATURE_NEIGHBOURS);
     /* The two times are equal if this node was unfit in the previous round, and so sent no pings. */

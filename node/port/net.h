@@ -103,6 +103,9 @@ int net_send_later(struct net_conn *c, struct net_filler *f, size_t size);
 size_t net_unsent(const struct net_conn *c);
 /* The same, with the bytes that are in the kernel or on the way. It costs a system call. */
 size_t net_undelivered(const struct net_conn *c);
+/* The shortest round trip of a PEER connection in the last minutes, or 0 if it is unknown. The two kernels measure it,
+ * so it includes neither queues nor the delays of a busy process. It costs a system call. */
+uint32_t net_round_trip_us(const struct net_conn *c);
 /* Stop and restart reading, for back-pressure. */
 void net_pause(struct net_conn *c);
 void net_resume(struct net_conn *c);

@@ -3,8 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/utsname.h>
@@ -59,4 +62,13 @@ bool sys_is_mount_point(int dir, const char *name) {
     }
     const int id = mount_id(dir, name);
     return id >= 0 && id != mount_id(dir, ".");
+}
+
+uint32_t sys_tcp_round_trip_us(int fd) {
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_min_rtt == UINT32_MAX) {
+        return 0;
+    }
+    return info.tcpi_min_rtt;
 }

@@ -13,6 +13,8 @@
 bool sys_kernel_is_supported(void);
 /* Before Linux 5.8, syncfs(2) succeeds although a write has failed. Each file then needs its own fsync(2). */
 bool sys_syncfs_reports_errors(void);
+/* The shortest recent round trip of a TCP socket. It is 0 without a sample, and before Linux 4.6. */
+uint32_t sys_tcp_round_trip_us(int fd);
 
 struct sys_birth {
     uint64_t inode;

@@ -10,6 +10,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/kernel.h"
 #include "node/uv/net_internal.h"
 
 #define KEEPALIVE_S 1
@@ -631,6 +632,15 @@ size_t net_undelivered(const struct net_conn *c) {
         (void)ioctl(fd, SIOCOUTQ, &in_kernel);
     }
     return c->unsent - c->in_flight + uv_stream_get_write_queue_size(&c->handle.stream) + (size_t)in_kernel;
+}
+
+uint32_t net_round_trip_us(const struct net_conn *c) {
+    uv_os_fd_t fd;
+    CHECK(c->magic == CONN_MAGIC);
+    if (uv_fileno(&c->handle.base, &fd) != 0) {
+        return 0;
+    }
+    return sys_tcp_round_trip_us(fd);
 }
 
 /* --- opening and closing ---------------------------------------------------------------------------------------- */

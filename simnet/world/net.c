@@ -478,6 +478,16 @@ size_t net_undelivered(const struct net_conn *c) {
     return c->out.unsent + c->out.flying;
 }
 
+/* A kernel notices a longer path only after minutes. Here it shows at once, so that short faults move leaders too. */
+uint32_t net_round_trip_us(const struct net_conn *c) {
+    const struct stream *st = c->stream;
+    if (st->kind == NET_LOCAL || c->state != END_OPEN) {
+        return 0;
+    }
+    const uint32_t a = st->ends[0].host, b = st->ends[1].host;
+    return sim_path(st->sim, a, b)->link.delay_us + sim_path(st->sim, b, a)->link.delay_us;
+}
+
 void net_set_send_rate(struct net *n, uint64_t rate) {
     n->throttle = (struct throttle){.rate = rate};
 }

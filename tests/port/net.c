@@ -95,6 +95,20 @@ TEST(a_reader_that_pauses_holds_the_writer_back, set_up, tear_down) {
     WORLD_WAIT(f->w, far->received == near->sent);
 }
 
+TEST(a_reader_that_stalls_does_not_lengthen_the_round_trip, set_up, tear_down) {
+    struct fixture *f = *state;
+    struct end *far;
+    listen_peer(f, STAY_PAUSED);
+    struct end *near = join(f, &far);
+    const uint32_t first_us = net_round_trip_us(near->conn);
+    for (int i = 0; i < 30; i++) {
+        end_send(near, 100);
+        world_run_for(f->w, 10);
+    }
+    assert_int_equal(far->received, 0);
+    assert_in_range(net_round_trip_us(near->conn), 1, first_us);
+}
+
 TEST(a_reader_may_take_little_at_a_time, set_up, tear_down) {
     struct fixture *f = *state;
     struct end *far;

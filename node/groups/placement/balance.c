@@ -5,10 +5,13 @@
  * Two kinds of node lead only if no other node can. A node in maintenance may stop at any moment. A node with a wrong
  * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
  *
+ * A far node (node/peers/distance.c) does not lead a group whose other voters have a majority without far nodes.
+ *
  * A leader with a full disk would refuse writes for which other nodes have space. It therefore receives no leadership
  * from a node with free space, and gives up a group when it has to refuse a write. */
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/peers/distance.h"
 
 #define SCARCE_REPORTS 2 /* Number of peers that must report a full disk; one report is not trusted. */
 
@@ -61,9 +64,64 @@ static uint64_t any_ready_voter(const struct replica *r, const struct raft_statu
     return 0;
 }
 
+/* Returns whether some voters are far, and the others are a majority. An unreachable voter counts as being like this
+ * node. Two nodes that reach different voters therefore do not pass the group back and forth. */
+static bool has_far_minority(const struct replica *r) {
+    const struct groups *g = r->groups;
+    const struct raft_config *config = raft_config(r->raft);
+    uint32_t voters = 0, far = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        const uint32_t node = config->replicas[i].node;
+        if (!(config->replicas[i].flags & RAFT_VOTER)) {
+            continue;
+        }
+        voters++;
+        if (peers_is_far(g->params.peers, peers_alive(g->params.peers, node) ? node : g->self)) {
+            far++;
+        }
+    }
+    return far > 0 && 2 * far < voters;
+}
+
+/* Distance matters less than any other reason not to lead. */
+static bool may_lead_for_far_node(const struct groups *g, const struct raft_replica *row) {
+    if (!row || peers_is_far(g->params.peers, row->node) || groups_member_role(g, row->node) != MEMBER_STEADY) {
+        return false;
+    }
+    if (row->node == g->self) {
+        return !avoids_leading(g, g->self) && groups_disk_state(g) != DISK_FULL;
+    }
+    return is_eligible(g, row) && !is_full(g, row->node);
+}
+
+/* Returns the replica that should lead a group with far voters, or NULL if distance does not decide. */
+static const struct raft_replica *near_leader(const struct replica *r) {
+    const uint32_t *nodes = NULL;
+    if (!has_far_minority(r)) {
+        return NULL;
+    }
+    const unsigned count = groups_placed(r->groups, r->group, &nodes);
+    for (unsigned i = 0; i < count; i++) {
+        const struct raft_replica *row = raft_config_find_node(raft_config(r->raft), nodes[i]);
+        if (may_lead_for_far_node(r->groups, row)) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
 /* Returns whether another replica should lead. *ret_successor is its id, or 0 if it is not ready yet. */
 static bool should_transfer(const struct replica *r, const struct raft_status *status, uint64_t *ret_successor) {
     const struct groups *g = r->groups;
+    const struct raft_replica *near = near_leader(r);
+    if (near && near->node == g->self) {
+        return false;
+    }
+    if (near) {
+        *ret_successor = is_ready(g, status, near) ? near->id : 0;
+        return true;
+    }
+
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, r->group, &nodes);
@@ -182,7 +240,8 @@ static enum handover balance(struct replica *r, bool may_start) {
     return HANDOVER_RUNNING;
 }
 
-/* Returns the delay until the next review. Most relevant changes call defer_balance_soon, but clock changes do not. */
+/* Returns the delay until the next review. Most relevant changes call defer_balance_soon, but clocks and distances do
+ * not. */
 static uint64_t pause_ms(const struct groups *g, uint32_t transferring, uint32_t waiting) {
     if (transferring > 0) {
         return GROUPS_HANDING_MS;
