@@ -54,6 +54,7 @@ void chunks_free(struct chunks *c) {
     store_chunk_release(c);
     serve_chunk_release(c);
     chunk_write_release(c);
+    sources_release(c);
     shard_write_release(c);
     mark_release(c);
     confirm_release(c);

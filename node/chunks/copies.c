@@ -65,10 +65,10 @@ static bool may_be_source(const struct chunks_params *params, const struct copy 
 const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy) {
     const struct groups *g = chunks->params.groups;
     const struct copy *first = NULL;
-    if (copy->has_failed || copy->node == groups_self(g)) {
+    if (copy->has_failed || copy->is_direct || copy->node == groups_self(g)) {
         return NULL;
     }
-    if (!chunks->has_thin_uplink && !groups_zones_differ(g, groups_self(g), copy->node)) {
+    if (!copy->copies->is_sent_once && !groups_zones_differ(g, groups_self(g), copy->node)) {
         return NULL;
     }
     for (const struct copy *earlier = copy->copies->all; earlier < copy; earlier++) {
@@ -84,7 +84,7 @@ const struct copy *copies_source(const struct chunks *chunks, const struct copy 
             }
         }
     }
-    return chunks->has_thin_uplink ? first : NULL;
+    return copy->copies->is_sent_once ? first : NULL;
 }
 
 static const struct copy *copy_of(const struct copies *c, uint64_t replica) {

@@ -13,6 +13,7 @@ enum copy_state { COPY_IDLE, COPY_REQUESTED, COPY_STORED, COPY_REFUSED };
 struct copies {
     struct raft_config config; /* in which the reference was committed; count 0: not committed yet */
     uint64_t began_ms;         /* of the write */
+    bool is_sent_once;         /* the writer sends the bytes to one replica, from which the others fetch them */
     uint32_t count;
     struct copy {
         struct copies *copies;
@@ -24,6 +25,10 @@ struct copies {
         bool forwarded;   /* its last request named a source */
         bool has_failed;  /* a request has failed, so it neither has a source nor is one */
         bool before;      /* it had the chunk before this write sent it */
+        bool is_direct;   /* it has no source, because that was too slow for this chunk or an earlier one */
+        uint64_t requested_ms;
+        struct chunk_source *load; /* REQUESTED with the bytes of a chunk that is sent once: lists it */
+        TAILQ_ENTRY(copy) load_link;
     } all[RAFT_REPLICAS_MAX];
 };
 
@@ -44,5 +49,19 @@ int copies_verify_hashed(const struct digest *digest, const struct digest *actua
 void copies_set_config(struct copies *c, const struct raft_config *config);
 /* Whether the nodes that now serve the group are no majority of that configuration. */
 bool copies_outdated(const struct copies *c, const struct route *route);
+
+/* ---- sources.c ---- */
+
+/* Orders planned copies, of which none was requested yet, so that the best source comes first. */
+void sources_order(struct chunks *chunks, struct copies *c);
+void sources_note_sent(struct chunks *chunks, struct copy *copy);
+void sources_note_response(struct chunks *chunks, struct copy *copy, int status);
+/* Whether `copy` has waited for its source for much longer than a request of its own would take. The time before
+ * `since_ms` does not count. */
+bool sources_is_overdue(struct chunks *chunks, const struct copy *source, const struct copy *copy, uint64_t since_ms);
+/* Other nodes are preferred as sources for a while. */
+void sources_avoid(struct chunks *chunks, uint32_t node);
+/* The node has failed to fetch a chunk, and so gets the next ones from the writer. */
+void sources_bypass(struct chunks *chunks, uint32_t node);
 
 #endif

@@ -36,8 +36,8 @@ struct chunks {
     TAILQ_HEAD(, chunk_write) writes;
     TAILQ_HEAD(, shard_write) shard_writes;
     bool has_thin_uplink;
-    uint64_t direct_until_ms; /* after a replica failed to fetch a chunk from another, none is forwarded */
-    bool written_before;      /* the last chunk that became durable was a duplicate */
+    struct chunk_source *sources; /* by node (sources.c) */
+    bool written_before;          /* the last chunk that became durable was a duplicate */
     struct written {
         struct digest digest;
         struct version version; /* for which it is durable */
@@ -64,6 +64,9 @@ struct chunks {
 
 /* copies.c */
 bool chunks_reach_route(const struct chunks *c, uint32_t group); /* whether all its known voters are reachable */
+
+/* sources.c */
+void sources_release(struct chunks *c);
 
 /* write.c: makes the chunks of this node's clients durable */
 /* Sends an OP_CHUNK_PUT with these bytes, or with NULL, a claim. Returns the id of the request. */

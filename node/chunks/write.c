@@ -11,7 +11,7 @@
  *
  * A copy with a source (copies_source) gets no bytes from this node. Once the source has stored the chunk, it is told
  * to fetch it from there. It verifies the digest and responds itself, so no node vouches for another (I6, I10). If
- * either fails, it gets the bytes directly, unless the chunk is durable by then; repair then supplies it.
+ * either fails or is slow, it gets the bytes directly, unless the chunk is durable by then; repair then supplies it.
  *
  * In a bucket with compression, the chunk is compressed after it is hashed, and its full copies are that frame.
  *
@@ -35,7 +35,6 @@
 #define WRITE_REFERENCE_MS 20000        /* for the reference to be committed */
 #define WRITE_BATCH_MS 40               /* in which a client on a gigabit link sends the other chunks of a batch */
 #define WRITE_WHOLE_MS 5000             /* for which a writer does not code after a voter has failed it */
-#define WRITE_DIRECT_MS 10000           /* for which the node forwards nothing after a failure to do so */
 #define WRITE_FORWARD_MS 15000          /* for a replica to fetch and store a chunk */
 #define WRITE_ANNOUNCE_MS 800           /* between announcements to a replica that waits for the chunk */
 #define FORWARDED_SIZE_MIN (128 * 1024) /* a smaller chunk is not worth the additional round trip */
@@ -218,6 +217,7 @@ static void forward_all(struct chunk_write *c) {
         if (source && source->state == COPY_STORED && peers_reaches(c->chunks->params.peers, copy->node)) {
             copy->state = COPY_REQUESTED;
             copy->forwarded = true;
+            copy->requested_ms = clock_now_ms(c->chunks->params.clock);
             c->refs++;
             copy->request = send_without_bytes(c, copy, (struct chunk_put_request){.source = source->node}, copy_sent);
         }
@@ -240,9 +240,38 @@ static void announce_all(struct chunk_write *c) {
     }
     c->announced_ms = now_ms;
     for (struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
-        const bool is_queued = c->forwards && c->chunks->has_thin_uplink && copy->state == COPY_REQUESTED;
+        const bool is_queued = c->forwards && c->copies.is_sent_once && copy->state == COPY_REQUESTED;
         if ((is_queued || source_of(c, copy)) && peers_reaches(c->chunks->params.peers, copy->node)) {
             (void)send_without_bytes(c, copy, (struct chunk_put_request){.announces = true}, announcement_responded);
+        }
+    }
+}
+
+static void make_direct(struct chunk_write *c, struct copy *copy) {
+    copy->is_direct = true;
+    if (!copy->forwarded) {
+        return;
+    }
+    CHECK(copy->state == COPY_REQUESTED && c->refs > 1);
+    peers_cancel(c->chunks->params.peers, copy->request);
+    c->refs--;
+    copy->state = COPY_IDLE;
+    copy->forwarded = false;
+    copy->tried = true;
+}
+
+/* Lets one copy whose source is slow get the bytes from this node. Under an upload limit that would only slow the put
+ * (I14). No source is slow before the reference is committed, because it waits for that. */
+static void skip_slow_source(struct chunk_write *c) {
+    if (!c->forwards || !c->copies.is_sent_once || c->chunks->has_thin_uplink || c->referenced_ms == UINT64_MAX) {
+        return;
+    }
+    for (struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
+        const struct copy *source = copy->forwarded ? copies_source(c->chunks, copy) : source_of(c, copy);
+        if (source && sources_is_overdue(c->chunks, source, copy, c->referenced_ms)) {
+            sources_avoid(c->chunks, source->node);
+            make_direct(c, copy);
+            return;
         }
     }
 }
@@ -285,8 +314,9 @@ static void copy_responded(void *ctx, int status, bool before) {
     } else if (status != 0) {
         copy->has_failed = true;
     }
-    if (copy->forwarded && copy->state == COPY_IDLE) {
-        c->chunks->direct_until_ms = clock_now_ms(c->chunks->params.clock) + WRITE_DIRECT_MS;
+    sources_note_response(c->chunks, copy, status);
+    if (copy->forwarded && copy->state == COPY_IDLE && status != ERR_BUSY) {
+        sources_bypass(c->chunks, copy->node);
     }
     copy->forwarded = false;
 
@@ -370,6 +400,10 @@ static void send_copy(struct chunk_write *c, struct copy *copy) {
     copy->state = COPY_REQUESTED;
     c->refs++;
     copy->request = chunk_put_send(c->chunks, copy->node, request, bytes, copy_sent, copy);
+    copy->requested_ms = clock_now_ms(c->chunks->params.clock);
+    if (bytes && c->forwards && c->copies.is_sent_once) {
+        sources_note_sent(c->chunks, copy);
+    }
 }
 
 static void send_if_needed(struct chunk_write *c, struct copy *copy) {
@@ -392,7 +426,11 @@ static void send_all(struct chunk_write *c) {
     if (c->holds_back) {
         return;
     }
+    const bool is_first = c->copies.count == 0;
     copies_plan(&c->copies, groups_route(p->groups, c->group));
+    if (is_first && c->forwards) {
+        sources_order(c->chunks, &c->copies);
+    }
     for (uint32_t i = 0; i < c->copies.count; i++) {
         send_if_needed(c, &c->copies.all[i]);
     }
@@ -450,6 +488,7 @@ static void write_fire(struct timer *t) {
         if (group_has_moved(c)) {
             commit_reference(c, false, reference_committed);
         }
+        skip_slow_source(c);
         send_all(c);
         announce_all(c);
         retry_after(c, WRITE_RETRY_MS);
@@ -575,8 +614,8 @@ static void reference_and_send(struct chunk_write *c) {
     c->holds_back = wants_shards(c);
     c->copies.began_ms = clock_now_ms(c->chunks->params.clock);
     c->announced_ms = clock_now_ms(c->chunks->params.clock);
-    c->forwards = copy_bytes(c)->size >= FORWARDED_SIZE_MIN && c->announced_ms >= c->chunks->direct_until_ms &&
-                  groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);
+    c->forwards =
+        copy_bytes(c)->size >= FORWARDED_SIZE_MIN && groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);
 
     if (!c->holds_back) {
         commit_reference(c, false, reference_committed);
@@ -642,6 +681,8 @@ void chunk_write(struct chunk_writer *writer, struct chunk_ref *ref, uint8_t *st
     c->version = writer->reference.u.refs.version;
     c->bytes = blob_take(stored, size);
     c->size = size;
+    const bool is_of_large_file = size == CHUNK_STORED_MAX || writer->begun;
+    c->copies.is_sent_once = is_of_large_file || c->chunks->has_thin_uplink;
     if (!writer->begun) {
         writer->before = c->chunks->written_before;
     }

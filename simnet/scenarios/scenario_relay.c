@@ -358,7 +358,7 @@ static bool stored_or_suspected(const void *ctx) {
     return t->put->done || !way_of(t->sim_fixture, 3, 2).heard;
 }
 
-/* Every put needs node 3, which receives slowly. */
+/* Every put needs node 3, which receives slowly. Node 1 hangs for so long that it cannot be its source. */
 void scenario_relay_slow_receiver(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
@@ -368,7 +368,7 @@ void scenario_relay_slow_receiver(struct script *s) {
     link.bytes_per_ms = NARROW_BYTES_PER_MS;
     sim_link_set(d->stage.swarm.sim, 1, 3, &link);
     if (!s->failed) {
-        sim_disk_hang_one(fixture_host(d, 1), DISK_CHUNKS, sim_now_us(d->stage.swarm.sim) + 2 * SIM_SECOND);
+        sim_disk_hang_one(fixture_host(d, 1), DISK_CHUNKS, sim_now_us(d->stage.swarm.sim) + 5 * SIM_SECOND);
     }
     const struct slow_put_watch t = {d, fixture_send(d, 2, USER_PUT, "large", 2 * FILE_SIZE, CLIENT_ANY),
                                      &buffered_max};

@@ -66,3 +66,7 @@ def uplink(system: System, plan: Plan) -> Rows:
     file = random_bytes(system.folder / "uplink", size)
     system.create_bucket(file.name)
     yield "Large put, % of the link", 100 * size * 8 / 1e6 / NARROW.mbit_s / timed(lambda: system.put_file(file))
+    if isinstance(system, Shoal):
+        lines = system.command("metrics").splitlines()
+        sent = sum(float(line.split()[-1]) for line in lines if line.startswith("shoal_peer_sent_bytes"))
+        yield "Bytes that its node sends, for each of the file", sent / size

@@ -1,0 +1,12 @@
+/* Inspection of the chunk writes, for tests. */
+#ifndef SHOAL_CHUNKS_INSPECT_H
+#define SHOAL_CHUNKS_INSPECT_H
+
+#include <stdint.h>
+
+struct chunks;
+
+/* Returns a node to which this one is sending a chunk that other replicas may fetch from there, or 0. */
+uint32_t chunks_busy_source(const struct chunks *c);
+
+#endif
