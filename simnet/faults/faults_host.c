@@ -11,6 +11,7 @@
 #include "simnet/swarm/roles.h"
 #include "simnet/world/sim.h"
 
+#define FAULT_LONG_US (45 * SIM_SECOND) /* For leaders to move, or for a large put to occur. */
 #define FAULT_PAUSE_US_MAX (10 * SIM_SECOND)
 #define FAULT_ROLLING_DOWN_US (3 * SIM_SECOND)
 #define FAULT_ROLLING_PAUSE_US (4 * SIM_SECOND)
@@ -43,6 +44,9 @@ uint64_t fault_keeps_us(const struct plan_fault *f) {
     }
     if (f->kind == PLAN_CLOCK_BOOT) {
         return FAULT_CLOCK_BOOT_US;
+    }
+    if (f->kind == PLAN_OFF_SITE || f->kind == PLAN_FORWARDER) {
+        return FAULT_LONG_US;
     }
     if (f->kind == PLAN_TURNOVER) {
         return FAULT_TURNOVER_US;

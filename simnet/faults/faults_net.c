@@ -207,6 +207,16 @@ void begin_far(struct plan_fault *f) {
     describe_links(f);
 }
 
+/* Unlike a far host's, these links work well, and last long enough for the leaders to move. */
+void begin_off_site(struct plan_fault *f) {
+    f->link =
+        (struct sim_link){.delay_us = (uint32_t)prng_range(&f->prng, 4 * SIM_MS, 40 * SIM_MS), .jitter_us = SIM_MS};
+    f->link.bytes_per_ms = (uint32_t)prng_range(&f->prng, 2500, 12500);
+    f->linked = true;
+    fault_set_links(f->plan);
+    describe_links(f);
+}
+
 void begin_resets(struct plan_fault *f) {
     sim_host_reset(plan_host(f->plan, f->host));
     plan_describe(f, "all connections of node %" PRIu32, f->host);

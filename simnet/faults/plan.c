@@ -245,7 +245,7 @@ static void draw_profile(struct plan *p) {
     struct prng prng;
     draw_stream(p, 0, &prng);
     for (int i = 0; i < PLAN_KINDS; i++) {
-        if (i != PLAN_CLOCK_BOOT && i != PLAN_ROLE && prng_chance(&prng, 700000)) {
+        if (i != PLAN_CLOCK_BOOT && i < PLAN_ROLE && prng_chance(&prng, 700000)) {
             p->weights[i] = fault_weight((enum plan_kind)i);
         }
     }
@@ -258,6 +258,11 @@ static void draw_profile(struct plan *p) {
     draw_clock_boots(p, &prng);
     if (p->swarm->roles) {
         p->weights[PLAN_ROLE] = fault_weight(PLAN_ROLE);
+    }
+    for (int i = PLAN_ROLE + 1; i < PLAN_KINDS; i++) {
+        if (prng_chance(&prng, 500000)) {
+            p->weights[i] = fault_weight((enum plan_kind)i);
+        }
     }
 }
 

@@ -67,7 +67,9 @@
     X(NAT, nat, "nat", 3)                      /* a host moves behind a NAT router */               \
     X(DESTROY, destroy, "destroy", 4)          /* a chunk of a doomed file becomes unrecoverable */ \
     X(CLOCK_BOOT, clock_boot, "clock-boot", 3) /* all nodes boot with the same wrong clock */       \
-    X(ROLE, role, "role", 12)                  /* a member gets another role */
+    X(ROLE, role, "role", 12)                  /* a member gets another role */                     \
+    X(OFF_SITE, off_site, "off-site", 4)       /* a host is at another site */                      \
+    X(FORWARDER, forwarder, "forwarder", 4)    /* a host that is to pass on a chunk dies or becomes slow */
 
 enum plan_kind {
 #define PLAN_FAULT_ENUM(id, function, name, weight) PLAN_##id,

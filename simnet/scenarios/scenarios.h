@@ -179,6 +179,14 @@
     X(forward_fails, "forward-fails", "I6, a replica whose source fails gets the chunk from the writer")               \
     X(sites_round_trips, "sites-round-trips", "the round trips between sites of small puts, gets and locks")           \
     X(sites_latency, "sites-latency", "without zones, a node reads from the replica that responds soonest")            \
+    X(far_leader, "far-leader", "a far node leads only if no other can, and its leaders move once")                    \
+    X(far_flapping, "far-flapping", "leaders follow neither a wavering round trip nor each change of a path")          \
+    X(far_equal, "far-equal", "three equal sites, and a node with a busy CPU, keep their leaders")                     \
+    X(sent_once, "sent-once", "a large file leaves its node once, and never through a far node")                       \
+    X(slow_forwarder, "slow-forwarder", "I6, a slow or dying forwarder hardly delays a put")                           \
+    X(small_credit, "small-credit", "I13, files below 1 MiB get their whole credit at once, up to a limit")            \
+    X(guarded_put, "guarded-put", "I20, a checked put takes two round trips, and a refused one is not logged")         \
+    X(guarded_deposed, "guarded-deposed", "I20, a deposed leader logs no plain text that its bucket now refuses")      \
     X(narrow_once, "narrow-once", "I14, no chunk is sent twice over an uplink of 1 Mbit/s")                            \
     X(bandwidth, "bandwidth", "a node's limits hold within a tenth, can be changed, and survive a restart")            \
     X(narrow_get, "narrow-get", "I14, a large file is read over links of 3 Mbit/s")                                    \

@@ -210,7 +210,9 @@ static void draw_request(struct worker *w) {
     }
     snprintf(q->name, sizeof(q->name), "%s", l->history->names[w->name].text);
     if (at < 42) {
-        draw_put(w, draw_size(&w->prng));
+        const uint64_t size = draw_size(&w->prng);
+        draw_put(w, l->swarm->wants_large_put ? CHUNK_PLAIN_MAX + size % CHUNK_PLAIN_MAX : size);
+        l->swarm->wants_large_put = false;
         draw_again(w);
         draw_condition(w, true);
         draw_pieces(w);
