@@ -48,6 +48,20 @@ void compared_mark_others(void *ctx, struct transfer *t) {
     }
 }
 
+bool compared_shows_restore(const struct compared_files *compared, const struct transfer *t) {
+    uint64_t recreated = 0;
+    if (t->is_partial || compared->is_current || t->options->plan.direction != PLAN_STORE) {
+        return false;
+    }
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *entry = t->source.all[i];
+        if (entry->taken && entry->is_marked && entry->counterpart && !entry->changes) {
+            recreated += !is_written_since(entry->counterpart, compared->set.saved_ms);
+        }
+    }
+    return recreated > t->plan.selected / 2;
+}
+
 void compared_remember(void *ctx, const struct transfer *t) {
     struct compared_files *compared = ctx;
     if (t->is_partial) {
@@ -60,7 +74,7 @@ void compared_remember(void *ctx, const struct transfer *t) {
             file_set_add(&compared->set, identity_of(entry));
         }
     }
-    compared->is_known = true;
+    compared->is_known = compared->is_current = true;
     (void)file_set_save(&compared->set, compared->file); /* The copy is complete without it. */
 }
 

@@ -9,7 +9,8 @@
 struct compared_files {
     char file[PATH_MAX];
     struct file_set set;
-    bool is_known; /* The first run trusts size and time. */
+    bool is_known;   /* The first run trusts size and time. */
+    bool is_current; /* This process has made the set. */
 };
 
 void compared_open(struct compared_files *compared, const struct tree *source, const struct tree *target);
@@ -17,5 +18,8 @@ void compared_close(struct compared_files *compared);
 /* The hooks `listed` and `applied`, with a struct compared_files. */
 void compared_mark_others(void *ctx, struct transfer *t);
 void compared_remember(void *ctx, const struct transfer *t);
+/* Takes a plan. Returns whether most files of a local source were recreated unchanged before this process started, as a
+ * restore does. */
+bool compared_shows_restore(const struct compared_files *compared, const struct transfer *t);
 
 #endif

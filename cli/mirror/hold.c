@@ -184,7 +184,7 @@ static bool loses_most(uint64_t peak, uint64_t files, uint64_t losses) {
     return losses > 0 && lost > left && (lost >= LOSS_MIN || left == 0);
 }
 
-bool hold_review(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms) {
+bool hold_review(struct deletion_hold *hold, const struct transfer *t, bool is_restored, uint64_t now_ms) {
     note_arrivals(hold, t, now_ms);
     if (!hold->is_enabled || t->is_partial) {
         return hold->is_active && plan_is_destructive(&t->plan);
@@ -198,7 +198,8 @@ bool hold_review(struct deletion_hold *hold, const struct transfer *t, uint64_t 
     }
 
     const uint64_t files = measure_target(hold, t, now_ms);
-    if (!hold->is_active && (loses_most(hold->peak, files, t->plan.losses) || loses_disk(t))) {
+    const bool is_half_restored = is_restored && t->plan.losses >= LOSS_MIN;
+    if (!hold->is_active && (is_half_restored || loses_most(hold->peak, files, t->plan.losses) || loses_disk(t))) {
         cover_target(hold, t);
     }
     if (hold->is_active) {

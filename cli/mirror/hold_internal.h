@@ -28,9 +28,9 @@ void hold_everything(struct deletion_hold *hold);
 void hold_expire_arrivals(struct deletion_hold *hold, uint64_t now_ms);
 
 /* The parts of the hooks `needs_whole`, `listed` and `holds_deletions`. `is_complete`: the pass includes all paths that
- * have failed earlier, and so all held deletions. */
+ * have failed earlier, and so all held deletions. `is_restored`: see compared_shows_restore. */
 bool hold_needs_whole(struct deletion_hold *hold, const struct transfer *t, bool is_complete);
 void hold_mark_arrivals(struct deletion_hold *hold, struct transfer *t);
-bool hold_review(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms);
+bool hold_review(struct deletion_hold *hold, const struct transfer *t, bool is_restored, uint64_t now_ms);
 
 #endif

@@ -57,7 +57,7 @@ static void trees_listed(void *ctx, struct transfer *t) {
 
 static bool holds_deletions(void *ctx, const struct transfer *t) {
     struct mirror *mirror = ctx;
-    return hold_review(&mirror->hold, t, sys_boot_ms());
+    return hold_review(&mirror->hold, t, compared_shows_restore(&mirror->compared, t), sys_boot_ms());
 }
 
 static void plan_applied(void *ctx, const struct transfer *t) {

@@ -103,6 +103,16 @@ restore_half() {
     obey_hold
 }
 
+restore_unseen() {
+    survives 'a quiet day'
+    kill_nodes up
+    rm -r site
+    expect 0 'most of a restore' shoal 1 get -r --exclude '*[12]' data/site/ site
+    start_up
+    survives 'a loss and a partial restore while the mirror was down'
+    obey_hold
+}
+
 roll_back() {
     local before
     night
@@ -161,7 +171,7 @@ start_up
 mirror across -d 1 --to-swarm far data/ data/
 work
 
-for disaster in ${DISASTERS:-lose_directory restore_half roll_back dump_slowly lose_swarm}; do
+for disaster in ${DISASTERS:-lose_directory restore_half restore_unseen roll_back dump_slowly lose_swarm}; do
     draw 1000
     echo "$drawn $disaster"
 done >order
