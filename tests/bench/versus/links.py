@@ -61,12 +61,16 @@ def tree(system: Shoal, plan: Plan) -> Rows:
     yield "`get -r`, s", timed(lambda: system.client("get", "-r", f"{source.name}/", system.folder / "copy"))
 
 
+def sent_bytes(system: Shoal) -> float:
+    lines = system.command("metrics").splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.startswith("shoal_peer_sent_bytes"))
+
+
 def uplink(system: System, plan: Plan) -> Rows:
     size = plan.scaled(128) * MIB
     file = random_bytes(system.folder / "uplink", size)
     system.create_bucket(file.name)
+    before = sent_bytes(system) if isinstance(system, Shoal) else 0
     yield "Large put, % of the link", 100 * size * 8 / 1e6 / NARROW.mbit_s / timed(lambda: system.put_file(file))
     if isinstance(system, Shoal):
-        lines = system.command("metrics").splitlines()
-        sent = sum(float(line.split()[-1]) for line in lines if line.startswith("shoal_peer_sent_bytes"))
-        yield "Bytes that its node sends, for each of the file", sent / size
+        yield "Bytes that its node sends, for each of the file", (sent_bytes(system) - before) / size
