@@ -155,7 +155,7 @@ refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1"
 [ -z "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves $(ls -A "$work/killed")"
 ok "get -r that is killed leaves no part of a file"
 for directory in killed whole; do
-    shoal 1 get -r tree/deep/er/ "$work/$directory" >/dev/null || fail "get -r"
+    shoal 1 get -r --no-owners tree/deep/er/ "$work/$directory" >/dev/null || fail "get -r"
 done
 [ "$(stat -c '%a %y' "$work/killed")" = "$(stat -c '%a %y' "$work/whole")" ] || fail "its repetition leaves the top directory unfinished"
 

@@ -520,7 +520,8 @@ def test_sync_compares_the_plain_text(keyed, small, keys, layout, tmp_path):
     (here / "own").write_bytes(b"own")
     (here / "hard").hardlink_to(here / "own")
     (here / "link").symlink_to("own")
-    assert small.run("sync", here, f"{bucket}/", env=keys).stderr == b""
+    warnings = small.run("sync", here, f"{bucket}/", env=keys).stderr.splitlines()
+    assert [b"copies of hard links" in line for line in warnings] == ([True] if layout == "fs" else [])
     keyed.put_object(Bucket=bucket, Key="a", Body=b"data")
     (here / "a").write_bytes(b"data")
     (here / "parts").write_bytes(upload_in_parts(keyed, bucket, "parts"))
