@@ -9,6 +9,7 @@
 #include "cli/gateways/web/zip_writer.h"
 #include "node/system/system.h"
 #include "crypto/minmax.h"
+#include "node/base/file_record.h"
 
 /* The central directory of each zip file stays in memory, with all paths. */
 #define ZIPS_MAX 8
@@ -101,7 +102,7 @@ static int open_file(struct web_request *r, struct web_zip *z, const struct shoa
 
     (void)snprintf(z->name, sizeof(z->name), "%s", file->name);
     z->size = file->size;
-    if (file->attributes.mode != 0) {
+    if (file->attributes.mode & METADATA_MODE_BITS) {
         z->modified_ms = file->attributes.mtime_ns / NS_PER_MS;
     } else {
         z->modified_ms = file->modified_ms;

@@ -111,6 +111,10 @@ static int show_record(struct fs_tree *tree, const struct fs_description *descri
     if (is_linked) {
         out->mode |= METADATA_LINKED;
     }
+    if (description->attributes.mode == 0 && (is_linked || shown->has_rows) && !(out->mode & METADATA_MODE_BITS)) {
+        out->mode |= inode->mode; /* Clients take any flag as a sign that the mode and the time are known. */
+        out->changed_ns = (uint64_t)inode->modified_ns;
+    }
     if (was_known || shown->has_rows) {
         out->mode &= ~METADATA_NO_XATTRS;
     }

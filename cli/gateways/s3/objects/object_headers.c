@@ -8,6 +8,7 @@
 #include "cli/gateways/http/media_type.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "node/base/codec.h"
+#include "node/base/file_record.h"
 
 #define META_PREFIX "x-amz-meta-"
 #define META_PREFIX_SIZE (sizeof(META_PREFIX) - 1)
@@ -304,7 +305,13 @@ void s3_inherit_metadata(struct s3_request *r, struct s3_object *object, const s
         headers[object->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
     }
     object->attributes = source->attributes;
-    if (object->attributes.mode == 0) {
+    struct file_record record;
+    const struct shoal_attributes *copied = &object->attributes;
+    if (file_record_decode(copied->mode, copied->user, copied->user_size, &record) &&
+        file_link_is_of_inode(&record.link)) {
+        object->attributes.mode &= ~METADATA_LINKED; /* The copy is no further link to that inode. */
+    }
+    if (!(object->attributes.mode & METADATA_MODE_BITS)) {
         object->attributes.mtime_ns = 0; /* A restored source has its original's time, but this is a new write. */
     }
 }
