@@ -10,6 +10,7 @@
 
 #include "cli/term/interrupt.h"
 #include "cli/tree/directory_internal.h"
+#include "cli/tree/file_time.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/scan.h"
@@ -172,6 +173,37 @@ static void sync_file_systems(struct tree_restoring *r) {
     }
 }
 
+/* ---- files that stay --------------------------------------------------------------------------------------------- */
+
+static bool has_changed(const struct tree_entry *scanned, const struct stat *st) {
+    return st->st_ino != scanned->inode || (uint64_t)st->st_size != scanned->size ||
+           metadata_time_of(&st->st_mtim) != scanned->metadata.mtime_ns;
+}
+
+static int set_stored_time(int parent, const char *base, const struct tree_entry *stored) {
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec((uint64_t)entry_modified_ns(stored))};
+    struct stat st;
+    if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0 || has_changed(stored->counterpart, &st)) {
+        return 0;
+    }
+    return utimensat(parent, base, times, AT_SYMLINK_NOFOLLOW);
+}
+
+/* A file that only its digest has shown to be equal gets the time of a download. The next run then need not read it. */
+static void date_equal_files(const struct tree_restoring *r) {
+    const struct transfer *t = r->transfer;
+    if (t->options->policy.nothing || t->options->plan.checksum) {
+        return;
+    }
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *stored = t->source.all[i], *local = stored->counterpart;
+        const bool is_equal = local && local->has_digest && digest_equal(&local->digest, &stored->digest);
+        if (is_equal && stored->metadata.mode == 0 && !stored->blocked && !entries_have_same_time(stored, local)) {
+            (void)at_parent(r, stored->path, set_stored_time, stored);
+        }
+    }
+}
+
 /* ---- deleting ---------------------------------------------------------------------------------------------------- */
 
 static int remove_entry(int parent, const char *base, const struct tree_entry *entry) {
@@ -185,9 +217,7 @@ static int remove_if_unchanged(int parent, const char *base, const struct tree_e
     if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return -1;
     }
-    const bool has_changed = st.st_ino != entry->inode || (uint64_t)st.st_size != entry->size ||
-                             metadata_time_of(&st.st_mtim) != entry->metadata.mtime_ns;
-    if (!entry->is_directory && has_changed) {
+    if (!entry->is_directory && has_changed(entry, &st)) {
         errno = ESTALE;
         return -1;
     }
@@ -251,6 +281,7 @@ static void execute(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
     unlock_directories(r);
     create_directories(r);
+    date_equal_files(r);
     transfer_run(t, 1 << ACTION_TRANSFER, restore_file, r);
     transfer_run(t, 1 << ACTION_LINK, restore_hard_link, r);
     /* The new files must be durable before old ones are deleted, or a crash could lose both. */

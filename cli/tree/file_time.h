@@ -7,11 +7,15 @@
 
 static inline uint64_t metadata_original_ns(uint32_t mode, uint64_t mtime_ns, uint64_t stored_ms) {
     const uint64_t ns_per_ms = 1000000;
-    return mode != 0 || mtime_ns != 0 ? mtime_ns : stored_ms * ns_per_ms;
+    return (mode & METADATA_MODE_BITS) != 0 || mtime_ns != 0 ? mtime_ns : stored_ms * ns_per_ms;
 }
 
 static inline int64_t entry_modified_ns(const struct tree_entry *entry) {
     return (int64_t)metadata_original_ns(entry->metadata.mode, entry->metadata.mtime_ns, entry->stored_ms);
+}
+
+static inline bool entries_have_same_time(const struct tree_entry *a, const struct tree_entry *b) {
+    return entry_modified_ns(a) == entry_modified_ns(b);
 }
 
 static inline struct shoal_attributes attributes_of_copy(struct shoal_attributes original, uint64_t stored_ms) {

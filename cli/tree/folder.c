@@ -22,6 +22,10 @@ const char *folder_bucket(const char *folder, char out[SHOAL_BUCKET_MAX + 1]) {
     return out;
 }
 
+bool folder_is_one_bucket(const struct transfer *t) {
+    return strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0;
+}
+
 bool folder_is_bucket(const char *folder) {
     return strchr(folder, '/')[1] == '\0';
 }

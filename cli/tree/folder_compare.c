@@ -81,7 +81,8 @@ static bool same_content(struct tree_file *from, struct tree_file *to) {
     if (etag.size > 0 && same_bytes(etag, etag_of(&to->system))) {
         return true;
     }
-    if (from->metadata.mode != 0 && !may_have_changed(from->side->transfer, from->entry, to->entry)) {
+    if (entries_have_same_time(from->entry, to->entry) &&
+        !may_have_changed(from->side->transfer, from->entry, to->entry)) {
         return true; /* by size and time */
     }
     if (find_plain_digest(from, &of_from) != CLI_DONE || find_plain_digest(to, &of_to) != CLI_DONE) {

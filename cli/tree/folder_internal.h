@@ -7,6 +7,7 @@
 /* folder.c */
 const char *folder_bucket(const char *folder, char out[SHOAL_BUCKET_MAX + 1]);
 bool folder_is_bucket(const char *folder);
+bool folder_is_one_bucket(const struct transfer *t); /* whether both folders have the same name of a bucket */
 int folder_find_layout(const struct tree *folder, bool *ret_is_fs);
 /* An object with server-side encryption stays encrypted, and so needs no key, wherever the target can hold it. */
 bool folder_copy_keeps_sse(const struct tree_file *file);

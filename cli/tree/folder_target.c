@@ -23,6 +23,7 @@
 struct tree_storing {
     struct transfer *transfer;
     bool may_replace_sse; /* so each put needs a stat */
+    bool moves_out_of_fs; /* only known if the source has hard links */
     sem_t buffers;        /* bounds the uploads that offer digests or have a download behind them */
     atomic_bool has_dropped_headers;
 };
@@ -218,13 +219,25 @@ static bool may_share_content(const struct transfer *t, const struct tree_entry 
     if (entry->is_directory || S_ISLNK(entry->metadata.mode) || (t->options->plan.keeps_newer && entry->counterpart)) {
         return false;
     }
-    const bool is_one_bucket = strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0;
-    return is_one_bucket || (!source->is_sealed && !target->is_sealed);
+    return folder_is_one_bucket(t) || (!source->is_sealed && !target->is_sealed);
+}
+
+/* A file system gives a composed file another digest. Without a time or an ETag, each run would then have to read it.
+ */
+static bool needs_dated_copy(const struct transfer *t, struct pool_worker *worker, struct tree_entry *entry) {
+    struct tree_file file = {.side = &t->source_side, .entry = entry, .worker = worker, .is_examined = true};
+    if (!t->target_side.tree->is_file_system || entry->metadata.mode != 0 || entry->metadata.mtime_ns != 0) {
+        return false;
+    }
+    const int exit_code = tree_file_open(&file);
+    const bool is_needed = exit_code == CLI_DONE && !file.has_plain_digest && file.system.summary_size == 0;
+    tree_file_close(&file);
+    return is_needed;
 }
 
 static int share_or_send(struct tree_storing *s, struct pool_worker *worker, struct tree_entry *entry, const char *name,
                          struct shoal_change_options options) {
-    if (may_share_content(s->transfer, entry)) {
+    if (may_share_content(s->transfer, entry) && !needs_dated_copy(s->transfer, worker, entry)) {
         const int rc = shoal_finish(shoal_copy(worker->shoal, entry->name, name, &options));
         entry->lacks_space = means_full(rc);
         if (rc == SHOAL_ERR_NOT_FOUND && transfer_accept_vanished(s->transfer, entry)) {
@@ -260,14 +273,27 @@ static int sync_entry(struct tree_storing *s, struct pool_worker *worker, struct
 }
 
 /* cp -r and mv -r never send content. A file moves in one transaction. A folder is copied, and vacated once everything
- * has moved. Returns a status of libshoal. */
-static int copy_or_move(const struct transfer *t, struct shoal *shoal, const struct tree_entry *entry,
-                        const char *name) {
-    const struct shoal_change_options options = condition_of(t, entry);
-    if (t->options->plan.direction == PLAN_MOVE && !entry->is_directory) {
+ * has moved. So are the hard links in a file system, or the last of them would move as a file without links. Returns
+ * a status of libshoal. */
+static int copy_or_move(const struct tree_storing *s, struct shoal *shoal, struct tree_entry *entry, const char *name) {
+    const struct shoal_change_options options = condition_of(s->transfer, entry);
+    const bool is_removed_later = entry->is_directory || (entry->is_hard_link && s->moves_out_of_fs);
+    if (s->transfer->options->plan.direction == PLAN_MOVE && !is_removed_later) {
         return shoal_finish(shoal_move(shoal, entry->name, name, &options));
     }
-    return shoal_finish(shoal_copy(shoal, entry->name, name, &options));
+    const int rc = shoal_finish(shoal_copy(shoal, entry->name, name, &options));
+    entry->is_equal = rc == 0;
+    return rc;
+}
+
+static int remove_copied_link(void *ctx, struct pool_worker *worker, void *action) {
+    const struct tree_entry *entry = ((struct plan_action *)action)->entry;
+    (void)ctx;
+    if (!entry->is_equal) {
+        return CLI_DONE;
+    }
+    return cli_finish(
+        shoal_remove(worker->shoal, entry->name, SHOAL_OPTIONS(shoal_change_options, .if_version = entry->version)));
 }
 
 /* ---- actions ----------------------------------------------------------------------------------------------------- */
@@ -293,7 +319,7 @@ static int store_entry(void *ctx, struct pool_worker *worker, void *action) {
 
     shoal_protect_sse(worker->shoal, s->may_replace_sse);
     if (is_cp_or_mv(t)) {
-        const int rc = copy_or_move(t, worker->shoal, entry, name);
+        const int rc = copy_or_move(s, worker->shoal, entry, name);
         if (rc == SHOAL_ERR_NOT_FOUND || (rc == SHOAL_ERR_PRECONDITION && entry->is_directory)) {
             return CLI_DONE;
         }
@@ -405,10 +431,16 @@ static void report_incomplete(struct transfer *t) {
 
 int folder_apply(struct transfer *t) {
     struct tree_storing s = {.transfer = t, .may_replace_sse = is_cp_or_mv(t) || sse_may_be_replaced(t)};
+    if (t->options->plan.direction == PLAN_MOVE && !folder_is_one_bucket(t) && has_acls_or_links(&t->source)) {
+        TRY(folder_find_layout(t->source_side.tree, &s.moves_out_of_fs));
+    }
     CHECK(sem_init(&s.buffers, 0, BUFFERED_UPLOADS_MAX) == 0);
     report_incomplete(t);
     transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, &s);
     CHECK(sem_destroy(&s.buffers) == 0);
+    if (s.moves_out_of_fs) {
+        transfer_run(t, 1 << ACTION_TRANSFER, remove_copied_link, NULL);
+    }
 
     if (!transfer_may_delete(t)) {
         discard_staged(t);

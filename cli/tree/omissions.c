@@ -4,7 +4,6 @@
 
 #include <limits.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "cli/tree/folder_internal.h"
 
@@ -68,8 +67,7 @@ static void warn_of_links(const struct transfer *t) {
 
 void omissions_warn(struct transfer *t) {
     const struct tree_options *options = t->options;
-    const bool renames =
-        options->plan.direction == PLAN_MOVE && strncmp(t->from, t->to, strcspn(t->from, "/") + 1) == 0;
+    const bool renames = options->plan.direction == PLAN_MOVE && folder_is_one_bucket(t);
     if (renames || t->gave_up != CLI_DONE) {
         return;
     }

@@ -170,14 +170,17 @@ bool plan_compares_digests(const struct tree_entry *source, const struct tree_en
     if (!options->skip_unchanged || source->is_directory || source->size != destination->size) {
         return false;
     }
-    if (source->is_marked && source->metadata.mtime_ns == destination->metadata.mtime_ns) {
+    if (options->checksum || S_ISLNK(mode)) {
         return true;
     }
-    return options->checksum || mode == 0 || S_ISLNK(mode) || has_only_content(destination);
+    if (entries_have_same_time(source, destination)) {
+        return source->is_marked;
+    }
+    return mode == 0 || has_only_content(destination); /* Such a file has another time than its local original. */
 }
 
 static bool same_time(const struct tree_entry *source, const struct tree_entry *destination) {
-    uint64_t a = source->metadata.mtime_ns, b = destination->metadata.mtime_ns;
+    uint64_t a = (uint64_t)entry_modified_ns(source), b = (uint64_t)entry_modified_ns(destination);
     /* The differences are unsigned: the negative one wraps around, so only the other can be below the precision. */
     return a == b || a - b < destination->precision_ns || b - a < destination->precision_ns;
 }
@@ -224,10 +227,11 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *entry
     if (plan_keeps_names(p->options)) {
         return entry->is_equal;
     }
-    if (has_only_content(other) && !S_ISLNK(entry->metadata.mode)) {
-        return entry->is_directory || same_content(entry, other);
+    const bool ignores_metadata = has_only_content(other) && !S_ISLNK(entry->metadata.mode);
+    if (ignores_metadata && entry->is_directory) {
+        return true;
     }
-    if (!same_metadata(p, &entry->metadata, &other->metadata)) {
+    if (!ignores_metadata && !same_metadata(p, &entry->metadata, &other->metadata)) {
         return false;
     }
     if (entry->is_directory) {

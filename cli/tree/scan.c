@@ -11,6 +11,7 @@
 
 #include "cli/tree/digest_file.h"
 #include "cli/term/interrupt.h"
+#include "cli/tree/file_time.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
@@ -168,7 +169,7 @@ void scan_secrets(const struct scan_params *params, struct tree_entries *local, 
     for (size_t i = 0; i < local->count; i++) {
         struct tree_entry *entry = local->all[i];
         const struct tree_entry *other = entries_find(stored, entry->path, false);
-        bool is_known = other && other->size == entry->size && other->metadata.mtime_ns == entry->metadata.mtime_ns &&
+        bool is_known = other && other->size == entry->size && entries_have_same_time(other, entry) &&
                         (entry->metadata.mode & (S_IRWXG | S_IRWXO)) != 0;
         if (entry->state != ENTRY_PRESENT || !S_ISREG(entry->metadata.mode) || is_known) {
             continue;
