@@ -23,24 +23,37 @@ def causes(kind, client):
 class Backup:
     def __init__(self, kind, saver):
         self.kind, self.path = kind, new_directory()
-        writers = [client for client in clients_for("write") if not kind.causes(client, "write")]
+        writers = [
+            client
+            for client in clients_for("write")
+            if not kind.causes(client, "write")
+        ]
         if kind.name == "implicit":
             writers = [client for client in writers if "s3" not in client.traits]
         with Testbed(node_count=1) as bed:
             self.bucket, self.key = kind.create(bed), bed.swarm.main
-            self.samples = [store_sample(bed, kind, name_in(self.bucket), owner=writer) for writer in writers]
+            self.samples = [
+                store_sample(bed, kind, name_in(self.bucket), owner=writer)
+                for writer in writers
+            ]
             self.settings = bed.settings(self.bucket)
-            with may_refuse(causes(kind, saver), lambda: list(self.path.glob("snapshots/*"))):
+            with may_refuse(
+                causes(kind, saver), lambda: list(self.path.glob("snapshots/*"))
+            ):
                 saver(bed.admin).run("backup", self.path)
 
     def verify(self, bed):
         settings = bed.settings(self.bucket)
-        assert settings == self.settings, f"settings differ: {sorted(settings.items() ^ self.settings.items())}"
+        assert (
+            settings == self.settings
+        ), f"settings differ: {sorted(settings.items() ^ self.settings.items())}"
         for sample, reader in itertools.product(self.samples, owners(self.kind)):
             compare(reader(bed.admin).read(sample.name), sample.file)
         if self.kind.sse in ("default", "required"):
             name = store_sample(bed, self.kind, name_in(self.bucket)).name
-            assert S3(bed.admin).encryption(name), "the bucket has lost its default encryption"
+            assert S3(bed.admin).encryption(
+                name
+            ), "the bucket has lost its default encryption"
 
 
 def restore_swarm(_, kind, saver, restorer):
@@ -75,7 +88,10 @@ def restore_into(bed, kind, target_kind):
     sample = backup.samples[0]
     has_key = not kind.is_encrypted or target_kind.is_encrypted
     selected = sample.name if has_key else f"{backup.bucket}/"
-    with may_refuse([cause for cause in possible if possible[cause]], lambda: bed.versions(sample.name)):
+    with may_refuse(
+        [cause for cause in possible if possible[cause]],
+        lambda: bed.versions(sample.name),
+    ):
         bed.admin.run("restore", backup.path, selected)
     verify_rules(bed, target_kind, sample.name)
     compare(Command(bed.admin).read(sample.name), sample.file)
@@ -84,7 +100,9 @@ def restore_into(bed, kind, target_kind):
 def restore_directory(bed, kind):
     backup, directory = Backup(kind, Command), new_directory()
     failure = failure_of(bed.admin.run, "restore", "--to", directory, backup.path)
-    written = {str(path.relative_to(directory)): path for path in directory.glob("*/*/*")}
+    written = {
+        str(path.relative_to(directory)): path for path in directory.glob("*/*/*")
+    }
     files = {sample.name: sample.file for sample in backup.samples}
     assert written.keys() <= files.keys(), "it has written other names"
     for name, path in written.items():
@@ -102,7 +120,9 @@ def cells():
             pairs.append((release, Command))
     if not Release040.missing:
         pairs.append((Command, Release040))
-    yield from ((restore_swarm, kind, *pair) for kind in KINDS_WITH_KEYS for pair in pairs)
+    yield from (
+        (restore_swarm, kind, *pair) for kind in KINDS_WITH_KEYS for pair in pairs
+    )
     yield from itertools.product([restore_bucket, restore_directory], KINDS_WITH_KEYS)
     special = kinds_named("created", "locked", "fs", "encrypted", "sse-required")
     yield from itertools.product([restore_into], special, special)

@@ -28,7 +28,9 @@ def reporting():
     try:
         yield
     except (OSError, shoal.ShoalError, botocore.exceptions.ClientError) as error:
-        assert "(InternalError)" not in str(error), f"clients retry this response: {error}"
+        assert "(InternalError)" not in str(
+            error
+        ), f"clients retry this response: {error}"
         raise Failure(f"{type(error).__name__}: {error}") from error
 
 
@@ -57,7 +59,11 @@ def write_local(path, file):
 
 def read_local(path):
     content, status = path.read_bytes(), path.stat()
-    return {"content": content, "mode": stat.S_IMODE(status.st_mode), "mtime": status.st_mtime}
+    return {
+        "content": content,
+        "mode": stat.S_IMODE(status.st_mode),
+        "mtime": status.st_mtime,
+    }
 
 
 def flags(if_absent=False, if_version=None, fence=None):
@@ -95,11 +101,19 @@ class Command(Client):
     program, remote = SHOAL, False
 
     def run(self, *words, stdin=b""):
-        return self.machine.run(*words, program=self.program, remote=self.remote, stdin=stdin)
+        return self.machine.run(
+            *words, program=self.program, remote=self.remote, stdin=stdin
+        )
 
     def write(self, name, file, **conditions):
         meta = [f"--meta={key}={value}" for key, value in meta_of(file).items()]
-        self.run("put", *meta, *flags(**conditions), write_local(new_directory() / "file", file), name)
+        self.run(
+            "put",
+            *meta,
+            *flags(**conditions),
+            write_local(new_directory() / "file", file),
+            name,
+        )
 
     def read(self, name):
         path = new_directory() / "file"
@@ -108,13 +122,18 @@ class Command(Client):
         except Failure:
             assert not os.listdir(path.parent), "a refused get has left a file"
             raise
-        return read_local(path) | from_meta(json.loads(self.run("stat", "--json", name)).get("meta", {}))
+        return read_local(path) | from_meta(
+            json.loads(self.run("stat", "--json", name)).get("meta", {})
+        )
 
     def read_range(self, name, start, end):
         return self.run("get", "--range", f"{start}-{end - 1}", name, "-")
 
     def list(self, folder):
-        return {file["name"]: file["size"] for file in json.loads(self.run("ls", "-r", "--json", folder))}
+        return {
+            file["name"]: file["size"]
+            for file in json.loads(self.run("ls", "-r", "--json", folder))
+        }
 
     def copy(self, source, target, **conditions):
         self.run("cp", *flags(**conditions), source, target)
@@ -173,10 +192,22 @@ class Pipe(Command):
 class Recursive(Command):
     name = "recursive"
     stores = "mode", "mtime"
-    operations = {"write": "", "read": "", "copy": "if_absent", "move": "if_absent", "remove": "", "undo": ""}
+    operations = {
+        "write": "",
+        "read": "",
+        "copy": "if_absent",
+        "move": "if_absent",
+        "remove": "",
+        "undo": "",
+    }
 
     def write(self, name, file):
-        self.run("put", "-r", write_local(new_directory() / "file", file).parent, folder_of(name))
+        self.run(
+            "put",
+            "-r",
+            write_local(new_directory() / "file", file).parent,
+            folder_of(name),
+        )
 
     def read(self, name):
         directory = new_directory()
@@ -202,7 +233,12 @@ class Sync(Command):
     operations = {"write": "", "read": ""}
 
     def write(self, name, file):
-        self.run("sync", "--checksum", write_local(new_directory() / "file", file).parent, folder_of(name))
+        self.run(
+            "sync",
+            "--checksum",
+            write_local(new_directory() / "file", file).parent,
+            folder_of(name),
+        )
 
     def read(self, name):
         path = new_directory() / "file"
@@ -210,7 +246,9 @@ class Sync(Command):
         try:
             self.run("sync", "--back", "--delete", path.parent, folder_of(name))
         except Failure:
-            assert path.read_bytes() == b"local", "a refused sync has changed the local file"
+            assert (
+                path.read_bytes() == b"local"
+            ), "a refused sync has changed the local file"
             raise
         return read_local(path)
 
@@ -248,12 +286,16 @@ class Python(Client):
 
     @reporting()
     def write(self, name, file, **conditions):
-        self.machine.library.put(name, file["content"], meta=meta_of(file), **conditions)
+        self.machine.library.put(
+            name, file["content"], meta=meta_of(file), **conditions
+        )
 
     @reporting()
     def read(self, name):
         content, info = self.machine.library.get(name), self.machine.library.stat(name)
-        return {"content": content, "mode": stat.S_IMODE(info.mode)} | from_meta(info.meta)
+        return {"content": content, "mode": stat.S_IMODE(info.mode)} | from_meta(
+            info.meta
+        )
 
     @reporting()
     def read_range(self, name, start, end):
@@ -305,7 +347,10 @@ class Fsspec(Client):
 
     @reporting()
     def list(self, folder):
-        return {file["name"]: file["size"] for file in self.machine.filesystem.ls(folder, detail=True)}
+        return {
+            file["name"]: file["size"]
+            for file in self.machine.filesystem.ls(folder, detail=True)
+        }
 
     @reporting()
     def copy(self, source, target):
@@ -328,7 +373,11 @@ class Fsspec(Client):
 class S3(Client):
     name = "s3"
     traits = {"s3"}
-    stores = "colour", "header", "tag"  # only S3 shows its Content-Type header; a "type" is a pair of metadata
+    stores = (
+        "colour",
+        "header",
+        "tag",
+    )  # only S3 shows its Content-Type header; a "type" is a pair of metadata
     operations = {
         "write": "if_absent if_version",
         "copy": "if_absent if_version",
@@ -342,7 +391,11 @@ class S3(Client):
 
     @staticmethod
     def attributes(file):
-        return {"Metadata": {"colour": file["colour"]}, "ContentType": file["header"], "Tagging": f"tag={file['tag']}"}
+        return {
+            "Metadata": {"colour": file["colour"]},
+            "ContentType": file["header"],
+            "Tagging": f"tag={file['tag']}",
+        }
 
     @staticmethod
     def conditions(if_absent=False, if_version=None):
@@ -351,7 +404,9 @@ class S3(Client):
         return {"IfNoneMatch": "*"} if if_absent else {}
 
     def target(self, name):
-        return self.address(name) | (CUSTOMER_KEY if bucket_of(name) in self.bed.customer_buckets else {})
+        return self.address(name) | (
+            CUSTOMER_KEY if bucket_of(name) in self.bed.customer_buckets else {}
+        )
 
     def key_of(self, name):
         return CUSTOMER_KEY if self.encryption(name) == "SSE-C" else {}
@@ -360,18 +415,26 @@ class S3(Client):
         return self.address(name) | self.key_of(name)
 
     def source(self, name):
-        return {"CopySource": name} | {f"CopySource{field}": value for field, value in self.key_of(name).items()}
+        return {"CopySource": name} | {
+            f"CopySource{field}": value for field, value in self.key_of(name).items()
+        }
 
     @reporting()
     def version(self, name):
-        response = self.bed.s3.get_object(**self.object(name), Range="bytes=0-0")  # the errors of HEAD have no message
+        response = self.bed.s3.get_object(
+            **self.object(name), Range="bytes=0-0"
+        )  # the errors of HEAD have no message
         response["Body"].read()
         return response["ETag"]
 
     def encryption(self, name):
         """Returns "AES256", "SSE-C" or None."""
-        response = self.bed.gateway.raw("HEAD", f"/{name}")
-        return "SSE-C" if response.status == 400 else response.headers["x-amz-server-side-encryption"]
+        response = self.bed.gateway.raw("HEAD", urllib.parse.quote(f"/{name}"))
+        return (
+            "SSE-C"
+            if response.status == 400
+            else response.headers["x-amz-server-side-encryption"]
+        )
 
     @reporting()
     def write(self, name, file, **conditions):
@@ -382,23 +445,42 @@ class S3(Client):
     def read(self, name):
         response = self.bed.s3.get_object(**self.object(name))
         content = response["Body"].read()
-        tags = self.bed.s3.get_object_tagging(**self.address(name))["TagSet"] if response.get("TagCount") else []
-        file = {"content": content, "colour": response["Metadata"].get("colour"), "type": response["ContentType"]}
-        return file | {"header": response["ContentType"], "tag": tags[0]["Value"] if tags else None}
+        tags = (
+            self.bed.s3.get_object_tagging(**self.address(name))["TagSet"]
+            if response.get("TagCount")
+            else []
+        )
+        file = {
+            "content": content,
+            "colour": response["Metadata"].get("colour"),
+            "type": response["ContentType"],
+        }
+        return file | {
+            "header": response["ContentType"],
+            "tag": tags[0]["Value"] if tags else None,
+        }
 
     @reporting()
     def read_range(self, name, start, end):
-        return self.bed.s3.get_object(**self.object(name), Range=f"bytes={start}-{end - 1}")["Body"].read()
+        return self.bed.s3.get_object(
+            **self.object(name), Range=f"bytes={start}-{end - 1}"
+        )["Body"].read()
 
     @reporting()
     def list(self, folder):
         bucket, prefix = folder.split("/", 1)
-        objects = self.bed.s3.list_objects_v2(Bucket=bucket, Prefix=prefix).get("Contents", [])
+        objects = self.bed.s3.list_objects_v2(Bucket=bucket, Prefix=prefix).get(
+            "Contents", []
+        )
         return {f"{bucket}/{each['Key']}": each["Size"] for each in objects}
 
     @reporting()
     def copy(self, source, target, **conditions):
-        self.bed.s3.copy_object(**self.target(target), **self.source(source), **self.conditions(**conditions))
+        self.bed.s3.copy_object(
+            **self.target(target),
+            **self.source(source),
+            **self.conditions(**conditions),
+        )
 
     @reporting()
     def remove(self, name, **conditions):
@@ -412,11 +494,24 @@ class Multipart(S3):
     @reporting()
     def upload(self, name, attributes, send_part, conditions):
         s3 = self.bed.s3
-        upload = {"UploadId": s3.create_multipart_upload(**self.target(name), **attributes)["UploadId"]}
+        upload = {
+            "UploadId": s3.create_multipart_upload(**self.target(name), **attributes)[
+                "UploadId"
+            ]
+        }
         try:
-            parts = {"Parts": [{"PartNumber": 1, "ETag": send_part(**self.target(name), **upload, PartNumber=1)}]}
+            parts = {
+                "Parts": [
+                    {
+                        "PartNumber": 1,
+                        "ETag": send_part(**self.target(name), **upload, PartNumber=1),
+                    }
+                ]
+            }
             options = upload | self.conditions(**conditions)
-            s3.complete_multipart_upload(**self.target(name), MultipartUpload=parts, **options)
+            s3.complete_multipart_upload(
+                **self.target(name), MultipartUpload=parts, **options
+            )
         except botocore.exceptions.ClientError:
             s3.abort_multipart_upload(**self.address(name), **upload)
             raise
@@ -429,7 +524,9 @@ class Multipart(S3):
 
     def copy(self, source, target, **conditions):
         def send_part(**part):
-            return self.bed.s3.upload_part_copy(**part, **self.source(source))["CopyPartResult"]["ETag"]
+            return self.bed.s3.upload_part_copy(**part, **self.source(source))[
+                "CopyPartResult"
+            ]["ETag"]
 
         self.upload(target, {}, send_part, conditions)
 
@@ -448,7 +545,9 @@ class Dashboard(Client):
         port, token = self.bed.dashboard
         target = f"/api/{route}?{urllib.parse.urlencode(query)}".removesuffix("?")
         headers = {"Authorization": f"Bearer {token}", **dict(headers)}
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, LIMIT_S)) as connection:
+        with contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", port, LIMIT_S)
+        ) as connection:
             # The server may respond with an error before it has read the body.
             with contextlib.suppress(ConnectionError):
                 connection.request(method, target, body, headers)
@@ -470,19 +569,30 @@ class Dashboard(Client):
 
     def read(self, name):
         content = self.request("GET", "content", name=name)
-        return {"content": content} | from_meta(json.loads(self.request("GET", "file", name=name)).get("meta", {}))
+        return {"content": content} | from_meta(
+            json.loads(self.request("GET", "file", name=name)).get("meta", {})
+        )
 
     def read_range(self, name, start, end):
-        return self.request("GET", "content", headers={"Range": f"bytes={start}-{end - 1}"}, name=name)
+        return self.request(
+            "GET", "content", headers={"Range": f"bytes={start}-{end - 1}"}, name=name
+        )
 
     def list(self, folder):
-        return {file["name"]: file["size"] for file in json.loads(self.request("GET", "files", prefix=folder))["files"]}
+        return {
+            file["name"]: file["size"]
+            for file in json.loads(self.request("GET", "files", prefix=folder))["files"]
+        }
 
     def copy(self, source, target, **conditions):
-        self.request("POST", "copy", json.dumps({"from": source, "to": target} | conditions))
+        self.request(
+            "POST", "copy", json.dumps({"from": source, "to": target} | conditions)
+        )
 
     def move(self, source, target, **conditions):
-        self.request("POST", "move", json.dumps({"from": source, "to": target} | conditions))
+        self.request(
+            "POST", "move", json.dumps({"from": source, "to": target} | conditions)
+        )
 
     def remove(self, name, **conditions):
         self.request("DELETE", "file", headers=self.conditions(**conditions), name=name)
@@ -491,7 +601,10 @@ class Dashboard(Client):
         self.request("POST", "undo", json.dumps({"name": name}))
 
     def configure(self, bucket, *settings):
-        change = {"name": bucket, "settings": dict(setting.split("=") for setting in settings)}
+        change = {
+            "name": bucket,
+            "settings": dict(setting.split("=") for setting in settings),
+        }
         return self.request("PATCH", "buckets", json.dumps(change)).decode()
 
 
@@ -499,8 +612,14 @@ class Mount(Client):
     name = "mount"
     traits = {"bucket-key", "sse-key", "mount"}
     stores = "mode", "mtime"
-    operations = dict.fromkeys(["write", "read", "read_range", "list", "move", "remove", "append"], "")
-    missing = None if os.access("/dev/fuse", os.W_OK) and shutil.which("fusermount3") else "FUSE is not available"
+    operations = dict.fromkeys(
+        ["write", "read", "read_range", "list", "move", "remove", "append"], ""
+    )
+    missing = (
+        None
+        if os.access("/dev/fuse", os.W_OK) and shutil.which("fusermount3")
+        else "FUSE is not available"
+    )
 
     def new_path(self, name):
         path = self.machine.mounted(name)
@@ -523,7 +642,10 @@ class Mount(Client):
 
     @reporting()
     def list(self, folder):
-        return {folder + path.name: path.stat().st_size for path in self.machine.mounted(folder).iterdir()}
+        return {
+            folder + path.name: path.stat().st_size
+            for path in self.machine.mounted(folder).iterdir()
+        }
 
     @reporting()
     def move(self, source, target):
@@ -539,10 +661,27 @@ class Mount(Client):
             stream.write(content)
 
 
-CLIENTS = [Command, Pipe, Recursive, Sync, Transaction, Remote, Python, Fsspec, S3, Multipart, Dashboard, Mount]
+CLIENTS = [
+    Command,
+    Pipe,
+    Recursive,
+    Sync,
+    Transaction,
+    Remote,
+    Python,
+    Fsspec,
+    S3,
+    Multipart,
+    Dashboard,
+    Mount,
+]
 CLIENTS += [Release030, Release040]
 
 
 def clients_for(operation, condition=""):
-    able = [client for client in CLIENTS if operation in client.operations and not client.missing]
+    able = [
+        client
+        for client in CLIENTS
+        if operation in client.operations and not client.missing
+    ]
     return [client for client in able if condition in client.operations[operation]]

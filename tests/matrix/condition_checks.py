@@ -83,12 +83,16 @@ def absent(bed, kind, change, client):
 
 
 def not_absent(bed, kind, change, client):
-    Change(bed, kind, change, client, stored_name(bed, kind)).must_fail(CONDITION, if_absent=True)
+    Change(bed, kind, change, client, stored_name(bed, kind)).must_fail(
+        CONDITION, if_absent=True
+    )
 
 
 def same_version(bed, kind, change, client):
     name = stored_name(bed, kind)
-    Change(bed, kind, change, client, name).must_succeed(if_version=version_for(bed, kind, client, name))
+    Change(bed, kind, change, client, name).must_succeed(
+        if_version=version_for(bed, kind, client, name)
+    )
 
 
 def other_version(bed, kind, change, client):
@@ -104,7 +108,9 @@ def valid_fence(bed, kind, change, client):
     if kind.is_fs:
         fenced.causes.append(LAYOUT)
     fenced.must_succeed(fence=take_fence(bed, unique_name()))
-    assert failure_of(store_sample, bed, kind, name, SMALL), "the fence does not guard the file"
+    assert failure_of(
+        store_sample, bed, kind, name, SMALL
+    ), "the fence does not guard the file"
 
 
 def stale_fence(bed, kind, change, client):
@@ -130,7 +136,10 @@ def guarded_source(bed, kind, change, client):
 def full_bucket(bed, kind):
     bucket = kind.create(bed)
     bed.admin.run("bucket", "set", bucket, "files=2")
-    wait_for("the quota is reached", lambda: failure_of(store_sample, bed, kind, name_in(bucket), SMALL))
+    wait_for(
+        "the quota is reached",
+        lambda: failure_of(store_sample, bed, kind, name_in(bucket), SMALL),
+    )
     return bucket
 
 

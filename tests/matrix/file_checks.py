@@ -22,7 +22,10 @@ def exists(bed, name):
 def verify_rules(bed, kind, name):
     """A new file follows the rules of its bucket, whichever client has made it."""
     if kind.name == "locked":
-        assert json.loads(bed.admin.run("stat", "--json", name)).get("retention") == "governance", "it has no lock"
+        assert (
+            json.loads(bed.admin.run("stat", "--json", name)).get("retention")
+            == "governance"
+        ), "it has no lock"
     if kind.name == "feed":
         bed.await_event(name)
     if kind.sse == "required":
@@ -40,7 +43,11 @@ def verify_default_encryption(bed, kind, client, name):
 
 
 def write(bed, kind, writer):
-    name, client, file = kind.new_name(bed), client_on(bed, kind, writer), random_file(writer)
+    name, client, file = (
+        kind.new_name(bed),
+        client_on(bed, kind, writer),
+        random_file(writer),
+    )
     with may_refuse(kind.causes(client, "write"), lambda: bed.versions(name)):
         client.write(name, file)
     verify_default_encryption(bed, kind, client, name)
@@ -49,13 +56,19 @@ def write(bed, kind, writer):
 
 
 def replace(bed, kind, writer):
-    old, client, file = store_sample(bed, kind), client_on(bed, kind, writer), random_file(writer)
+    old, client, file = (
+        store_sample(bed, kind),
+        client_on(bed, kind, writer),
+        random_file(writer),
+    )
     version = bed.admin.library.stat(old.name).version
     with may_refuse(kind.causes(client, "replace"), lambda: bed.versions(old.name)):
         client.write(old.name, file)
     compare(old.owner.read(old.name), file)
     if kind.sse:
-        assert S3(bed.admin).encryption(old.name), "plain text has replaced an encrypted object"
+        assert S3(bed.admin).encryption(
+            old.name
+        ), "plain text has replaced an encrypted object"
     if kind.has_versioning:
         compare({"content": bed.admin.library.get(old.name, version=version)}, old.file)
 
@@ -85,7 +98,9 @@ def listing(bed, kind, reader):
         sizes = client_on(bed, kind, reader).list(folder_of(sample.name))
     assert list(sizes) == [sample.name], f"it lists {list(sizes)}"
     if not kind.causes(reader, "read"):
-        assert sizes[sample.name] == len(sample.file["content"]), "the listed size is not that of the content"
+        assert sizes[sample.name] == len(
+            sample.file["content"]
+        ), "the listed size is not that of the content"
 
 
 def append(bed, kind, writer, owner):
@@ -95,7 +110,10 @@ def append(bed, kind, writer, owner):
     # 'shoal compose' makes a new file, with the attributes that its options give.
     dropped = sample.file if issubclass(writer, Command) else ["mtime"]
     kept = {name: value for name, value in sample.file.items() if name not in dropped}
-    compare(sample.owner.read(sample.name), kept | {"content": sample.file["content"] + b"more"})
+    compare(
+        sample.owner.read(sample.name),
+        kept | {"content": sample.file["content"] + b"more"},
+    )
 
 
 def remove(bed, kind, client):
@@ -123,22 +141,31 @@ def verify_transfer(bed, sample, target, operation, client):
     else:
         assert exists(bed, sample.name), "the source is gone"
     # UploadPartCopy copies only content.
-    compare(sample.owner.read(target), {"content": sample.file["content"]} if client is Multipart else sample.file)
+    compare(
+        sample.owner.read(target),
+        {"content": sample.file["content"]} if client is Multipart else sample.file,
+    )
 
 
 def within(bed, kind, operation, client, owner):
     sample = store_sample(bed, kind, owner=owner)
     target = sample.name.replace("/file", "-new/file")
-    with may_refuse(kind.causes(client, operation), lambda: bed.versions(sample.name, target)):
+    with may_refuse(
+        kind.causes(client, operation), lambda: bed.versions(sample.name, target)
+    ):
         getattr(client_on(bed, kind, client), operation)(sample.name, target)
     verify_transfer(bed, sample, target, operation, client)
     verify_rules(bed, kind, target)
-    assert not kind.sse or S3(bed.admin).encryption(target), "it is stored as plain text"
+    assert not kind.sse or S3(bed.admin).encryption(
+        target
+    ), "it is stored as plain text"
 
 
 def between(bed, kind, target_kind, operation, client):
     sample, target = store_sample(bed, kind), target_kind.new_name(bed, "second")
-    copier = client_on(bed, kind if target_kind.keys == "right" else target_kind, client)
+    copier = client_on(
+        bed, kind if target_kind.keys == "right" else target_kind, client
+    )
     causes = kind.causes(client, "export") + target_kind.causes(client, "import")
     with may_refuse(causes, lambda: bed.versions(sample.name, target)):
         getattr(copier, operation)(sample.name, target)
@@ -151,25 +178,47 @@ def between(bed, kind, target_kind, operation, client):
 
 def kind_pairs():
     """Each kind with an ordinary bucket, and all pairs of the kinds that store files in their own way."""
-    special = kinds_named("locked", "coded", "fs", "encrypted", "sse-default", "sse-required", "sse-c")
+    special = kinds_named(
+        "locked", "coded", "fs", "encrypted", "sse-default", "sse-required", "sse-c"
+    )
     pairs = itertools.product(KINDS, KINDS)
-    return [(a, b) for a, b in pairs if "created" in (a.name, b.name) or (a in special and b in special)]
+    return [
+        (a, b)
+        for a, b in pairs
+        if "created" in (a.name, b.name) or (a in special and b in special)
+    ]
 
 
 def cells():
-    simple = {write: "write", replace: "write", read_range: "read_range", listing: "list"}
+    simple = {
+        write: "write",
+        replace: "write",
+        read_range: "read_range",
+        listing: "list",
+    }
     simple |= {remove: "remove", undo: "undo"}
     for check, operation in simple.items():
         yield from itertools.product([check], KINDS, clients_for(operation))
     for kind in KINDS:
-        yield from itertools.product([append], [kind], clients_for("append"), owners(kind))
-        able = [client for client in clients_for("write") if not kind.causes(client, "write")]
         yield from itertools.product(
-            [read], [kind], able if kind.keys == "right" else owners(kind), clients_for("read")
+            [append], [kind], clients_for("append"), owners(kind)
+        )
+        able = [
+            client
+            for client in clients_for("write")
+            if not kind.causes(client, "write")
+        ]
+        yield from itertools.product(
+            [read],
+            [kind],
+            able if kind.keys == "right" else owners(kind),
+            clients_for("read"),
         )
     for operation in "copy", "move":
         for kind in KINDS:
-            yield from itertools.product([within], [kind], [operation], clients_for(operation), owners(kind))
+            yield from itertools.product(
+                [within], [kind], [operation], clients_for(operation), owners(kind)
+            )
         for pair, client in itertools.product(kind_pairs(), clients_for(operation)):
             if client is not Mount:
                 yield between, *pair, operation, client

@@ -5,8 +5,14 @@ import functools
 
 from testbed import unique_name
 
-DEFAULT_SSE = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
-NOTIFICATION = {"QueueConfigurations": [{"QueueArn": "arn:shoal:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*"]}]}
+DEFAULT_SSE = {
+    "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]
+}
+NOTIFICATION = {
+    "QueueConfigurations": [
+        {"QueueArn": "arn:shoal:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*"]}
+    ]
+}
 
 ENCRYPTED = "encrypted|holds no key"
 OTHER_KEY = "wrong key"
@@ -44,9 +50,13 @@ class Kind:
         if self.name == "suspended":
             bed.admin.run("bucket", "set", bucket, "versioning=suspended")
         if self.name == "feed":
-            bed.s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration=NOTIFICATION)
+            bed.s3.put_bucket_notification_configuration(
+                Bucket=bucket, NotificationConfiguration=NOTIFICATION
+            )
         if self.sse == "default":
-            bed.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=DEFAULT_SSE)
+            bed.s3.put_bucket_encryption(
+                Bucket=bucket, ServerSideEncryptionConfiguration=DEFAULT_SSE
+            )
         if self.sse == "required":
             bed.admin.run("bucket", "set", bucket, "sse=required")
         if self.sse == "customer":
@@ -63,12 +73,20 @@ class Kind:
 
     def new_name(self, bed, role="first"):
         """An unused name. Cells share buckets, except implicit ones: the first S3 request gives those a record."""
-        return name_in(self.create(bed) if self.name == "implicit" else self._shared_bucket(bed, role))
+        return name_in(
+            self.create(bed)
+            if self.name == "implicit"
+            else self._shared_bucket(bed, role)
+        )
 
     def causes(self, client, operation):
         """Patterns for the messages with which this kind may refuse the client's operation."""
         causes = []
-        if "mount" in client.traits and not self.is_fs and operation not in ("read", "list"):
+        if (
+            "mount" in client.traits
+            and not self.is_fs
+            and operation not in ("read", "list")
+        ):
             causes.append(READ_ONLY)
         if self.is_fs and "transaction" in client.traits:
             causes.append(LAYOUT)
@@ -83,14 +101,21 @@ class Kind:
             return [ENCRYPTED]
         if self.keys == "wrong":
             return [OTHER_KEY, ENCRYPTED]
-        if operation in ("append", "import", "export") or "transaction" in client.traits:
+        if (
+            operation in ("append", "import", "export")
+            or "transaction" in client.traits
+        ):
             return [ENCRYPTED]
         return []
 
     def gives_sse_key(self, client):
         if "s3" in client.traits:
             return True
-        return self.sse != "customer" and self.keys == "right" and "sse-key" in client.traits
+        return (
+            self.sse != "customer"
+            and self.keys == "right"
+            and "sse-key" in client.traits
+        )
 
     def _lacks_sse_key(self, client, operation):
         if "s3" in client.traits:
@@ -100,7 +125,9 @@ class Kind:
             return True
         if self.gives_sse_key(client):
             return False
-        return operation in ("read", "replace") or (operation == "write" and self.sse == "required")
+        return operation in ("read", "replace") or (
+            operation == "write" and self.sse == "required"
+        )
 
 
 def name_in(bucket):

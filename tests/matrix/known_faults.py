@@ -15,9 +15,13 @@ KNOWN_FAULTS = {
         rf"set_several/(locked|fs)/{RELEASED}",
     ],
     # Its request is the same with --raw.
-    "a client of 0.4.0 returns the ciphertext of SSE-C": [r"read(_range)?/sse-c/(s3/|multipart/)?0\.4\.0"],
+    "a client of 0.4.0 returns the ciphertext of SSE-C": [
+        r"read(_range)?/sse-c/(s3/|multipart/)?0\.4\.0"
+    ],
     # With sse=off the nodes allow it, as S3 does.
-    "a released client replaces an object with SSE-C by plain text": [f"replace/sse-c/{RELEASED}"],
+    "a released client replaces an object with SSE-C by plain text": [
+        f"replace/sse-c/{RELEASED}"
+    ],
 }
 
 

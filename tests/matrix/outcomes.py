@@ -27,7 +27,9 @@ def may_refuse(causes, observe=lambda: None):
         is_true = any(re.search(cause, str(failure), re.IGNORECASE) for cause in causes)
         assert is_true, f"the cause is not {' or '.join(causes)}: {failure}"
         after = observe()
-        assert after == before, f"a refusal has changed something: {failure}\nbefore: {before}\nafter: {after}"
+        assert (
+            after == before
+        ), f"a refusal has changed something: {failure}\nbefore: {before}\nafter: {after}"
         raise Refusal(failure) from None
 
 

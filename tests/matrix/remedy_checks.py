@@ -19,18 +19,30 @@ def expect_remedy(remedy, call, *args):
 
 def remedy_bucket_key(bed, kind, change, client):
     bucket, machine = kind.create(bed), bed.machines[kind.keys]
-    attempt = Change(bed, kind, change, client, store_sample(bed, kind, name_in(bucket)).name)
+    attempt = Change(
+        bed, kind, change, client, store_sample(bed, kind, name_in(bucket)).name
+    )
     attempt.client, attempt.causes = client(machine), []
     if kind.keys == "wrong":
         expect_remedy(f"'shoal bucket key forget {bucket}'", attempt.apply)
         machine.run("bucket", "key", "forget", bucket)
     expect_remedy("'shoal bucket key import", attempt.apply)
-    machine.run("bucket", "key", "import", bucket, stdin=bed.admin.run("bucket", "key", "export", bucket))
+    machine.run(
+        "bucket",
+        "key",
+        "import",
+        bucket,
+        stdin=bed.admin.run("bucket", "key", "export", bucket),
+    )
     attempt.must_succeed()
 
 
 def remedy_sse_key(bed, kind, client):
-    sample, keyless, file = store_sample(bed, kind), client(bed.machines["none"]), random_file(client)
+    sample, keyless, file = (
+        store_sample(bed, kind),
+        client(bed.machines["none"]),
+        random_file(client),
+    )
     expect_remedy("SHOAL_S3_SSE_KEYS_FILE", keyless.read, sample.name)
     expect_remedy("SHOAL_S3_SSE_KEYS_FILE", keyless.write, sample.name, file)
     compare(client(bed.admin).read(sample.name), sample.file)
@@ -41,7 +53,13 @@ def remedy_sse_key(bed, kind, client):
 def remedy_compose(bed, kind):
     sample = store_sample(bed, kind)
     parts, target = [sample.name, sample.name], kind.new_name(bed)
-    expect_remedy("'shoal cat PART... | shoal put - NAME'", bed.admin.run, "compose", target, *parts)
+    expect_remedy(
+        "'shoal cat PART... | shoal put - NAME'",
+        bed.admin.run,
+        "compose",
+        target,
+        *parts,
+    )
     bed.admin.run("put", "-", target, stdin=bed.admin.run("cat", *parts))
     compare(sample.owner.read(target), {"content": 2 * sample.file["content"]})
 
@@ -65,7 +83,13 @@ def remedy_guard(bed, kind, command, guarded):
 def remedy_guarded_move(bed, kind):
     sample, target = store_sample(bed, ORDINARY), kind.new_name(bed)
     guard(bed, ORDINARY, unique_name(), sample.name)
-    expect_remedy("copy the file, and remove it with 'shoal rm --fence'", bed.admin.run, "mv", sample.name, target)
+    expect_remedy(
+        "copy the file, and remove it with 'shoal rm --fence'",
+        bed.admin.run,
+        "mv",
+        sample.name,
+        target,
+    )
     bed.admin.run("cp", sample.name, target)
     bed.admin.run("rm", "--fence", "none", sample.name)
     sample.verify(target)
@@ -78,7 +102,9 @@ def remedy_quota(bed, kind):
     bucket = kind.create(bed)
     bed.admin.run("bucket", "set", bucket, "size=2KB")
     message = wait_for("the quota is reached", failure)
-    assert "'shoal bucket set'" in message, f"the remedy is not to raise the quota: {message}"
+    assert (
+        "'shoal bucket set'" in message
+    ), f"the remedy is not to raise the quota: {message}"
     bed.admin.run("bucket", "set", bucket, "size=1GB")
     wait_for("the higher quota applies", lambda: not failure())
 
@@ -90,16 +116,27 @@ def remedy_bucket_rm(bed, kind):
     bed.admin.run("rm", "-r", "--now", *bypass, bucket)
     if kind.name != "implicit":
         bed.admin.run("bucket", "rm", bucket)
-    assert failure_of(bed.admin.run, "bucket", "stat", bucket), "the bucket still exists"
+    assert failure_of(
+        bed.admin.run, "bucket", "stat", bucket
+    ), "the bucket still exists"
 
 
 def cells():
-    clients, keyless = [Command, Recursive, Remote, Python], kinds_named("encrypted-no-key", "encrypted-wrong-key")
-    yield from itertools.product([remedy_bucket_key], keyless, ["write", "copy", "move", "remove"], clients)
-    yield from itertools.product([remedy_sse_key], kinds_named("sse-default", "sse-required"), clients)
+    clients, keyless = (
+        [Command, Recursive, Remote, Python],
+        kinds_named("encrypted-no-key", "encrypted-wrong-key"),
+    )
+    yield from itertools.product(
+        [remedy_bucket_key], keyless, ["write", "copy", "move", "remove"], clients
+    )
+    yield from itertools.product(
+        [remedy_sse_key], kinds_named("sse-default", "sse-required"), clients
+    )
     yield from itertools.product([remedy_compose], kinds_named("encrypted"))
     yield from itertools.product([remedy_transaction], kinds_named("encrypted", "fs"))
-    yield from itertools.product([remedy_guard], KINDS_WITH_KEYS, ["rm", "cp", "mv"], ["target"])
+    yield from itertools.product(
+        [remedy_guard], KINDS_WITH_KEYS, ["rm", "cp", "mv"], ["target"]
+    )
     yield from itertools.product([remedy_guard], KINDS_WITH_KEYS, ["mv"], ["source"])
     yield from itertools.product([remedy_guarded_move], kinds_named("fs"))
     yield from itertools.product([remedy_quota, remedy_bucket_rm], KINDS_WITH_KEYS)

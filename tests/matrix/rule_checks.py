@@ -43,7 +43,9 @@ class Bucket:
 
         def observe():
             try:
-                return getattr(self.bed.s3, f"get_{subject}")(Bucket=self.name) | {"ResponseMetadata": None}
+                return getattr(self.bed.s3, f"get_{subject}")(Bucket=self.name) | {
+                    "ResponseMetadata": None
+                }
             except botocore.exceptions.ClientError as error:
                 return error.response["Error"]["Code"]
 
@@ -52,7 +54,10 @@ class Bucket:
 
     def await_stored_ratio(self, limit):
         def is_below():
-            return self.bed.admin.library.stored_size(self.store(size=LARGE).name) < limit * LARGE
+            return (
+                self.bed.admin.library.stored_size(self.store(size=LARGE).name)
+                < limit * LARGE
+            )
 
         wait_for(f"a new file takes less than {limit} times its size", is_below)
 
@@ -70,7 +75,11 @@ def set_versions(bed, kind, client, count):
 
 def set_keep(bed, kind, client):
     bucket = Bucket(bed, kind)
-    obstacles = {"versioned": "versioning", "locked": "versioning", "no-undo": "versions=0"}
+    obstacles = {
+        "versioned": "versioning",
+        "locked": "versioning",
+        "no-undo": "versions=0",
+    }
     bucket.configure(client, "keep=30d", obstacle=obstacles.get(kind.name))
     sample = bucket.store()
     bucket.store(sample.name)
@@ -87,7 +96,11 @@ def set_size(bed, kind, client):
 def set_versioning(bed, kind, client):
     bucket = Bucket(bed, kind)
     if client is S3:
-        bucket.put("bucket_versioning", bucket.causes(LAYOUT), VersioningConfiguration={"Status": "Enabled"})
+        bucket.put(
+            "bucket_versioning",
+            bucket.causes(LAYOUT),
+            VersioningConfiguration={"Status": "Enabled"},
+        )
     else:
         bucket.configure(client, "versioning=enabled", bucket.causes(LAYOUT))
     name = name_in(bucket.name)
@@ -99,13 +112,22 @@ def set_versioning(bed, kind, client):
 def set_object_lock(bed, kind, client):
     bucket = Bucket(bed, kind)
     if client is S3:
-        bucket.put("bucket_versioning", bucket.causes(LAYOUT), VersioningConfiguration={"Status": "Enabled"})
-        lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}
+        bucket.put(
+            "bucket_versioning",
+            bucket.causes(LAYOUT),
+            VersioningConfiguration={"Status": "Enabled"},
+        )
+        lock = {
+            "ObjectLockEnabled": "Enabled",
+            "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}},
+        }
         bucket.put("object_lock_configuration", [], ObjectLockConfiguration=lock)
     else:
         bucket.configure(client, "object-lock=compliance:1d", bucket.causes(LAYOUT))
     sample = bucket.store()
-    assert failure_of(bed.admin.run, "rm", "--now", "--bypass-governance", sample.name), "a locked file was removed"
+    assert failure_of(
+        bed.admin.run, "rm", "--now", "--bypass-governance", sample.name
+    ), "a locked file was removed"
     sample.verify()
 
 
@@ -117,7 +139,11 @@ def set_coded(bed, kind, client):
 
 def set_compressed(bed, kind, client):
     bucket = Bucket(bed, kind)
-    bucket.configure(client, "compress=zstd", obstacle="encrypted" if kind.is_encrypted or kind.sse else None)
+    bucket.configure(
+        client,
+        "compress=zstd",
+        obstacle="encrypted" if kind.is_encrypted or kind.sse else None,
+    )
     bucket.await_stored_ratio(2)
 
 
@@ -126,27 +152,39 @@ def set_several(bed, kind, client):
     bucket = Bucket(bed, kind)
     causes = ["object lock"] if kind.name == "locked" else bucket.causes(LAYOUT)
     with may_refuse(causes, lambda: bed.settings(bucket.name)):
-        client(bed.admin).configure(bucket.name, "files=77", "class=coded", "versioning=suspended")
+        client(bed.admin).configure(
+            bucket.name, "files=77", "class=coded", "versioning=suspended"
+        )
     settings = bed.settings(bucket.name)
-    assert (settings["files_max"], settings["class"], settings["versioning"]) == (77, "coded", "suspended")
+    assert (settings["files_max"], settings["class"], settings["versioning"]) == (
+        77,
+        "coded",
+        "suspended",
+    )
 
 
 def set_contradiction(bed, kind, client):
     bucket = Bucket(bed, kind)
     with must_refuse(["coded"], lambda: bed.settings(bucket.name)):
-        client(bed.admin).configure(bucket.name, "object-lock=on", "class=replicated", "after=1d")
+        client(bed.admin).configure(
+            bucket.name, "object-lock=on", "class=replicated", "after=1d"
+        )
 
 
 def set_sse(bed, kind, client):
     bucket = Bucket(bed, kind)
     causes = bucket.causes(ENCRYPTED)
     if client is S3:
-        bucket.put("bucket_encryption", causes, ServerSideEncryptionConfiguration=DEFAULT_SSE)
+        bucket.put(
+            "bucket_encryption", causes, ServerSideEncryptionConfiguration=DEFAULT_SSE
+        )
     else:
         bucket.configure(client, "sse=default", causes)
     for owner in S3, Command:
         sample = store_sample(bed, kind, name_in(bucket.name), owner=owner)
-        assert S3(bed.admin).encryption(sample.name), f"the client {owner.name} stores plain text"
+        assert S3(bed.admin).encryption(
+            sample.name
+        ), f"the client {owner.name} stores plain text"
         sample.verify()
 
 
@@ -154,7 +192,9 @@ def set_sse_required(bed, kind, writer):
     bucket = Bucket(bed, kind)
     bucket.configure(Command, "sse=required", bucket.causes(ENCRYPTED, LAYOUT))
     name = name_in(bucket.name)
-    assert failure_of(writer(bed.machines["none"]).write, name, random_file(writer)), "plain text was accepted"
+    assert failure_of(
+        writer(bed.machines["none"]).write, name, random_file(writer)
+    ), "plain text was accepted"
     assert not exists(bed, name), "a refused write has left a file"
 
 
@@ -162,9 +202,21 @@ def set_lifecycle(bed, kind, selector):
     bucket = Bucket(bed, kind)
     kept, due = bucket.store(), bucket.store(size=SMALL + 2)
     prefix = S3.address(folder_of(due.name))["Key"]
-    filters = {"all": {}, "prefix": {"Prefix": prefix}, "size": {"ObjectSizeGreaterThan": SMALL}}
-    rule = {"Status": "Enabled", "Filter": filters[selector], "Expiration": {"Date": PAST}}
-    bucket.put("bucket_lifecycle_configuration", bucket.causes(ENCRYPTED), LifecycleConfiguration={"Rules": [rule]})
+    filters = {
+        "all": {},
+        "prefix": {"Prefix": prefix},
+        "size": {"ObjectSizeGreaterThan": SMALL},
+    }
+    rule = {
+        "Status": "Enabled",
+        "Filter": filters[selector],
+        "Expiration": {"Date": PAST},
+    }
+    bucket.put(
+        "bucket_lifecycle_configuration",
+        bucket.causes(ENCRYPTED),
+        LifecycleConfiguration={"Rules": [rule]},
+    )
     wait_for("the file expires", lambda: not exists(bed, due.name))
     if selector != "all":
         kept.verify()
@@ -175,9 +227,20 @@ def set_notification(bed, kind):
     bucket = Bucket(bed, kind)
     (rule,) = NOTIFICATION["QueueConfigurations"]
     rules = {
-        "QueueConfigurations": [rule | {"Filter": {"Key": {"FilterRules": [{"Name": "suffix", "Value": "file"}]}}}]
+        "QueueConfigurations": [
+            rule
+            | {
+                "Filter": {
+                    "Key": {"FilterRules": [{"Name": "suffix", "Value": "file"}]}
+                }
+            }
+        ]
     }
-    bucket.put("bucket_notification_configuration", bucket.causes(LAYOUT, ENCRYPTED), NotificationConfiguration=rules)
+    bucket.put(
+        "bucket_notification_configuration",
+        bucket.causes(LAYOUT, ENCRYPTED),
+        NotificationConfiguration=rules,
+    )
     bed.await_event(bucket.store().name)
     bucket.put("bucket_notification_configuration", [], NotificationConfiguration={})
 
@@ -186,27 +249,54 @@ def set_policy(bed, kind):
     bucket = Bucket(bed, kind)
     denied, allowed = bucket.store(), bucket.store()
     resource = f"arn:aws:s3:::{folder_of(denied.name)}*"
-    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": resource}
-    bucket.put("bucket_policy", bucket.causes(ENCRYPTED), Policy=json.dumps({"Statement": [statement]}))
+    statement = {
+        "Effect": "Deny",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": resource,
+    }
+    bucket.put(
+        "bucket_policy",
+        bucket.causes(ENCRYPTED),
+        Policy=json.dumps({"Statement": [statement]}),
+    )
     names = S3(bed.admin).list(f"{bucket.name}/")
-    assert [bed.gateway.raw("HEAD", f"/{name}").status for name in names].count(403) == 1, "no file is denied"
+    assert [bed.gateway.raw("HEAD", f"/{name}").status for name in names].count(
+        403
+    ) == 1, "no file is denied"
     allowed.verify()
 
 
 def set_website(bed, kind):
     bucket = Bucket(bed, kind)
-    bucket.put("bucket_website", bucket.causes(ENCRYPTED), WebsiteConfiguration={"IndexDocument": {"Suffix": "file"}})
+    bucket.put(
+        "bucket_website",
+        bucket.causes(ENCRYPTED),
+        WebsiteConfiguration={"IndexDocument": {"Suffix": "file"}},
+    )
     sample = store_sample(bed, kind, f"{bucket.name}/file", owner=Command)
-    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "*"}
+    statement = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": "*",
+    }
     bucket.put("bucket_policy", [], Policy=json.dumps({"Statement": [statement]}))
-    page = bed.gateway.raw("GET", "/", {"host": f"{bucket.name}.{WEBSITE_DOMAIN}"}, key=None)
+    page = bed.gateway.raw(
+        "GET", "/", {"host": f"{bucket.name}.{WEBSITE_DOMAIN}"}, key=None
+    )
     compare({"content": page.body}, sample.file)
 
 
 def set_tags(bed, kind, owner):
     sample = store_sample(bed, kind, owner=owner)
-    with may_refuse(kind.causes(S3, "replace"), lambda: bed.versions(sample.name)), reporting():
-        bed.s3.put_object_tagging(**S3.address(sample.name), Tagging={"TagSet": [{"Key": "tag", "Value": "new"}]})
+    with may_refuse(
+        kind.causes(S3, "replace"), lambda: bed.versions(sample.name)
+    ), reporting():
+        bed.s3.put_object_tagging(
+            **S3.address(sample.name),
+            Tagging={"TagSet": [{"Key": "tag", "Value": "new"}]},
+        )
     sample.file["tag"] = "new"
     sample.verify()
     compare(S3(bed.admin).read(sample.name), sample.file)
@@ -215,13 +305,21 @@ def set_tags(bed, kind, owner):
 def cells():
     kinds, setters = KINDS_WITH_KEYS, clients_for("configure")
     yield from itertools.product([set_versions], kinds, setters, ["0", "2"])
-    yield from itertools.product([set_keep, set_size, set_several, set_contradiction], kinds, setters)
+    yield from itertools.product(
+        [set_keep, set_size, set_several, set_contradiction], kinds, setters
+    )
     # The stored size of a file in a file system cannot be read. SSE-C is no property of a bucket.
     measurable = [kind for kind in kinds if not kind.is_fs and kind.sse != "customer"]
     yield from itertools.product([set_coded, set_compressed], measurable, setters)
-    yield from itertools.product([set_versioning, set_object_lock], kinds, [*setters, S3])
+    yield from itertools.product(
+        [set_versioning, set_object_lock], kinds, [*setters, S3]
+    )
     yield from itertools.product([set_sse], kinds, [Command, S3])
     yield from ((set_tags, kind, owner) for kind in kinds for owner in owners(kind))
-    yield from itertools.product([set_sse_required], kinds, [c for c in clients_for("write") if "s3" not in c.traits])
+    yield from itertools.product(
+        [set_sse_required],
+        kinds,
+        [c for c in clients_for("write") if "s3" not in c.traits],
+    )
     yield from itertools.product([set_lifecycle], kinds, ["all", "prefix", "size"])
     yield from itertools.product([set_notification, set_policy, set_website], kinds)

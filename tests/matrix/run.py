@@ -13,6 +13,7 @@ import condition_checks
 import file_checks
 import remedy_checks
 import rule_checks
+import tree_checks
 from clients import CLIENTS
 from known_faults import known_fault
 from outcomes import Refusal, Warned
@@ -26,20 +27,30 @@ REGRESSIONS = """
     set_lifecycle/encrypted/all set_policy/encrypted set_website/encrypted set_notification/encrypted set_notification/fs
     set_several/fs/command set_several/fs/dashboard set_contradiction/created/command
     set_versions/fs/dashboard/2 set_versions/versioned/command/2 set_keep/no-undo/command set_compressed/encrypted/command
+    tree_read/fs/mount/* tree_read/created/multipart/back tree_read/created/sync/objects tree_twice/fs/*
+    tree_copy/fs/mount/swarms/fs/* tree_copy/created/compose/swarms/created/get tree_backup/fs/put tree_touched/fs
+    tree_copy/fs/mount/mv/created/get tree_copy/created/compose/folders/fs/get
 """.split()
 
 
 def name_of(cell):
-    check, *arguments = cell
-    return "/".join([check.__name__, *(getattr(argument, "name", argument) for argument in arguments)])
+    return "/".join(
+        getattr(part, "name", None) or getattr(part, "__name__", part) for part in cell
+    )
 
 
 def select(cells, patterns, seed):
     if not patterns:
-        return random.Random(seed).sample(cells, SAMPLE_SIZE) + select(cells, REGRESSIONS, seed)
+        return random.Random(seed).sample(cells, SAMPLE_SIZE) + select(
+            cells, REGRESSIONS, seed
+        )
     if patterns == ["all"]:
         return cells
-    return [cell for cell in cells if any(fnmatch.fnmatchcase(name_of(cell), pattern) for pattern in patterns)]
+    return [
+        cell
+        for cell in cells
+        if any(fnmatch.fnmatchcase(name_of(cell), pattern) for pattern in patterns)
+    ]
 
 
 def run_cell(bed, cell):
@@ -63,8 +74,17 @@ def run_cell(bed, cell):
 
 def main(seed):
     patterns = os.environ.get("MATRIX", "").split()
-    modules = file_checks, condition_checks, rule_checks, remedy_checks, backup_checks
-    cells = select([cell for module in modules for cell in module.cells()], patterns, seed)
+    modules = (
+        file_checks,
+        condition_checks,
+        rule_checks,
+        remedy_checks,
+        backup_checks,
+        tree_checks,
+    )
+    cells = select(
+        [cell for module in modules for cell in module.cells()], patterns, seed
+    )
     if not cells:
         sys.exit(f"no cell matches {patterns}")
     for client in CLIENTS:
@@ -76,8 +96,16 @@ def main(seed):
             outcome, explanation = run_cell(bed, cell)
             counts[outcome] += 1
             if patterns or outcome == "wrong":
-                print(outcome, name_of(cell), explanation.replace("\n", "\n    "), flush=True)
-    print(f"{len(cells)} cells:", ", ".join(f"{count} {outcome}" for outcome, count in counts.most_common()))
+                print(
+                    outcome,
+                    name_of(cell),
+                    explanation.replace("\n", "\n    "),
+                    flush=True,
+                )
+    print(
+        f"{len(cells)} cells:",
+        ", ".join(f"{count} {outcome}" for outcome, count in counts.most_common()),
+    )
     return 1 if counts["wrong"] else 0
 
 

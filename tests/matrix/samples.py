@@ -24,14 +24,20 @@ def random_file(client, size=None):
         "mode": random.choice([0o600, 0o640, 0o750]),
         "mtime": random.randrange(10**9, 15 * 10**8),
     }
-    return {"content": random.randbytes(size // 2).hex().encode()} | {name: attributes[name] for name in client.stores}
+    return {"content": random.randbytes(size // 2).hex().encode()} | {
+        name: attributes[name] for name in client.stores
+    }
 
 
 def compare(found, written):
     is_equal = found["content"] == written["content"]
-    assert is_equal, f"other content: {len(found['content'])} bytes for {len(written['content'])}"
+    assert (
+        is_equal
+    ), f"other content: {len(found['content'])} bytes for {len(written['content'])}"
     for name in sorted(found.keys() & written.keys()):
-        assert found[name] == written[name], f"the {name} is {found[name]}, not {written[name]}"
+        assert (
+            found[name] == written[name]
+        ), f"the {name} is {found[name]}, not {written[name]}"
 
 
 def owners(kind):

@@ -52,8 +52,10 @@ class Machine:
         swarm = ["-s", self.bed.login] if remote else ["-d", self.bed.data]
         words = [program, command, *swarm, *args]
         environment = os.environ | self.environment
-        result = subprocess.run(words, input=stdin, env=environment, capture_output=True, timeout=LIMIT_S)
-        self.warnings = result.stderr.decode()
+        result = subprocess.run(
+            words, input=stdin, env=environment, capture_output=True, timeout=LIMIT_S
+        )
+        self.warnings = result.stderr.decode(errors="replace")
         assert result.returncode >= 0, f"{command} has crashed: {self.warnings}"
         if result.returncode != 0:
             raise Failure(f"status {result.returncode}: {self.warnings.strip()}")
@@ -61,7 +63,9 @@ class Machine:
 
     @functools.cached_property
     def _filesystem(self):
-        filesystem = shoal.filesystem.ShoalFileSystem(dirs=[str(self.bed.data)], skip_instance_cache=True)
+        filesystem = shoal.filesystem.ShoalFileSystem(
+            dirs=[str(self.bed.data)], skip_instance_cache=True
+        )
         self.bed.cleanup.callback(filesystem.client.close)
         return filesystem
 
@@ -86,7 +90,9 @@ class Machine:
         path = WORK / "mounts" / unique_name()
         path.mkdir(parents=True)
         self.run("mount", bucket, path)
-        self.bed.cleanup.callback(subprocess.run, ["fusermount3", "-uz", path], check=True)
+        self.bed.cleanup.callback(
+            subprocess.run, ["fusermount3", "-uz", path], check=True
+        )
         return path
 
 
@@ -106,9 +112,13 @@ class Testbed:
         self.swarm = Swarm(WORK / unique_name(), node_count, has_key=not is_empty)
         self.data = self.swarm.data(1)
         self.cleanup = contextlib.ExitStack()
-        self.machines = {keys: Machine(self, keys) for keys in ("right", "none", "wrong")}
+        self.machines = {
+            keys: Machine(self, keys) for keys in ("right", "none", "wrong")
+        }
         self.admin = self.machines["right"]
-        self.customer_buckets = set()  # S3 requests for their objects bring an SSE-C key
+        self.customer_buckets = (
+            set()
+        )  # S3 requests for their objects bring an SSE-C key
 
     def __enter__(self):
         self.cleanup.enter_context(self.swarm)
@@ -121,12 +131,19 @@ class Testbed:
     def login(self):
         name = unique_name()
         ticket = self.admin.run("invite", "--client", "--allow", "admin")
-        subprocess.run([SHOAL, "login", "--as", name], input=ticket, capture_output=True, check=True)
+        subprocess.run(
+            [SHOAL, "login", "--as", name],
+            input=ticket,
+            capture_output=True,
+            check=True,
+        )
         return name
 
     @functools.cached_property
     def webhook(self):
-        server = self.cleanup.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook))
+        server = self.cleanup.enter_context(
+            http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook)
+        )
         server.names = set()
         threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
         self.cleanup.callback(server.shutdown)
@@ -136,7 +153,14 @@ class Testbed:
     def gateway(self):
         self.admin.run("key", "allow", self.swarm.main.name, "*", "--owner")
         webhook = f"hook=http://127.0.0.1:{self.webhook.server_port}/"
-        options = "--sse-keys-file", SSE_KEYS, "--webhook", webhook, "--website-domain", WEBSITE_DOMAIN
+        options = (
+            "--sse-keys-file",
+            SSE_KEYS,
+            "--webhook",
+            webhook,
+            "--website-domain",
+            WEBSITE_DOMAIN,
+        )
         return self.swarm.start_gateway(*options)
 
     @functools.cached_property
@@ -147,15 +171,27 @@ class Testbed:
     def dashboard(self):
         """The port and a token. The dashboard has no keys."""
         os.environ.update(self.machines["none"].environment)
-        process = Process(self.swarm.data("web"), "web", "-d", self.data, "--listen", "127.0.0.1:0")
+        process = Process(
+            self.swarm.data("web"), "web", "-d", self.data, "--listen", "127.0.0.1:0"
+        )
         self.cleanup.callback(process.stop)
-        return process.port, self.admin.run("web", "token", "--valid-for", "1d").decode().strip()
+        return process.port, self.admin.run(
+            "web", "token", "--valid-for", "1d"
+        ).decode().strip()
 
     def versions(self, *names):
         """All versions in the folders of these files. A tree command stores its directories as separate changes."""
         folders = [name.rpartition("/")[0] + "/" for name in names]
-        files = [file for folder in folders for file in self.admin.library.list(folder, old_versions=True)]
-        return [(file.name, file.version, file.size, file.is_old) for file in files if file.name not in folders]
+        files = [
+            file
+            for folder in folders
+            for file in self.admin.library.list(folder, old_versions=True)
+        ]
+        return [
+            (file.name, file.version, file.size, file.is_old)
+            for file in files
+            if file.name not in folders
+        ]
 
     def settings(self, bucket):
         fields = json.loads(self.admin.run("bucket", "--json", "stat", bucket))
