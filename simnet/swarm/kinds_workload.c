@@ -173,6 +173,7 @@ static struct client_op *start_put(struct kind_writer *w, struct client *c) {
     }
     client_protect_sse(c, !w->task.process->may_be_old && draws(&w->task, SWITCH_SSE, 2));
     struct client_op *op = client_file_request(c, NULL, &m, &body);
+    client_protect_sse(c, false); /* Other workloads share the client. */
     buf_release(&summary);
     return op;
 }

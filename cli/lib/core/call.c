@@ -586,6 +586,7 @@ int client_call_next(struct client_op *op, const struct client_message **ret_mes
     if (op->status < 0) {
         return op->status;
     }
+    CHECK(op->type->step == call_step);
     if (!first || is_refusal(call, first)) {
         if (op->status == 0) {
             return CLIENT_DONE;
