@@ -277,6 +277,7 @@ void task_pool_heal(struct task_pool *pool) {
     for (struct task_process *p = pool->processes; p < pool->processes + TASK_PROCESSES; p++) {
         if (p->driver) {
             sim_driver_cut(p->driver, 0, 0);
+            sim_driver_allow_multiplexing(p->driver);
             suspend_process(p);
         }
     }

@@ -353,6 +353,10 @@ void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count) {
     d->cuts_left = count;
 }
 
+void sim_driver_allow_multiplexing(struct sim_driver *d) {
+    d->params.plain_hosts = 0;
+}
+
 void sim_driver_disconnect(struct sim_driver *d) {
     struct driver_socket *k;
     sim_note(d->sim, "a client's connections break");

@@ -33,6 +33,8 @@ struct client *sim_driver_client(struct sim_driver *d);
 void sim_driver_suspend(struct sim_driver *d, uint64_t until_us);
 /* From now on, each read breaks its connection with this chance (in millionths), at most `count` times in all. */
 void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count);
+/* Ends the effect of `plain_hosts` for new connections. */
+void sim_driver_allow_multiplexing(struct sim_driver *d);
 /* Breaks all connections now. Responses that the client has not read yet are lost. */
 void sim_driver_disconnect(struct sim_driver *d);
 
