@@ -391,7 +391,8 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
     }
     if (a->fd < 0) {
         int rc = errno == ENOENT ? CLI_NOT_FOUND : CLI_FAILED;
-        cli_error("cannot open the backup directory %s: %s", path, strerror(errno));
+        cli_error("cannot open the backup directory %s: %s%s", path, strerror(errno),
+                  rc == CLI_NOT_FOUND ? "; for a file that was just removed or replaced, use 'shoal undo NAME'" : "");
         return rc;
     }
 

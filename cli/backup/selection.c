@@ -8,10 +8,9 @@
 
 #include "cli/backup/saved_bucket.h"
 #include "cli/term/format.h"
+#include "cli/term/name_args.h"
 #include "node/base/name_escape.h"
 #include "crypto/check.h"
-
-#define SCHEME "s3://"
 
 const char *selection_full_name(const char *name, char out[FULL_NAME_SIZE]) {
     (void)snprintf(out, FULL_NAME_SIZE, "%s%s", strchr(name, '/') ? "" : "default/", name);
@@ -124,10 +123,8 @@ static bool add_prefix(const struct file_selection *s, struct catalog *catalog, 
 
 static bool add_name(const struct file_selection *s, struct catalog *catalog, const char *text, struct catalog *out) {
     char name[SHOAL_NAME_MAX + 2], full[FULL_NAME_SIZE];
-    const bool has_scheme = strncmp(text, SCHEME, strlen(SCHEME)) == 0;
-    if (has_scheme) {
-        text += strlen(SCHEME);
-    }
+    const bool has_scheme = names_has_scheme(text);
+    text = names_without_scheme(text);
     const size_t size = strlen(text);
     if (size == 0 || size > SHOAL_NAME_MAX) {
         return false;

@@ -12,6 +12,7 @@
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/node_guard.h"
 #include "crypto/errors.h"
@@ -180,7 +181,7 @@ static int write_archive(struct backup_run *b, const struct cli_args *args, cons
 
 static int back_up(struct backup_run *b, const struct cli_args *args) {
     const char *path = args->operands[0];
-    if (strcmp(path, "-") == 0 || strncmp(path, "s3://", strlen("s3://")) == 0) {
+    if (strcmp(path, "-") == 0 || names_has_scheme(path)) {
         cli_error("backup: '%s' is not a local directory; back up to one, and copy or archive it afterwards", path);
         return CLI_USAGE;
     }

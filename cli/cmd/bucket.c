@@ -10,6 +10,7 @@
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/json.h"
+#include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
@@ -633,11 +634,9 @@ static const struct bucket_verb *verb_of(const char *name, bool on_key) {
     return NULL;
 }
 
-/* Accepts the name with or without "s3://" and a final slash. */
+/* Accepts the name with or without a scheme and a final slash. */
 static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3]) {
-    if (strncmp(c->args->operands[1], "s3://", strlen("s3://")) == 0) {
-        c->args->operands[1] += strlen("s3://");
-    }
+    c->args->operands[1] += names_without_scheme(c->args->operands[1]) - c->args->operands[1];
     size_t size = strlen(c->args->operands[1]);
     if (size > 0 && c->args->operands[1][size - 1] == '/') {
         size--;

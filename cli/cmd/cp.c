@@ -1,25 +1,44 @@
-/* shoal cp, shoal mv: copy or rename a file, or all files in a folder. The node does this without copying data. */
+/* shoal cp, shoal mv: copy or rename a file, or all files in a folder. The node does this without copying data.
+ * With a local path, cp runs put or get instead. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/coord/lock_fence.h"
 #include "cli/term/bucket_sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/name_args.h"
+#include "cli/term/name_hints.h"
+#include "cli/term/operands.h"
 #include "cli/term/options.h"
+#include "cli/term/shell_text.h"
+#include "cli/tree/receipt.h"
 #include "cli/tree/tree.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 struct copy_request {
     bool moves, if_absent;
     struct name_fence fence;
+    struct receipt receipt;
+    int exit_code; /* of the first file that has failed */
+    bool has_warned;
 };
 
 static bool begins_with(const char *text, const char *start) {
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-static int copy_tree(struct cli_args *args, struct tree_options *options, const struct copy_request *copy) {
+/* `back` is the verb that would bring everything at `to` back to `from`, or NULL. */
+static void print_receipt(const struct copy_request *copy, const char *from, const char *to, const char *back) {
+    const struct receipt *r = &copy->receipt;
+    const bool can_move_back = copy->moves && back && r->unknown == 0;
+    receipt_print_stored(r, copy->moves ? "moved" : "copied", to,
+                         can_move_back ? SHELL_COMMAND(r->args, back, to, from) : NULL);
+}
+
+static int copy_tree(struct cli_args *args, struct tree_options *options, struct copy_request *copy) {
     char from[NAMES_TEXT_SIZE], to[NAMES_TEXT_SIZE];
     if (copy->fence.token > 0) {
         return cli_refuse(args, "%s: --fence cannot be used with -r", options->command);
@@ -47,63 +66,122 @@ static int copy_tree(struct cli_args *args, struct tree_options *options, const 
     names_warn_of_dots(to);
     const struct tree source = tree_of_folder(args, from), target = tree_of_folder(args, to);
     options->if_absent = copy->if_absent;
-    return tree_sync(options, &source, &target, NULL);
+    options->hooks = receipt_hooks(&copy->receipt);
+    const int exit_code = tree_sync(options, &source, &target, NULL);
+    if (exit_code == CLI_DONE && !options->dry_run) {
+        (void)hint_after_copy(args, args->operands[0], args->operands[1]);
+        receipt_warn_of_mixing(&copy->receipt, args->operands[0], to);
+    }
+    print_receipt(copy, from, to, copy->receipt.had_empty_target ? "mv -r" : NULL);
+    return exit_code;
 }
 
-static int send_copy(struct shoal *shoal, const struct copy_request *copy, const char *old_name, const char *new_name) {
+struct copy_names {
+    char from[NAMES_TEXT_SIZE], to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
+    const char *old_name, *new_name; /* point into the first two */
+};
+
+static int read_names(struct cli_args *args, const char *source, struct copy_names *out) {
+    const char *given = args->operands[args->operand_count - 1], *base = "";
+    if (names_read(args, source, out->from) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (names_check_file(args, out->from, "give -r to include everything in it", &out->old_name) == CLI_STOP) {
+        return CLI_STOP;
+    }
+
+    if (names_is_folder(given)) {
+        if (names_read_folder(args, given, out->folder) == CLI_STOP) {
+            return CLI_STOP;
+        }
+        given = out->folder;
+        (void)parse_base_name(out->from, &base); /* without one, the next check refuses the folder */
+    }
+    (void)snprintf(out->to, sizeof(out->to), "%s%s", given, base);
+    return names_check_file(args, out->to, "give the whole new name", &out->new_name);
+}
+
+static struct shoal_op *send_copy(struct shoal *shoal, const struct copy_request *copy,
+                                  const struct copy_names *names) {
     const struct shoal_change_options options = {.size = sizeof(options),
                                                  .if_absent = copy->if_absent,
                                                  .fence_lock = copy->fence.token ? copy->fence.lock : NULL,
                                                  .fence_token = copy->fence.token};
-    if (!copy->moves) {
-        struct shoal_op *op = shoal_copy(shoal, old_name, new_name, &options);
-        const int exit_code = cli_report(op, shoal_wait(op));
-        if (exit_code == CLI_DONE) {
-            bucket_sse_warn_after_put(shoal, new_name, shoal_op_warning(op) != NULL);
-        }
-        shoal_op_free(op);
-        return exit_code;
+    if (copy->moves) {
+        return shoal_move(shoal, names->old_name, names->new_name, &options);
     }
+    return shoal_copy(shoal, names->old_name, names->new_name, &options);
+}
+
+static int copy_file(const struct cli_args *args, struct shoal *shoal, struct copy_request *copy,
+                     const struct copy_names *names) {
+    const bool keeps_base = names_is_folder(args->operands[args->operand_count - 1]);
+    struct receipt_file file = {.name = names->new_name, .source = keeps_base ? NULL : names->old_name};
+    const struct shoal_file *stored;
+    names_warn_of_dots(names->new_name);
     /* A writer with a stale token for one of the names must not change the other. */
-    if (options.fence_token > 0) {
-        TRY(cli_finish(shoal_guard(shoal, old_name, options.fence_lock, options.fence_token)));
+    if (copy->moves && copy->fence.token > 0) {
+        TRY(cli_finish(shoal_guard(shoal, names->old_name, copy->fence.lock, copy->fence.token)));
     }
-    TRY(cli_finish(shoal_move(shoal, old_name, new_name, &options)));
-    bucket_sse_warn_if_plain(shoal, new_name); /* The result of a rename in a file system has no warning. */
+
+    receipt_begin_file(&copy->receipt, shoal, &file);
+    struct shoal_op *op = send_copy(shoal, copy, names);
+    const int rc = shoal_file_info(op, &stored);
+    copy->has_warned = receipt_end_file(&copy->receipt, &file, rc == 0 ? stored : NULL);
+    int exit_code;
+    if (copy->exit_code == CLI_DONE) {
+        exit_code = hint_report(args, names->old_name, op, rc);
+    } else {
+        exit_code = cli_report(op, rc);
+    }
+    const bool has_warning = shoal_op_warning(op) != NULL;
+    shoal_op_free(op);
+    TRY(exit_code);
+
+    if (copy->moves) {
+        bucket_sse_warn_if_plain(shoal, names->new_name); /* The result of a rename in a file system has no warning. */
+    } else {
+        bucket_sse_warn_after_put(shoal, names->new_name, has_warning);
+    }
+    copy->has_warned |= names_warn_of_bucket(shoal, names->new_name);
     return CLI_DONE;
 }
 
-static int copy_file(struct cli_args *args, const struct copy_request *copy) {
-    char from[NAMES_TEXT_SIZE], to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
-    const char *given = args->operands[1], *base = "", *old_name, *new_name;
+/* It checks all names first, and then continues after a file that fails, as cp(1) does. */
+static int copy_files(struct cli_args *args, struct copy_request *copy) {
+    const int count = args->operand_count - 1;
+    struct copy_names names;
     struct shoal *shoal;
-    if (names_read(args, args->operands[0], from) == CLI_STOP) {
-        return args->exit;
-    }
-    if (names_check_file(args, from, "give -r to include everything in it", &old_name) == CLI_STOP) {
-        return args->exit;
-    }
-
-    if (names_is_folder(given)) {
-        if (names_read_folder(args, given, folder) == CLI_STOP) {
+    CHECK(count > 0);
+    for (int i = 0; i < count; i++) {
+        if (read_names(args, args->operands[i], &names) == CLI_STOP) {
             return args->exit;
         }
-        given = folder;
-        (void)parse_base_name(from, &base); /* without one, the next check refuses the folder */
-    }
-    (void)snprintf(to, sizeof(to), "%s%s", given, base);
-    if (names_check_file(args, to, "give the whole new name", &new_name) == CLI_STOP) {
-        return args->exit;
     }
 
-    names_warn_of_dots(to);
     TRY(cli_connect(args, NULL, -1, &shoal));
-    const int exit_code = send_copy(shoal, copy, old_name, new_name);
-    if (exit_code == CLI_DONE) {
-        names_warn_of_bucket(shoal, new_name);
+    receipt_begin_bucket(&copy->receipt, shoal, names.new_name);
+    for (int i = 0; i < count; i++) {
+        int exit_code = CLI_USAGE;
+        if (read_names(args, args->operands[i], &names) == CLI_END) {
+            exit_code = copy_file(args, shoal, copy, &names);
+        }
+        if (copy->exit_code == CLI_DONE) {
+            copy->exit_code = exit_code;
+        }
     }
+    receipt_end_bucket(&copy->receipt, shoal);
     shoal_close(shoal);
-    return exit_code;
+
+    if (count > 1) {
+        print_receipt(copy, NULL, names.folder, NULL);
+        return copy->exit_code;
+    }
+    if (copy->exit_code == CLI_DONE && !copy->has_warned) {
+        (void)hint_after_copy(args, args->operands[0], args->operands[1]);
+    }
+    print_receipt(copy, names.old_name, names.new_name, copy->receipt.replaced > 0 ? "cp" : "mv");
+    return copy->exit_code;
 }
 
 struct copy_command {
@@ -111,6 +189,32 @@ struct copy_command {
     struct tree_options tree;
     bool recursive;
 };
+
+static int check_operands(struct cli_args *args, bool recursive) {
+    if (cli_expect_operands(args, 2, MAX(args->argc, 2)) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    const char *command = args->command->name, *last = args->operands[args->operand_count - 1];
+    if (names_is_local(last)) {
+        return cli_refuse(args, "%s: '%s' is a local path: download with 'shoal get', and then use 'shoal rm'", command,
+                          last);
+    }
+    if (args->operand_count == 2) {
+        return CLI_END;
+    }
+    if (recursive) {
+        return cli_refuse(
+            args, "%s: -r takes one folder: give each separately, or upload with 'shoal put -r DIRECTORY... FOLDER/'",
+            command);
+    }
+    if (!names_is_folder(last)) {
+        return cli_refuse(args, "%s: for several files, end with a folder such as BUCKET/, not '%s'", command, last);
+    }
+    if (hint_refuse_ambiguous_copy(args, args->operands[0], last) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return names_check_distinct(args);
+}
 
 static int read_options(struct cli_args *args, struct copy_command *c) {
     if (cli_parse(args, c) == CLI_STOP) {
@@ -123,9 +227,10 @@ static int read_options(struct cli_args *args, struct copy_command *c) {
     if (tree_options_finish(args, &c->tree, c->recursive) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    if (check_operands(args, c->recursive) == CLI_STOP) {
         return CLI_STOP;
     }
+    receipt_init(&c->request.receipt, args);
     if (c->recursive) {
         return CLI_END;
     }
@@ -141,10 +246,38 @@ static int copy_run(struct cli_args *args) {
     } else if (c.recursive) {
         exit_code = copy_tree(args, &c.tree, &c.request);
     } else {
-        exit_code = copy_file(args, &c.request);
+        exit_code = copy_files(args, &c.request);
     }
     tree_options_release(&c.tree);
     return exit_code;
+}
+
+/* A source needs a slash to be local, because "." and ".." are valid names of stored files. */
+static const struct cli_command *command_for(const char *const *operands, int count) {
+    if (count < 2) {
+        return &command_cp;
+    }
+    if (names_is_local(operands[count - 1])) {
+        return &command_get;
+    }
+    for (int i = 0; i < count - 1; i++) {
+        if (names_is_local(operands[i]) && strchr(operands[i], '/')) {
+            return &command_put;
+        }
+    }
+    return &command_cp;
+}
+
+static int cp_run(struct cli_args *args) {
+    const char **operands = (const char **)calloc((size_t)args->argc, sizeof(*operands));
+    CHECK(operands);
+    const int count = cli_peek_operands(args, operands);
+    args->command = command_for(operands, count);
+    free((void *)operands);
+    if (args->command == &command_cp) {
+        return copy_run(args);
+    }
+    return args->command->run(args);
 }
 
 static const struct cli_option cp_options[] = {
@@ -160,18 +293,21 @@ static const struct cli_option cp_options[] = {
 
 const struct cli_command command_cp = {
     .name = "cp",
-    .summary = "copy stored files without copying their data",
+    .summary = "copy files within, into or out of the swarm",
     .synopsis = "  shoal cp [-d DIR] [--if-absent] [--fence LOCK:TOKEN] NAME NEW\n"
+                "  shoal cp [-d DIR] [--if-absent] NAME... FOLDER/\n"
                 "  shoal cp [-d DIR] [--if-absent] [OPTION...] -r FOLDER NEW_FOLDER\n",
     .options = cp_options,
     .description = "If NEW ends in a slash, the last part of NAME is appended to it.\n\n"
+                   "A local path starts with /, ./ or ../, and a destination may also be '.' or '..'. With a local\n"
+                   "source, cp is 'shoal put'. With a local destination, it is 'shoal get'.\n\n"
                    "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
                    "affect the other. A coded file that is copied into a replicated bucket is decoded "
                    "first.\n\n" TREE_PATTERN_USAGE "\n"
                    "Example:\n\n"
                    "    shoal cp docs/report.pdf archive/\n",
     .protects_sse = true,
-    .run = copy_run,
+    .run = cp_run,
 };
 
 static const struct cli_option mv_options[] = {
@@ -188,6 +324,7 @@ const struct cli_command command_mv = {
     .name = "mv",
     .summary = "rename stored files",
     .synopsis = "  shoal mv [-d DIR] [--if-absent] [--fence LOCK:TOKEN] NAME NEW\n"
+                "  shoal mv [-d DIR] [--if-absent] NAME... FOLDER/\n"
                 "  shoal mv [-d DIR] [--if-absent] [OPTION...] -r FOLDER NEW_FOLDER\n",
     .options = mv_options,
     .description =

@@ -102,7 +102,7 @@ static int list_folders(const struct cli_args *args, struct du *du) {
 
     /* Without --stored, released scripts expect zeros and status 0. */
     if (du->stored.shoal && !du->found && du->prefix[0] != '\0') {
-        return names_report_empty_folder("du", du->prefix);
+        return names_report_empty_folder(args, du->prefix);
     }
     if (!du->found) {
         names_explain_empty(args, du->prefix);

@@ -4,9 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/term/interrupt.h"
+#include "cli/term/name_hints.h"
+#include "cli/tree/receipt.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/base/name_escape.h"
@@ -26,6 +29,10 @@
 #define RANGE_OPEN UINT64_MAX /* the last byte of a range that has no end */
 
 struct get {
+    const struct cli_args *args;
+    bool offers_nearest; /* name, if this one is missing */
+    bool replaces;       /* a local file has its name */
+    bool writes_file;    /* and not a descriptor or a device */
     const char *name;
     const char *base; /* the last part of the name */
     const char *path;
@@ -106,6 +113,22 @@ static int get_read_name(struct cli_args *args, struct get *g, const char *text,
     return names_check_file(args, g->stored, remedy, &g->name);
 }
 
+static int get_check_several(struct cli_args *args, const struct get *g) {
+    const char *directory = args->operands[args->operand_count - 1];
+    struct stat st;
+    if (g->recursive) {
+        return cli_refuse(args, "get: -r takes one folder: fetch each separately, or omit -r for files");
+    }
+    if (stat(directory, &st) != 0 || !S_ISDIR(st.st_mode)) {
+        return cli_refuse(args, "get: to fetch several files, end with an existing directory such as '.', not '%s'",
+                          directory);
+    }
+    if (cli_check_options(args, "with several names", cli_given(args, "version range"), 0) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return names_check_distinct(args);
+}
+
 static int get_read_options(struct cli_args *args, struct get *g) {
     if (cli_parse(args, g) == CLI_STOP) {
         return CLI_STOP;
@@ -127,16 +150,23 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (cli_expect_operands(args, 1, 2) == CLI_STOP) {
+    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return CLI_STOP;
     }
     if (args->operand_count == 2 && args->operands[1][0] == '\0') {
         return cli_refuse(args, "get: the destination is empty: give a path, or omit it");
     }
+    if (args->operand_count > 2) {
+        return get_check_several(args, g);
+    }
     if (g->recursive) {
         return get_read_tree(args, g);
     }
-    if (get_read_name(args, g, args->operands[0], "give -r to fetch everything in it") == CLI_STOP) {
+    return CLI_END;
+}
+
+static int get_read_file(struct cli_args *args, struct get *g, const char *text) {
+    if (get_read_name(args, g, text, "give -r to fetch everything in it") == CLI_STOP) {
         return CLI_STOP;
     }
 
@@ -147,7 +177,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (!has_base) {
         g->base = "";
     }
-    g->path = args->operand_count == 2 ? args->operands[1] : g->base;
+    g->path = args->operand_count > 1 ? args->operands[args->operand_count - 1] : g->base;
     return CLI_END;
 }
 
@@ -163,6 +193,9 @@ static int get_report(struct get *g, const struct shoal_op *op, int rc) {
     }
     if (rc == SHOAL_ERR_ABORTED) {
         return CLI_FAILED;
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND && g->offers_nearest) {
+        return hint_report(g->args, g->name, op, rc);
     }
     return cli_report(op, rc);
 }
@@ -229,7 +262,9 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
         size = MIN(size, g->request.length);
     }
     g->output.sparse = stored->attributes.mode & METADATA_SPARSE;
+    g->output.no_clobber = g->options.plan.no_clobber;
     progress_init(&g->progress, g->name, g->resumed_bytes + size);
+    g->progress.enabled &= !g->options.quiet;
     g->progress.moved = g->progress.before = g->resumed_bytes;
 
     int exit_code = get_hash_partial_file(g);
@@ -241,7 +276,8 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
         return exit_code;
     }
 
-    const bool restores_xattrs = !g->partial && g->output.directory >= 0 && g->options.policy.xattrs;
+    g->writes_file = g->output.directory >= 0;
+    const bool restores_xattrs = !g->partial && g->writes_file && g->options.policy.xattrs;
     if (restores_xattrs && (metadata->flags & METADATA_MORE_XATTRS)) {
         omissions_warn_of_xattrs(g->name);
     }
@@ -267,6 +303,10 @@ static const char *get_local_path(struct get *g, const struct shoal_attributes *
     return is_default ? g->base : g->path;
 }
 
+static bool get_keeps_local(const struct get *g) {
+    return g->replaces && g->options.plan.no_clobber;
+}
+
 /* Finds the version to download and its partial file, so that only the missing bytes are requested. */
 static int get_find_part(struct get *g, const struct node_guard *guard, struct shoal_version *ret_version) {
     char part[HEX_SIZE(PART_SIZE)];
@@ -279,6 +319,10 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
     *ret_version = stored->version;
     hex_encode(stored->version.bytes, PART_SIZE, part);
     const char *path = get_local_path(g, &stored->attributes);
+    g->replaces = output_would_replace(path, g->base);
+    if (get_keeps_local(g)) {
+        return CLI_DONE;
+    }
     if (output_resume(&g->output, path, g->base, guard, part, &g->resumed_bytes) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
@@ -305,6 +349,9 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
     if (g->resumes) {
         TRY(get_find_part(g, guard, &version));
     }
+    if (get_keeps_local(g)) {
+        return CLI_DONE;
+    }
     g->request.size = sizeof(g->request);
     g->op = shoal_get(g->shoal, g->name, &g->request);
     int rc = shoal_file_info(g->op, ret_stored);
@@ -324,7 +371,11 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
     }
 
     const char *path = get_local_path(g, &(*ret_stored)->attributes);
-    if (path && output_open(&g->output, path, g->base, guard) != 0) {
+    g->replaces = output_would_replace(path, g->base);
+    if (get_keeps_local(g)) {
+        return CLI_DONE;
+    }
+    if (output_open(&g->output, path, g->base, guard) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
@@ -335,13 +386,14 @@ static int get_transfer(struct get *g, const struct cli_args *args) {
     const struct shoal_file *stored = NULL;
     struct file_metadata metadata;
     struct node_guard guard;
+    g->args = args;
     node_guard_init(&guard, args->dir);
     g->output.fd = g->output.directory = -1;
     int exit_code = cli_connect(args, NULL, g->interrupt_fd, &g->shoal);
     if (exit_code == CLI_DONE) {
         exit_code = get_open(g, &guard, &stored);
     }
-    if (exit_code != CLI_DONE) {
+    if (exit_code != CLI_DONE || get_keeps_local(g)) {
         output_abandon(&g->output);
         goto done;
     }
@@ -355,6 +407,53 @@ done:
     return exit_code;
 }
 
+static void get_count(const struct get *g, struct receipt *receipt) {
+    if (get_keeps_local(g)) {
+        receipt->kept++;
+    } else if (g->writes_file) {
+        receipt->files++;
+        receipt->replaced += g->replaces;
+    }
+}
+
+/* As cp(1), it continues after a file that fails. `common` has the options. */
+static int get_files(struct cli_args *args, const struct get *common) {
+    const int count = MAX(args->operand_count - 1, 1);
+    int exit_code = CLI_DONE;
+    struct receipt receipt;
+    struct get g = *common;
+    receipt_init(&receipt, args);
+    for (int i = 0; i < count; i++) {
+        if (interrupt_came(common->interrupt_fd)) {
+            return CLI_FAILED;
+        }
+        g = *common;
+        g.offers_nearest = exit_code == CLI_DONE;
+        int file_exit = CLI_USAGE;
+        if (get_read_file(args, &g, args->operands[i]) == CLI_END) {
+            file_exit = get_transfer(&g, args);
+        }
+        if (file_exit == CLI_DONE) {
+            get_count(&g, &receipt);
+        } else if (exit_code == CLI_DONE) {
+            exit_code = file_exit;
+        }
+    }
+    receipt_print_fetched(&receipt, args->operand_count > 1 ? args->operands[count] : g.base);
+    return exit_code;
+}
+
+static int get_tree(struct cli_args *args, struct get *g) {
+    const struct tree source = tree_of_folder(args, g->stored), target = tree_of_directory(g->path);
+    struct receipt receipt;
+    receipt_init(&receipt, args);
+    g->options.hooks = receipt_hooks(&receipt);
+    const int exit_code = tree_sync(&g->options, &source, &target, NULL);
+    g->options.hooks = (struct tree_hooks){0};
+    receipt_print_fetched(&receipt, g->path);
+    return exit_code;
+}
+
 static int get_run(struct cli_args *args) {
     struct get g = {0};
     int exit_code;
@@ -362,13 +461,12 @@ static int get_run(struct cli_args *args) {
     if (get_read_options(args, &g) == CLI_STOP) {
         exit_code = args->exit;
     } else if (g.recursive) {
-        const struct tree source = tree_of_folder(args, g.stored), target = tree_of_directory(g.path);
-        exit_code = tree_sync(&g.options, &source, &target, NULL);
+        exit_code = get_tree(args, &g);
     } else {
         struct interrupt interrupt;
         interrupt_open(&interrupt);
         g.interrupt_fd = interrupt.fd;
-        exit_code = get_transfer(&g, args);
+        exit_code = get_files(args, &g);
         interrupt_close(&interrupt);
     }
     tree_options_release(&g.options);
@@ -386,7 +484,7 @@ static int cat_run(struct cli_args *args) {
     }
 
     for (int i = 0; i < args->operand_count; i++) {
-        struct get g = {.base = "", .path = "-", .interrupt_fd = -1};
+        struct get g = {.base = "", .path = "-", .interrupt_fd = -1, .offers_nearest = exit_code == CLI_DONE};
         if (get_read_name(args, &g, args->operands[i], "'shoal ls' lists its files") == CLI_STOP) {
             return args->exit;
         }
@@ -417,6 +515,8 @@ static const struct cli_option get_options[] = {
     {"range", 0, "A-B", "Fetch only bytes A to B, counted from 0. 'A-' means to the end.", .read = get_read_range},
     {"resume", 0, NULL, "Keep a partial download in a .shoal-part file, and continue from one.",
      CLI_FLAG(struct get, resumes)},
+    {"no-clobber", 0, NULL, "Keep existing local files, and fetch only the others.",
+     CLI_FLAG(struct get, options.plan.no_clobber)},
     {"raw", 0, NULL, "Fetch the ciphertext of an object with server-side encryption.",
      CLI_FLAG(struct get, request.raw)},
     {CLI_STALE_OPTION},
@@ -425,7 +525,7 @@ static const struct cli_option get_options[] = {
     {CLI_INCLUDE(tree_common_options, struct get, options)},
     {CLI_INCLUDE(tree_local_options, struct get, options)},
     {CLI_INCLUDE(tree_restore_options, struct get, options)},
-    {"json", 0, NULL, "With -r, print the summary as {fetched, skipped, failed, size}.",
+    {"json", 0, NULL, "With -r, print the summary as {fetched, skipped, failed, size}. --no-clobber adds {kept}.",
      CLI_FLAG(struct get, options.json)},
     {0}};
 
@@ -433,6 +533,7 @@ const struct cli_command command_get = {
     .name = "get",
     .summary = "fetch a file or folder from the swarm",
     .synopsis = "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [OPTION...] NAME [FILE|-]\n"
+                "  shoal get [-d DIR] [OPTION...] NAME... DIRECTORY\n"
                 "  shoal get [-d DIR] [OPTION...] -r FOLDER [DIRECTORY]\n",
     .options = get_options,
     .description =

@@ -1,11 +1,11 @@
 /* shoal help */
 #include "cli/cmd/help.h"
 
-#include <ctype.h>
 #include <string.h>
 
+#include "cli/term/habits.h"
 #include "cli/term/options.h"
-#include "crypto/minmax.h"
+#include "cli/term/spelling.h"
 
 /* A row is either the heading of a topic or a command. */
 struct help_row {
@@ -20,31 +20,6 @@ static const struct help_row rows[] = {CLI_COMMANDS(TOPIC_ROW, COMMAND_ROW)};
 #define ROWS (sizeof(rows) / sizeof(rows[0]))
 #define TYPED_MAX 32 /* a longer word resembles no command */
 
-/* Counts the letters to insert, delete, replace or swap with a neighbour: the optimal string alignment distance. */
-static size_t edit_distance(const char *typed, const char *name) {
-    size_t typed_size = strnlen(typed, TYPED_MAX);
-    size_t name_size = strnlen(name, TYPED_MAX);
-    size_t edits[TYPED_MAX + 1][TYPED_MAX + 1] = {{0}}; /* between the prefixes of these lengths */
-    for (size_t i = 0; i <= TYPED_MAX; i++) {
-        edits[i][0] = i;
-        edits[0][i] = i;
-    }
-
-    for (size_t i = 1; i <= typed_size; i++) {
-        for (size_t j = 1; j <= name_size; j++) {
-            size_t replaced = tolower((unsigned char)typed[i - 1]) == name[j - 1] ? 0 : 1;
-            size_t fewest = MIN(edits[i - 1][j], edits[i][j - 1]) + 1;
-            fewest = MIN(fewest, edits[i - 1][j - 1] + replaced);
-            const bool is_swap = i > 1 && j > 1 && typed[i - 1] == name[j - 2] && typed[i - 2] == name[j - 1];
-            if (is_swap) {
-                fewest = MIN(fewest, edits[i - 2][j - 2] + 1);
-            }
-            edits[i][j] = fewest;
-        }
-    }
-    return edits[typed_size][name_size];
-}
-
 /* Returns the most similar name of a command, or NULL if each needs more than one edit for three typed letters. */
 static const char *nearest_command(const char *typed) {
     const char *nearest = NULL;
@@ -54,7 +29,7 @@ static const char *nearest_command(const char *typed) {
             continue;
         }
         const char *name = rows[i].command->name;
-        size_t edits = edit_distance(typed, name);
+        size_t edits = spelling_distance(typed, strlen(typed), name, strlen(name));
         /* A tie goes to the longer name, so that "invit" gives "invite" and not "init". */
         bool wins_tie = nearest && edits == fewest && strlen(name) > strlen(nearest);
         if (edits < fewest || wins_tie) {
@@ -66,9 +41,9 @@ static const char *nearest_command(const char *typed) {
 }
 
 static void report_unknown(const char *typed) {
-    if (strcmp(typed, "join") == 0) {
-        cli_error("unknown command 'join'; get a ticket with 'shoal invite' on a member, then run "
-                  "'shoal node --join TICKET' here, or 'sudo shoal setup --join TICKET' for a service");
+    const char *advice = habit_of_verb(typed);
+    if (advice) {
+        cli_error("unknown command '%s'; %s", typed, advice);
         return;
     }
     const char *nearest = nearest_command(typed);

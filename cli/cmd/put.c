@@ -12,6 +12,9 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/meta_args.h"
+#include "cli/term/name_hints.h"
+#include "cli/term/shell_text.h"
+#include "cli/tree/receipt.h"
 #include "crypto/errors.h"
 #include "node/base/name_escape.h"
 #include "cli/coord/lock_fence.h"
@@ -39,6 +42,8 @@ struct put {
     int source_count;
     const char *destination; /* as typed; NULL if none was given */
     int exit_code;           /* of the first source that has failed */
+    struct receipt receipt;
+    bool has_warned; /* of the name of a single file */
     /* The results of put_set_name: */
     char name[2 * NAMES_TEXT_SIZE];
     bool is_escaped;
@@ -135,7 +140,8 @@ static bool put_is_tree(const struct put *p, const char *path) {
         return false;
     }
     if (p->source_count == 1) {
-        return true;
+        const bool keeps_its_name = !p->destination || names_is_folder(p->destination);
+        return !keeps_its_name || lstat(path, &st) != 0 || !S_ISREG(st.st_mode);
     }
     return lstat(path, &st) == 0 && S_ISDIR(st.st_mode);
 }
@@ -189,8 +195,9 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
         return cli_refuse(args, "put: NAME is empty: give a name, or omit it");
     }
     if (count > 2 && !names_is_folder(args->operands[count - 1])) {
-        return cli_refuse(args, "put: to store several files, end with a folder such as BUCKET/, not '%s'",
-                          p->destination);
+        return cli_refuse(
+            args, "put: to store several files, end with a folder such as BUCKET/, not '%s': add a slash, or a folder",
+            p->destination);
     }
     if (count > 2 && p->if_version) {
         return cli_refuse(args, "put: --if-version applies to a single file");
@@ -224,7 +231,7 @@ static int put_read_options(struct cli_args *args, struct put *p) {
 
 static int print_stored(struct put_series *series, const struct put_source *source) {
     const struct tree_options *options = &series->put->options;
-    const bool has_savings = source->before > 0 || source->sent != source->size;
+    const bool has_savings = !options->quiet && (source->before > 0 || source->sent != source->size);
     const bool is_listed = series->put->recursive && (options->dry_run || (options->verbose && !options->json));
     char size[FORMAT_SIZE_MAX];
     if (options->json || has_savings || is_listed) {
@@ -258,20 +265,40 @@ static int put_link(struct upload *upload) {
     return upload_block(upload, (size_t)size);
 }
 
+/* Whether the user has typed both the path and the whole name of one file. */
+static bool put_renames(const struct put *p) {
+    if (p->recursive || p->from_command || !p->destination || names_is_folder(p->destination)) {
+        return false;
+    }
+    return strcmp(p->options.args->operands[0], "-") != 0;
+}
+
 /* Stores the opened file or the link. */
 static int put_send(const struct put_series *series, struct upload *upload, bool is_link) {
+    struct put *p = series->put;
+    struct receipt_file file = {.name = upload->name, .source = put_renames(p) ? upload->path : NULL};
+    int exit_code;
+    receipt_begin_file(&p->receipt, upload->shoal, &file);
     if (is_link) {
-        TRY(put_link(upload));
+        exit_code = put_link(upload);
     } else {
-        TRY(upload_run(upload));
+        exit_code = upload_run(upload);
     }
+    if (exit_code != CLI_DONE) {
+        (void)receipt_end_file(&p->receipt, &file, NULL);
+        return exit_code;
+    }
+
     if (series->shoal) {
         progress_add_file(upload->progress, upload->size);
     } else {
         progress_clear(upload->progress);
     }
-    if (series->put->destination) {
-        names_warn_of_bucket(upload->shoal, upload->name);
+    if (receipt_end_file(&p->receipt, &file, &(struct shoal_file){.size = upload->size, .version = upload->version})) {
+        p->has_warned = true;
+    }
+    if (p->destination && names_warn_of_bucket(upload->shoal, upload->name)) {
+        p->has_warned = true;
     }
     bucket_sse_warn_after_put(upload->shoal, upload->name, upload->has_warning);
     return CLI_DONE;
@@ -280,8 +307,11 @@ static int put_send(const struct put_series *series, struct upload *upload, bool
 static int put_send_alone(struct put_series *series, struct upload *upload, bool is_link) {
     TRY(cli_connect(series->put->options.args, NULL, -1, &upload->shoal));
     progress_init(upload->progress, upload->name, upload->expected_size);
+    upload->progress->enabled &= !series->put->options.quiet;
+    receipt_begin_bucket(&series->put->receipt, upload->shoal, upload->name);
     const int exit_code = put_send(series, upload, is_link);
     progress_clear(upload->progress);
+    receipt_end_bucket(&series->put->receipt, upload->shoal);
     shoal_close(upload->shoal);
     return exit_code;
 }
@@ -426,6 +456,7 @@ static void put_series_store(struct put_series *series, size_t count) {
     }
     if (series->shoal) {
         CHECK(sem_init(&series->buffers, 0, BUFFERED_UPLOADS_MAX) == 0);
+        receipt_begin_bucket(&series->put->receipt, series->shoal, series->sources->name);
         ordered_jobs_run(&(const struct ordered_jobs_params){.shoal = series->shoal,
                                                              .progress = &series->progress,
                                                              .count = count,
@@ -433,6 +464,7 @@ static void put_series_store(struct put_series *series, size_t count) {
                                                              .report = put_source_report,
                                                              .ctx = series});
         progress_clear(&series->progress);
+        receipt_end_bucket(&series->put->receipt, series->shoal);
         sem_destroy(&series->buffers);
         shoal_close(series->shoal);
         return;
@@ -459,6 +491,7 @@ static int put_files(struct cli_args *args, struct put *p, char *const *paths, s
     }
     if (rc != CLI_STOP) {
         progress_init(&series.progress, p->destination ? p->destination : p->name, PROGRESS_SIZE_UNKNOWN);
+        series.progress.enabled &= !p->options.quiet;
         put_series_store(&series, count);
     }
     for (size_t i = 0; i < count; i++) {
@@ -489,9 +522,47 @@ static size_t put_series_length(char *const *paths, size_t count) {
     return MAX(length, 1);
 }
 
+/* As in "put report.pdf docs". A script probably means what it says. */
+static void put_warn_of_missing_slash(const struct cli_args *args, const struct put *p) {
+    char inside[sizeof(p->name) + NAME_MAX + 1];
+    const char *source = args->operands[0];
+    if (!p->receipt.is_shown || !put_renames(p) || !hint_resembles_folder(source, p->name)) {
+        return;
+    }
+    if (strchr(p->name, '/') || !names_is_bucket(p->name, strlen(p->name))) {
+        return;
+    }
+    (void)snprintf(inside, sizeof(inside), "%s/%s", p->name, sys_base_name(source));
+    cli_error("warning: %s has no final slash, so it names the file; to move that into a bucket: %s", p->name,
+              SHELL_COMMAND(args, "mv", p->name, inside));
+}
+
+static void put_warn_of_surprise(const struct cli_args *args, const struct put *p) {
+    if (args->operand_count != 2 || p->from_command || p->options.dry_run) {
+        return;
+    }
+    if (p->exit_code != CLI_DONE || p->has_warned) {
+        return;
+    }
+    if (hint_after_put(args, args->operands[0], p->destination)) {
+        return;
+    }
+    put_warn_of_missing_slash(args, p);
+    receipt_warn_of_mixing(&p->receipt, args->operands[0], p->name);
+}
+
+static void put_print_receipt(struct cli_args *args, struct put *p) {
+    if (p->source_count > 1 && names_read_folder(args, p->destination, p->name) == CLI_STOP) {
+        return;
+    }
+    receipt_print_stored(&p->receipt, "stored", p->name, NULL);
+}
+
 /* As cp(1), it continues after a source that fails, and exits with the status of the first failure. */
 static int put_sources(struct cli_args *args, struct put *p) {
     char *const *paths = args->operands + (p->from_command ? 1 : 0);
+    receipt_init(&p->receipt, args);
+    p->options.hooks = receipt_hooks(&p->receipt);
     for (size_t left = (size_t)p->source_count; left > 0;) {
         size_t count = 1;
         int rc;
@@ -507,6 +578,8 @@ static int put_sources(struct cli_args *args, struct put *p) {
         paths += count;
         left -= count;
     }
+    put_warn_of_surprise(args, p);
+    put_print_receipt(args, p);
     return p->exit_code;
 }
 

@@ -5,6 +5,7 @@
 #include "cli/tree/batch.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
+#include "cli/tree/receipt.h"
 #include "crypto/errors.h"
 
 struct rm_tree {
@@ -46,15 +47,11 @@ static bool rm_below(const void *ctx, const struct shoal_file *file, bool first,
 }
 
 /* Returns an exit code. */
-static int rm_find_versioning(struct cli_args *args, bool *ret_versioned) {
-    char bucket[NAMES_TEXT_SIZE];
+static int rm_find_versioning(const struct cli_args *args, const char *folder, bool *ret_versioned) {
+    char bucket[SHOAL_BUCKET_MAX + 1];
     const struct shoal_bucket *found;
     struct shoal *shoal;
-    if (names_read_folder(args, args->operands[0], bucket) == CLI_STOP) {
-        return args->exit;
-    }
-
-    bucket[strcspn(bucket, "/")] = '\0';
+    names_bucket(folder, bucket);
     TRY(cli_connect(args, NULL, -1, &shoal));
     struct shoal_op *op = shoal_bucket_list(shoal, bucket);
     int rc = shoal_bucket_next(op, &found);
@@ -67,24 +64,45 @@ static int rm_find_versioning(struct cli_args *args, bool *ret_versioned) {
     return exit_code;
 }
 
-static int rm_recursive(struct cli_args *args, struct rm_tree tree, bool dry_run) {
-    if (tree.now) {
-        TRY(rm_find_versioning(args, &tree.by_version));
-    }
-    return batch_run(args, &(const struct batch_params){.verb = "remove",
-                                                        .done = "removed",
-                                                        .dry_run = dry_run,
-                                                        .versions = tree.now,
-                                                        .change = shoal_remove,
-                                                        .request = rm_below,
-                                                        .ctx = &tree});
-}
-
 struct rm_command {
     struct shoal_change_options how;
     struct name_fence guard;
-    bool recursive, now, dry_run;
+    struct batch_params batch;
+    struct receipt receipt;
+    bool recursive, now;
 };
+
+/* `folder` is NULL for files that were removed by name. */
+static void rm_print_receipt(const struct cli_args *args, struct rm_command *c, const char *folder, int exit_code) {
+    struct shoal *shoal;
+    if (!c->receipt.is_shown || c->batch.dry_run || (c->receipt.replaced == 0 && exit_code != CLI_DONE)) {
+        return;
+    }
+    const struct cli_connect_params quietly = {.lazy = true, .quiet = true};
+    if (c->receipt.replaced > 0 && cli_connect(args, &quietly, -1, &shoal) == CLI_DONE) {
+        receipt_begin_bucket(&c->receipt, shoal, folder ? folder : c->receipt.replaced_names[0]);
+        receipt_end_bucket(&c->receipt, shoal);
+        shoal_close(shoal);
+    }
+    receipt_print_removed(&c->receipt, folder, cli_given(args, "now version"));
+}
+
+static int rm_recursive(struct cli_args *args, struct rm_command *c) {
+    struct rm_tree tree = {.now = c->now, .bypass = c->how.bypass_governance};
+    struct batch_params params = c->batch;
+    char folder[NAMES_TEXT_SIZE];
+    if (names_read_folder(args, args->operands[0], folder) == CLI_STOP) {
+        return args->exit;
+    }
+    if (tree.now) {
+        TRY(rm_find_versioning(args, folder, &tree.by_version));
+    }
+    params.versions = tree.now;
+    params.ctx = &tree;
+    const int exit_code = batch_run(args, &params);
+    rm_print_receipt(args, c, folder, exit_code);
+    return exit_code;
+}
 
 static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     if (cli_parse(args, c) == CLI_STOP) {
@@ -98,33 +116,41 @@ static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     if (versioned && (c->recursive || c->now)) {
         return cli_refuse(args, "rm: --version cannot be used with -r or --now");
     }
-    if (c->dry_run && !c->recursive) {
+    if (c->batch.dry_run && !c->recursive) {
         return cli_refuse(args, "rm: --dry-run requires -r");
     }
     if (c->how.bypass_governance && !c->now && !versioned) {
         return cli_refuse(args, "rm: --bypass-governance requires --now or --version");
     }
-    if (cli_expect_operands(args, 1, c->recursive || versioned ? 1 : args->argc) == CLI_STOP) {
+    if (c->recursive && args->operand_count > 1) { /* In "rm -r *", each local name would be a whole bucket. */
+        return cli_refuse(args, "rm: -r takes one folder: remove each separately, or omit -r for files");
+    }
+    if (cli_expect_operands(args, 1, versioned ? 1 : args->argc) == CLI_STOP) {
         return CLI_STOP;
     }
     return lock_fence_verify(args, cli_given_value(args, "fence"));
 }
 
 static int rm_run(struct cli_args *args) {
-    struct rm_command c = {.how.size = sizeof(c.how)};
+    struct rm_command c = {
+        .how.size = sizeof(c.how),
+        .batch = {
+            .verb = "remove", .done = "removed", .change = shoal_remove, .request = rm_below, .receipt = &c.receipt}};
     if (rm_read_options(args, &c) == CLI_STOP) {
         return args->exit;
     }
+    receipt_init(&c.receipt, args);
     if (c.recursive) {
-        return rm_recursive(args, (struct rm_tree){.now = c.now, .bypass = c.how.bypass_governance}, c.dry_run);
+        return rm_recursive(args, &c);
     }
     c.how.purge = c.now || c.how.bypass_governance;
     c.how.fence_lock = c.guard.token ? c.guard.lock : NULL;
     c.how.fence_token = c.guard.token;
-    int exit_code = batch_run_operands(args, shoal_remove, &c.how);
+    int exit_code = batch_run_operands(args, &c.batch, &c.how);
     if (!cli_given(args, "version") && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
         rm_warn_of_folders(args);
     }
+    rm_print_receipt(args, &c, NULL, exit_code);
     return exit_code;
 }
 
@@ -137,7 +163,11 @@ static const struct cli_option options[] = {
     {"recursive", 'r', NULL, "Remove everything in FOLDER. Exit with status 3 if it is empty.",
      CLI_FLAG(struct rm_command, recursive)},
     {"dry-run", 'n', NULL, "With -r, print what would be removed, and change nothing.",
-     CLI_FLAG(struct rm_command, dry_run)},
+     CLI_FLAG(struct rm_command, batch.dry_run)},
+    {"force", 'f', NULL, "Accept a missing file or an empty folder.",
+     CLI_FLAG(struct rm_command, batch.accepts_missing)},
+    {"verbose", 'v', NULL, "Print the removals.", CLI_FLAG(struct rm_command, batch.verbose)},
+    {"quiet", 'q', NULL, "Print no summary.", CLI_FLAG(struct rm_command, batch.quiet)},
     {"now", 0, NULL, "Also remove all kept versions, and free their space. This cannot be undone.",
      CLI_FLAG(struct rm_command, now)},
     {"version", 0, "V", "Remove only the kept version V, and leave the current file.",

@@ -6,6 +6,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
+#include "cli/term/name_hints.h"
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
@@ -80,12 +81,13 @@ static void stat_print_text(const struct shoal_file *file, const char *version, 
     }
 }
 
-static int stat_print(struct shoal_op *op, bool json) {
+static int stat_print(const struct cli_args *args, const char *name, struct shoal_op *op) {
+    const bool json = cli_given(args, "json");
     char version[HEX_SIZE(VERSION_SIZE)], modified[FORMAT_TIME_MAX];
     const struct shoal_file *file;
     int rc = shoal_file_info(op, &file);
     if (rc != 0) {
-        return cli_report(op, rc);
+        return hint_report(args, name, op, rc);
     }
 
     hex_encode(file->version.bytes, sizeof(file->version.bytes), version);
@@ -117,7 +119,7 @@ static int stat_run(struct cli_args *args) {
 
     TRY(cli_connect(args, NULL, -1, &shoal));
     struct shoal_op *op = shoal_stat(shoal, name, &version);
-    const int exit_code = stat_print(op, cli_given(args, "json"));
+    const int exit_code = stat_print(args, name, op);
     shoal_close(shoal);
     return exit_code;
 }

@@ -63,7 +63,7 @@ static int sync_read_options(struct cli_args *args, struct sync_command *c) {
         return CLI_STOP;
     }
 
-    if (!c->has_folders && strncmp(args->operands[0], "s3://", strlen("s3://")) == 0) {
+    if (!c->has_folders && names_has_scheme(args->operands[0])) {
         return cli_refuse(args, "sync: the local directory comes first; to restore, use 'sync --back DIRECTORY %s'",
                           args->operands[0]);
     }

@@ -32,7 +32,7 @@ static int undo_run(struct cli_args *args) {
             &(const struct batch_params){
                 .verb = "restore", .done = "restored", .versions = true, .change = shoal_restore, .request = restore});
     }
-    return batch_run_operands(args, shoal_restore, &how);
+    return batch_run_operands(args, &(const struct batch_params){.change = shoal_restore}, &how);
 }
 
 static const struct cli_option options[] = {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/term/name_args.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/codec.h"
@@ -12,7 +13,6 @@
 #define TRIES_MAX 1000
 #define CPUS_MAX 100000
 #define GRACE_MAX_MS 86400000
-#define S3_SCHEME "s3://"
 
 void submit_list_add(struct submit_list *list, const char *name, const char *value) {
     list->items = reallocarray(list->items, list->count + 2, sizeof(*list->items));
@@ -68,11 +68,7 @@ static int read_selector(const struct cli_value *value) {
 }
 
 static int read_file(const struct cli_value *value) {
-    const char *name = value->text;
-    if (strncmp(value->text, S3_SCHEME, strlen(S3_SCHEME)) == 0) {
-        name += strlen(S3_SCHEME);
-    }
-    submit_list_add(value->field, name, NULL);
+    submit_list_add(value->field, names_without_scheme(value->text), NULL);
     return CLI_END;
 }
 

@@ -3,17 +3,20 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/lib/shoal_gateway.h"
+#include "cli/term/name_hints.h"
 #include "node/base/name_escape.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
+#include "node/system/libc.h"
 
 #define QUOTA_LOOKUP_MS 3000 /* It needs all arcs of the bucket, and a put only one. */
-#define S3_SCHEME "s3://"
 #define HINT_TIMEOUT_MS 2000 /* a bucket spans many arcs, and the command itself may need only one */
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -42,12 +45,55 @@ static const char *names_broken_rule(const char *text) {
     return "a key must be UTF-8 without control characters";
 }
 
-static const char *without_scheme(const char *text) {
-    return strncmp(text, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? text + strlen(S3_SCHEME) : text;
+const char *names_without_scheme(const char *text) {
+    static const char *const schemes[] = {"s3://", "shoal://"};
+    for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
+        if (strncmp(text, schemes[i], strlen(schemes[i])) == 0) {
+            return text + strlen(schemes[i]);
+        }
+    }
+    return text;
+}
+
+bool names_has_scheme(const char *text) {
+    return names_without_scheme(text) != text;
+}
+
+bool names_is_local(const char *text) {
+    const size_t dots = strspn(text, ".");
+    return text[0] != '\0' && dots <= 2 && dots == strcspn(text, "/");
+}
+
+void names_bucket(const char *name, char out[SHOAL_BUCKET_MAX + 1]) {
+    const char *start = strchr(name, '/') ? name : "default";
+    (void)snprintf(out, SHOAL_BUCKET_MAX + 1, "%.*s", (int)strcspn(start, "/"), start);
+}
+
+static int compare_texts(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+int names_check_distinct(struct cli_args *args) {
+    const size_t count = (size_t)args->operand_count - 1;
+    const char **bases = (const char **)calloc(count, sizeof(*bases));
+    int rc = CLI_END;
+    CHECK(bases);
+    for (size_t i = 0; i < count; i++) {
+        bases[i] = sys_base_name(args->operands[i]);
+    }
+    qsort((void *)bases, count, sizeof(*bases), compare_texts);
+    for (size_t i = 1; i < count && rc == CLI_END; i++) {
+        if (bases[i][0] != '\0' && strcmp(bases[i - 1], bases[i]) == 0) {
+            rc = cli_refuse(args, "%s: two files would get the name %s: give them separately", args->command->name,
+                            bases[i]);
+        }
+    }
+    free((void *)bases);
+    return rc;
 }
 
 bool names_is_folder(const char *text) {
-    const char *name = without_scheme(text);
+    const char *name = names_without_scheme(text);
     return (name[0] != '\0' && name[strlen(name) - 1] == '/') || (name != text && !strchr(name, '/'));
 }
 
@@ -55,6 +101,13 @@ static int refuse_long(struct cli_args *args, const char *text) {
     (void)cli_refuse(args, "%s: name '%.40s...' is too long: a bucket has at most %d bytes, and a key %d",
                      args->command->name, text, SHOAL_BUCKET_MAX, SHOAL_FILE_KEY_MAX);
     return CLI_STOP;
+}
+
+static int refuse_invalid(struct cli_args *args, const char *text) {
+    char hint[HINT_SIZE];
+    (void)hint_for_invalid(args, text, hint);
+    return cli_refuse(args, "%s: '%s' cannot be a name (BUCKET/KEY or KEY): %s%s", args->command->name, text,
+                      names_broken_rule(text), hint);
 }
 
 enum { PREFIX_UNUSED, PREFIX_IN_USE };
@@ -83,8 +136,8 @@ static int probe_prefix(const struct cli_args *args, const char *prefix, bool wi
 /* A control character is usually a mistake, such as a line end from Windows, so it may only name what is stored. */
 int names_check(struct cli_args *args, const char *text, const char **ret_name) {
     CHECK(text && ret_name);
-    bool is_bucket = names_is_folder(text) && !strchr(without_scheme(text), '/');
-    text = without_scheme(text);
+    bool is_bucket = names_is_folder(text) && !strchr(names_without_scheme(text), '/');
+    text = names_without_scheme(text);
     size_t size = strlen(text);
     if (is_bucket) {
         return cli_refuse(args, "%s: 's3://%s' is a bucket: give s3://BUCKET/KEY", args->command->name, text);
@@ -98,8 +151,7 @@ int names_check(struct cli_args *args, const char *text, const char **ret_name) 
     if (rc == ERR_TOO_LARGE) {
         return refuse_long(args, text);
     }
-    return cli_refuse(args, "%s: '%s' cannot be a name (BUCKET/KEY or KEY): %s", args->command->name, text,
-                      names_broken_rule(text));
+    return refuse_invalid(args, text);
 }
 
 int names_check_file(struct cli_args *args, const char *text, const char *remedy, const char **ret_name) {
@@ -115,7 +167,7 @@ static bool is_stored_literally(const struct cli_args *args, const char *name, c
 }
 
 int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
-    const char *name = without_scheme(text);
+    const char *name = names_without_scheme(text);
     char raw[NAMES_TEXT_SIZE];
     bool needs_slash = names_is_folder(text) && !strchr(name, '/');
     if (strlen(name) > SHOAL_NAME_MAX - (needs_slash ? 1u : 0u)) {
@@ -144,7 +196,6 @@ int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TE
 }
 
 int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
-    char below[NAMES_TEXT_SIZE + 1];
     const char *checked;
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
@@ -156,11 +207,14 @@ int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TE
     if (!names_is_folder(out)) {
         memcpy(out + strlen(out), "/", sizeof("/"));
     }
-    (void)snprintf(below, sizeof(below), "%s%s", out, strchr(out, '/')[1] == '\0' ? "KEY" : "");
-    return names_check(args, below, &checked);
+    const size_t bucket_size = strcspn(out, "/");
+    if (out[bucket_size + 1] == '\0' && names_is_bucket(out, bucket_size)) {
+        return CLI_END;
+    }
+    return names_check(args, out, &checked);
 }
 
-static bool is_bucket_name(const char *word, size_t size) {
+bool names_is_bucket(const char *word, size_t size) {
     char text[SHOAL_BUCKET_MAX + sizeof("/x")];
     if (size > SHOAL_BUCKET_MAX) {
         return false;
@@ -171,6 +225,26 @@ static bool is_bucket_name(const char *word, size_t size) {
 
 bool names_exist(const struct cli_args *args, const char *prefix) {
     return probe_prefix(args, prefix, false) == PREFIX_IN_USE;
+}
+
+bool names_exist_as_other_kind(const struct cli_args *args, const char *name) {
+    char other[NAMES_TEXT_SIZE + sizeof("default/")];
+    struct shoal *s;
+    if (!names_is_folder(name)) {
+        (void)snprintf(other, sizeof(other), "%s/", name);
+        return names_exist(args, other);
+    }
+    (void)snprintf(other, sizeof(other), "default/%s", name);
+    if (strchr(name, '/')[1] == '\0' && names_exist(args, other)) {
+        return true;
+    }
+    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+        return false;
+    }
+    (void)snprintf(other, sizeof(other), "%.*s", (int)strlen(name) - 1, name);
+    const int rc = shoal_finish(shoal_stat(s, other, NULL));
+    shoal_close(s);
+    return rc == 0;
 }
 
 static bool is_in_use(const struct cli_args *args, const char *prefix) {
@@ -193,7 +267,7 @@ int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TE
         return CLI_STOP;
     }
     (void)snprintf(out, NAMES_TEXT_SIZE, "%.*s/", (int)size, text);
-    if (!is_bucket_name(text, size) || (shows_nothing(args, out) && is_in_use(args, other))) {
+    if (!names_is_bucket(text, size) || (shows_nothing(args, out) && is_in_use(args, other))) {
         memcpy(out, other, sizeof(other));
     }
     return CLI_END;
@@ -204,7 +278,7 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (strchr(out, '/') || !is_bucket_name(out, strlen(out))) {
+    if (strchr(out, '/') || !names_is_bucket(out, strlen(out))) {
         return CLI_END;
     }
 
@@ -220,13 +294,13 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
 }
 
 /* Keys of the default bucket are listed with it only if they contain a slash. */
-static const char *key_of(const char *name) {
+const char *names_key(const char *name) {
     return strncmp(name, "default/", strlen("default/")) == 0 ? name + strlen("default/") : name;
 }
 
 size_t names_folder_size(const char *prefix, const char *name) {
-    size_t size = strlen(key_of(prefix));
-    const char *key = key_of(name);
+    size_t size = strlen(names_key(prefix));
+    const char *key = names_key(name);
     if (strlen(key) <= size) {
         return 0;
     }
@@ -270,26 +344,23 @@ static bool bucket_exists(struct shoal *s, const char *name) {
     return exists;
 }
 
-void names_warn_of_bucket(struct shoal *s, const char *name) {
-    if (strchr(name, '/') || !is_bucket_name(name, strlen(name))) {
-        return;
+bool names_warn_of_bucket(struct shoal *s, const char *name) {
+    if (strchr(name, '/') || !names_is_bucket(name, strlen(name))) {
+        return false;
     }
-    if (!may_see_bucket(s, name)) {
-        return;
+    if (!may_see_bucket(s, name) || !bucket_exists(s, name)) {
+        return false;
     }
-    if (bucket_exists(s, name)) {
-        cli_error("warning: '%s' names a file in the bucket 'default', not the bucket '%s'; write '%s/' or '%s/NAME' "
-                  "to store in that bucket",
-                  name, name, name, name);
-    }
+    cli_error("warning: '%s' names a file in the bucket 'default', not the bucket '%s'; write '%s/' or '%s/NAME' "
+              "to store in that bucket",
+              name, name, name, name);
+    return true;
 }
 
 bool names_bucket_has_quota(struct shoal *s, const char *name) {
     const struct shoal_bucket *found;
-    char bucket[NAMES_TEXT_SIZE] = "default";
-    if (strchr(name, '/')) {
-        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(name, "/"), name);
-    }
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    names_bucket(name, bucket);
     struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(s, bucket), QUOTA_LOOKUP_MS);
     bool has_quota = false;
     if (shoal_bucket_next(op, &found) == 0) {
@@ -316,7 +387,7 @@ static void hint_at_buckets(struct shoal *s, const char *command) {
 /* An invalid name counts as a missing bucket only if a slash followed it. */
 static bool is_missing_bucket(struct shoal *s, const char *bucket, size_t size, bool has_slash) {
     const struct shoal_bucket *unused;
-    if (!is_bucket_name(bucket, size)) {
+    if (!names_is_bucket(bucket, size)) {
         return has_slash;
     }
     if (strcmp(bucket, "default") == 0) {
@@ -326,7 +397,7 @@ static bool is_missing_bucket(struct shoal *s, const char *bucket, size_t size, 
 }
 
 void names_explain_empty(const struct cli_args *args, const char *prefix) {
-    char bucket[NAMES_TEXT_SIZE];
+    char bucket[NAMES_TEXT_SIZE], hint[HINT_SIZE];
     struct shoal *s;
     const size_t size = strcspn(prefix, "/");
     if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
@@ -336,13 +407,22 @@ void names_explain_empty(const struct cli_args *args, const char *prefix) {
     if (prefix[0] == '\0') {
         hint_at_buckets(s, args->command->name);
     } else if (is_missing_bucket(s, bucket, size, prefix[size] == '/')) {
-        cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets", bucket,
-                  prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so");
+        (void)hint_for_missing(args, prefix, hint);
+        cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets%s", bucket,
+                  prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so", hint);
+    } else if (isatty(STDERR_FILENO) == 1 && hint_for_missing(args, prefix, hint)) {
+        cli_error("note: no name starts with '%s'%s", prefix, hint);
     }
     shoal_close(s);
 }
 
-int names_report_empty_folder(const char *command, const char *folder) {
+int names_report_empty_folder(const struct cli_args *args, const char *folder) {
+    char hint[HINT_SIZE];
+    const char *command = args->command->name;
+    if (hint_for_missing(args, folder, hint)) {
+        cli_error("%s: there is nothing below '%s'%s", command, folder, hint);
+        return CLI_NOT_FOUND;
+    }
     cli_error("%s: there is nothing below '%s': 'shoal ls /' lists the buckets, and 'shoal ls' the default bucket",
               command, folder);
     return CLI_NOT_FOUND;

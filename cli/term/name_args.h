@@ -1,7 +1,7 @@
 /* Stored names on the command line. They are checked before the node is asked, so that a mistake is a usage error.
  *
- * One rule holds for all commands. A name is BUCKET/KEY, or KEY alone in bucket default, and may start with "s3://".
- * Where a command expects a folder, the final slash is optional, so a single word is a bucket.
+ * One rule holds for all commands. A name is BUCKET/KEY, or KEY alone in bucket default, and may start with "s3://"
+ * or "shoal://". Where a command expects a folder, the final slash is optional, so a single word is a bucket.
  *
  * Unless stated otherwise, the functions return CLI_END, or refuse with CLI_STOP. */
 #ifndef SHOAL_NAMES_H
@@ -19,11 +19,22 @@ struct name_fence {
     uint64_t token; /* 0: none was given */
 };
 
+const char *names_without_scheme(const char *text);
+bool names_has_scheme(const char *text);
+/* Whether the text is "." or "..", or starts with "/", "./" or "../". No bucket has such a name. */
+bool names_is_local(const char *text);
+bool names_is_bucket(const char *word, size_t size);
+void names_bucket(const char *name, char out[SHOAL_BUCKET_MAX + 1]);
+/* Returns the name without a leading "default/". */
+const char *names_key(const char *name);
+/* Refuses the operands before the last one if two of them have the same last part. */
+int names_check_distinct(struct cli_args *args);
+
 /* *ret_name points into `text`. */
 int names_check(struct cli_args *args, const char *text, const char **ret_name);
 /* The same, but refuses a folder. `remedy` ends that error message. */
 int names_check_file(struct cli_args *args, const char *text, const char *remedy, const char **ret_name);
-/* Writes a name or prefix in its stored form: without "s3://", and with raw bytes escaped (name_escape.h). */
+/* Writes a name or prefix in its stored form: without its scheme, and with raw bytes escaped (name_escape.h). */
 int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* The same for the whole name of something stored, which it also checks. *ret_name points into `out`. */
 int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], const char **ret_name);
@@ -36,20 +47,23 @@ int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TE
 int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* Returns true if a current name starts with the prefix. Asks the node. */
 bool names_exist(const struct cli_args *args, const char *prefix);
+/* Returns true if a file has the name of this folder, a folder that of this file, or a folder in bucket default
+ * that of this bucket. Asks the node. */
+bool names_exist_as_other_kind(const struct cli_args *args, const char *name);
 /* Returns true for a destination that ends in a slash or is "s3://BUCKET". */
 bool names_is_folder(const char *text);
 /* The size of the first folder of a listed name below the prefix, or 0 if it lies directly in the prefix. */
 size_t names_folder_size(const char *prefix, const char *name);
 /* Warns of a new name that get -r refuses because it leads out of its folder. */
 void names_warn_of_dots(const char *name);
-/* Warns if a file was stored under a typed name that is also the name of a bucket. */
-void names_warn_of_bucket(struct shoal *s, const char *name);
+/* Warns if a file was stored under a typed name that is also the name of a bucket. Returns true if it has. */
+bool names_warn_of_bucket(struct shoal *s, const char *name);
 /* Whether the bucket of a name has a quota. It returns false if that cannot be found out quickly. */
 bool names_bucket_has_quota(struct shoal *s, const char *name);
 /* After an empty listing, prints a hint if the user has probably meant another bucket. Asks the node. */
 void names_explain_empty(const struct cli_args *args, const char *prefix);
 /* Prints the error and returns CLI_NOT_FOUND. */
-int names_report_empty_folder(const char *command, const char *folder);
+int names_report_empty_folder(const struct cli_args *args, const char *folder);
 /* Reads a version into an output that starts as zeros, and refuses a second one. */
 cli_reader names_read_version;
 #define NAMES_VERSION(S, f) CLI_FIELD(names_read_version, struct shoal_version, S, f)

@@ -9,7 +9,10 @@
 
 #include "cli/lib/shoal.h"
 #include "cli/local/system_node.h"
+#include "cli/term/habits.h"
+#include "cli/term/operands.h"
 #include "cli/term/parse.h"
+#include "cli/term/spelling.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
@@ -17,6 +20,7 @@
 #define LABEL_SIZE 48
 #define MESSAGE_SIZE 2048
 #define FIRST_CODE 256 /* getopt's code for the first row, unless that has a letter */
+#define COMMON_ROWS 4  /* with the end of the table */
 #define COMMON_LETTERS ":d:s:h"
 #define DIGIT_LETTERS "0::1::2::3::4::5::6::7::8::9::"
 
@@ -258,6 +262,22 @@ static int cli_read_location(struct cli_args *args, int code) {
     return CLI_END;
 }
 
+/* Returns the long option that the text misspells, or NULL. */
+static const char *similar_option(const struct cli_args *args, const char *text) {
+    const char *typed = text + strspn(text, "-"), *similar = NULL;
+    const size_t size = strcspn(typed, "=");
+    size_t fewest = size / 4 + 1;
+    for (size_t i = 0; i < args->rows.count; i++) {
+        const char *name = args->rows.at[i].option->name;
+        const size_t edits = spelling_distance(typed, size, name, strlen(name));
+        if (edits < fewest) {
+            similar = name;
+            fewest = edits;
+        }
+    }
+    return similar;
+}
+
 static int cli_bad_option(struct cli_args *args, int code) {
     const char *text = args->argv[optind - 1];
     char letter[3] = {'-', (char)optopt, '\0'};
@@ -268,8 +288,14 @@ static int cli_bad_option(struct cli_args *args, int code) {
     if (code == ':') {
         return cli_refuse(args, "%s: option %s needs a value", args->command->name, text);
     }
+    const char *advice = habit_of_option(args->command->name, text);
+    if (advice) {
+        return cli_refuse(args, "%s: unknown option %s; %s", args->command->name, text, advice);
+    }
+    const char *similar = similar_option(args, text);
     bool runs_command = strstr(args->command->synopsis, " -- COMMAND") != NULL;
-    return cli_refuse(args, "%s: unknown option %s%s", args->command->name, text,
+    return cli_refuse(args, "%s: unknown option %s%s%s%s", args->command->name, text,
+                      similar ? "; the most similar is --" : "", similar ? similar : "",
                       runs_command ? "; put -- before a command that has options" : "");
 }
 
@@ -316,26 +342,81 @@ static int read_option(struct cli_args *args, const struct option *table, int co
     return CLI_END;
 }
 
-int cli_parse(struct cli_args *args, void *state) {
-    static const struct option common[] = {{"data", required_argument, NULL, 'd'},
-                                           {"swarm", required_argument, NULL, 's'},
-                                           {"help", no_argument, NULL, 'h'},
-                                           {0}};
-    struct option table[CLI_OPTIONS_MAX + sizeof(common) / sizeof(common[0])];
-    char letters[sizeof(COMMON_LETTERS DIGIT_LETTERS) + (size_t)2 * CLI_OPTIONS_MAX];
-    char *end = stpcpy(letters, args->command->takes_negative ? COMMON_LETTERS DIGIT_LETTERS : COMMON_LETTERS);
-    add_table(&args->rows, args->command->options);
-    for (size_t i = 0; i < args->rows.count; i++) {
-        const struct cli_option *option = args->rows.at[i].option;
-        table[i] = (struct option){option->name, option->argument ? required_argument : no_argument, NULL,
-                                   option->letter ? option->letter : FIRST_CODE + (int)i};
+/* The arguments of getopt_long(3). */
+struct getopt_tables {
+    struct option all[CLI_OPTIONS_MAX + COMMON_ROWS];   /* starts with the command's rows */
+    struct option older[CLI_OPTIONS_MAX + COMMON_ROWS]; /* without those that yield their abbreviations */
+    char letters[sizeof("-" COMMON_LETTERS DIGIT_LETTERS) + (size_t)2 * CLI_OPTIONS_MAX];
+    bool has_recursive;
+};
+
+/* `mode` starts the option string. */
+static void make_tables(const struct cli_command *command, const struct cli_rows *rows, const char *mode,
+                        struct getopt_tables *out) {
+    static const struct option common[COMMON_ROWS] = {{"data", required_argument, NULL, 'd'},
+                                                      {"swarm", required_argument, NULL, 's'},
+                                                      {"help", no_argument, NULL, 'h'},
+                                                      {0}};
+    size_t older_count = 0;
+    char *end = stpcpy(out->letters, mode);
+    end = stpcpy(end, command->takes_negative ? COMMON_LETTERS DIGIT_LETTERS : COMMON_LETTERS);
+    out->has_recursive = false;
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct cli_option *option = rows->at[i].option;
+        out->all[i] = (struct option){option->name, option->argument ? required_argument : no_argument, NULL,
+                                      option->letter ? option->letter : FIRST_CODE + (int)i};
+        if (!habit_yields_abbreviations(command->name, option->name)) {
+            out->older[older_count++] = out->all[i];
+        }
         if (option->letter) {
             *end++ = option->letter;
             end = stpcpy(end, option->argument ? ":" : "");
         }
+        out->has_recursive |= option->letter == 'r' && strcmp(option->name, "recursive") == 0;
     }
+    memcpy(out->all + rows->count, common, sizeof(common));
+    memcpy(out->older + older_count, common, sizeof(common));
+}
 
-    memcpy(table + args->rows.count, common, sizeof(common));
+/* As getopt_long(3), but -R stands for -r, and a newer option makes no abbreviation ambiguous. */
+static int next_option(const struct cli_args *args, const struct getopt_tables *tables) {
+    const int code = getopt_long(args->argc, args->argv, tables->letters, tables->all, NULL);
+    if (code != '?') {
+        return code;
+    }
+    if (optopt == 'R' && tables->has_recursive) {
+        return 'r';
+    }
+    if (optopt != 0 || strncmp(args->argv[optind - 1], "--", 2) != 0) {
+        return code;
+    }
+    optind--;
+    return getopt_long(args->argc, args->argv, tables->letters, tables->older, NULL);
+}
+
+int cli_peek_operands(const struct cli_args *args, const char **out) {
+    struct getopt_tables tables;
+    struct cli_rows rows = {0};
+    int count = 0;
+    add_table(&rows, args->command->options);
+    make_tables(args->command, &rows, "-", &tables); /* Operands keep their places, and have the code 1. */
+    optind = 0;                                      /* restarts getopt */
+    for (int code; (code = next_option(args, &tables)) != -1;) {
+        if (code == 1) {
+            out[count++] = optarg;
+        }
+    }
+    for (int i = optind; i < args->argc; i++) {
+        out[count++] = args->argv[i];
+    }
+    optind = 0;
+    return count;
+}
+
+int cli_parse(struct cli_args *args, void *state) {
+    struct getopt_tables tables;
+    add_table(&args->rows, args->command->options);
+    make_tables(args->command, &args->rows, "", &tables);
     args->after_dashes = -1;
     for (int i = args->argc - 1; i > 0; i--) { /* getopt moves the "--" */
         if (strcmp(args->argv[i], "--") == 0) {
@@ -343,8 +424,8 @@ int cli_parse(struct cli_args *args, void *state) {
         }
     }
 
-    for (int code; (code = getopt_long(args->argc, args->argv, letters, table, NULL)) != -1;) {
-        if (read_option(args, table, code, state) == CLI_STOP) {
+    for (int code; (code = next_option(args, &tables)) != -1;) {
+        if (read_option(args, tables.all, code, state) == CLI_STOP) {
             return CLI_STOP;
         }
     }

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/term/name_hints.h"
+#include "cli/tree/receipt.h"
 #include "cli/tree/worker_pool.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
@@ -34,6 +36,11 @@ static int change_name(void *ctx, struct pool_worker *worker, void *arg) {
     int rc = shoal_finish(b->params->change(worker->shoal, job->name, &job->options));
     if (rc == 0 && !job->is_directory) {
         b->done++;
+    }
+    if (rc == 0 && b->params->verbose) {
+        flockfile(stdout);
+        format_planned(b->params->verb, job->name);
+        funlockfile(stdout);
     }
     free(job);
     if (rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION) {
@@ -73,23 +80,36 @@ static int list_names(struct batch *b, const struct cli_args *args) {
     return snapshot_list(args, &names, SNAPSHOT_NOW, NULL);
 }
 
-static int report_empty(const struct batch *b, const char *command) {
-    if (!b->params->versions) {
-        return names_report_empty_folder(command, b->prefix);
+/* --force does not hide that a file was taken for a folder, a folder for a file, or a name for a pattern. */
+static bool may_be_missing(const struct cli_args *args, const struct batch_params *params, const char *name) {
+    return params->accepts_missing && !strchr(name, '*') && !names_exist_as_other_kind(args, name);
+}
+
+static int report_empty(const struct batch *b, const struct cli_args *args) {
+    if (may_be_missing(args, b->params, b->prefix)) {
+        return CLI_DONE;
     }
+    if (!b->params->versions) {
+        return names_report_empty_folder(args, b->prefix);
+    }
+    char hint[HINT_SIZE];
+    (void)hint_for_missing(args, b->prefix, hint);
     cli_error("%s: there is nothing below '%s', not even an old version: 'shoal bucket ls' lists the buckets and their "
-              "retention",
-              command, b->prefix);
+              "retention%s",
+              args->command->name, b->prefix, hint);
     return CLI_NOT_FOUND;
 }
 
-static int summarize(const struct batch *b, const char *command, int exit_code) {
+static int summarize(const struct batch *b, const struct cli_args *args, int exit_code) {
     unsigned long long failed = b->pool.failed;
     if (exit_code == CLI_DONE && b->last[0] == '\0') {
-        return report_empty(b, command);
+        return report_empty(b, args);
     }
 
-    if (!b->params->dry_run) {
+    if (b->params->receipt) {
+        b->params->receipt->replaced += b->done;
+    }
+    if (!b->params->dry_run && !b->params->quiet) {
         printf("%llu %s", b->done, b->params->done);
         if (failed > 0) {
             printf("; %llu failed", failed);
@@ -106,7 +126,6 @@ static int summarize(const struct batch *b, const char *command, int exit_code) 
 }
 
 int batch_run(struct cli_args *args, const struct batch_params *params) {
-    const char *command = args->command->name;
     struct batch *b = calloc(1, sizeof(*b));
     CHECK(b);
     b->params = params;
@@ -119,12 +138,13 @@ int batch_run(struct cli_args *args, const struct batch_params *params) {
                              .args = args, .interrupt_fd = -1, .work = change_name, .drop = free, .ctx = b});
     int exit_code = list_names(b, args);
     int failed = pool_finish(&b->pool);
-    exit_code = summarize(b, command, exit_code ? exit_code : failed);
+    exit_code = summarize(b, args, exit_code ? exit_code : failed);
     free(b);
     return exit_code;
 }
 
-int batch_run_operands(struct cli_args *args, batch_change *change, const struct shoal_change_options *options) {
+int batch_run_operands(struct cli_args *args, const struct batch_params *params,
+                       const struct shoal_change_options *options) {
     char stored[NAMES_TEXT_SIZE];
     const char *name;
     struct shoal *shoal;
@@ -137,11 +157,20 @@ int batch_run_operands(struct cli_args *args, batch_change *change, const struct
     int exit_code = cli_connect(args, NULL, -1, &shoal);
     for (int i = 0; shoal && i < args->operand_count; i++) {
         CHECK(names_read_stored(args, args->operands[i], stored, &name) == CLI_END);
-        const int rc = shoal_finish(change(shoal, name, options));
-        int failed = cli_report_last(rc);
-        if (exit_code == CLI_DONE) {
-            exit_code = failed;
+        struct shoal_op *op = params->change(shoal, name, options);
+        int rc = shoal_wait(op);
+        if (rc == 0 && params->receipt) {
+            receipt_add_removed(params->receipt, name);
         }
+        if (rc == SHOAL_ERR_NOT_FOUND && may_be_missing(args, params, name)) {
+            rc = 0;
+        }
+        if (exit_code == CLI_DONE) {
+            exit_code = hint_report(args, name, op, rc);
+        } else {
+            (void)cli_report(op, rc);
+        }
+        shoal_op_free(op);
         if (rc == SHOAL_ERR_CLOSED || rc == SHOAL_ERR_TIMEOUT) {
             break;
         }

@@ -4,13 +4,17 @@
 
 #include "cli/term/connect.h"
 
+struct receipt;
+
 /* shoal_remove or shoal_restore. */
 typedef struct shoal_op *batch_change(struct shoal *s, const char *name, const struct shoal_change_options *options);
 
 struct batch_params {
     const char *verb, *done; /* "remove" for a dry run, and "removed" for the summary */
     bool versions;           /* also call `request` for kept versions */
-    bool dry_run;
+    bool dry_run, verbose, quiet;
+    bool accepts_missing;    /* rm --force */
+    struct receipt *receipt; /* counts the removed files; may be NULL */
     batch_change *change;
     /* Sets the options of the change, or returns false to pass over the entry. `first`: this is the first entry of its
      * name. `gone`: the name has only kept versions. */
@@ -24,6 +28,7 @@ struct batch_params {
 int batch_run(struct cli_args *args, const struct batch_params *params);
 /* Applies the change to each operand, and continues after one that fails, as rm(1) does. Returns the exit code of the
  * first failure. */
-int batch_run_operands(struct cli_args *args, batch_change *change, const struct shoal_change_options *options);
+int batch_run_operands(struct cli_args *args, const struct batch_params *params,
+                       const struct shoal_change_options *options);
 
 #endif

@@ -76,6 +76,9 @@ static int open_root(struct tree_side *side) {
     if (errno == ENOENT && !is_source(side) && tree->root[0] != '\0') {
         return check_parent(side);
     }
+    if (errno == ENOENT && side->transfer->options->args->command == &command_sync && !side->transfer->pass) {
+        return fail_root(side, "No such file or directory; the local directory comes first, and --back downloads");
+    }
     return fail_root(side, strerror(errno));
 }
 

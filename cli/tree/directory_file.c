@@ -80,11 +80,13 @@ static int receive(struct file_restoring *f) {
     return CLI_DONE;
 }
 
-/* With --update, a file that was edited since the scan must stay too. */
+/* With --update and --no-clobber, a file that was created or edited since the scan must stay too. */
 static bool was_edited(const struct tree_restoring *tree, const struct tree_entry *entry, int parent,
                        const char *base) {
     struct stat st;
-    if (!tree->transfer->options->plan.keeps_newer || fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+    const struct plan_options *plan = &tree->transfer->options->plan;
+    const bool keeps_files = plan->keeps_newer || plan->no_clobber;
+    if (!keeps_files || fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return false;
     }
     return !entry->counterpart || metadata_time_of(&st.st_mtim) != entry->counterpart->metadata.mtime_ns;

@@ -29,6 +29,7 @@ struct tree_entry {
     bool is_unlisted;     /* destination: the rights of this client hide its name, so the source may have it */
     bool has_other_files; /* source: the filter takes a file below it, which the listing may not show */
     bool has_failed;      /* it still differs after the run */
+    bool is_transferred;  /* source: the run has copied this file or link */
     bool is_marked;       /* a pass has named it or a directory above it, so an equal size and time prove nothing */
     bool is_new;          /* source: an earlier pass has just created its copy, so a file may have moved here */
     bool is_deferred;     /* source: it is being written, so this run keeps its copy */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/term/bucket_keys.h"
 #include "cli/tree/directory_internal.h"
 #include "cli/tree/file_time.h"
 #include "cli/tree/folder_internal.h"
@@ -429,8 +430,18 @@ static void report_incomplete(struct transfer *t) {
     }
 }
 
+static bool may_replace_sse(struct transfer *t) {
+    if (is_cp_or_mv(t)) {
+        return true;
+    }
+    if (t->probe == TARGET_UNPROBED) {
+        return sse_may_be_replaced(t);
+    }
+    return t->probe != TARGET_EMPTY && !bucket_keys_may_have(t->to);
+}
+
 int folder_apply(struct transfer *t) {
-    struct tree_storing s = {.transfer = t, .may_replace_sse = is_cp_or_mv(t) || sse_may_be_replaced(t)};
+    struct tree_storing s = {.transfer = t, .may_replace_sse = may_replace_sse(t)};
     if (t->options->plan.direction == PLAN_MOVE && !folder_is_one_bucket(t) && has_acls_or_links(&t->source)) {
         TRY(folder_find_layout(t->source_side.tree, &s.moves_out_of_fs));
     }

@@ -1,4 +1,4 @@
-/* Lets a caller that remembers earlier runs take part in the decisions of this one. Each function may be NULL. */
+/* Lets a caller observe a run, and take part in its decisions. Each function may be NULL. */
 #ifndef SHOAL_TREE_HOOKS_H
 #define SHOAL_TREE_HOOKS_H
 
@@ -15,6 +15,8 @@ struct tree_hooks {
     bool (*holds_deletions)(void *ctx, const struct transfer *t);
     /* Runs once every action has been tried. */
     void (*applied)(void *ctx, const struct transfer *t);
+    /* Runs last, also after a failure. */
+    void (*ended)(void *ctx, const struct transfer *t);
     /* The caller repeats a failed run, and runs again after each change. A run may then delete files to make room, and
      * leaves out a file that has shrunk since the listing. */
     bool repeats;

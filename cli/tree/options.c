@@ -111,8 +111,8 @@ const struct cli_option tree_common_options[] = {
     {"only", 0, "PATTERN", "Select only matching paths. May be repeated.", .read = read_only},
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.",
      CLI_FIELD(read_tree_flag, bool, struct tree_options, dry_run)},
-    {"verbose", 'v', NULL, "Print each action when it is done.",
-     CLI_FIELD(read_tree_flag, bool, struct tree_options, verbose)},
+    {"verbose", 'v', NULL, "Print each action when it is done.", CLI_FLAG(struct tree_options, verbose)},
+    {"quiet", 'q', NULL, "Print no progress and no summary.", CLI_FLAG(struct tree_options, quiet)},
     {0}};
 
 const struct cli_option tree_local_options[] = {
@@ -142,6 +142,10 @@ int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recu
     const struct filter_rule *include = filter_unreachable_include(&o->filter);
     o->policy.owners = (o->policy.owners || o->owners_given) && !o->no_owners_given;
     o->policy.xattrs &= !o->no_xattrs_given;
+    if (!recursive && o->dry_run) { /* cp(1) has -n for --no-clobber. */
+        return cli_refuse(args, "%s: --dry-run requires -r; to keep an existing file, use %s", o->command,
+                          o->plan.direction == PLAN_RESTORE ? "--no-clobber" : "--if-absent");
+    }
     if (!recursive && o->tree_option) {
         return cli_refuse(args, "%s: --%s requires -r", o->command, o->tree_option);
     }

@@ -32,7 +32,7 @@ struct tree_options {
     struct tree_hooks hooks;
     _Atomic bool has_warned_of_database;
     struct metadata_policy policy;
-    bool dry_run, verbose, json, one_file_system;
+    bool dry_run, verbose, quiet, json, one_file_system;
     bool warns_of_newer;
     bool decrypts;      /* an encrypted bucket may be copied into a plain one */
     bool has_odd_names; /* set by a run: a name is restored under another path, so later passes must be whole */

@@ -71,6 +71,11 @@ static int open_directory(struct output *o, const struct node_guard *guard) {
     char directory[PATH_MAX + 1];
     (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
     o->directory = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (o->directory < 0 && errno == ENOENT) {
+        return output_fail(o, ERR_IO,
+                           "%s: %s; the last argument is the local destination, and its directory must exist", o->path,
+                           strerror(errno));
+    }
     if (o->directory < 0) {
         return output_fail_errno(o);
     }
@@ -151,6 +156,15 @@ static int descriptor_of(const char *path) {
         return -1;
     }
     return (int)fd;
+}
+
+bool output_would_replace(const char *path, const char *base) {
+    struct output o;
+    struct stat st;
+    if (descriptor_of(path) >= 0 || output_set_path(&o, path, base) != 0) {
+        return false;
+    }
+    return lstat(o.path, &st) == 0 && (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode));
 }
 
 int output_open(struct output *o, const char *path, const char *base, const struct node_guard *guard) {
@@ -307,6 +321,10 @@ struct metadata_failure output_restore(struct output *o, struct file_metadata *s
 static int publish_file(struct output *o) {
     if (fsync(o->fd) != 0) {
         return errno;
+    }
+    struct stat st;
+    if (o->no_clobber && fstatat(o->directory, base_name(o), &st, AT_SYMLINK_NOFOLLOW) == 0) {
+        return EEXIST;
     }
     if (o->part[0] == '\0') {
         return temp_file_commit(&o->temp, base_name(o));

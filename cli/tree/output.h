@@ -23,11 +23,14 @@ struct output {
     struct temp_file temp;
     bool kept;       /* the part stays when the output is abandoned */
     bool sparse;     /* set by the caller: blocks of zeros become holes */
+    bool no_clobber; /* set by the caller: output_commit fails if the name has been taken meanwhile */
     off_t started;   /* bytes that are on their way to the disk */
     off_t unstarted; /* bytes written after those */
     char error[OUTPUT_ERROR_MAX];
 };
 
+/* Whether output_open with these arguments would replace a file or a dangling link. */
+bool output_would_replace(const char *path, const char *base);
 /* `path` is "-" for standard output; a directory receives a file named `base`. A path that `guard` recognizes is
  * refused; the guard may be NULL. After ERR_IO or ERR_INVALID, `error` has the message and nothing is left open. */
 int output_open(struct output *o, const char *path, const char *base, const struct node_guard *guard);

@@ -366,6 +366,11 @@ static void find_changes(struct planner *p) {
         if (!entry->taken || entry->blocked) {
             continue;
         }
+        if (p->options->no_clobber && entry->counterpart && !entry->is_directory) {
+            entry->blocked = true;
+            p->plan->kept_existing++;
+            continue;
+        }
         if (entry->is_deferred) {
             entry->blocked = true;
             p->plan->selected++;

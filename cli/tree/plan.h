@@ -15,6 +15,7 @@ struct plan_options {
     bool skip_unchanged;
     bool checksum;       /* compare digests instead of times */
     bool keep_existing;  /* a file that differs from its source is an obstacle */
+    bool no_clobber;     /* every file of the destination stays */
     bool keeps_newer;    /* a file stays if it was modified later than its source */
     bool stages;         /* the destination is a folder that cannot hold a file and a directory of one name */
     bool to_file_system; /* the destination has the layout fs; only known if it has ACLs or hard links */
@@ -59,6 +60,7 @@ struct tree_plan {
     uint64_t selected, unchanged, deletions; /* files and links */
     uint64_t losses;                         /* the deletions without those of moved files */
     uint64_t failures;                       /* number of ACTION_FAIL */
+    uint64_t kept_existing;                  /* files and links, with no_clobber */
     uint64_t kept_newer, replaced_newer;     /* files and links that differ, and are newer in the destination */
     const struct tree_entry *first_newer;    /* of the latter */
 };

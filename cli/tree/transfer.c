@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/term/bucket_sse.h"
 #include "cli/term/format.h"
@@ -43,7 +44,7 @@ void transfer_init(struct transfer *t, struct tree_options *options, const struc
                            .interrupt_fd = pass ? pass->interrupt_fd : -1};
     temp_name(t->stage);
     progress_init(&t->progress, options->plan.direction == PLAN_STORE ? t->to : t->from, PROGRESS_SIZE_UNKNOWN);
-    t->progress.enabled &= !source->is_scratch && !target->is_scratch;
+    t->progress.enabled &= !options->quiet && !source->is_scratch && !target->is_scratch;
 }
 
 static void release_side(struct tree_side *side) {
@@ -285,6 +286,7 @@ void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tr
 void transfer_done(struct transfer *t, const struct plan_action *action) {
     if (action->kind == ACTION_TRANSFER || action->kind == ACTION_LINK) {
         progress_add_file(&t->progress, action->entry->size);
+        action->entry->is_transferred = true;
     }
     if (action->kind == ACTION_DELETE && !action->entry->is_directory) {
         t->removed++;
@@ -464,6 +466,9 @@ static void print_json_summary(const struct transfer *t) {
     if (options->plan.keeps_newer) {
         JSON_PUT(&writer, json_uint("newer", t->plan.kept_newer));
     }
+    if (options->plan.no_clobber) {
+        JSON_PUT(&writer, json_uint("kept", t->plan.kept_existing));
+    }
     json_end(&writer);
 }
 
@@ -487,10 +492,29 @@ static void print_summary(const struct transfer *t) {
         printf("; %" PRIu64 " unchanged", t->plan.unchanged);
     }
     print_count(t->plan.kept_newer, "newer and kept");
+    print_count(t->plan.kept_existing, "kept");
     print_count(t->removed, "removed");
     print_count(t->skipped, "left out");
     print_count(t->failed, "failed");
     puts(t->gave_up != CLI_DONE ? "; the rest was not tried" : "");
+}
+
+/* Users of other tools expect sync to delete, and a dry run to print something. */
+static void explain_sync(const struct transfer *t) {
+    const struct tree_options *options = t->options;
+    size_t extra = 0;
+    if (t->pass || options->quiet || isatty(STDERR_FILENO) != 1 || strcmp(options->command, "sync") != 0) {
+        return;
+    }
+    for (size_t i = 0; !options->plan.delete_extra && i < t->destination.count; i++) {
+        const struct tree_entry *entry = t->destination.all[i];
+        extra += entry->taken && !entry->is_directory && !entry->counterpart;
+    }
+    if (extra > 0) {
+        cli_error("note: %s keeps files that are not in the source (%zu); --delete removes them", t->to, extra);
+    } else if (options->dry_run && !t->has_listed) {
+        cli_error("note: %s is up to date", t->to);
+    }
 }
 
 int transfer_finish(struct transfer *t) {
@@ -504,7 +528,7 @@ int transfer_finish(struct transfer *t) {
 
     if (!t->pass && t->options->json) {
         print_json_summary(t);
-    } else if (!t->pass && !t->options->dry_run) {
+    } else if (!t->pass && !t->options->dry_run && !t->options->quiet) {
         print_summary(t);
     }
     int written = cli_finish_output();
@@ -512,5 +536,8 @@ int transfer_finish(struct transfer *t) {
         return t->gave_up;
     }
     const bool has_failed = t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED;
+    if (!has_failed) {
+        explain_sync(t);
+    }
     return has_failed ? CLI_FAILED : written;
 }

@@ -39,7 +39,8 @@ struct transfer {
     int interrupt_fd;
     int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */
     bool has_listed, has_doubtful_pattern;
-    bool is_partial; /* the listings show only a scope */
+    bool is_partial;                                                     /* the listings show only a scope */
+    enum { TARGET_UNPROBED, TARGET_EMPTY, TARGET_MAY_HAVE_NAMES } probe; /* a hook has examined the unlisted target */
     bool is_applied;
     char stage[TEMP_NAME_SIZE]; /* the start of the temporary names of staged entries */
     struct json_writer json;    /* valid with --json once an action is listed */

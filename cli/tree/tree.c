@@ -28,7 +28,7 @@ static int list_source(struct transfer *t, const struct tree_scope *scope) {
     TRY(list_side(&t->source_side, scope, &t->source));
     const bool must_exist = t->source_side.tree->swarm && !t->pass && !t->options->plan.allow_empty;
     if (must_exist && remote_index_is_empty(&t->source)) {
-        return names_report_empty_folder(t->options->command, t->from);
+        return names_report_empty_folder(t->source_side.tree->swarm, t->from);
     }
     return CLI_DONE;
 }
@@ -250,6 +250,9 @@ int tree_sync(struct tree_options *options, const struct tree *source, const str
     scope_init(&scope, pass ? pass->paths : NULL, pass ? pass->path_count : 0);
 
     const int exit_code = run(t, &scope);
+    if (options->hooks.ended) {
+        options->hooks.ended(options->hooks.ctx, t);
+    }
     if (pass) {
         finish_pass(t, exit_code);
     }

@@ -7,6 +7,7 @@
 
 #include "cli/gateways/http/encoding.h"
 #include "cli/term/format.h"
+#include "cli/term/name_args.h"
 
 #define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define NEW_ACCESS_KEY_SIZE 20
@@ -39,9 +40,7 @@ bool s3_key_generate(const char *name, struct s3_key *out) {
 bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], const char **ret_prefix,
                         char why[S3_TARGET_ERROR_SIZE]) {
     char probe[SHOAL_NAME_MAX + 2];
-    if (http_starts_with(text, "s3://")) {
-        text += strlen("s3://");
-    }
+    text = names_without_scheme(text);
     const int size = (int)strcspn(text, "/");
     const char *prefix = text + size;
     if (*prefix == '/') {

@@ -1,0 +1,137 @@
+/* The tables of foreign verbs and options. They only explain a refusal, so a real command or option takes precedence.
+ */
+#include "cli/term/habits.h"
+
+#include <string.h>
+
+#define COUNT(table) (sizeof(table) / sizeof((table)[0]))
+#define TRANSFERS "put get cp mv sync"
+#define FILE_COMMANDS TRANSFERS " rm ls du cat stat"
+
+/* Spaces separate the items of `commands` and `words`. */
+struct verb_habit {
+    const char *words, *advice;
+};
+struct option_habit {
+    const char *commands, *words, *advice;
+};
+
+static const struct verb_habit verbs[] = {
+    {"join", "get a ticket with 'shoal invite' on a member, then run 'shoal node --join TICKET' here, or 'sudo shoal "
+             "setup --join TICKET' for a service"},
+    {"upload push add", "use 'shoal put FILE... FOLDER/'"},
+    {"download pull fetch", "use 'shoal get NAME... DIRECTORY'"},
+    {"copy copyto scp", "use 'shoal cp [-r] SOURCE TARGET', and start a local path with ./"},
+    {"move moveto rename", "use 'shoal mv [-r] NAME NEW'"},
+    {"delete deletefile del unlink", "use 'shoal rm NAME...', or 'shoal rm -r FOLDER'"},
+    {"purge rmdir rmdirs", "use 'shoal rm -r FOLDER', or 'shoal bucket rm BUCKET' for an empty bucket"},
+    {"rb", "use 'shoal bucket rm BUCKET'; 'shoal rm -r --now BUCKET/' empties it for good"},
+    {"mb mkdir",
+     "buckets and folders appear with their first file; 'shoal bucket create BUCKET' makes an empty bucket"},
+    {"list dir lsd lsf", "use 'shoal ls FOLDER/', or 'shoal ls /' for the buckets"},
+    {"ll lsl", "use 'shoal ls -l FOLDER/'"},
+    {"lsjson", "use 'shoal ls --json FOLDER/'"},
+    {"tree", "use 'shoal ls -r FOLDER/'"},
+    {"size ncdu", "use 'shoal du FOLDER/'"},
+    {"df about info", "use 'shoal status', or 'shoal stat NAME' for a file"},
+    {"mirror rsync", "use 'shoal sync [--delete] DIRECTORY FOLDER', with --back to download"},
+    {"pipe rcat tee", "use 'shoal put - NAME'"},
+    {"touch", "use 'shoal put --if-absent /dev/null NAME'"},
+    {"head tail less more", "use 'shoal cat NAME' in a pipeline, or 'shoal get --range A-B NAME -'"},
+    {"hashsum md5sum sha1sum sha256sum", "use 'shoal ls --digest FOLDER/', and 'shoal digest FILE' for a local file"},
+    {"undelete unrm recover revert", "use 'shoal undo NAME', or 'shoal undo -r FOLDER'"},
+    {"versions history", "use 'shoal ls --versions NAME'"},
+    {"config configure alias", "use 'shoal login TICKET'; a machine with a node needs no configuration"},
+    {"cd pwd", "there is no current folder: a name is BUCKET/KEY, and 'shoal ls /' lists the buckets"},
+};
+
+#define KEEP_EXISTING "--no-clobber --ignore-existing --no-overwrite --skip-existing --if-absent --immutable"
+
+/* The first row that matches applies. */
+static const struct option_habit options[] = {
+    {"get", KEEP_EXISTING, "use --no-clobber"},
+    {"put", KEEP_EXISTING, "use --if-absent, or 'shoal sync --update DIRECTORY FOLDER' to keep newer files"},
+    {"cp mv", KEEP_EXISTING, "use --if-absent, or 'shoal get [-r] --no-clobber NAME DIRECTORY' to download"},
+    {"sync", KEEP_EXISTING, "use 'shoal get -r --no-clobber FOLDER DIRECTORY', or --update to keep newer files"},
+    {TRANSFERS " rm", "--dryrun --fake", "use --dry-run"},
+    {TRANSFERS " rm", "-i -I --interactive", "no command prompts; --dry-run shows the changes to a tree"},
+    {TRANSFERS " rm", "--only-show-errors --no-progress --silent", "use --quiet"},
+    {"sync", "-r -R --recursive -a --archive", "omit it: sync takes the whole tree, with modes and times"},
+    {"sync", "-c", "use --checksum"},
+    {"sync", "-w", "use --watch"},
+    {"sync", "--remove --delete-after --delete-during --delete-before --delete-removed", "use --delete"},
+    {"sync", "--size-only --exact-timestamps", "omit it to compare sizes and times, or use --checksum"},
+    {"get", "-c --continue --partial", "use --resume"},
+    {"put sync", "--continue --partial --resume", "omit it: a repeated command resumes"},
+    {"put", "-u --update -c --checksum --delete --watch", "use it with 'shoal sync DIRECTORY FOLDER'"},
+    {"get", "-u --update --checksum --delete --watch", "use it with 'shoal sync --back DIRECTORY FOLDER'"},
+    {"cp", "-u --update --checksum --delete --watch", "use it with 'shoal sync --folders SOURCE TARGET'"},
+    {TRANSFERS, "-a --archive", "use -r, which keeps modes, times and links"},
+    {TRANSFERS, "-p --preserve -M --metadata -l --links --no-follow-symlinks",
+     "omit it: modes, times and the links in a tree are kept"},
+    {TRANSFERS, "-f --force --overwrite", "omit it: existing files are replaced"},
+    {TRANSFERS, "-P --progress --stats", "omit it: a terminal shows the progress"},
+    {TRANSFERS, "-j --transfers --checkers --parallel --max-workers", "omit it: files are transferred in parallel"},
+    {TRANSFERS, "-z -C --compress --storage-class", "omit it: 'shoal bucket set' chooses compression and coding"},
+    {TRANSFERS, "--filter --files-from", "use --only PATTERN, --exclude PATTERN or --exclude-from FILE"},
+    {"put get cp mv", "-t --target-directory -o -O --output", "give the destination as the last argument"},
+    {"put get sync", "--limit-rate --limit-upload --limit-download", "use --bwlimit RATE"},
+    {"put cp", "--content-type --cache-control --attr --header-upload", "use 'shoal put --meta KEY=VALUE FILE NAME'"},
+    {"get rm undo stat", "--version-id --vid", "use --version V"},
+    {"get ls sync", "--rewind", "use --at TIME"},
+    {"rm", "--versions --purge", "use --now, which cannot be undone"},
+    {"bucket", "-f --force", "'shoal rm -r --now BUCKET/' empties a bucket for good"},
+    {"ls", "--summarize", "use 'shoal du FOLDER/'"},
+    {"ls", "-a -A --all -1 -F -p --color", "omit it: ls prints every name on its own line, and folders with a slash"},
+    {"ls du", "--max-depth --depth", "omit it to see one level"},
+    {"du", "-b --bytes -k -m", "use --json for sizes in bytes"},
+    {"du", "-r -R --recursive -c", "omit it: du counts everything in the folder, and ends with the total"},
+    {"cat", "--offset --count --head --tail", "use 'shoal get --range A-B NAME -'"},
+    {FILE_COMMANDS, "--profile --endpoint-url --region --config", "omit it, or select a login with -s NAME"},
+};
+
+/* A new option needs a row if it begins like a released option of its command. */
+static const struct {
+    const char *commands, *words;
+} newer_options[] = {
+    {"rm", "force verbose"},
+    {"backup restore", "space bucket-settings"},
+};
+
+static bool has_word(const char *list, const char *word, size_t word_size) {
+    for (size_t size; (size = strcspn(list, " ")) > 0; list += size + strspn(list + size, " ")) {
+        if (size == word_size && memcmp(list, word, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *habit_of_verb(const char *verb) {
+    for (size_t i = 0; i < COUNT(verbs); i++) {
+        if (has_word(verbs[i].words, verb, strlen(verb))) {
+            return verbs[i].advice;
+        }
+    }
+    return NULL;
+}
+
+const char *habit_of_option(const char *command, const char *option) {
+    for (size_t i = 0; i < COUNT(options); i++) {
+        if (has_word(options[i].commands, command, strlen(command)) &&
+            has_word(options[i].words, option, strcspn(option, "="))) {
+            return options[i].advice;
+        }
+    }
+    return NULL;
+}
+
+bool habit_yields_abbreviations(const char *command, const char *name) {
+    for (size_t i = 0; i < COUNT(newer_options); i++) {
+        if (has_word(newer_options[i].commands, command, strlen(command)) &&
+            has_word(newer_options[i].words, name, strlen(name))) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,232 @@
+/* Guesses the intention behind a name from its spelling, from the local files, and from similar stored names. */
+#include "cli/term/name_hints.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/term/connect.h"
+#include "cli/term/name_search_internal.h"
+#include "cli/term/shell_text.h"
+#include "node/base/name_escape.h"
+#include "node/system/libc.h"
+
+#define GENERAL_REMEDY "; see 'shoal ls'" /* of the node, for a missing file */
+
+/* Returns S_IFREG, S_IFDIR and so on, or 0. */
+static mode_t local_type(const char *path) {
+    struct stat st;
+    return stat(path, &st) == 0 ? st.st_mode & S_IFMT : 0;
+}
+
+static bool starts_with_local_directory(const char *name) {
+    char first[PATH_MAX];
+    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(name, "/"), name);
+    return local_type(first) == S_IFDIR;
+}
+
+static size_t size_without_slash(const char *name) {
+    const size_t size = strlen(name);
+    return size > 0 && name[size - 1] == '/' ? size - 1 : size;
+}
+
+static bool is_same_but_for_slash(const char *a, const char *b) {
+    return size_without_slash(a) == size_without_slash(b) && strncmp(a, b, size_without_slash(a)) == 0;
+}
+
+static const char *put_verb(const char *path) {
+    return local_type(path) == S_IFDIR ? "put -r" : "put";
+}
+
+/* ---- errors ------------------------------------------------------------------------------------------------------ */
+
+static bool hint_at_upload(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    if (args->command != &command_cp && args->command != &command_mv) {
+        return false;
+    }
+    for (int i = 0; i + 1 < args->operand_count; i++) {
+        const char *path = args->operands[i];
+        const bool is_named = is_same_but_for_slash(path, name) || is_same_but_for_slash(path, names_key(name));
+        if (is_named && local_type(path) != 0) {
+            (void)snprintf(out, HINT_SIZE, "; %s; to upload: %s",
+                           args->command == &command_cp ? "a local path starts with ./ in cp"
+                                                        : "mv takes only stored names",
+                           SHELL_COMMAND(args, put_verb(path), path, args->operands[args->operand_count - 1]));
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *advice_on_kind(const struct cli_args *args, const char *name, const char *nearest) {
+    if (names_is_folder(name) == names_is_folder(nearest) || !strstr(args->command->synopsis, "-r FOLDER")) {
+        return "";
+    }
+    return names_is_folder(nearest) ? ", a folder: give -r" : ", a file: omit -r";
+}
+
+static bool hint_at_nearest(const struct cli_args *args, const char *name, size_t edits_max, char out[HINT_SIZE]) {
+    char nearest[NAMES_TEXT_SIZE];
+    if (!name_search(args, name, edits_max, nearest)) {
+        return false;
+    }
+    if (strcmp(strchr(name, '/') ? nearest : names_key(nearest), name) == 0) {
+        return false; /* Only a version is missing, or the folder is empty. */
+    }
+    (void)snprintf(out, HINT_SIZE, "; the nearest name is %s%s", SHELL_WORD(nearest),
+                   advice_on_kind(args, name, nearest));
+    return true;
+}
+
+bool hint_for_missing(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    out[0] = '\0';
+    if (hint_at_upload(args, name, out)) {
+        return true;
+    }
+    return hint_at_nearest(args, name, NAME_SEARCH_EDITS, out);
+}
+
+/* Skips the start of a local path, or the "remote:" of rclone and scp. */
+static const char *skip_foreign_start(const char *name) {
+    const size_t size = strcspn(name, ":/");
+    if (name[size] == ':') {
+        name += size + 1;
+    }
+    return name + strspn(name, "./");
+}
+
+static bool hint_at_valid_bucket(const char *name, char out[HINT_SIZE]) {
+    char valid[NAMES_TEXT_SIZE];
+    (void)snprintf(valid, sizeof(valid), "%s", name);
+    const size_t size = strcspn(valid, "/");
+    for (size_t i = 0; i < size; i++) {
+        valid[i] = (char)(valid[i] == '_' || valid[i] == ' ' ? '-' : tolower((unsigned char)valid[i]));
+    }
+    if (valid[size] != '/' || !names_is_bucket(valid, size)) {
+        return false;
+    }
+    (void)snprintf(out, HINT_SIZE, "; a valid name is %s", SHELL_WORD(valid));
+    return true;
+}
+
+/* The name may be a destination, so a file that is merely similar is not offered: it would be replaced. */
+bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    out[0] = '\0';
+    if (!name_is_plain(name) || names_is_bucket(name, strcspn(name, "/"))) {
+        return false;
+    }
+    if (hint_at_upload(args, name, out)) {
+        return true;
+    }
+    if (hint_at_nearest(args, skip_foreign_start(name), 0, out)) {
+        return true;
+    }
+    return hint_at_valid_bucket(skip_foreign_start(name), out);
+}
+
+int hint_report(const struct cli_args *args, const char *name, const struct shoal_op *op, int status) {
+    char hint[HINT_SIZE];
+    if (status != SHOAL_ERR_NOT_FOUND) {
+        return cli_report(op, status);
+    }
+    const char *message = shoal_op_error(op);
+    const char *remedy = strstr(message, GENERAL_REMEDY);
+    if (!remedy || !hint_for_missing(args, name, hint)) {
+        return cli_report(op, status);
+    }
+    cli_error("%.*s%s", (int)(remedy - message), message, hint);
+    return CLI_NOT_FOUND;
+}
+
+/* ---- warnings ---------------------------------------------------------------------------------------------------- */
+
+static size_t parent_size(const char *path) {
+    size_t size = size_without_slash(path);
+    while (size > 0 && path[size - 1] != '/') {
+        size--;
+    }
+    return size;
+}
+
+/* Whether a shell pattern could have produced both words. */
+static bool are_local_siblings(const char *a, const char *b) {
+    if (strcmp(a, b) == 0 || a[0] == '.' || names_is_folder(a) != names_is_folder(b)) {
+        return false;
+    }
+    if (parent_size(a) != parent_size(b) || strncmp(a, b, parent_size(a)) != 0) {
+        return false;
+    }
+    return local_type(a) != 0 && local_type(a) == local_type(b);
+}
+
+bool hint_after_put(const struct cli_args *args, const char *source, const char *destination) {
+    if (names_is_local(destination)) {
+        cli_error(
+            "warning: the stored file is named '%s', because the swarm has no current folder; to keep its name: %s",
+            destination, SHELL_COMMAND(args, "put", source));
+        return true;
+    }
+    if (!are_local_siblings(source, destination)) {
+        return false;
+    }
+    cli_error("warning: %s was stored under the name %s; to store both, end with a folder: %s", SHELL_WORD(source),
+              SHELL_WORD(destination), SHELL_COMMAND(args, put_verb(source), source, destination, "default/"));
+    return true;
+}
+
+static bool resembles_upload(const char *source, const char *destination) {
+    if (names_has_scheme(source) || local_type(source) == 0) {
+        return false;
+    }
+    return names_has_scheme(destination) || (!strchr(source, '/') && strchr(destination, '/'));
+}
+
+static bool resembles_download(const char *source, const char *destination, bool is_tree) {
+    if (names_has_scheme(destination)) {
+        return false;
+    }
+    if (names_has_scheme(source) || strcmp(destination, "-") == 0) {
+        return true;
+    }
+    if (!is_tree && !strchr(destination, '/')) {
+        return strchr(source, '/') != NULL;
+    }
+    return starts_with_local_directory(destination) && !starts_with_local_directory(source);
+}
+
+bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination) {
+    const bool is_tree = cli_given(args, "recursive");
+    const bool moves = args->command == &command_mv;
+    if (resembles_upload(source, destination) && (!moves || names_has_scheme(destination))) {
+        cli_error("warning: the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
+                  SHELL_COMMAND(args, put_verb(source), source, destination));
+        return true;
+    }
+    if (!resembles_download(source, destination, is_tree)) {
+        return false;
+    }
+    if (moves) {
+        cli_error("warning: %s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
+    } else {
+        cli_error("warning: %s is a stored name, because a local path starts with ./ in cp; to download: %s",
+                  SHELL_WORD(destination), SHELL_COMMAND(args, is_tree ? "get -r" : "get", source, destination));
+    }
+    return true;
+}
+
+int hint_refuse_ambiguous_copy(struct cli_args *args, const char *source, const char *destination) {
+    const bool is_upload = resembles_upload(source, destination);
+    if (!is_upload && !resembles_download(source, destination, false)) {
+        return CLI_END;
+    }
+    return cli_refuse(args,
+                      "%s: '%s' could be local or stored: use 'shoal %s' with these arguments, or start the stored "
+                      "names with shoal://",
+                      args->command->name, is_upload ? source : destination, is_upload ? "put" : "get");
+}
+
+bool hint_resembles_folder(const char *source, const char *destination) {
+    return !names_is_folder(destination) && strchr(sys_base_name(source), '.') &&
+           !strchr(sys_base_name(destination), '.');
+}

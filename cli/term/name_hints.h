@@ -1,0 +1,25 @@
+/* Explains a name that is missing, or that probably does not mean what the user has intended. */
+#ifndef SHOAL_NAME_HINTS_H
+#define SHOAL_NAME_HINTS_H
+
+#include "cli/term/name_args.h"
+
+#define HINT_SIZE 1400
+
+/* These two write the end of an error line, which starts with "; ". They return false if they have no advice. The first
+ * takes a valid name or folder that does not exist, and the second an invalid one. Both send a few requests. */
+bool hint_for_missing(const struct cli_args *args, const char *name, char out[HINT_SIZE]);
+bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HINT_SIZE]);
+/* As cli_report, for an operation on a name that should exist. */
+int hint_report(const struct cli_args *args, const char *name, const struct shoal_op *op, int status);
+
+/* These two follow a command with two operands that has succeeded. They send no request, and return true if they have
+ * printed a warning. */
+bool hint_after_put(const struct cli_args *args, const char *source, const char *destination);
+bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination);
+/* Refuses a copy of several files, of which hint_after_copy would warn. Returns CLI_END or CLI_STOP. */
+int hint_refuse_ambiguous_copy(struct cli_args *args, const char *source, const char *destination);
+/* Whether the source has an extension and its new name has none, as in "put a.txt docs/sub". */
+bool hint_resembles_folder(const char *source, const char *destination);
+
+#endif

@@ -1,0 +1,424 @@
+"""The checks of test_slow_habits.sh. HABITS_FOLDER_SIZE sets the number of files in the large folder."""
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import tempfile
+import unittest
+from collections import Counter
+from pathlib import Path
+
+SHOAL = os.environ["SHOAL"]
+
+
+def start(line, output, errors):
+    script = 'shoal() { "$SHOAL" "$@"; }; ' + line
+    return subprocess.Popen(
+        ["bash", "-c", script],
+        stdin=subprocess.DEVNULL,
+        stdout=output,
+        stderr=errors,
+        text=True,
+    )
+
+
+def typed(line, status=0):
+    """Runs a line in a terminal, and returns the lines that stay on the screen."""
+    master, slave = os.openpty()
+    child = start(line, slave, slave)
+    os.close(slave)
+    screen = b""
+    with contextlib.suppress(OSError):
+        while more := os.read(master, 65536):
+            screen += more
+    os.close(master)
+    assert child.wait() == status, (line, child.returncode, screen)
+    return "\n".join(
+        row.split("\r\033[K")[-1] for row in screen.decode().split("\r\n")
+    ).strip()
+
+
+def piped(line, status=0):
+    child = start(line, subprocess.PIPE, subprocess.PIPE)
+    result = child.communicate()
+    assert child.returncode == status, (line, child.returncode, result)
+    return result
+
+
+def follow(message):
+    """Pastes the first suggested command into a shell."""
+    found = re.search(r": (shoal .*?)(; see: .*)?$", message, re.MULTILINE)
+    assert found, message
+    return typed(found[1])
+
+
+def stored(name):
+    return piped("shoal cat -- " + shlex.quote(name))[0]
+
+
+def write(*paths):
+    for path in map(Path, paths):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(str(path))
+
+
+def requests():
+    rows = re.findall(
+        r'^shoal_operations_total\{\w+="(\w+)".* (\d+)$',
+        piped("shoal metrics")[0],
+        re.MULTILINE,
+    )
+    return sum(
+        (Counter({name: int(count)}) for name, count in rows if name != "metrics"),
+        Counter(),
+    )
+
+
+class InDirectory(unittest.TestCase):
+    def setUp(self):
+        os.chdir(tempfile.mkdtemp())
+        write(
+            "a.txt",
+            "b.txt",
+            "alpha/README",
+            "alpha/x.c",
+            "beta/README",
+            "beta/y.c",
+            "down/mine",
+        )
+
+
+class Surprises(InDirectory):
+    def test_two_trees_in_one_folder(self):
+        self.assertNotIn(
+            "warning", typed("shoal put -r alpha spill/; shoal put -r alpha spill/")
+        )
+        output, warning = piped("shoal put -r beta spill/")
+        self.assertEqual(output, "2 stored, 19 B\n")
+        self.assertIn("has replaced 1;", warning)
+        follow(warning)
+        self.assertEqual(stored("spill/beta/README"), "beta/README")
+        self.assertEqual(piped("shoal put -r down/ spill/")[1], "")
+
+    def test_a_pattern_with_two_matches(self):
+        warning = piped("shoal put *.txt")[1]
+        self.assertEqual(stored("b.txt"), "a.txt")
+        follow(warning)
+        self.assertEqual(stored("b.txt"), "b.txt")
+
+    def test_a_stored_source_with_a_local_namesake(self):
+        warning = piped("echo old | shoal put - a.txt; shoal cp a.txt s3://namesake/")[
+            1
+        ]
+        self.assertEqual(stored("namesake/a.txt"), "old\n")
+        follow(warning)
+        self.assertEqual(stored("namesake/a.txt"), "a.txt")
+
+    def test_a_destination_that_looks_local(self):
+        piped("shoal put a.txt looks/")
+        for source, path in (
+            ("looks/a.txt", "down/c.txt"),
+            ("s3://looks/a.txt", "c.txt"),
+        ):
+            follow(piped(f"shoal cp {source} {path}")[1])
+            self.assertEqual(Path(path).read_text(), "a.txt")
+        self.assertEqual(piped("shoal cp looks/a.txt shoal://down/")[1], "")
+
+    def test_a_missing_slash(self):
+        follow(typed("shoal put a.txt slash"))
+        piped("shoal cp slash/a.txt slash/sub/first")
+        follow(piped("shoal put b.txt slash/sub")[1])
+        follow(typed("shoal mv slash/a.txt slash/sub"))
+        self.assertEqual(
+            piped("shoal ls -r slash/")[0],
+            "slash/sub/a.txt\nslash/sub/b.txt\nslash/sub/first\n",
+        )
+
+    def test_sync_does_not_delete(self):
+        self.assertIn("up to date", typed("shoal sync alpha synced && shoal sync -n alpha synced"))
+        self.assertIn("(1); --delete", typed("rm alpha/x.c && shoal sync alpha synced"))
+        self.assertEqual(piped("shoal sync alpha synced")[1], "")
+        self.assertIn("--back", typed("shoal sync synced down", 1))
+
+    def test_a_misspelled_bucket(self):
+        piped("shoal put b.txt docs/")
+        follow(typed("shoal put a.txt dcos/"))
+        follow(typed("shoal put -r alpha doks/alpha"))
+        self.assertEqual(
+            stored("docs/a.txt") + stored("docs/alpha/x.c"), "a.txtalpha/x.c"
+        )
+
+
+class ClosingLines(InDirectory):
+    def test_each_change_can_be_undone_in_each_kind_of_bucket(self):
+        piped(
+            "shoal bucket create flat && shoal bucket create files layout=fs && shoal bucket create --encrypt sealed"
+        )
+        for bucket in "flat", "files", "sealed":
+            name = f"{bucket}/d/a.txt"
+            self.assertEqual(
+                typed(f"shoal put a.txt {bucket}/d/"),
+                f"stored 1 file as {name}; replaced none",
+            )
+            self.assertIn(
+                f"the nearest name is {name}", typed(f"shoal get {bucket}/D/a.tx", 3)
+            )
+            for line in (
+                f"put b.txt {name}",
+                f"mv {name} {bucket}/e/",
+                f"rm {name}",
+                f"mv -r {bucket}/d {bucket}/f",
+                f"rm -rf {bucket}/d",
+            ):
+                with self.subTest(line):
+                    follow(typed("shoal " + line))
+                    self.assertEqual(stored(name), "a.txt")
+
+    def test_counts(self):
+        self.assertEqual(
+            typed("shoal put a.txt counts/"),
+            "stored 1 file as counts/a.txt (a new bucket); replaced none",
+        )
+        self.assertIn(
+            "stored 4 files into counts/; replaced 1;",
+            typed("shoal put -r a.txt b.txt alpha counts/"),
+        )
+        self.assertIn(
+            "copied 1 file as counts/b.txt; replaced 1;",
+            typed("shoal cp counts/a.txt counts/b.txt"),
+        )
+        self.assertEqual(
+            typed("shoal get counts/a.txt down"),
+            "fetched 1 file to down; replaced none",
+        )
+        self.assertIn(
+            "fetched 4 files to down; replaced 1 for good",
+            typed("shoal get -r counts down"),
+        )
+        self.assertIn(
+            "dry run: nothing was changed", typed("shoal get -rn counts down")
+        )
+
+    def test_a_merge_is_not_undone_by_moving_everything_back(self):
+        piped("shoal put -r alpha beta down merge/")
+        self.assertNotIn("to undo", typed("shoal mv -r merge/down/ merge/alpha/"))
+        follow(typed("shoal cp -r merge/beta/ merge/alpha/"))
+        self.assertEqual(stored("merge/alpha/README"), "alpha/README")
+
+    def test_undoing_a_move_onto_a_file_restores_both(self):
+        for layout in "flat", "fs":
+            piped(f"shoal bucket create onto-{layout} layout={layout} && shoal put *.txt onto-{layout}/")
+            follow(typed(f"shoal mv onto-{layout}/a.txt onto-{layout}/b.txt"))
+            self.assertEqual(stored(f"onto-{layout}/a.txt") + stored(f"onto-{layout}/b.txt"), "a.txtb.txt")
+
+    def test_no_undo_is_promised_without_a_version(self):
+        piped(
+            "shoal bucket create forgetful versions=0 && shoal put a.txt b.txt forgetful/"
+        )
+        self.assertIn("keeps no old versions", typed("shoal put b.txt forgetful/a.txt"))
+        self.assertIn("keeps no old versions", typed("shoal rm forgetful/a.txt"))
+        self.assertIn("cannot be undone", typed("shoal rm --now forgetful/b.txt"))
+
+    def test_silence(self):
+        for line in (
+            "put a.txt quiet/a",
+            "get quiet/a",
+            "cp quiet/a quiet/b",
+            "rm -f quiet/b",
+        ):
+            self.assertEqual(typed(f"shoal {line} -q"), "")
+            self.assertEqual(piped(f"shoal {line}"), ("", ""))
+        self.assertEqual(typed("shoal get quiet/a -"), "a.txt")
+        self.assertEqual(
+            typed("shoal put -rq alpha quiet/alpha && shoal rm -rq quiet"), ""
+        )
+
+    def test_requests(self):
+        piped("shoal put a.txt b.txt requests/")
+        before = requests()
+        typed("shoal put a.txt requests/ && shoal get requests/a.txt")
+        self.assertEqual(requests() - before, Counter(put=1, stat=1, buckets=1, get=1))
+
+    def test_names_stay_text(self):
+        for base in (
+            "a b",
+            'it\'s "so"',
+            "$(touch run)`touch run`",
+            "\033]0;x\a\n",
+            "\u202ecba\x9b",
+            "-rf",
+            "a\\'!*",
+        ):
+            with self.subTest(base):
+                write(base)
+                word = shlex.quote(base)
+                screen = typed(
+                    f"shoal put -- {word} && shoal get -- {word} && shoal rm -- {word}"
+                )
+                follow(screen)
+                self.assertEqual(stored(base), base)
+                screen += typed(f"shoal get -- {word}x", 3)
+                self.assertRegex(
+                    screen, r"\A([^\x00-\x1f\x7f-\x9f\u202e]+(\n|\Z)){3}\Z"
+                )
+                typed("shoal stat " + screen.split("the nearest name is ")[1])
+                self.assertFalse(Path("run").exists())
+
+
+class Habits(InDirectory):
+    def test_cp_uploads_and_downloads(self):
+        piped(
+            "shoal cp ./a.txt ./b.txt shoal://both && echo README | shoal cp -R --exclude-from - ./alpha both/t"
+        )
+        piped(
+            "cd down && shoal cp both/a.txt . && shoal cp both/b.txt ./c.txt && shoal cp -r s3://both/t $PWD/t"
+        )
+        self.assertEqual(
+            piped("cat down/a.txt down/c.txt down/t/*")[0], "a.txtb.txtalpha/x.c"
+        )
+        piped(
+            "shoal cp -d $SHOAL_DATA both/a.txt both/copy -d $SHOAL_DATA && shoal stat both/copy"
+        )
+        piped("shoal mv both/a.txt .", 2)
+        piped("shoal stat .", 3)
+        follow(typed("shoal cp beta/y.c both/", 3))
+        self.assertEqual(stored("both/y.c"), "beta/y.c")
+
+    def test_several_names(self):
+        piped("shoal put a.txt b.txt several/ && shoal mv several/{a,b}.txt several/d/")
+        self.assertIn(
+            "'shoal get' with these", typed("shoal cp several/d/{a,b}.txt down/", 2)
+        )
+        piped("shoal get several/d/{a,missing,b}.txt down/", 3)
+        self.assertEqual(piped("cat down/*.txt")[0], "a.txtb.txt")
+        for line in (
+            "get several/{d,e}/a.txt down",
+            "mv several/{d,e}/a.txt several/",
+            "get several/d/{a,b}.txt a.txt",
+        ):
+            piped("shoal " + line, 2)
+
+    def test_no_clobber(self):
+        piped(
+            "ln alpha/README alpha/twin && shoal put -r alpha clobber && ln -s nowhere beta/x.c"
+        )
+        for option in "", "--resume":
+            self.assertIn(
+                "kept 2 local files",
+                typed(
+                    f"shoal get --no-clobber {option} clobber/README clobber/x.c beta"
+                ),
+            )
+        summary = json.loads(piped("shoal get -r --json --no-clobber clobber beta")[0])
+        self.assertEqual((summary["fetched"], summary["kept"]), (1, 2))
+        self.assertEqual(
+            piped("cat beta/README beta/twin; readlink beta/x.c")[0],
+            "beta/READMEalpha/READMEnowhere\n",
+        )
+
+    def test_force_hides_only_absence(self):
+        piped("shoal put a.txt force/sub/")
+        self.assertEqual(
+            piped("shoal rm -f force/none && shoal rm -rf force/none"), ("", "")
+        )
+        self.assertIn("omit -r", typed("shoal rm -rf force/sub/a.txt", 3))
+        self.assertIn("give -r", typed("shoal rm -f force/sub", 3))
+        piped("shoal rm -f 'force/sub/*'", 3)
+        self.assertIn("default/beta/", typed("shoal put -rq beta && shoal rm -rf beta", 3))
+
+    def test_foreign_words(self):
+        self.assertIn("use --dry-run", typed("shoal sync --dryrun alpha foreign", 2))
+        self.assertIn(
+            "use --no-clobber", typed("shoal cp --ignore-existing foreign/a .", 2)
+        )
+        self.assertIn("similar is --recursive", typed("shoal put --recusrive alpha", 2))
+        self.assertIn("shoal bucket rm", typed("shoal rb s3://foreign", 2))
+
+    def test_released_abbreviations(self):
+        for row in (
+            (Path(__file__).parent.parent / "compat/0.5.0/options.txt")
+            .read_text()
+            .splitlines()
+        ):
+            command, *names = row.split()
+            released = {*names, "data", "swarm", "help"}
+            added = (
+                set(
+                    re.findall(
+                        r"^  (?:-\w, )?--(\S+)",
+                        piped("shoal help " + command)[0],
+                        re.MULTILINE,
+                    )
+                )
+                - released
+            )
+            for short in {
+                name[: size + 1] for name in added for size in range(len(name))
+            }:
+                meant = [name for name in released if name.startswith(short)]
+                if len(meant) == 1:
+                    with self.subTest(f"{command} --{short}"):
+                        self.assertNotIn(short, added)
+                        rest = "--no-such-option --no-such-option; echo $?"
+                        self.assertEqual(
+                            piped(f"shoal {command} x --{short} {rest}"),
+                            piped(f"shoal {command} x --{meant[0]} {rest}"),
+                        )
+
+
+class NearestNames(InDirectory):
+    def test_the_default_bucket_and_capitals(self):
+        write("Photos/n.txt")
+        piped("shoal put -r Photos")
+        for line, status in (
+            ("get Photos/n.txt", 2),
+            ("get photos/n.txt", 3),
+            ("stat potos/n.txt", 3),
+        ):
+            self.assertIn(
+                "the nearest name is default/Photos/n.txt",
+                typed("shoal " + line, status),
+            )
+        self.assertIn("default/Photos/", typed("shoal ls photos/"))
+        self.assertIn("documents/", typed("shoal put a.txt Documents/", 2))
+        self.assertNotIn("nearest", typed("shoal get photos/unrelated", 3))
+
+    def test_rights(self):
+        piped(
+            "shoal put a.txt team/open/ && shoal put a.txt team/secret/ && shoal put a.txt hidden/"
+        )
+        piped("shoal invite --client --prefix team/open/ | shoal login --as guest")
+        log = Path(os.environ["SHOAL_DATA"] + ".log")
+        logged = log.read_text().count("guest")
+        self.assertIn(
+            "is team/open/a.txt", typed("shoal get -s guest team/open/A.txt", 3)
+        )
+        for name in "Team/secret/a.txt", "Hidden/a.txt":
+            self.assertNotIn("nearest", typed("shoal get -s guest " + name, 2))
+        self.assertRegex(
+            typed("shoal put -s guest b.txt team/open/a.txt"),
+            "a.txt; replaced 1; .* -s guest ",
+        )
+        self.assertEqual(log.read_text().count("guest"), logged, "a lookup was refused")
+
+    def test_a_large_folder(self):
+        size = int(os.environ.get("HABITS_FOLDER_SIZE", "1100"))
+        write(*(f"large/img-{i:06}.jpg" for i in range(size)))
+        self.assertIn(
+            f"stored {size} files into large/", typed("shoal put -r large large/")
+        )
+        before = requests()
+        self.assertIn(
+            f"is large/img-{size - 2:06}.jpg",
+            typed(f"shoal get large/img-{size - 2:06}.jpeg", 3),
+        )
+        self.assertLessEqual(sum((requests() - before).values()), 18)
+        write(f"one/img-{size - 1:06}.jpg")
+        self.assertNotIn("replaced none", typed("shoal put -r one/ large/"))
+
+
+if __name__ == "__main__":
+    unittest.main()
