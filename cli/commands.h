@@ -73,6 +73,8 @@
     COMMAND(vouch) \
     COMMAND(backup) \
     COMMAND(restore) \
+    COMMAND(abandon) \
+    COMMAND(reclaim) \
     COMMAND(rescue) \
     COMMAND(import) \
     TOPIC("About this program") \

@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define STATES (MEMBER_GONE + 1)
 #define BIT(state) (1U << (state))
@@ -150,6 +151,21 @@ struct replica_setting members_replicas(const struct members *m, uint32_t founde
         if (m->by_node[i]->replicas.epoch > latest.epoch) {
             latest = m->by_node[i]->replicas;
         }
+    }
+    return latest;
+}
+
+void rescue_setting_merge(struct rescue_setting *into, struct rescue_setting other) {
+    into->begun = MAX(into->begun, other.begun);
+    into->ended = MAX(into->ended, other.ended);
+    into->epoch = MAX(into->epoch, other.epoch);
+}
+
+struct rescue_setting members_rescue(const struct members *m) {
+    CHECK(m);
+    struct rescue_setting latest = {0};
+    for (size_t i = 0; i < m->count; i++) {
+        rescue_setting_merge(&latest, m->by_node[i]->rescue);
     }
     return latest;
 }
@@ -314,8 +330,10 @@ bool member_fields_equal(const struct member *a, const struct member *b) {
     const bool same_texts = strcmp(a->addr, b->addr) == 0 && strcmp(a->zone, b->zone) == 0 &&
                             strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0;
     const bool same_replicas = a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
+    const bool same_rescue =
+        a->rescue.begun == b->rescue.begun && a->rescue.ended == b->rescue.ended && a->rescue.epoch == b->rescue.epoch;
     return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed && same_maintenance &&
-           same_texts && same_replicas && a->tight_bounds == b->tight_bounds && a->role == b->role;
+           same_texts && same_replicas && same_rescue && a->tight_bounds == b->tight_bounds && a->role == b->role;
 }
 
 static bool row_equal(const struct member *a, const struct member *b) {
@@ -343,6 +361,7 @@ static void row_copy(struct member *to, const struct member *from) {
     to->replicas.epoch = from->replicas.epoch;
     to->tight_bounds = from->tight_bounds;
     to->role = from->role;
+    to->rescue = from->rescue;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

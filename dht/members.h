@@ -46,6 +46,14 @@ struct replica_setting {
     uint64_t epoch;
 };
 
+/* The swarm's rescues in place (node/swarm/RESCUE.md). They are stored like a replica_setting, and the highest value of
+ * each field holds for the whole table. */
+struct rescue_setting {
+    uint32_t begun, ended; /* the eras of the last rescue that has begun, and of the last that has ended */
+    uint64_t epoch;        /* the operator has given up the members that were gone at this epoch */
+};
+#define RESCUE_ERA_MAX MEMBERS_MAX
+
 /*
  * One row of the table. A member reports its own address and capacity, and that it is up. Its name, zone, role and
  * `allowed` are settings: the member supplies them only at its first start, and later changes go through the swarm.
@@ -67,6 +75,7 @@ struct member {
     struct replica_setting replicas;
     bool tight_bounds; /* selects the tighter bounds of placement for the whole table; see members_tight_bounds */
     enum member_role role;
+    struct rescue_setting rescue;
 };
 
 /* A change of a member's settings. */
@@ -115,6 +124,8 @@ const struct member *members_find_dh(const struct members *m, const uint8_t dh[3
 int members_apply(struct members *m, const struct member *row, uint64_t epoch);
 /* The latest change of the replica count. If there is none, the count is `founded` and the epoch is 0. */
 struct replica_setting members_replicas(const struct members *m, uint32_t founded);
+struct rescue_setting members_rescue(const struct members *m);
+void rescue_setting_merge(struct rescue_setting *into, struct rescue_setting other);
 bool members_tight_bounds(const struct members *m); /* some row has `tight_bounds`, even one that is gone */
 /*
  * Returns true for one transition of the diagram above, or for keeping any state but GONE. Check it before proposing.

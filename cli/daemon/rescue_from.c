@@ -96,12 +96,12 @@ static int open_target(struct merge_run *r) {
     return rescue_empty_directory(r->scratch);
 }
 
-static int make_temporary(struct merge_run *r) {
+int rescue_make_temporary(char *path, size_t size) {
     const char *parent = getenv("TMPDIR");
-    (void)snprintf(r->scratch, sizeof(r->scratch), "%s/shoal-rescue.XXXXXX", parent && parent[0] ? parent : "/var/tmp");
-    if (!mkdtemp(r->scratch)) {
-        const int rc = cannot_create(r->scratch);
-        r->scratch[0] = '\0';
+    (void)snprintf(path, size, "%s/shoal-rescue.XXXXXX", parent && parent[0] ? parent : "/var/tmp");
+    if (!mkdtemp(path)) {
+        const int rc = cannot_create(path);
+        path[0] = '\0';
         return rc;
     }
     return 0;
@@ -293,7 +293,7 @@ static int open_and_merge(struct merge_run *r) {
     if (r->options->yes) {
         TRY(open_target(r));
     } else {
-        TRY(make_temporary(r));
+        TRY(rescue_make_temporary(r->scratch, sizeof(r->scratch)));
     }
     TRY(open_sources(r));
     return merge_sources(r);

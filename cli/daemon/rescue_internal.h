@@ -68,5 +68,7 @@ struct rescue_from_options {
     bool empty_arcs, yes;
 };
 int rescue_from(const struct rescue_from_options *options);
+/* Creates a directory in $TMPDIR or /var/tmp. The path is empty after a failure. */
+int rescue_make_temporary(char *path, size_t size);
 
 #endif

@@ -177,16 +177,61 @@ struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node) {
     return request(s, "metrics", &message, CLIENT_EFFECT_NONE, NULL);
 }
 
-static int take_metrics(struct shoal_op *op, void *ret_text) {
+static int take_text(struct shoal_op *op, enum client_kind kind, void *ret_text) {
     const struct lib_admin_op *a = (const struct lib_admin_op *)op;
-    TRY(take_response(op, a->kind == CLIENT_NODE_METRICS ? a->kind : CLIENT_METRICS));
+    TRY(take_response(op, kind));
     TRY(lib_scratch_reset(op, a->response->u.text.size + 1));
     *(const char **)ret_text = lib_scratch_text(op, a->response->u.text.bytes, a->response->u.text.size);
     return 0;
 }
 
+static int take_metrics(struct shoal_op *op, void *ret_text) {
+    const struct lib_admin_op *a = (const struct lib_admin_op *)op;
+    return take_text(op, a->kind == CLIENT_NODE_METRICS ? a->kind : CLIENT_METRICS, ret_text);
+}
+
 int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
     return lib_wait(op, &admin_family, take_metrics, (void *)ret_text);
+}
+
+/* ---- lost nodes ------------------------------------------------------------------------------------------------- */
+
+_Static_assert(SHOAL_ABANDON_MAX == CLIENT_ABANDON_MAX, "the public limit is that of the protocol");
+
+struct shoal_op *shoal_abandon(struct shoal *s, const uint32_t *nodes, size_t count, bool confirms) {
+    struct client_message message = {.kind = CLIENT_ABANDON, .u.abandon.confirms = confirms};
+    if (count > SHOAL_ABANDON_MAX) {
+        return request(s, "abandon", &message, CLIENT_EFFECT_NONE, "too many nodes");
+    }
+    for (size_t i = 0; i < count; i++) {
+        message.u.abandon.nodes[message.u.abandon.count++] = nodes[i];
+    }
+    return request(s, "abandon", &message, confirms ? CLIENT_EFFECT_ONCE : CLIENT_EFFECT_NONE, NULL);
+}
+
+static int take_report(struct shoal_op *op, void *ret_report) {
+    return take_text(op, CLIENT_ABANDON, ret_report);
+}
+
+int shoal_abandon_result(struct shoal_op *op, const char **ret_report) {
+    return lib_wait(op, &admin_family, take_report, (void *)ret_report);
+}
+
+struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
+                                   uint8_t shards) {
+    struct client_message message = {.kind = CLIENT_CHUNK_RETURN, .u.chunk_return.shards = shards};
+    struct shoal_op *op = lib_begin(s, &admin_family);
+    if (!op) {
+        return NULL;
+    }
+    memcpy(&message.u.chunk_return.chunk.digest, &lost->chunk, sizeof(lost->chunk));
+    memcpy(message.u.chunk_return.chunk.version, &lost->version, sizeof(lost->version));
+    ((struct lib_admin_op *)op)->kind = message.kind;
+    const struct client_call_params params = {.request = &message,
+                                              .verb = "reclaim",
+                                              .effect = CLIENT_EFFECT_NONE,
+                                              .body_bytes = &(const struct space_bytes){bytes, size}};
+    return lib_started(op, client_call(op->handle->core, NULL, &params));
 }
 
 /* ---- the replica count ------------------------------------------------------------------------------------------ */

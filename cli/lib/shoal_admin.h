@@ -114,6 +114,10 @@ struct shoal_lost {
  * has more lost chunks than it can track. Unless it is the responding node, this needs protocol version 10. */
 struct shoal_op *shoal_lost_list(struct shoal *s, uint32_t node);
 int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost); /* or SHOAL_DONE */
+/* Supplies a lost chunk in the form that a node has stored: whole with its header, or as `shards` shards in a row. It
+ * fails with SHOAL_ERR_NOT_FOUND if these and the replicas' shards are too few. */
+struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
+                                   uint8_t shards);
 
 #define SHOAL_MAINTENANCE_MAX_MS 86400000
 enum shoal_node_action {
@@ -148,6 +152,13 @@ struct shoal_replica_forecast {
 };
 struct shoal_op *shoal_replicas_set(struct shoal *s, uint32_t count, bool dry_run);
 int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast);
+
+/* Gives up members that are permanently lost, and rescues the groups that have no quorum without them. Unless
+ * `confirms` is set, it changes nothing, and no nodes stand for all that are unreachable. The result is a report for
+ * people. It needs protocol version 12. */
+#define SHOAL_ABANDON_MAX 128
+struct shoal_op *shoal_abandon(struct shoal *s, const uint32_t *nodes, size_t count, bool confirms);
+int shoal_abandon_result(struct shoal_op *op, const char **ret_report);
 
 enum shoal_upgrade_action { SHOAL_UPGRADE_SHOW, SHOAL_UPGRADE_HOLD, SHOAL_UPGRADE_RESUME, SHOAL_UPGRADE_FINALIZE };
 struct shoal_node_release {

@@ -47,7 +47,8 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
     X(UPGRADE, WARNING, LOG_LINES, "upgrade")          /* protocol versions: held, raised, or too old */           \
     X(AUDIT, INFO, UINT32_MAX, "audit")                /* an administrative change; never suppressed */            \
     X(CLIENT, WARNING, LOG_LINES, "client")            /* a remote client was refused or disconnected */           \
-    X(TOLERANCE, WARNING, LOG_LINES, "tolerance")      /* the failures that the swarm survives, and advice */
+    X(TOLERANCE, WARNING, LOG_LINES, "tolerance")      /* the failures that the swarm survives, and advice */      \
+    X(RESCUE, WARNING, UINT32_MAX, "rescue")           /* a step or a loss of a rescue; never suppressed */
 
 enum log_kind {
 #define LOG_KIND_ENUM(id, level, lines, name) LOG_##id,

@@ -8,7 +8,8 @@
 #include "crypto/check.h"
 
 #define COMBINE "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'"
-#define IF_LOST_COMBINE ". Only if {it is|they are} permanently lost, " COMBINE
+#define ABANDON "run 'shoal abandon', which first shows what a rescue would give up"
+#define IF_LOST_RESCUE ". Only if {it is|they are} permanently lost, {rescue}"
 
 static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_NONE] = "",
@@ -24,14 +25,15 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_AWAIT_ELECTION] = "wait: an election takes a few seconds at most",
     [REMEDY_AWAIT_DRAIN] = "wait: a node leaves when other nodes have taken over all its data",
     [REMEDY_AWAIT_LEADER] = "if this persists, check the logs of the nodes",
+    [REMEDY_AWAIT_RESCUE] = "wait: it needs every member, so start or remove those that are down",
     [REMEDY_AWAIT_REPAIR] =
         "if this persists and no chunks are lost, stop {nodes} and run 'shoal rescue --repair' there",
 
     [REMEDY_START_FIRST] = "{nodes} is unreachable: start it first",
     [REMEDY_START_QUORUM] = "check that {nodes} {is|are} running and reachable; until then these arcs have no quorum, "
-                            "and their files cannot be read or written" IF_LOST_COMBINE,
+                            "and their files cannot be read or written" IF_LOST_RESCUE,
     [REMEDY_START_OTHERS] = "check that they are running and that this machine's network works; they may continue "
-                            "without this node" IF_LOST_COMBINE,
+                            "without this node" IF_LOST_RESCUE,
     [REMEDY_START_RELAYS] =
         "check this machine's network, and start {nodes}, through which the nodes behind NAT connect",
     [REMEDY_START_SHARD_HOLDERS] =
@@ -44,12 +46,12 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_START_OR_REMOVE] = "start it again, or remove it with 'shoal remove'",
     [REMEDY_START_OR_READDRESS] =
         "check that {nodes} {is|are} running; if {its address has|their addresses have} changed, stop this node, run "
-        "'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again" IF_LOST_COMBINE,
+        "'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again" IF_LOST_RESCUE,
     [REMEDY_START_OR_VOUCH] = "start {nodes}; or, if the original directory has not run since it was copied and never "
                               "will, run 'shoal vouch' on {others}",
-    [REMEDY_START_OR_COMBINE] = "start {nodes}; if that is impossible, " COMBINE,
+    [REMEDY_START_OR_RESCUE] = "start {nodes}; if that is impossible, {rescue}",
 
-    [REMEDY_COMBINE] = "if this persists, waiting will not help: " COMBINE,
+    [REMEDY_RESCUE] = "if this persists, waiting will not help: {rescue}",
     [REMEDY_COMBINE_NOW] = COMBINE,
     [REMEDY_RETRY_OR_REPAIR] =
         "check the disk and start the node again; if the error stays, run 'shoal rescue --repair'",
@@ -59,12 +61,14 @@ static const char *const templates[REMEDY_KINDS] = {
                              "meta/data.mdb, or a backup",
     [REMEDY_REPLACE_UNREADABLE] = "put each file again, or remove it with 'shoal rm'",
     [REMEDY_REPLACE_LOST] =
-        "list the files with 'shoal lost'; then restore each from a backup, put it again, or "
+        "list the files with 'shoal lost'; if a removed node's disk works, run 'shoal reclaim'; then restore each from "
+        "a backup, put it again, or "
         "remove it with 'shoal rm --now'; if a node has a damaged-N.mdb under chunks/, restart it first",
 
     [REMEDY_CHECK_STATUS] = "check with 'shoal status' that enough nodes are running",
     [REMEDY_DRAIN_OR_FORCE] = "run 'shoal drain {number}' to move its data first, or use --force to remove it now",
     [REMEDY_REPAIR_OR_FORCE] = "start the node so that the others can repair, or use --force if it is lost",
+    [REMEDY_RUN_THERE] = "run the command on node {number}",
     [REMEDY_RESTORE_QUORUM] =
         "start the nodes that are down; if they are lost, follow 'shoal status', because no removal restores a quorum",
 
@@ -149,6 +153,8 @@ static void add_field(char text[PHRASE_SIZE], const char *at, const struct remed
         phrase_add(text, "%" PRIu64, remedy->number);
     } else if (is_field(at, "{span}")) {
         phrase_span(text, remedy->span_ms);
+    } else if (is_field(at, "{rescue}")) {
+        phrase_add(text, "%s", remedy->in_place ? ABANDON : COMBINE);
     } else if (is_field(at, "{text}")) {
         CHECK(remedy->text);
         phrase_add(text, "%s", remedy->text);

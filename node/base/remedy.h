@@ -3,6 +3,8 @@
 #ifndef SHOAL_REMEDY_H
 #define SHOAL_REMEDY_H
 
+#include <stdbool.h>
+
 #include "node/base/phrase.h"
 
 enum remedy_kind {
@@ -20,6 +22,7 @@ enum remedy_kind {
     REMEDY_AWAIT_DRAIN,
     REMEDY_AWAIT_LEADER,
     REMEDY_AWAIT_REPAIR,
+    REMEDY_AWAIT_RESCUE,
 
     /* Unreachable nodes */
     REMEDY_START_FIRST,
@@ -32,10 +35,10 @@ enum remedy_kind {
     REMEDY_START_OR_REMOVE,
     REMEDY_START_OR_READDRESS,
     REMEDY_START_OR_VOUCH,
-    REMEDY_START_OR_COMBINE,
+    REMEDY_START_OR_RESCUE,
 
     /* Lost data */
-    REMEDY_COMBINE,
+    REMEDY_RESCUE,
     REMEDY_COMBINE_NOW,
     REMEDY_RETRY_OR_REPAIR,
     REMEDY_FINISH_REPAIR,
@@ -49,6 +52,7 @@ enum remedy_kind {
     REMEDY_DRAIN_OR_FORCE,
     REMEDY_REPAIR_OR_FORCE,
     REMEDY_RESTORE_QUORUM,
+    REMEDY_RUN_THERE,
 
     /* Refused starts */
     REMEDY_ACCEPT_LOSS,
@@ -106,6 +110,7 @@ struct remedy {
     uint64_t number;
     uint64_t span_ms;
     const char *text; /* borrowed */
+    bool in_place;    /* {rescue} needs no stop of the swarm */
 };
 
 /* The sentence, in which {nodes}, {others}, {number}, {span} and {text} stand for the fields. {ONE|MANY} depends on the

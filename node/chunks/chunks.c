@@ -5,6 +5,7 @@
 #include "node/chunks/mark_internal.h"
 #include "node/chunks/swap_internal.h"
 #include "node/chunks/write_shards_internal.h"
+#include "node/groups/recovery/heir.h"
 
 static int create_parts(struct chunks *c) {
     TRY(hashing_new(&c->params, &c->hashing));
@@ -59,6 +60,7 @@ void chunks_free(struct chunks *c) {
     mark_release(c);
     confirm_release(c);
     lost_list_release(c);
+    reclaim_release(c);
     fetch_release(c);
     hashing_free(c->hashing);
     free(c);
@@ -102,7 +104,10 @@ void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effec
             repair_referenced(c, group, effects[i].index, &effects[i].digest);
         } else if (effects[i].kind == EFFECT_CHUNK_DROPPED) {
             store_chunk_dropped(c, &effects[i].digest);
-            repair_dropped(c, &effects[i].digest);
+            repair_retry_if_lost(c, &effects[i].digest);
+            if (groups_lacks_references(c->params.groups, group)) {
+                continue; /* A sweep deletes it after the rescue. */
+            }
             if (!drops_add(c, &effects[i].digest)) {
                 sweep_soon(c);
             }

@@ -23,6 +23,7 @@
 #include "node/chunks/held.h"
 #include "node/chunks/latency_internal.h"
 #include "node/groups/placement/slots.h"
+#include "node/groups/recovery/heir.h"
 #include "node/store/compress.h"
 
 #define FETCH_MAGIC 0x46455443u
@@ -90,6 +91,7 @@ struct fetch {
     uint32_t group;
     uint32_t candidates[FETCH_NODES_MAX]; /* nodes that have had no request */
     uint32_t candidate_count;
+    uint32_t searched;  /* search_members has passed the members up to this one */
     bool unreachable;   /* an unreachable replica may have a copy */
     bool given_up;      /* so may an unreachable node that is out */
     bool reported_lost; /* a replica has declared the chunk lost */
@@ -713,6 +715,19 @@ static void watch_lateness(struct fetch *x) {
     }
 }
 
+/* After the loss of a quorum, the last copy may be on a node that has left the group, even on this one. */
+static void search_members(struct fetch *x) {
+    const struct groups *g = x->chunks->params.groups;
+    while (groups_rescue_runs(g) && x->candidate_count == 0 && x->request_count == 0) {
+        const uint32_t node = groups_next_member(g, x->searched);
+        if (node == 0) {
+            return;
+        }
+        x->searched = node;
+        add_candidate(x, node);
+    }
+}
+
 static void advance(struct fetch *x) {
     if (x->attempt) {
         return;
@@ -722,6 +737,7 @@ static void advance(struct fetch *x) {
         verify_shards(x);
         return;
     }
+    search_members(x);
     while (may_request(x, MAX(missing, 1))) {
         request_next(x);
     }
@@ -804,6 +820,17 @@ struct fetch *fetch_range(struct chunks *c, const struct chunk_ref *chunk, struc
     }
     const struct trusted_part trusted = {range, CHUNK_HEADER_SIZE + (size_t)chunk->size};
     return fetch_start(c, &chunk->digest, FETCH_READ, trusted, cb, ctx);
+}
+
+void fetch_add_shard(struct fetch *x, const uint8_t *bytes, size_t size) {
+    uint8_t *copy = malloc(size);
+    CHECK(x->magic == FETCH_MAGIC);
+    if (!copy) {
+        note_failure(x, ERR_NOMEM);
+        return;
+    }
+    memcpy(copy, bytes, size);
+    keep_shard(x, groups_self(x->chunks->params.groups), blob_take(copy, size));
 }
 
 struct blob *fetch_frame(const struct fetch *x) {

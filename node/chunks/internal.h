@@ -53,6 +53,7 @@ struct chunks {
     TAILQ_HEAD(, marking) markings;
     TAILQ_HEAD(, confirmation) confirmations;
     TAILQ_HEAD(, lost_listing) lost_listings;
+    LIST_HEAD(, reclaim) reclaims;
     struct hashing *hashing;
     struct repair *repair;
     struct swaps *swaps;
@@ -128,10 +129,13 @@ struct blob *fetch_frame(const struct fetch *x);
 /* Inside the callback of a failed fetch: the shard that this node sent, or NULL if it sent none with a valid checksum.
  */
 struct blob *fetch_intact_shard(const struct fetch *x, uint32_t node);
+/* Gives a fetch that has just begun a copy of a shard from outside the swarm. */
+void fetch_add_shard(struct fetch *x, const uint8_t *bytes, size_t size);
 void fetch_release(struct chunks *c);
 
 /* lost_list.c */
 void lost_list_release(struct chunks *c);
+void reclaim_release(struct chunks *c);
 
 /* repair.c: chunks that this node should hold but is missing */
 int repair_new(struct chunks *c);
@@ -151,8 +155,9 @@ bool repair_is_corrupt(const struct chunks *c, const struct digest *digest); /* 
  * write was acknowledged. Any other request may be for a chunk of a write that never was.
  */
 void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged);
-void repair_dropped(struct chunks *c, const struct digest *digest); /* its last reference is gone */
-void repair_audit(struct chunks *c);                                /* checks all references */
+void repair_retry_if_lost(struct chunks *c,
+                          const struct digest *digest); /* it was stored, or has lost its last reference */
+void repair_audit(struct chunks *c);                    /* checks all references */
 
 /* repair_role.c */
 bool repair_is_exempt(struct chunks *c, uint32_t group); /* whether the local replica needs no chunks */

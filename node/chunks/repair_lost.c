@@ -130,7 +130,7 @@ void repair_lost_refill(struct repair *r) {
     }
 }
 
-void repair_dropped(struct chunks *c, const struct digest *digest) {
+void repair_retry_if_lost(struct chunks *c, const struct digest *digest) {
     struct repair_item *it = repair_item_find(c->repair, digest);
     if (it) {
         repair_lost_retry(it, 0);

@@ -145,6 +145,9 @@ static void write_done(struct disk_op *op, int status) {
     } else {
         status = a->refusal;
     }
+    if (status == 0 && !a->before && !c->stopped) {
+        repair_retry_if_lost(c, &a->digest);
+    }
     arrival_finish(a, status);
     for (a = TAILQ_FIRST(&c->arrivals); a && !c->stopped; a = next) {
         next = TAILQ_NEXT(a, link);

@@ -16,6 +16,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
+#include "node/groups/recovery/heir.h"
 
 #define SWEEP_MAGIC 0x53574550u
 #define SWEEP_PAGE 64
@@ -171,6 +172,10 @@ static void check_references(struct sweep *s) {
             groups_arc(g, group, &candidate->arc);
         } else {
             candidate->spared = is_placed(g, group);
+        }
+        /* Any node may have the last copy of a chunk whose reference a rescue has yet to restore. */
+        if (groups_rescue_runs(g) || groups_lacks_references(g, group)) {
+            candidate->spared = true;
         }
     }
     s->state = SWEEP_CHECKING;

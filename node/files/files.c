@@ -66,6 +66,7 @@ void files_free(struct files *f) {
     compose_release(f);
     buckets_release(f);
     record_repair_release(f);
+    ref_restore_release(f);
     quota_release(f);
     policy_release(f);
     stored_size_release(f);

@@ -48,6 +48,8 @@ struct files_params {
     struct groups *groups;
     struct chunks *chunks;
     struct txns *txns;
+    struct disk *disk;
+    struct log *log;
     struct metrics *metrics;
     struct files_tuning tuning;
 };
@@ -362,6 +364,8 @@ typedef void files_buckets_cb(void *ctx, const struct files_result *result, cons
                               uint32_t count, bool more);
 /* Call it once, after a rescue has given up arcs; see record_repair.c. */
 void files_repair_records(struct files *f);
+/* Serves OP_RESCUE_WALK; see ref_restore.c. */
+void files_serve_rescue(struct files *f, struct peers_call *call, const uint8_t *body, size_t size);
 /* `connection` is not 0, and never reused. Its later pages may have been read earlier, but not before its first one. */
 void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size,
                    struct staleness *staleness, files_buckets_cb *done, void *ctx);

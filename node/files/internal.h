@@ -78,6 +78,7 @@ struct files {
     TAILQ_HEAD(, bucket_work) buckets;
     struct bucket_work *kept_buckets;    /* the long listing among them, or NULL */
     struct record_repair *record_repair; /* while it runs */
+    struct ref_restore *ref_restore;     /* from the first walk of a rescue on */
     TAILQ_HEAD(, quota_query) quota_queries;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* set-associative cache, by bucket */
     TAILQ_HEAD(, policy_query) policy_queries;
@@ -114,6 +115,7 @@ struct slow_version {
     const struct name *name;
     const struct version *version;
     uint64_t keepalive_ms; /* time of the last keepalive, or of the start */
+    uint32_t era; /* of the last rescue before the start; no keepalive vouches for references of an earlier era */
     bool kept;
 };
 typedef void slow_version_cb(void *ctx, int status, const struct raft_config *config,
@@ -182,6 +184,7 @@ void buckets_release(struct files *f);
 /* Decodes the response to QUERY_BUCKET, or returns its `status`. ERR_NOT_FOUND: the partition has no row. */
 int bucket_row_of_response(int status, const uint8_t *response, size_t size, struct bucket_row *out);
 void record_repair_release(struct files *f);
+void ref_restore_release(struct files *f);
 
 /* copy_access.c: as put_describe, but an S3 object becomes a private one of the bucket's owner. */
 void put_describe_private(struct files_put *p, const struct attributes *source);

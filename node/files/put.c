@@ -5,6 +5,7 @@
 #include "node/base/container.h"
 #include "node/base/remedy.h"
 #include "node/files/put_internal.h"
+#include "node/groups/recovery/heir.h"
 
 void put_chunk_free(struct files_put *p, struct put_chunk *chunk) {
     TAILQ_REMOVE(&p->chunks, chunk, link);
@@ -200,6 +201,8 @@ static void keepalive_committed(void *ctx, int status, const struct raft_config 
     (void)config;
     if (status == ERR_ABORTED) {
         put_fail(p, status, NULL); /* settlement has aborted the version */
+    } else if (p->slow.era != groups_rescue(p->files->params.groups).begun) {
+        put_fail(p, ERR_ABORTED, "a rescue of the swarm has interrupted the put; retry");
     } else if (status == 0) {
         p->writer.since_ms = result->modified_ms;
     }
@@ -295,6 +298,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     put_content_init(p);
     put_progress(p);
     p->slow = (struct slow_version){.name = &p->name, .version = &p->version, .keepalive_ms = p->writer.progress_ms};
+    p->slow.era = groups_rescue(f->params.groups).begun;
     p->stored = (struct walk){.files = &f->params};
     TAILQ_INIT(&p->chunks);
     TAILQ_INSERT_TAIL(&f->puts, p, link);

@@ -58,8 +58,8 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     }
 
     /* The chunks in a lost list keep their references, but the rest of the version must still be removed (I18). */
-    const bool is_beyond_repair = rc == ERR_CORRUPT && (status == 0 || fetch_reported_lost(w->fetch));
-    if (w->referenced && (rc == ERR_NOT_FOUND || is_beyond_repair)) {
+    const bool is_beyond_repair = rc == ERR_CORRUPT && (status == 0 || w->skips_lost || fetch_reported_lost(w->fetch));
+    if ((w->referenced || w->skips_lost) && (rc == ERR_NOT_FOUND || is_beyond_repair)) {
         lowest(w)->walked++;
         rc = 0;
     }

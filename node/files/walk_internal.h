@@ -17,6 +17,7 @@ struct walk_level {
 struct walk {
     const struct files_params *files;
     const struct version *referenced;          /* if not NULL, skip lists that this version no longer references */
+    bool skips_lost;                           /* skip the entries of lost lists; implied by `referenced` */
     void (*ready)(struct walk *w, int status); /* the awaited list has arrived, was skipped, or has failed */
     struct fetch *fetch;                       /* of the last list; valid until its callback returns */
     uint32_t level_count;

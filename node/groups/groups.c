@@ -169,6 +169,7 @@ void groups_force_single_node(struct groups *g, const struct command *rescue) {
 void groups_set_placement(struct groups *g, const struct members *members, const struct placement *p) {
     g->members = members;
     g->placement = p;
+    g->rescue.setting = members_rescue(members);
     g->liveness.needs_steps = UINT64_MAX;
     groups_forget_gone(g);
     g->health.calm = false;

@@ -515,6 +515,12 @@ struct groups {
         struct timer grace, sole_voter_wait;
     } passive;
 
+    /* heir.c */
+    struct {
+        struct rescue_setting setting; /* That of the member table. */
+        uint32_t walked_arc;           /* See groups_delay_returns. */
+    } rescue;
+
     /* inquiry.c */
     struct {
         LIST_HEAD(, inquiry) running;

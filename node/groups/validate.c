@@ -13,6 +13,7 @@
 
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
+#include "node/groups/recovery/heir.h"
 
 #define TERM_STEP (1u << 16)
 
@@ -46,6 +47,9 @@ static bool is_known_sender(struct replica *r, uint32_t node, uint64_t id) {
         return true;
     }
 
+    if (groups_rescue_runs(r->groups) && rescue_era_of(effective) < groups_rescue(r->groups).begun) {
+        return true; /* Any node may have the heir, and none is left to confirm it. */
+    }
     const struct confirmed_facts *facts = inquiry_facts(r);
     if (facts && facts->voter == id && facts->voter_node == node) {
         return true;

@@ -94,6 +94,9 @@ bool machine_version_is_late(const struct apply_context *context, uint64_t since
 /* Deletes expired rows among the next few in ABORTED. */
 int machine_aborted_forget(struct apply_context *context, const struct row_key *from);
 
+/* arc_rescue.c: whether a rescue may have lost references that were added at this wall time. */
+int machine_put_is_void(const struct apply_context *context, uint64_t since_ms, bool *ret_void);
+
 /* outbox.c: queues the release of the chunks of a version that is no longer stored. */
 int machine_outbox_add(struct apply_context *context, const struct name *name, const struct version *version,
                        struct slice chunks);

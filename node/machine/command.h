@@ -125,7 +125,11 @@ enum name_removal {
     X(CLIENT_SET, client_set)         /* replaces the rights of a remote client */                                     \
     X(CLIENT_SEEN, client_seen)       /* notes that a remote client is connected; idempotent */                        \
     X(WITHDRAW, withdraw)             /* refuses the command with the same client and seq, unless it was applied */    \
-    X(SPACE_COMPACT, space_compact)   /* drops the history of a space up to a revision */
+    X(SPACE_COMPACT, space_compact)   /* drops the history of a space up to a revision */                              \
+    X(ROOT_ABANDON, root_abandon)     /* removes lost members, and begins a rescue in place */                         \
+    X(ROOT_RESCUED, root_rescued)     /* ends that rescue; idempotent */                                               \
+    X(ARC_RESCUE, arc_rescue)         /* the first command of an arc's heir */                                         \
+    X(PUTS_VOID, puts_void)           /* refuses the puts whose references a rescue may have lost */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -265,8 +269,8 @@ struct command {
             struct space_text name;
             uint64_t revision; /* 0 only deletes more of the rows that are already trimmed. */
         } compact;
-        uint32_t withdrawn;        /* WITHDRAW: the kind of the other command, for readers of the log. */
-        uint32_t era;              /* SPACE_ERA and ERA_RAISE. For SPACE_ERA it must exceed all earlier eras. */
+        uint32_t withdrawn; /* WITHDRAW: the kind of the other command, for readers of the log. */
+        uint32_t era;       /* SPACE_ERA, ERA_RAISE and ARC_RESCUE. For SPACE_ERA it must exceed all earlier eras. */
         struct fence_entry loaded; /* FENCE_LOAD */
         struct feed_request feed;
         struct {
@@ -344,6 +348,14 @@ struct command {
             uint32_t next_node;             /* Lower member numbers may have been assigned. */
             struct member self;             /* The member that continues. */
         } rescue;
+        struct {
+            struct swarm_settings settings;
+            uint32_t node;            /* The member whose row records the rescue. */
+            uint32_t era;             /* The lowest that it may have; 0 only repeats the walks. */
+            struct space_bytes lost;  /* Their numbers (4). */
+            struct space_bytes table; /* For the root group's own heir: the newest members_delta since 0. */
+        } abandon;                    /* ROOT_RESCUED uses only the node and the era. */
+        uint64_t void_ms;             /* PUTS_VOID: the wall time before which those references were added. */
     } u;
 };
 static inline bool command_is_once(const struct command *command) {
@@ -372,6 +384,8 @@ unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for byt
 bool command_is_of_tree(const uint8_t *bytes, size_t size, uint64_t *ret_tree);
 /* Returns the date of the oldest chunk reference on which the command relies, or 0 if it has none. */
 uint64_t command_since_ms(const uint8_t *bytes, size_t size);
+/* Whether the command may make an old version current again. */
+bool command_may_return_version(const uint8_t *bytes, size_t size);
 
 /* The result of a command. */
 struct command_result {

@@ -142,6 +142,12 @@ uint64_t command_since_ms(const uint8_t *bytes, size_t size) {
     return row->since_ms(&command);
 }
 
+bool command_may_return_version(const uint8_t *bytes, size_t size) {
+    struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
+    struct command command;
+    return command_decode(bytes, size, chunks, &command) == 0 && command.counts_return;
+}
+
 unsigned command_traits(const uint8_t *bytes, size_t size) {
     struct chunk_ref none[1]; /* The commands that are decoded here have no chunks. */
     struct command command;

@@ -170,6 +170,7 @@ enum raft_event_kind {
     RAFT_EV_MISSING,       /* this replica's missing state has changed; see below */
     RAFT_EV_TRANSFER,      /* transfers leadership to a replica (thesis §3.10); see below */
     RAFT_EV_RESIGN,        /* steps down in favour of a replica whose log may be shorter; see below */
+    RAFT_EV_RESCUE,        /* continues without the lost quorum; see below */
     RAFT_EV_CAMPAIGN       /* starts an election at once; for a new single-voter group, and tests */
 };
 
@@ -197,6 +198,9 @@ enum raft_event_kind {
  * the target is another voter. A leader with missing state need not be settled: a committed entry of its term and no
  * other transfer suffice. Proposals get ERR_BUSY until the target has caught up and campaigned, or an election timeout
  * has passed.
+ *
+ * RAFT_EV_RESCUE: outside Raft. In a higher term, the replica appends a configuration in which it is the only voter,
+ * and a command. Committed entries that it lacks are lost. The host must ensure that no other replica can lead again.
  *
  * RAFT_EV_RESIGN: the leader makes the voter `transfer` campaign at once, and becomes a follower. That voter wins only
  * if a majority has no newer log (§5.4.1), and then replaces the uncommitted entries that it lacks. Fails with
@@ -241,6 +245,11 @@ struct raft_event {
             bool alive;  /* false also makes just this replica suspect its leader's node */
             bool stayed; /* it only timed out: its sessions stayed open, and it did not restart */
         } liveness;
+        struct {
+            uint64_t term;
+            const struct raft_config *config;
+            const struct buf *command;
+        } rescue;
         uint64_t transfer;   /* replica id */
         uint64_t tombstoned; /* replica id */
     };

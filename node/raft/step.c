@@ -231,6 +231,31 @@ static void on_tombstoned(struct raft *r, uint64_t id) {
     }
 }
 
+static int append_forced(struct raft *r, const struct buf *data, const struct raft_config *config) {
+    const enum raft_entry_kind kind = config ? RAFT_ENTRY_CONFIG : RAFT_ENTRY_COMMAND;
+    TRY(data->error);
+    struct raft_entry *entry = raft_entry_new(raft_log_last(&r->log) + 1, r->hard.term, kind, data->bytes, data->size);
+    if (!entry) {
+        return ERR_NOMEM;
+    }
+    return raft_append(r, entry, config);
+}
+
+static int on_rescue(struct raft *r, const struct raft_event *event) {
+    struct raft_config config = *event->rescue.config;
+    struct buf encoded;
+    CHECK(event->rescue.term > r->hard.term && !event->rescue.command->error);
+    CHECK(raft_config_check(&config) == 0 && raft_config_only_voter(&config, r->self));
+    raft_become_follower(r, event->rescue.term, 0, 0);
+    config.index = raft_log_last(&r->log) + 1;
+    buf_init(&encoded, RAFT_ENTRY_MAX);
+    raft_config_encode(&config, &encoded);
+    const int rc = append_forced(r, &encoded, &config);
+    buf_release(&encoded);
+    TRY(rc);
+    return append_forced(r, event->rescue.command, NULL);
+}
+
 static int dispatch(struct raft *r, const struct raft_event *event, struct raft_update *out) {
     switch (event->kind) {
     case RAFT_EV_TICK:
@@ -272,6 +297,8 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
         return raft_on_transfer(r, event->transfer);
     case RAFT_EV_RESIGN:
         return raft_on_resign(r, event->transfer, out);
+    case RAFT_EV_RESCUE:
+        return on_rescue(r, event);
     case RAFT_EV_CAMPAIGN:
         if (r->role == RAFT_LEADER) {
             return 0;

@@ -154,6 +154,10 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
         files_serve_notice(n->files, call, op);
         return;
     }
+    if (op == OP_RESCUE_WALK) {
+        files_serve_rescue(n->files, call, body, size);
+        return;
+    }
     if (roster_request(n->roster, call, op, body, size)) {
         return;
     }
@@ -552,6 +556,8 @@ static int make_parts(struct node *n) {
     TRY(txns_new(&txns, &n->txns));
 
     struct files_params files = {.clock = params->clock,
+                                 .disk = params->disk,
+                                 .log = params->log,
                                  .random = params->random,
                                  .timers = &n->timers,
                                  .peers = n->peers,

@@ -214,7 +214,8 @@ uint32_t rescue_last_node(const struct rescue *r) {
             last = MAX(config->replicas[i].node, last);
         }
     }
-    return last;
+    const uint32_t era = members_rescue(members).begun; /* The next member number becomes an era, too. */
+    return MAX(last, era);
 }
 
 void rescue_loss(const struct rescue *r, struct rescue_loss *out) {

@@ -255,6 +255,20 @@ static void request_second_report(struct roster *r, uint64_t epoch) {
     }
 }
 
+/* Only the heir of the root group knows its first table. It may remove no member that this node reaches. */
+static bool is_from_heir(const struct roster *r, const struct members *table) {
+    if (r->state != ROSTER_RUNNING || members_rescue(table).begun <= members_rescue(r->members).begun) {
+        return false;
+    }
+    for (size_t i = 0; i < members_count(table); i++) {
+        const struct member *row = members_at(table, i);
+        if (row->state == MEMBER_GONE && peers_alive_first_hand(r->params.peers, row->node)) {
+            return false;
+        }
+    }
+    return lost_quorum_of_root(r);
+}
+
 static int take_report(struct roster *r, uint32_t from, struct members *table) {
     struct table_report reported = {.node = from, .since = members_epoch(r->members), .epoch = members_epoch(table)};
     if (reported.epoch <= reported.since || r->state < ROSTER_STARTING || from == r->swarm.self) {
@@ -275,6 +289,9 @@ static int take_report(struct roster *r, uint32_t from, struct members *table) {
         return table_adopt(r, table);
     }
 
+    if (is_from_heir(r, table)) {
+        return table_adopt(r, table);
+    }
     const struct member *self = members_find(table, r->swarm.self);
     bool gone = self && self->state == MEMBER_GONE;
     if (gone || reported.epoch - reported.since > GOSSIP_EPOCH_STEP) {

@@ -162,6 +162,10 @@ struct roster {
         char logged[PHRASE_SIZE];
         struct absences *absences; /* indexed by node; NULL until one is away */
     } advice;
+    struct {
+        uint64_t ballot;  /* of the last census that may give orders */
+        bool is_followed; /* by rescue_lead.c */
+    } rescue;
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct incarnations *incarnations;
@@ -314,6 +318,7 @@ bool tolerance_of_placement(const struct roster *r, char text[PHRASE_SIZE]);
 void tolerance_remedy(const struct roster *r, struct member_domain about, char text[PHRASE_SIZE]);
 
 /* lost_quorum.c: the groups that cannot elect a leader */
+bool lost_quorum_of_root(const struct roster *r); /* as far as this node can see */
 void lost_quorum_add_own_facts(const struct roster *r, struct facts *out);
 void lost_quorum_add_facts(const struct roster *r, struct facts *facts); /* it replaces the members' own facts */
 

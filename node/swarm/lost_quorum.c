@@ -4,6 +4,7 @@
  * So each member counts the arcs that it leads, and its replicas that could still elect a leader. An arc that these
  * counts do not account for has lost a majority of its voters, or all of them. */
 #include "node/swarm/internal.h"
+#include "node/groups/recovery/heir.h"
 
 #define STRANDED_AFTER_MS 10000 /* the elections after an outage are over by then, so the counts are stable */
 #define WHOLE_ARC 2             /* FACT_ELECTABLE counts halves */
@@ -90,6 +91,16 @@ static bool is_reachable(void *ctx, uint64_t id) {
     return peers_alive(e->roster->params.peers, raft_config_find(e->config, id)->node);
 }
 
+static bool reaches_majority(const struct roster *r, const uint32_t *voters, unsigned count) {
+    unsigned reachable = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (peers_alive(r->params.peers, voters[i])) {
+            reachable++;
+        }
+    }
+    return 2 * reachable > count;
+}
+
 /* Only a local replica knows the halves of a joint configuration. A node that started after the loss may not even have
  * a route, and goes by the placement. */
 static bool reaches_root_majority(const struct roster *r) {
@@ -101,16 +112,18 @@ static bool reaches_root_majority(const struct roster *r) {
     }
 
     const uint32_t *voters = route->nodes;
-    unsigned count = route->count, reachable = 0;
+    unsigned count = route->count;
     if (count == 0) {
         count = groups_placed(r->params.groups, GROUPS_ROOT, &voters);
     }
-    for (unsigned i = 0; i < count; i++) {
-        if (peers_alive(r->params.peers, voters[i])) {
-            reachable++;
-        }
-    }
-    return 2 * reachable > count;
+    return reaches_majority(r, voters, count);
+}
+
+/* The local replica and the route may be outdated, or may already show an heir. */
+bool lost_quorum_of_root(const struct roster *r) {
+    const uint32_t *placed = NULL;
+    const unsigned count = groups_placed(r->params.groups, GROUPS_ROOT, &placed);
+    return !reaches_root_majority(r) || !reaches_majority(r, placed, count);
 }
 
 void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
@@ -119,6 +132,9 @@ void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
     }
     const bool is_stranded = has_stranded_arcs(r, facts);
     facts_remove(facts, FACT_ELECTABLE);
+    if (groups_has_feature(r->params.groups, FEATURE_RESCUE)) {
+        facts_add(facts, &(const struct fact){.kind = FACT_RESCUE, .value = groups_rescue_runs(r->params.groups)});
+    }
     if (is_stranded) {
         facts_add(facts, &(const struct fact){.kind = FACT_STRANDED});
     }

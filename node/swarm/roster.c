@@ -8,6 +8,7 @@
 #include "node/base/container.h"
 #include "node/store/store_report.h"
 #include "node/swarm/nat_internal.h"
+#include "node/swarm/rescue_internal.h"
 
 #define ROSTER_ANNOUNCE_MS 500 /* interval between attempts to announce this node */
 
@@ -96,6 +97,7 @@ void roster_table_adopted(struct roster *r) {
         endorsements_table(r->endorsements);
         rejoin_table(r);
         upkeep_table(r->upkeep);
+        rescue_lead_table(r);
         announce_fire(&r->announce); /* the new table may have marked this node out */
     }
     r->params.changed(r->params.ctx);
@@ -112,6 +114,8 @@ bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, 
                                                    [OP_MEMBERS] = table_serve,
                                                    [OP_CENSUS] = census_serve,
                                                    [OP_FACTS] = status_facts_serve,
+                                                   [OP_RESCUE_CENSUS] = rescue_serve_census,
+                                                   [OP_RESCUE_ORDER] = rescue_serve_order,
                                                    [OP_TABLE_PROOF] = endorsements_serve};
     if (op == OP_QUERY) {
         return upgrade_serve(r, call, body, size);
@@ -200,6 +204,7 @@ void roster_run(struct roster *r) {
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
     unreadable_start(r);
+    rescue_lead_table(r);
     table_save_spare(r);
     endorsements_table(r->endorsements);
     rejoin_table(r);

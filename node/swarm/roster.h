@@ -174,6 +174,10 @@ typedef void roster_upgrade_cb(void *ctx, int status, const char *message, const
 void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx);
 /* Carries out a CLIENT_MEMBER. */
 void roster_change(struct roster *r, const struct client_message *message, roster_changed_cb *done, void *ctx);
+/* Carries out a CLIENT_ABANDON. On success the message is the report. A refusal may precede the return. */
+void roster_abandon(struct roster *r, const struct client_abandon *request, roster_changed_cb *done, void *ctx);
+/* If the swarm was ever rescued in place, restores the references of those arcs again. It gives up nothing. */
+void roster_repeat_walks(struct roster *r);
 /* Removes the member at this address, if there is one other than `successor`. Never forces the removal. */
 void roster_vacate(struct roster *r, const char addr[MEMBER_ADDR_SIZE], const uint8_t successor[32],
                    roster_changed_cb *done, void *ctx);

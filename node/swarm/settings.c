@@ -52,6 +52,7 @@ struct member settings_wanted(const struct roster *r) {
     want.away_for_ms = row->away_for_ms;
     want.away_until_ms = row->away_until_ms;
     want.replicas = row->replicas;
+    want.rescue = row->rescue;
     want.role = row->role;
     want.state = row->state == MEMBER_DRAINING ? MEMBER_DRAINING : MEMBER_UP;
     return want;

@@ -329,7 +329,8 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     }
     const uint32_t unreachable = roster_faults(r, (struct member_domain){0}).unreachable;
     if (facts_find(facts, FACT_STRANDED, 0)) {
-        remedy_print(remedy, (struct remedy){.kind = REMEDY_COMBINE});
+        remedy_print(remedy,
+                     (struct remedy){.kind = REMEDY_RESCUE, .in_place = facts_find(facts, FACT_RESCUE, 0) != NULL});
     } else if (has_spare_replicas) {
         phrase_add(remedy, "some nodes depend on one relay: open the port of a second node to all others");
     } else if (t.spare < 0 && unreachable != 0) {

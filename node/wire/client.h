@@ -38,7 +38,8 @@
 #define CLIENT_MESSAGE_MAX 512
 #define CLIENT_TEXT_MAX (256 * 1024)
 #define CLIENT_LIST_MAX 500
-#define CLIENT_FIELDS_MAX 32 /* of a message */
+#define CLIENT_ABANDON_MAX 128 /* members that one rescue gives up */
+#define CLIENT_FIELDS_MAX 32   /* of a message */
 #define CLIENT_ADDR_SIZE MEMBER_ADDR_SIZE
 
 /*
@@ -201,7 +202,10 @@
     X(SPACE_CHANGES, SPACE_PAGE, "one page of the changes after a revision", FIELDS(space_changes))                    \
     X(LEASE, SPACE_PAGE, "the time that a lease has left; counts: without its keys", FIELDS(lease))                    \
     X(SPACE_STAT, SPACES_REPLY, "one space, read from the leader", FIELDS(space_stat))                                 \
-    X(SPACE_COMPACT, RESULT, "drops the changes up to a revision", FIELDS(space_compact))
+    X(SPACE_COMPACT, RESULT, "drops the changes up to a revision", FIELDS(space_compact))                              \
+    X(ABANDON, TEXT, "gives up members, and rescues the groups that they leave without a quorum", FIELDS(abandon))     \
+    X(CHUNK_RETURN, RESULT, "supplies a lost chunk; DATA holds the chunk, or `shards` of its shards",                  \
+      FIELDS(chunk_return))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -482,6 +486,15 @@ struct client_message {
             uint32_t count;
             bool dry_run;
         } replicas_set;
+        struct client_abandon {
+            bool confirms; /* otherwise a dry run, in which no nodes stand for all that are unreachable */
+            uint32_t count;
+            uint32_t nodes[CLIENT_ABANDON_MAX];
+        } abandon;
+        struct {
+            struct lost_cursor chunk;
+            uint8_t shards;
+        } chunk_return;
         struct client_replicas_forecast forecast; /* REPLICAS_REPLY */
         struct {
             uint8_t session[MULTIPLEX_SESSION_SIZE]; /* random; the same on all connections of a client */

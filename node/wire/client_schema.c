@@ -393,6 +393,11 @@ static const struct field peer_path_fields[] = {
     F_UINT(struct client_peer, relay)};
 static const struct schema peer_path_schema = {SCHEMA(struct client_peer, peer_path_fields)};
 
+static const struct field abandon_fields[] = {F_BOOL(message, u.abandon.confirms),
+                                              F_NUMBERS(message, u.abandon.nodes, u.abandon.count)};
+static const struct field chunk_return_fields[] = {F_FIXED(message, u.chunk_return.chunk.digest),
+                                                   F_FIXED(message, u.chunk_return.chunk.version),
+                                                   F_UINT(message, u.chunk_return.shards)};
 static const struct field replicas_set_fields[] = {F_RANGE(message, u.replicas_set.count, 1, PLACEMENT_REPLICAS_MAX),
                                                    F_BOOL(message, u.replicas_set.dry_run)};
 static const struct field forecast_fields[] = {

@@ -58,9 +58,8 @@ bool field_are_nodes(const uint32_t *nodes, uint32_t count) {
     return true;
 }
 
-static void put_config(const void *member, struct buf *b) {
+static void put_any_config(const void *member, struct buf *b) {
     const struct raft_config *config = member;
-    CHECK(config->count > 0);
     CHECK(config->count <= RAFT_REPLICAS_MAX);
     cbor_put_uint(b, config->index);
     size_t at = b->size;
@@ -69,7 +68,7 @@ static void put_config(const void *member, struct buf *b) {
     field_wrap_bytes(b, at);
 }
 
-static void get_config(struct cbor_reader *r, void *member) {
+static void get_any_config(struct cbor_reader *r, void *member) {
     struct raft_config *out = member;
     uint64_t index = cbor_get_uint(r, UINT64_MAX);
     size_t size = 0;
@@ -78,10 +77,21 @@ static void get_config(struct cbor_reader *r, void *member) {
         return;
     }
     int rc = raft_config_decode(bytes, size, index, out);
-    cbor_require(r, rc == 0 && out->count > 0);
+    cbor_require(r, rc == 0);
+}
+
+static void put_config(const void *member, struct buf *b) {
+    CHECK(((const struct raft_config *)member)->count > 0);
+    put_any_config(member, b);
+}
+
+static void get_config(struct cbor_reader *r, void *member) {
+    get_any_config(r, member);
+    cbor_require(r, !r->error && ((const struct raft_config *)member)->count > 0);
 }
 
 const struct field_codec field_config = {"u64 and bytes", 2, put_config, get_config};
+const struct field_codec field_any_config = {"u64 and bytes", 2, put_any_config, get_any_config};
 
 static const struct field scrubbed_fields[] = {F_UINT(struct scrubbed, ended_ms), F_UINT(struct scrubbed, rows),
                                                F_UINT(struct scrubbed, chunks), F_UINT(struct scrubbed, found),

@@ -21,6 +21,7 @@ bool field_are_nodes(const uint32_t *nodes, uint32_t count);
 
 /* For a struct raft_config: its index, then a byte string with the output of raft_config_encode(). */
 extern const struct field_codec field_config;
+extern const struct field_codec field_any_config; /* It may be empty. */
 
 /* The head of a byte string whose `size` bytes the caller appends next. */
 void field_put_bytes_head(struct buf *b, size_t size);

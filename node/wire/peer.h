@@ -210,7 +210,10 @@ struct peer_removal_notice {
     X(BACKLOG, backlog_piece, backlog_reply,                                                                           \
       "compacted entries for a replica that is behind; bulk lane. IN_USE: it is installing a snapshot; STALE: they "   \
       "do not follow its log")                                                                                         \
-    X(QUERY_STALE, group_request, bytes, "reads any replica's state; its age in ms (8) follows the result")
+    X(QUERY_STALE, group_request, bytes, "reads any replica's state; its age in ms (8) follows the result")            \
+    X(RESCUE_CENSUS, bytes, bytes, "describes the receiver's replicas of some groups (rescue.h)")                      \
+    X(RESCUE_ORDER, bytes, nothing, "makes the receiver the only voter of a group; STALE: the census is outdated")     \
+    X(RESCUE_WALK, bytes, bytes, "restores the references of the arcs that the receiver leads; the finished ones")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,

@@ -229,8 +229,11 @@ static const struct field row_fields[] = {F_UINT(struct member, node),
                                           F_RANGE(struct member, replicas.count, 0, MEMBER_REPLICAS_MAX),
                                           F_UINT(struct member, replicas.epoch),
                                           F_BOOL(struct member, tight_bounds),
-                                          F_RANGE(struct member, role, 0, MEMBER_ROLES - 1)};
-#define ROW_LATER 9 /* from the name on */
+                                          F_RANGE(struct member, role, 0, MEMBER_ROLES - 1),
+                                          F_RANGE(struct member, rescue.begun, 0, RESCUE_ERA_MAX),
+                                          F_RANGE(struct member, rescue.ended, 0, RESCUE_ERA_MAX),
+                                          F_UINT(struct member, rescue.epoch)};
+#define ROW_LATER 12 /* from the name on */
 const struct schema member_row_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER, .valid = row_valid};
 static const struct schema numbered_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER,
                                               .valid = numbered_valid};

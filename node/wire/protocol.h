@@ -72,7 +72,8 @@
     X(KEY_RESERVE, 12, "writing keys while files fill the disks")          \
     X(LINEAGE, 12, "checking the restarts that a peer has missed")         \
     X(DISTANCES, 12, "keeping leaders off far nodes")                      \
-    X(GUARDS, 12, "checking a put at its leader")
+    X(GUARDS, 12, "checking a put at its leader")                          \
+    X(RESCUE, 12, "a rescue of a running swarm")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/lib/core/admin.h"
+#include "cli/lib/core/call.h"
 #include "crypto/errors.h"
 #include "simnet/disasters/internal.h"
 #include "simnet/world/driver.h"
@@ -75,10 +76,53 @@ done:
     return good;
 }
 
+static void take_text(struct disaster *d, struct client_text text) {
+    for (size_t at = 0; at < text.size;) {
+        const char *end = memchr(text.bytes + at, '\n', text.size - at);
+        CHECK(end);
+        snprintf(d->response.message, sizeof(d->response.message), "%.*s", (int)(end - text.bytes - (ptrdiff_t)at),
+                 text.bytes + at);
+        console_log(d, "%s", d->response.message);
+        at = (size_t)(end - text.bytes) + 1;
+    }
+}
+
+bool console_call(struct disaster *d, uint32_t host, const struct client_message *request,
+                  const struct space_bytes *body) {
+    const struct client_message *response;
+    struct sim_driver *driver =
+        sim_driver_new(d->stage.swarm.sim, &(const struct sim_driver_params){.hosts = &host, .host_count = 1});
+    const struct client_call_params params = {
+        .request = request, .verb = "call", .effect = CLIENT_EFFECT_ONCE, .body_bytes = body};
+    struct client_op *op = client_call(sim_driver_client(driver), NULL, &params);
+    CHECK(op);
+    const bool good = stage_run_until(&d->stage, STAGE_CALL_US, has_finished, op);
+    d->response.status = op->status;
+    if (op->status < 0) {
+        snprintf(d->response.message, sizeof(d->response.message), "%s", client_op_error(op));
+        console_log(d, "%s", d->response.message);
+    } else if (client_call_next(op, &response, NULL) == 0 && response->kind == CLIENT_TEXT) {
+        take_text(d, response->u.text);
+    }
+    sim_driver_free(driver);
+    return good;
+}
+
+static void note_lost_chunk(struct disaster *d, const struct lost_cursor *chunk) {
+    for (uint32_t i = 0; i < d->lost_count; i++) {
+        if (digest_equal(&d->lost[i].digest, &chunk->digest)) {
+            return;
+        }
+    }
+    CHECK(d->lost_count < sizeof(d->lost) / sizeof(d->lost[0]));
+    d->lost[d->lost_count++] = *chunk;
+}
+
 static void lost_rows_received(void *ctx, struct client_op *op) {
     struct lost_row row;
     while (op->status == CLIENT_PENDING && client_list_lost_next(op, &row) == 0) {
         inventory_report(ctx, row.name);
+        note_lost_chunk(ctx, &row.at);
     }
 }
 
@@ -94,6 +138,7 @@ static bool list_lost_of(struct disaster *d, uint32_t host) {
 }
 
 bool console_list_lost(struct disaster *d) {
+    d->lost_count = 0;
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
         if (!list_lost_of(d, host)) {
             return false;

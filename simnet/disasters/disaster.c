@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "node/groups/recovery/heir.h"
 #include "simnet/disasters/internal.h"
+#include "simnet/swarm/checker.h"
 
 #define SEED_EVERY 3
 #define KIND_STREAM 71
@@ -14,6 +16,8 @@
 #define CAPACITY_BYTES ((uint64_t)1 << 30)
 #define HASTE_CHANCE (PRNG_MILLION / 2)
 #define SPARE_HOSTS 2
+#define OFFLINE_CHANCE (PRNG_MILLION / 6)
+#define OFFLINE_PROTOCOL 11
 #define FIRST_FILES 30
 #define LAST_FILES 12
 #define OUT_AFTER_MS_MIN 20000
@@ -66,6 +70,11 @@ static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
     d->stage.founders = options.nodes;
     options.nodes += SPARE_HOSTS;
     swarm_init(&d->stage.swarm, &options);
+    if (kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE)) {
+        for (uint32_t host = 1; host <= options.nodes; host++) {
+            swarm_node(&d->stage.swarm, host)->protocol_cap = OFFLINE_PROTOCOL;
+        }
+    }
     history_init(&d->stage.history, d->stage.swarm.sim);
     workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
 }
@@ -99,6 +108,26 @@ static bool force_dead_members_out(struct disaster *d) {
     return true;
 }
 
+static bool check_rescue_ended(struct disaster *d, uint32_t host) {
+    const struct swarm_node *n = swarm_node(&d->stage.swarm, host);
+    if (!n->ready) {
+        return true;
+    }
+    const struct groups *g = node_groups(n->node);
+    if (groups_rescue_runs(g)) {
+        return stage_fail(&d->stage, "the rescue has not ended on host %" PRIu32, host);
+    }
+    for (uint32_t group = 0; group < groups_count(g); group++) {
+        struct groups_info info;
+        groups_info(g, group, &info);
+        if (info.here &&
+            rescue_era_of(&info.config) != rescue_era_of(checker_config(d->stage.swarm.raft_checker, group))) {
+            return stage_fail(&d->stage, "group %" PRIu32 " is still in an old era on host %" PRIu32, group, host);
+        }
+    }
+    return true;
+}
+
 static bool run_phases(struct disaster *d, const struct disaster_kind *kind) {
     if (!prepare(d) || !kind->strike(d)) {
         return false;
@@ -114,7 +143,11 @@ static bool run_phases(struct disaster *d, const struct disaster_kind *kind) {
     if (!inventory_store(d, LAST_FILES) || !console_require(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
         return false;
     }
-    return console_wait(d, SWEPT_SECONDS) && inventory_check(d);
+    bool good = console_wait(d, SWEPT_SECONDS) && inventory_check(d);
+    for (uint32_t host = 1; good && d->rescues > 0 && host <= d->stage.swarm.count; host++) {
+        good = check_rescue_ended(d, host);
+    }
+    return good;
 }
 
 void disaster_play(const struct run_options *options, struct run_result *result) {
@@ -132,6 +165,7 @@ void disaster_play(const struct run_options *options, struct run_result *result)
     result->hash = sim_hash(d->stage.swarm.sim);
     result->events = sim_events_count(d->stage.swarm.sim);
     swarm_metrics(&d->stage.swarm, &result->metrics);
+    revival_release(d);
     swarm_release(&d->stage.swarm);
     history_release(&d->stage.history);
     free(d);

@@ -6,16 +6,19 @@
 #include "cli/lib/core/verdict.h"
 #include "simnet/runner/stage.h"
 
-#define INVENTORY_MAX 96
+#define INVENTORY_MAX 160
 #define INVENTORY_PLAIN "plain" /* The two buckets. */
 #define INVENTORY_CODED "coded"
 
-struct inventory_file { /* An acknowledged put. */
+struct inventory_file {
     char name[USER_NAME_SIZE];
     uint64_t content, size;
     bool has_name, has_content; /* On the disks that the disaster has left. */
     bool is_reported;           /* The operator was shown its name as a loss. */
     bool is_removed;            /* By the operator, as advised. */
+    bool is_unacknowledged;     /* Its put is running, or has failed. */
+    bool is_unwanted;           /* A client has tried to remove it. */
+    bool spans_loss;            /* A disk has died since its put began. */
 };
 
 struct disaster {
@@ -25,10 +28,19 @@ struct disaster {
     struct user_result response;
     struct inventory_file files[INVENTORY_MAX];
     uint32_t file_count;
+    struct lost_cursor lost[2 * INVENTORY_MAX]; /* The chunks in the last listing. */
+    uint32_t lost_count;
     uint64_t delivery_us; /* The operator has no new machines or disks before this time. */
     bool has_forked;      /* The disks hold two histories, of which a rescue keeps one. */
     bool has_lost_refs;   /* For good, and only the names on all disks together can restore them. */
     bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
+    bool has_writers;     /* Clients put files while the operator works. */
+    uint32_t rescues;     /* in place */
+    struct {              /* A dead disk that will work again. */
+        uint32_t host;    /* 0: none */
+        struct sim_copy *disk;
+        struct identity identity;
+    } revival;
 };
 
 /* kinds.c */
@@ -37,13 +49,27 @@ struct disaster_kind {
     /* Chooses the number of nodes, and may change other options. */
     void (*shape)(struct prng *prng, struct swarm_options *out);
     bool (*strike)(struct disaster *d);
-    bool is_drawn; /* Ordinary seeds draw it. Otherwise it runs only by its name. */
+    bool is_drawn;      /* Ordinary seeds draw it. Otherwise it runs only by its name. */
+    bool loses_quorums; /* Some runs use protocol 11, which has only the offline rescue. */
 };
 const struct disaster_kind *disaster_kind_at(size_t index); /* NULL after the last one. */
+/* Crashes nodes, or destroys another disk, while a rescue in place runs. */
+bool disaster_disturb_rescue(struct disaster *d);
+
+/* revival.c */
+void revival_keep_disk(struct disaster *d, uint32_t host); /* Call it before the host is wiped. */
+/* Starts the node of the kept disk, and then reclaims its chunks. */
+bool revival_play(struct disaster *d);
+void revival_release(struct disaster *d);
 
 /* inventory.c: the files, and the checker of their fate */
 bool inventory_store(struct disaster *d, uint32_t count);
-struct digest inventory_chunk(const struct inventory_file *file);
+void inventory_begin_puts(struct disaster *d); /* They run in the background, and may fail. */
+/* Copies each file that has whole chunks. inventory_remove_originals then removes them in the background. */
+bool inventory_copy_files(struct disaster *d);
+void inventory_remove_originals(struct disaster *d);
+struct digest inventory_chunk(const struct inventory_file *file, uint64_t offset);
+bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file); /* Of a file with chunks. */
 /* Works out from the disks which files can still be rebuilt. */
 void inventory_assess(struct disaster *d);
 /* Returns whether the disks justify a rescue, which stops the whole swarm. */
@@ -63,6 +89,10 @@ bool console_require(struct disaster *d, struct user_request request);
 bool console_status(struct disaster *d, uint32_t host, struct swarm_verdict *out);
 /* `shoal lost`. It marks the listed files as reported. */
 bool console_list_lost(struct disaster *d);
+/* Sends the request, and leaves its status in d->response. `body` may be NULL. If the response is a text,
+ * its last line becomes the message there. */
+bool console_call(struct disaster *d, uint32_t host, const struct client_message *request,
+                  const struct space_bytes *body);
 /* Recognizes the remedy at the end of an error message. */
 enum remedy_kind console_remedy_in(const char *message);
 

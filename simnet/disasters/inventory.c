@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "simnet/disasters/internal.h"
@@ -16,34 +17,104 @@
 #define INLINE_SIZE 200
 #define CHUNKED_SIZE 140000 /* One chunk that is large enough to be coded. */
 #define INLINE_EVERY 3
+#define LARGE_EVERY 13 /* Such a file has two chunks. */
+#define BACKGROUND_PUTS 3
+#define BACKGROUND_FILES_MAX 90
+
+static struct user_request add_file(struct disaster *d) {
+    CHECK(d->file_count < INVENTORY_MAX);
+    const uint32_t index = d->file_count++;
+    struct inventory_file *file = &d->files[index];
+    *file = (struct inventory_file){.content = prng_u64(&d->prng),
+                                    .size = index % INLINE_EVERY == 0 ? INLINE_SIZE : CHUNKED_SIZE,
+                                    .has_name = true,
+                                    .has_content = true};
+    if (index % LARGE_EVERY == LARGE_EVERY - 1) {
+        file->size += CHUNK_PLAIN_MAX;
+    }
+    snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
+             index);
+    struct user_request put = {
+        .kind = USER_PUT, .content = file->content, .size = file->size, .timeout_us = STAGE_CALL_US};
+    memcpy(put.name, file->name, sizeof(put.name));
+    return put;
+}
 
 bool inventory_store(struct disaster *d, uint32_t count) {
-    CHECK(count <= INVENTORY_MAX - d->file_count);
     for (; count > 0; count--) {
-        const uint32_t index = d->file_count++;
-        struct inventory_file *file = &d->files[index];
-        *file = (struct inventory_file){.content = prng_u64(&d->prng),
-                                        .size = index % INLINE_EVERY == 0 ? INLINE_SIZE : CHUNKED_SIZE,
-                                        .has_name = true,
-                                        .has_content = true};
-        snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
-                 index);
-        struct user_request put = {.kind = USER_PUT, .content = file->content, .size = file->size};
-        memcpy(put.name, file->name, sizeof(put.name));
-        if (!console_require(d, put)) {
+        if (!console_require(d, add_file(d))) {
             return false;
         }
     }
     return true;
 }
 
-struct digest inventory_chunk(const struct inventory_file *file) {
+static void put_ended(void *ctx, const struct user_result *result) {
+    struct inventory_file *file = ctx;
+    file->is_unacknowledged = result->status != 0;
+    if (result->status == 0 && !file->spans_loss) {
+        file->has_name = file->has_content = true;
+    }
+}
+
+void inventory_begin_puts(struct disaster *d) {
+    for (int i = 0; i < BACKGROUND_PUTS && d->has_writers && d->file_count < BACKGROUND_FILES_MAX; i++) {
+        const uint32_t host = console_host(d);
+        if (host == 0) {
+            return;
+        }
+        const struct user_request put = add_file(d);
+        struct inventory_file *file = &d->files[d->file_count - 1];
+        file->has_name = false;
+        file->is_unacknowledged = true;
+        user_call(sim_host(d->stage.swarm.sim, host), &put, put_ended, file);
+    }
+}
+
+bool inventory_copy_files(struct disaster *d) {
+    const uint32_t count = d->file_count;
+    for (struct inventory_file *original = d->files; original < d->files + count; original++) {
+        struct user_request request = {.kind = USER_COPY};
+        if (original->size <= INLINE_MAX || strncmp(original->name, INVENTORY_PLAIN, strlen(INVENTORY_PLAIN)) != 0) {
+            continue;
+        }
+        CHECK(d->file_count < INVENTORY_MAX);
+        struct inventory_file *copy = &d->files[d->file_count++];
+        *copy = *original;
+        snprintf(copy->name, sizeof(copy->name), INVENTORY_PLAIN "/copy %" PRIu32, d->file_count);
+        memcpy(request.name, original->name, sizeof(request.name));
+        memcpy(request.after, copy->name, sizeof(request.after));
+        original->is_unwanted = true;
+        if (!console_require(d, request)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void removal_ended(void *ctx, const struct user_result *result) {
+    (void)ctx;
+    (void)result;
+}
+
+void inventory_remove_originals(struct disaster *d) {
+    for (const struct inventory_file *file = d->files; file < d->files + d->file_count; file++) {
+        struct user_request request = {.kind = USER_REMOVE, .now = true, .timeout_us = STAGE_CALL_US};
+        memcpy(request.name, file->name, sizeof(request.name));
+        if (file->is_unwanted) {
+            user_call(sim_host(d->stage.swarm.sim, console_host(d)), &request, removal_ended, NULL);
+        }
+    }
+}
+
+struct digest inventory_chunk(const struct inventory_file *file, uint64_t offset) {
+    const size_t size = MIN(file->size - offset, CHUNK_PLAIN_MAX);
     struct digest digest;
-    uint8_t *stored = malloc(CHUNK_HEADER_SIZE + file->size);
+    uint8_t *stored = malloc(CHUNK_HEADER_SIZE + size);
     CHECK(stored);
-    chunk_header_encode(stored, 0, file->size);
-    content_fill(file->content, 0, stored + CHUNK_HEADER_SIZE, file->size);
-    digest_of(stored, CHUNK_HEADER_SIZE + file->size, &digest);
+    chunk_header_encode(stored, 0, size);
+    content_fill(file->content, offset, stored + CHUNK_HEADER_SIZE, size);
+    digest_of(stored, CHUNK_HEADER_SIZE + size, &digest);
     free(stored);
     return digest;
 }
@@ -84,12 +155,15 @@ static void read_names(struct disaster *d, struct sim_host *host) {
     free(chunks);
 }
 
-static bool can_rebuild_chunk(struct swarm *w, const struct inventory_file *file) {
-    const struct digest digest = inventory_chunk(file);
+bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file) {
+    bool is_rebuilt = true;
     uint8_t *chunk = malloc(CHUNK_STORED_MAX);
     size_t size;
     CHECK(chunk);
-    const bool is_rebuilt = holdings_rebuild(w, &digest, chunk, &size);
+    for (uint64_t offset = 0; is_rebuilt && offset < file->size; offset += CHUNK_PLAIN_MAX) {
+        const struct digest digest = inventory_chunk(file, offset);
+        is_rebuilt = holdings_rebuild(&d->stage.swarm, &digest, chunk, &size);
+    }
     free(chunk);
     return is_rebuilt;
 }
@@ -99,13 +173,14 @@ void inventory_assess(struct disaster *d) {
     uint32_t whole = 0;
     for (uint32_t i = 0; i < d->file_count; i++) {
         d->files[i].has_name = false;
+        d->files[i].spans_loss = true;
     }
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
         read_names(d, sim_host(w->sim, host));
     }
     for (uint32_t i = 0; i < d->file_count; i++) {
         struct inventory_file *file = &d->files[i];
-        file->has_content = file->size <= INLINE_MAX ? file->has_name : can_rebuild_chunk(w, file);
+        file->has_content = file->size <= INLINE_MAX ? file->has_name : inventory_can_rebuild(d, file);
         whole += file->has_name && file->has_content;
     }
     d->stage.result->lost_files = d->file_count - whole;
@@ -158,6 +233,9 @@ bool inventory_needs_rescue(struct disaster *d) {
 
 /* Returns the rule that the loss of this file violates, or NULL. */
 static const char *judge_loss(const struct disaster *d, const struct inventory_file *file) {
+    if (file->is_unwanted && d->response.status == ERR_NOT_FOUND) {
+        return NULL;
+    }
     if (file->has_name && file->has_content && !d->has_forked) {
         return "had survived on the disks, and is lost";
     }
@@ -170,7 +248,7 @@ static const char *judge_loss(const struct disaster *d, const struct inventory_f
     if (file->has_name) {
         return "has vanished, and no report has named it";
     }
-    return d->has_consented ? NULL : "has vanished without the operator's consent";
+    return d->has_consented || file->is_unacknowledged ? NULL : "has vanished without the operator's consent";
 }
 
 static bool check_file(struct disaster *d, const struct inventory_file *file) {

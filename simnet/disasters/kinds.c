@@ -9,6 +9,11 @@
 #define HALF (PRNG_MILLION / 2)
 #define LEAF_ROWS 20
 #define LATER_FILES 12
+#define PUT_US (40 * (uint64_t)SIM_MS)
+#define MOVE_US (200 * (uint64_t)SIM_MS)
+#define LATE_OUT_MS 120000
+#define DISTURBANCES_MAX 3
+#define SECOND_LOSS_NODES_MIN 6
 #define DURABLE_SECONDS 20 /* The states of all running replicas then have the earlier files. */
 #define MOMENT_BITS_MAX 24 /* In microseconds: about 17 seconds. */
 
@@ -23,19 +28,26 @@ static void switch_off(struct disaster *d, uint32_t host) {
 static void destroy_disk(struct disaster *d, uint32_t host) {
     console_log(d, "the disk of host %" PRIu32 " dies", host);
     sim_host_crash(sim_host(d->stage.swarm.sim, host), SIM_CRASH_POWER);
+    if (d->revival.host == 0 && prng_chance(&d->prng, HALF / 2)) {
+        revival_keep_disk(d, host);
+    }
     swarm_wipe_host(&d->stage.swarm, host);
 }
 
-/* The steps of a change take from milliseconds to seconds, so every order of magnitude is equally likely. A node at its
- * capacity limit draws the change out, as much data would. */
+/* The steps of a change take from milliseconds to seconds, so every order of magnitude is equally likely. */
+static bool wait_a_moment(struct disaster *d) {
+    const uint64_t limit_us = UINT64_C(1) << prng_range(&d->prng, MOMENT_BITS_MAX / 2, MOMENT_BITS_MAX);
+    return stage_run_until(&d->stage, prng_below(&d->prng, limit_us), NULL, NULL);
+}
+
+/* A node at its capacity limit draws a change out, as much data would. */
 static bool destroy_disk_soon(struct disaster *d) {
     if (prng_chance(&d->prng, HALF)) {
         const uint32_t host = console_host(d);
         console_log(d, "host %" PRIu32 " reaches its capacity", host);
         sim_disk_allow(sim_host(d->stage.swarm.sim, host), 0);
     }
-    const uint64_t limit_us = UINT64_C(1) << prng_range(&d->prng, MOMENT_BITS_MAX / 2, MOMENT_BITS_MAX);
-    if (!stage_run_until(&d->stage, prng_below(&d->prng, limit_us), NULL, NULL)) {
+    if (!wait_a_moment(d)) {
         return false;
     }
     destroy_disk(d, console_host(d));
@@ -83,6 +95,17 @@ static void shape_small(struct prng *prng, struct swarm_options *out) {
     out->replicas = (unsigned)prng_range(prng, 1, 3);
 }
 
+static void shape_six(struct prng *prng, struct swarm_options *out) {
+    (void)prng;
+    out->nodes = 6;
+    out->out_after_ms = LATE_OUT_MS;
+}
+
+static void shape_five(struct prng *prng, struct swarm_options *out) {
+    out->nodes = (uint32_t)prng_range(prng, 6, 7);
+    out->replicas = (unsigned)prng_range(prng, 4, 5);
+}
+
 static void shape_three(struct prng *prng, struct swarm_options *out) {
     (void)prng;
     out->nodes = 3;
@@ -109,8 +132,72 @@ static bool strike_disks(struct disaster *d) {
     if (!store_later_files(d)) {
         return false;
     }
+    d->has_writers = prng_chance(&d->prng, HALF);
+    inventory_begin_puts(d);
+    if (!stage_run_until(&d->stage, prng_below(&d->prng, PUT_US), NULL, NULL)) {
+        return false;
+    }
     for (uint64_t left = prng_range(&d->prng, 2, 2 + d->stage.founders / 6); left > 0; left--) {
         destroy_disk(d, console_host(d));
+    }
+    return true;
+}
+
+/* An arc's only survivor has missed the references of copies. The release of their originals waits for its rescue. */
+static bool strike_stale(struct disaster *d) {
+    struct swarm *w = &d->stage.swarm;
+    const uint32_t group = (uint32_t)prng_range(&d->prng, 1, w->raft_checker->groups - 1);
+    const struct raft_config config = *checker_config(w->raft_checker, group);
+    switch_off(d, copies_host(w, config.replicas[0].node));
+    if (!inventory_copy_files(d) || !console_wait(d, DURABLE_SECONDS)) {
+        return false;
+    }
+    for (uint32_t i = 1; i < config.count; i++) {
+        destroy_disk(d, copies_host(w, config.replicas[i].node));
+    }
+    inventory_remove_originals(d);
+    return true;
+}
+
+/* The groups are replacing the first dead disks when another one dies, so some have joint configurations. */
+static bool strike_in_turn(struct disaster *d) {
+    const uint32_t host = console_host(d);
+    const struct user_request removal = {.kind = USER_MEMBER,
+                                         .action = CLIENT_DISMISS,
+                                         .member = swarm_node(&d->stage.swarm, host)->number,
+                                         .force = true};
+    d->has_writers = true;
+    destroy_disk(d, host);
+    if (!console_require(d, removal)) {
+        return false;
+    }
+    for (int i = 0; i < 2; i++) {
+        inventory_begin_puts(d);
+        if (!stage_run_until(&d->stage, prng_below(&d->prng, MOVE_US), NULL, NULL)) {
+            return false;
+        }
+        destroy_disk(d, console_host(d));
+    }
+    return true;
+}
+
+bool disaster_disturb_rescue(struct disaster *d) {
+    for (uint64_t left = prng_range(&d->prng, 0, DISTURBANCES_MAX); left > 0; left--) {
+        inventory_begin_puts(d);
+        if (!wait_a_moment(d)) {
+            return false;
+        }
+        const uint32_t host = console_host(d);
+        if (host == 0) {
+            return true;
+        }
+        if (d->rescues == 1 && d->stage.founders >= SECOND_LOSS_NODES_MIN && prng_chance(&d->prng, HALF / 4)) {
+            destroy_disk(d, host);
+            inventory_assess(d);
+            return true;
+        }
+        switch_off(d, host);
+        sim_host_start(sim_host(d->stage.swarm.sim, host));
     }
     return true;
 }
@@ -151,7 +238,7 @@ static bool strike_coding_change(struct disaster *d) {
 
 static bool strike_chunks(struct disaster *d) {
     for (uint64_t left = prng_range(&d->prng, 2, 6); left > 0; left--) {
-        const struct digest chunk = inventory_chunk(&d->files[prng_below(&d->prng, d->file_count)]);
+        const struct digest chunk = inventory_chunk(&d->files[prng_below(&d->prng, d->file_count)], 0);
         for (uint32_t host = 1; host <= d->stage.founders; host++) {
             (void)sim_disk_rot(sim_host(d->stage.swarm.sim, host), &chunk, prng_u64(&d->prng));
         }
@@ -228,9 +315,11 @@ static bool strike_sole_voter(struct disaster *d) {
 }
 
 static const struct disaster_kind kinds[] = {
-    {"dead-disks", shape_large, strike_disks, .is_drawn = true},
-    {"dead-majority", shape_small, strike_disks, .is_drawn = true},
-    {"dead-root", shape_one_arc, strike_root, .is_drawn = true},
+    {"dead-disks", shape_large, strike_disks, .is_drawn = true, .loses_quorums = true},
+    {"dead-majority", shape_small, strike_disks, .is_drawn = true, .loses_quorums = true},
+    {"dead-root", shape_one_arc, strike_root, .is_drawn = true, .loses_quorums = true},
+    {"dead-stale", shape_six, strike_stale, .is_drawn = true},
+    {"dead-in-turn", shape_five, strike_in_turn, .is_drawn = true},
     {"role-change", shape_three, strike_role_change, .is_drawn = true},
     {"coding-change", shape_three, strike_coding_change, .is_drawn = true},
     {"rotten-chunks", shape_small, strike_chunks, .is_drawn = true},

@@ -1,12 +1,15 @@
 /* The obedient operator. It does what the status and the refusals advise, and nothing else. Beyond their text, it knows
  * only which machines can still be switched on. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/groups/recovery/heir.h"
 #include "simnet/disasters/combine.h"
 #include "simnet/disasters/internal.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/swarm/copies.h"
 
 #define ROUNDS_MAX 40
@@ -156,6 +159,44 @@ static enum action_outcome combine_directories(struct disaster *d, const struct 
     return taken_if(stage_start_node(&d->stage, 1));
 }
 
+/* Runs the command at the end of the dry run's report. */
+static enum action_outcome abandon_nodes(struct disaster *d, uint32_t host) {
+    struct client_message request = {.kind = CLIENT_ABANDON};
+    console_log(d, "operator: shoal abandon");
+    if (!console_call(d, host, &request, NULL)) {
+        return ACTION_FAILED;
+    }
+    if (console_remedy_in(d->response.message) == REMEDY_RUN_THERE) {
+        host = copies_host(&d->stage.swarm, (uint32_t)strtoul(strrchr(d->response.message, ' '), NULL, 10));
+        if (!console_call(d, host, &request, NULL)) {
+            return ACTION_FAILED;
+        }
+    }
+    if (d->response.status != 0) {
+        return ACTION_NONE;
+    }
+    if (!inventory_needs_rescue(d)) {
+        return taken_if(stage_fail(&d->stage, "a rescue is offered, although every group has a quorum"));
+    }
+    char *at = strstr(d->response.message, "--yes");
+    CHECK(at);
+    for (at += strlen("--yes"); *at != '\0';) {
+        request.u.abandon.nodes[request.u.abandon.count++] = (uint32_t)strtoul(at, &at, 10);
+    }
+    request.u.abandon.confirms = true;
+    d->has_consented = d->stage.swarm.raft_checker->allows_heirs = true;
+    d->rescues++;
+    inventory_begin_puts(d);
+    return taken_if(console_call(d, host, &request, NULL) && disaster_disturb_rescue(d));
+}
+
+static enum action_outcome run_rescue(struct disaster *d, const struct remedy *remedy) {
+    if (remedy->in_place) {
+        return abandon_nodes(d, console_host(d));
+    }
+    return combine_directories(d, remedy);
+}
+
 static bool advises(const struct swarm_verdict *verdict, enum remedy_kind kind) {
     for (uint32_t i = 0; i < verdict->count; i++) {
         if (verdict->reasons[i].advice.kind == kind) {
@@ -227,7 +268,21 @@ static enum action_outcome remove_reported_files(struct disaster *d, const struc
     return outcome;
 }
 
+/* Whether the kept disk's member is gone, no rescue runs, and its machine is unused. */
+static bool is_abandoned(struct disaster *d) {
+    const struct groups *g = node_groups(swarm_node(&d->stage.swarm, console_host(d))->node);
+    for (uint32_t node = groups_next_member(g, 0); node != 0; node = groups_next_member(g, node)) {
+        if (copies_host(&d->stage.swarm, node) == 0) {
+            return false;
+        }
+    }
+    return !groups_rescue_runs(g) && !swarm_node(&d->stage.swarm, d->revival.host)->belongs;
+}
+
 static enum action_outcome remove_lost_files(struct disaster *d, const struct remedy *remedy) {
+    if (d->revival.host != 0 && d->rescues > 0 && is_abandoned(d)) {
+        return taken_if(revival_play(d));
+    }
     if (!console_list_lost(d)) {
         return ACTION_FAILED;
     }
@@ -242,17 +297,17 @@ static const struct obedient_action {
     bool starts_nodes; /* `act` is then the alternative for nodes that are lost. */
     enum action_outcome (*act)(struct disaster *d, const struct remedy *remedy);
 } actions[REMEDY_KINDS] = {
-    [REMEDY_START_QUORUM] = {.starts_nodes = true, .act = combine_directories},
-    [REMEDY_START_OTHERS] = {.starts_nodes = true, .act = combine_directories},
+    [REMEDY_START_QUORUM] = {.starts_nodes = true, .act = run_rescue},
+    [REMEDY_START_OTHERS] = {.starts_nodes = true, .act = run_rescue},
     [REMEDY_START_SHARD_HOLDERS] = {.starts_nodes = true},
     [REMEDY_START_OR_AWAIT_OUT] = {.starts_nodes = true},
-    [REMEDY_START_OR_READDRESS] = {.starts_nodes = true, .act = combine_directories},
+    [REMEDY_START_OR_READDRESS] = {.starts_nodes = true, .act = run_rescue},
     [REMEDY_START_OR_REPLACE] = {.starts_nodes = true, .act = replace_node},
     [REMEDY_START_OR_REMOVE] = {.starts_nodes = true, .act = remove_node},
-    [REMEDY_START_OR_COMBINE] = {.starts_nodes = true, .act = combine_directories},
+    [REMEDY_START_OR_RESCUE] = {.starts_nodes = true, .act = run_rescue},
     [REMEDY_RESTORE_QUORUM] = {.starts_nodes = true},
     [REMEDY_REPAIR_OR_FORCE] = {.act = force_removal},
-    [REMEDY_COMBINE] = {.act = combine_directories},
+    [REMEDY_RESCUE] = {.act = run_rescue},
     [REMEDY_COMBINE_NOW] = {.act = combine_directories},
     [REMEDY_AWAIT_REPAIR] = {.act = repair_unless_chunks_are_lost},
     [REMEDY_REPLACE_UNREADABLE] = {.act = remove_reported_files},
@@ -321,6 +376,7 @@ bool obedient_recover(struct disaster *d) {
             console_log(d, "the verdict is ok");
             return true;
         }
+        inventory_begin_puts(d);
         if (follow_verdict(d, &verdict) == ACTION_FAILED) {
             return false;
         }

@@ -157,7 +157,7 @@ static const char *commit_config(struct ledger *l, const struct raft_entry *e) {
     if (raft_config_decode(e->data, e->size, e->index, &next) != 0) {
         return "a configuration is committed that cannot be decoded";
     }
-    const char *violation = l->rescued ? NULL : check_step(ledger_config(l), &next);
+    const char *violation = l->rescued || e->index == l->forced ? NULL : check_step(ledger_config(l), &next);
     l->rescued = false;
     push_config(l, &next);
     return violation;
@@ -251,18 +251,14 @@ const char *ledger_complete(const struct ledger *l, uint64_t term, const struct 
 }
 
 const char *ledger_holder(struct ledger *l, uint64_t replica, uint32_t host) {
-    CHECK(replica > 0 && replica <= LEDGER_ENTRIES_MAX);
-    if (replica > l->holder_count) {
-        uint64_t count = replica + 16;
-        l->holders = realloc(l->holders, count * sizeof(*l->holders));
-        CHECK(l->holders);
-        memset(&l->holders[l->holder_count], 0, (count - l->holder_count) * sizeof(*l->holders));
-        l->holder_count = count;
+    CHECK(replica > 0);
+    for (uint64_t i = l->holder_count; i-- > 0;) {
+        if (l->holders[i].replica == replica) {
+            return l->holders[i].host == host ? NULL : "a replica id is on two nodes";
+        }
     }
-    uint32_t *holder = &l->holders[replica - 1];
-    if (*holder != 0 && *holder != host) {
-        return "a replica id is on two nodes";
-    }
-    *holder = host;
+    l->holders = realloc(l->holders, (l->holder_count + 1) * sizeof(*l->holders));
+    CHECK(l->holders);
+    l->holders[l->holder_count++] = (struct ledger_holder){replica, host};
     return NULL;
 }

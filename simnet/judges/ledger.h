@@ -35,7 +35,11 @@ struct ledger {
     uint64_t committed; /* The highest committed index. */
     struct ledger_leader *leaders;
     size_t leader_count, leader_capacity;
-    uint32_t *holders; /* Host of each replica, indexed by id - 1; 0 if not seen. */
+    struct ledger_holder {
+        uint64_t replica;
+        uint32_t host;
+    } * holders;
+    uint64_t forced; /* The index of a configuration that an heir has appended, and which may change any voters. */
     uint64_t holder_count;
     struct raft_config *configs; /* Committed configurations, in order. */
     size_t config_count, config_capacity;

@@ -11,6 +11,7 @@
 #include "node/machine/machine.h"
 #include "node/store/store.h"
 #include "node/store/store_report.h"
+#include "node/wire/rescue.h"
 #include "simnet/judges/base_format.h"
 #include "simnet/swarm/programs.h"
 #include "simnet/judges/quorum.h"
@@ -370,7 +371,7 @@ static const char *check_pending_configs(const struct ledger *l, const struct ra
     uint32_t configs = 0;
     for (uint64_t i = last; i > l->committed; i--) {
         const struct raft_entry *e = raft_entry_at(r, i);
-        configs += e && e->kind == RAFT_ENTRY_CONFIG;
+        configs += e && e->kind == RAFT_ENTRY_CONFIG && i != l->forced;
     }
     return configs <= 1 ? NULL : "a log holds two configurations that are not committed";
 }
@@ -531,6 +532,34 @@ bool checker_has_committed(struct raft_checker *w, uint32_t host, uint32_t group
 
 /* ---- the check after each step ----------------------------------------------------------------------------------- */
 
+/* Forgets the entries that an heir lacks. No survivor with a state may have known them as committed. A second heir of
+ * the same era gets no such exception. */
+static const char *admit_heir(struct raft_checker *w, uint32_t host, uint32_t group, const struct raft_status *st,
+                              const struct raft *r) {
+    struct ledger *l = &w->ledgers[group];
+    struct checker_view *v = &w->hosts[host - 1].views[group];
+    uint64_t kept = st->first - 1;
+    while (kept < l->committed && kept < st->last &&
+           raft_entry_at(r, kept + 1)->term == l->slots[kept].committed->term) {
+        kept++;
+    }
+    for (uint32_t other = 1; other <= w->swarm->count; other++) {
+        const bool is_ahead = swarm_node(w->swarm, other)->ready && w->hosts[other - 1].views[group].commit > kept;
+        if (is_ahead && checker_state_good(w, other, group)) {
+            return "an heir lacks an entry that a survivor has committed";
+        }
+    }
+    ledger_cut(l, kept, st->term - 1);
+    l->forced = raft_config(r)->index;
+    w->tables[group] = (struct checker_tables){0};
+    v->last = 0;
+    return NULL;
+}
+
+static bool is_new_heir(const struct raft_checker *w, uint32_t group, const struct raft *r) {
+    return w->allows_heirs && rescue_era_of(raft_config(r)) > rescue_era_of(checker_config(w, group));
+}
+
 static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now) {
     struct ledger *l = &w->ledgers[group];
     struct checker_view *v = &w->hosts[host - 1].views[group];
@@ -543,6 +572,9 @@ static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, c
     raft_base(r, &base, &base_term, &config);
     const char *wrong = check_hard(v, &hard);
     v->hard = hard;
+    if (!wrong && st.role == RAFT_FOLLOWER && st.leader == 0 && is_new_heir(w, group, r)) {
+        wrong = admit_heir(w, host, group, &st, r);
+    }
     if (!wrong && base != v->base) {
         /* Only a replica with a snapshot is bound to its host. Until then its id may be forged. */
         uint32_t original = swarm_node(w->swarm, host)->clone_of;
@@ -568,7 +600,8 @@ void checker_check_host(struct raft_checker *w, uint32_t host) {
     const struct node *node = swarm_node(w->swarm, host)->node;
     struct checker_host *h = &w->hosts[host - 1];
     const struct groups *g = node ? node_groups(node) : NULL;
-    if (!g || w->is_suspended || groups_steps(g) == h->steps || w->swarm->failure[0] != '\0') {
+    if (!g || host == w->revived_host || w->is_suspended || groups_steps(g) == h->steps ||
+        w->swarm->failure[0] != '\0') {
         return;
     }
     h->steps = groups_steps(g);
@@ -678,7 +711,7 @@ void checker_sample(struct raft_checker *w) {
     for (uint32_t host = 1; host <= w->swarm->count; host++) {
         uint64_t index;
         struct digest digest;
-        if (swarm_node(w->swarm, host)->repairs) {
+        if (swarm_node(w->swarm, host)->repairs || host == w->revived_host) {
             continue; /* Its state changes without log entries. */
         }
         if (is_due(w, host, group) && read_table(w, host, group, &index, &digest) && index > 0) {

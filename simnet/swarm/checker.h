@@ -80,6 +80,8 @@ struct raft_checker {
     uint32_t next_table;           /* The next group for checker_sample. */
     uint64_t lost_us;              /* Time of the last checker_lost, or 0. */
     bool is_suspended;             /* A disaster has forked the logs, so violations are expected. */
+    bool allows_heirs;             /* An operator has confirmed a rescue in place. */
+    uint32_t revived_host;         /* It runs from a disk that such a rescue has given up, so its logs may differ. */
     /* Optional. Called when a committed configuration promotes a learner. */
     void (*promoted)(void *ctx, uint32_t group, uint32_t node);
     void (*configured)(void *ctx, uint32_t group); /* Optional. Called for each committed configuration. */

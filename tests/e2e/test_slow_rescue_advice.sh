@@ -27,7 +27,7 @@ for lost in 1 2 3; do
 done
 kill_nodes "$lost"
 
-advises_rescue='.verdict.reasons[0].remedy | test("shoal rescue -d NEW_DIR --from")'
+advises_rescue='.verdict.reasons[0].remedy | test("shoal abandon")'
 wait_for 60 "the advice for a dead node" shows "$first" "$advises_rescue"
 refused 1 'no removal restores a quorum' "the refusal does not advise --force" shoal "$first" remove "$lost"
 expect 0 "a forced removal" shoal "$first" remove --force "$lost"
@@ -37,11 +37,9 @@ wait_for 60 "the cause and the advice after the removal" shows "$first" \
 shows "$first" '[.verdict.reasons[].remedy, .tolerance.remedy] | all(test("^wait") | not)' ||
     fail "the status advises to wait: $(shoal "$first" status)"
 
-stop_node "$first"
-stop_node "$second"
-expect 0 "the advised rescue" shoal 4 rescue --from "$work/$first" "$work/$second" --yes
-start 4
+expect 0 "the advised rescue" shoal "$first" abandon --yes
+wait_for 120 "the verdict ok" says "$second" 0 '^ok'
 for i in $(seq 30); do
-    same 4 "docs/$i" "$work/in/$i" || fail "docs/$i is not back"
+    same "$second" "docs/$i" "$work/in/$i" || fail "docs/$i is not back"
 done
 ok "every file is back"

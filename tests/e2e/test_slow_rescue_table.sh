@@ -131,6 +131,13 @@ moved() {
     follow 2
 }
 
+lost_nodes() {
+    prepare 3
+    kill_nodes 2 3
+    await_message 1
+    follow 1 's/$/ 2 3/'
+}
+
 several_directories() {
     prepare 4
     kill_nodes 3 4
@@ -181,6 +188,7 @@ while IFS='|' read -r message command <&3; do
     'shoal lost') file_data ;;
     'reached no other node') addresses ;;
     'waits for confirmation') moved ;;
+    'shoal abandon') lost_nodes ;;
     'permanently lost') several_directories ;;
     unavailable) one_directory ;;
     'old copies'*) old_copies ;;

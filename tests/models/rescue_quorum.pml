@@ -8,16 +8,18 @@
  * without a survivor is the case of two empty logs.
  *
  * Assumptions: all survivors know the same consent, and an append delivers the leader's whole log. Left out: joint
- * configurations, and a second loss during the rescue. */
+ * configurations, and a second loss during the rescue.
+ *
+ * The node freezes a replica only towards the lost majority. rescue_census.pml covers the survivors among themselves. */
 #include "rules.pml"
 
-#define RULE_REPORT_FREEZES_REPLICA 1
-#define RULE_FREEZE_IS_DURABLE 2
-#define RULE_CENSUS_AWAITS_ALL 3
-#define RULE_TERM_OUTRANKS_INDEX 4
-#define RULE_LOWEST_NODE_WINS_TIE 5
-#define RULE_OLD_ERA_REFUSED 6
-#define RULE_ERA_RAISES_REVISIONS 7
+#define RULE_REPORT_FREEZES_REPLICA 1        /* begin_report */
+#define RULE_FREEZE_IS_DURABLE 2             /* table_durable */
+#define RULE_CENSUS_AWAITS_ALL 3             /* report_received */
+#define RULE_TERM_OUTRANKS_INDEX 4           /* has_newer_log */
+#define RULE_LOWEST_NODE_WINS_TIE 5          /* is_better_heir */
+#define RULE_OLD_ERA_REFUSED 6               /* forced_config */
+#define RULE_ERA_RAISES_REVISIONS 7          /* arc_rescue */
 
 #define GONE 2
 #define LOG_MAX 3

@@ -8,12 +8,12 @@
  * and so needs the same walk. */
 #include "rules.pml"
 
-#define RULE_SWEEP_AWAITS_WALKS 1
-#define RULE_RELEASE_AWAITS_WALKS 2
-#define RULE_EVERY_GROUP_WALKS 3
-#define RULE_OLD_ERA_PUT_REFUSED 4
-#define RULE_HOLD_IS_DURABLE 5
-#define RULE_MISSING_CHUNK_KEEPS_REFERENCE 6
+#define RULE_SWEEP_AWAITS_WALKS 1            /* check_references */
+#define RULE_RELEASE_AWAITS_WALKS 2          /* groups_lacks_references */
+#define RULE_EVERY_GROUP_WALKS 3             /* are_all_walked */
+#define RULE_OLD_ERA_PUT_REFUSED 4           /* machine_put_is_void */
+#define RULE_HOLD_IS_DURABLE 5               /* root_abandon */
+#define RULE_MISSING_CHUNK_KEEPS_REFERENCE 6 /* add_references */
 
 #define BIT(n) (1 << (n))
 

@@ -73,6 +73,16 @@ void roster_change(struct roster *r, const struct client_message *m, roster_chan
     done(ctx, ERR_UNAVAILABLE, "");
 }
 
+void roster_abandon(struct roster *r, const struct client_abandon *request, roster_changed_cb *done, void *ctx) {
+    (void)r;
+    (void)request;
+    done(ctx, ERR_UNAVAILABLE, "");
+}
+
+void roster_repeat_walks(struct roster *r) {
+    (void)r;
+}
+
 void roster_set_replicas(struct roster *r, uint32_t count, bool dry_run, roster_replicas_cb *done, void *ctx) {
     (void)r;
     (void)count;

@@ -244,9 +244,9 @@ static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, st
         phrase_add(out->problem, ", and ");
         phrase_nodes(out->problem, down);
         phrase_plural(out->problem, down.count, " is unreachable", " are unreachable");
-        out->advice = (struct remedy){.kind = REMEDY_START_OR_COMBINE, .nodes = down};
+        out->advice = (struct remedy){.kind = REMEDY_START_OR_RESCUE, .nodes = down};
     } else {
-        out->advice.kind = is_unavailable(s) ? REMEDY_COMBINE : REMEDY_AWAIT_REBUILD;
+        out->advice.kind = is_unavailable(s) ? REMEDY_RESCUE : REMEDY_AWAIT_REBUILD;
     }
     return true;
 }
@@ -425,7 +425,7 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
         out->advice = (struct remedy){.kind = REMEDY_START_QUORUM, .nodes = list_members(s, is_absent)};
     } else if (facts_find(s->facts, FACT_STRANDED, 0)) {
         phrase_add(out->problem, ", because too many replicas were on nodes that have been removed");
-        out->advice.kind = REMEDY_COMBINE;
+        out->advice.kind = REMEDY_RESCUE;
     } else {
         out->advice.kind = REMEDY_AWAIT_LEADER;
     }
@@ -436,13 +436,18 @@ static bool lacks_quorum(const struct swarm_seen *s) {
     return is_unavailable(s) || facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0);
 }
 
+static bool reason_rescue(const struct swarm_seen *s, struct verdict_reason *out) {
+    phrase_add(out->problem, "a rescue is checking the files of the arcs that had lost their quorum");
+    return largest_value(s, FACT_RESCUE) > 0;
+}
+
 static bool reason_root(const struct swarm_seen *s, struct verdict_reason *out) {
     if (is_unavailable(s) || !facts_find(s->facts, FACT_NO_ROOT_QUORUM, 0)) {
         return false;
     }
     phrase_add(out->problem, "the member table has no quorum, so no node can join, leave or be replaced");
     out->advice.nodes = list_members(s, is_absent);
-    out->advice.kind = out->advice.nodes.count > 0 ? REMEDY_START_OR_COMBINE : REMEDY_COMBINE;
+    out->advice.kind = out->advice.nodes.count > 0 ? REMEDY_START_OR_RESCUE : REMEDY_RESCUE;
     return true;
 }
 
@@ -815,6 +820,7 @@ static const struct verdict_row {
     enum remedy_kind remedy; /* `describe` may choose another */
 } rows[] = {
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
+    {.name = "rescue", .state = VERDICT_DEGRADED, .describe = reason_rescue, .remedy = REMEDY_AWAIT_RESCUE},
     {.name = "unreadable",
      .state = VERDICT_DEGRADED,
      .describe = reason_unreadable,
@@ -908,6 +914,8 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
         phrase_plural(out->problem, count, row->one, row->many);
         out->advice.nodes = list_members(s, row->is);
     }
+    /* A node that has lost writes cannot report to the census of a rescue in place. */
+    out->advice.in_place = facts_find(s->facts, FACT_RESCUE, 0) && !facts_find(s->facts, FACT_LOST_WRITES, 0);
     remedy_print(out->remedy, out->advice);
     return true;
 }

@@ -21,6 +21,7 @@
 #include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/recovery/heir.h"
 
 #define INQUIRY_MS 2500         /* Deadline; shorter than the requester's timeout. */
 #define INQUIRY_REQUEST_MS 1000 /* Timeout of one request. */
@@ -47,6 +48,7 @@ struct queried_node {
     uint64_t request;
     uint64_t term, index;
     uint32_t voters; /* Number of voters in its configuration. */
+    uint32_t era;    /* That of its configuration. */
     struct digest config;
 };
 
@@ -249,6 +251,21 @@ static bool confirmed_by_sole_voter(const struct inquiry *q) {
     return false;
 }
 
+/* Returns whether an heir has left the replica out. Its log may be shorter, and the voters that could confirm it are
+ * lost, so the rescue in the member table is the second source. */
+static bool confirmed_by_heir(const struct inquiry *q) {
+    const struct groups *g = q->replica->groups;
+    const uint32_t own_era = rescue_era_of(raft_config(q->replica->raft));
+    for (uint32_t i = 0; groups_rescue_runs(g) && !replica_is_blank(q->replica) && i < q->count; i++) {
+        const struct queried_node *queried = &q->nodes[i];
+        const bool is_later = queried->era > own_era && queried->era <= groups_rescue(g).begun;
+        if (is_later && !queried->holds && q->replica->id >> RESCUE_ID_SHIFT < queried->era) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns the highest term that enough nodes have reached, or 0 if too few have responded. */
 static uint64_t term_reached(const struct inquiry *q) {
     uint32_t needed = confirmations_needed(q);
@@ -347,7 +364,8 @@ static bool try_conclude(struct inquiry *q) {
     struct replica *r = q->replica;
     switch (q->about) {
     case INQUIRY_BELONGS:
-        if (confirmed_by_last_config(q) || confirmed_by_newer_config(q) || confirmed_by_sole_voter(q)) {
+        if (confirmed_by_last_config(q) || confirmed_by_newer_config(q) || confirmed_by_sole_voter(q) ||
+            confirmed_by_heir(q)) {
             conclude(q, INQUIRY_REMOVED);
             return true;
         }
@@ -389,6 +407,7 @@ static void note_config(struct inquiry *q, struct queried_node *queried, const s
     buf_release(&encoded);
 
     queried->index = config->index;
+    queried->era = rescue_era_of(config);
     queried->voters = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         if (votes(&config->replicas[i])) {
@@ -399,7 +418,8 @@ static void note_config(struct inquiry *q, struct queried_node *queried, const s
     queried->votes = own && votes(own);
     queried->holds = here && here->node == q->replica->groups->self;
     /* Absence shows a removal only if the configuration is newer, and had already assigned the replica's id. */
-    queried->gone = config->index > q->known.index && q->replica->id < config->next_id && !queried->holds;
+    const bool is_newer = config->index > q->known.index || queried->era > rescue_era_of(&q->known);
+    queried->gone = is_newer && q->replica->id < config->next_id && !queried->holds;
     queried->vouches = unknown_replica && unknown_replica->node == q->from;
 }
 

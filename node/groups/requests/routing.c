@@ -5,11 +5,15 @@
  * as leader. An implausibly high term or configuration index is refused, because it would block all correct updates. A
  * plausible but wrong route is dropped when its reporter, a local replica or the group's leader contradicts it. */
 #include "node/groups/internal.h"
+#include "node/groups/recovery/heir.h"
 
 static bool may_report_route(const struct groups *g, uint32_t group, uint32_t node) {
     const struct route *route = routes_get(g->routes, group);
     if (node == g->self || groups_places(g, group, node)) {
         return true;
+    }
+    if (groups_rescue_runs(g)) {
+        return true; /* Any node may have the heir. */
     }
     for (unsigned i = 0; i < route->count; i++) {
         if (route->nodes[i] == node) {
@@ -92,7 +96,7 @@ static void receive_route(struct groups *g, uint32_t group, const struct route *
     if (reported->leader == from && !may_report_route(g, group, from)) {
         g->routing.requested = false; /* The local table may be outdated, and the leader does not repeat it. */
     }
-    if (reported->leader == from && groups_places(g, group, from)) {
+    if (reported->leader == from && (groups_places(g, group, from) || groups_rescue_runs(g))) {
         yield_to_leader(g, group, reported);
     }
     groups_led_elsewhere(g, group, reported->leader);

@@ -75,6 +75,10 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         refuse(g, call, ERR_BUSY, r->group);
         return;
     }
+    if (r->group == g->rescue.walked_arc && command_may_return_version(req->bytes, req->size)) {
+        refuse(g, call, ERR_BUSY, r->group);
+        return;
+    }
     uint64_t tree = 0;
     const bool is_of_tree = command_is_of_tree(req->bytes, req->size, &tree);
     if (is_of_tree && !g->params.hooks.admits(g->params.hooks.ctx, r->group, tree)) {

@@ -69,6 +69,9 @@ static int check_version(const struct name_put *put, int *ret_status) {
     if (!command->u.put.is_inline) { /* An inline version has no references, so it cannot have been aborted. */
         TRY(machine_version_close(put->context, &command->u.put.name, &command->u.put.version, &closed));
     }
+    if (!closed) {
+        TRY(machine_put_is_void(put->context, command->u.put.since_ms, &closed));
+    }
     if (closed || machine_version_is_late(put->context, command->u.put.since_ms)) {
         *ret_status = ERR_ABORTED;
     }

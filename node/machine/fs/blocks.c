@@ -99,6 +99,9 @@ int fs_chunk_admit(struct fs_tree *tree, const struct fs_extent *extent, bool *r
     }
 
     *ret_gone = machine_version_is_late(tree->context, extent->since_ms);
+    if (!*ret_gone) {
+        TRY(machine_put_is_void(tree->context, extent->since_ms, ret_gone));
+    }
     if (*ret_gone) {
         return 0;
     }

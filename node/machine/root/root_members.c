@@ -185,6 +185,7 @@ static void put_joiner(const void *member, struct buf *out) {
     row.changed = 0;
     row.away_for_ms = row.away_until_ms = 0;
     row.tight_bounds = false;
+    row.rescue = (struct rescue_setting){0};
     member_row_encode(&row, out);
 }
 

@@ -69,6 +69,7 @@ int machine_settings_keep(struct apply_context *context, const struct member *no
     row->away_for_ms = now->away_for_ms;
     row->away_until_ms = now->away_until_ms;
     row->replicas = now->replicas;
+    row->rescue = now->rescue;
     row->role = now->role;
     row->tight_bounds = row->tight_bounds || now->tight_bounds;
     if (is_first_report && row->name[0] != '\0') {

@@ -267,7 +267,8 @@ TEST(every_remedy_fits_with_its_longest_fields) {
     const struct node_list nodes = {MEMBERS_MAX, {MEMBERS_MAX, MEMBERS_MAX, MEMBERS_MAX, MEMBERS_MAX}};
     for (enum remedy_kind kind = REMEDY_NONE + 1; kind < REMEDY_KINDS; kind++) {
         char text[PHRASE_SIZE] = "";
-        remedy_print(text, (struct remedy){kind, nodes, nodes, UINT64_MAX, UINT64_MAX, "log/, meta/ and chunks/"});
+        remedy_print(text,
+                     (struct remedy){kind, nodes, nodes, UINT64_MAX, UINT64_MAX, "log/, meta/ and chunks/", false});
         assert_in_range(strlen(text), 1, PHRASE_SIZE - 2);
         assert_null(strpbrk(text, "{|}"));
     }

@@ -2,6 +2,7 @@
 #include "crypto/identity.h"
 #include "crypto/ticket.h"
 #include "node/machine/rows/rows_internal.h"
+#include "node/wire/peer.h"
 #include "tests/unit/machine_world.h"
 
 #define START_MS 1000 /* the initial stamp of a world */
@@ -686,4 +687,52 @@ TEST(last_copy_corrupt_ticket_blocks_no_other, setup, teardown) {
     ticket_id(2, del.u.ticket.id);
     assert_int_equal(apply(w, del).status, 0);
     assert_int_equal(apply(w, del).status, ERR_NOT_FOUND);
+}
+
+static struct command abandon_second(uint32_t era) {
+    return (struct command){
+        .kind = COMMAND_ROOT_ABANDON,
+        .u.abandon = {{.bits = 4, .replicas = 3, .protocol = 12}, 1, era, {(const uint8_t *)"\0\0\0\2", 4}}};
+}
+
+TEST(test_only_the_latest_rescue_can_end, setup, teardown) {
+    struct world *w = *state;
+    struct command end = {.kind = COMMAND_ROOT_RESCUED, .u.abandon = {.node = 3, .era = 5}};
+    uint64_t epoch;
+    swarm_of(w, 3, &epoch);
+    epoch = apply(w, abandon_second(5)).epoch;
+    assert_int_equal(row_of(w, 2).state, MEMBER_GONE);
+    assert_int_equal(apply(w, abandon_second(0)).status, 0);
+    assert_int_equal(apply(w, set(member_numbered(1, MEMBER_UP))).status, 0);
+    assert_int_equal(row_of(w, 1).rescue.epoch, epoch);
+    assert_int_equal(apply(w, end).status, ERR_STALE);
+    end.u.abandon.era = 6;
+    assert_int_equal(apply(w, end).status, 0);
+    assert_int_equal(row_of(w, 3).rescue.ended, 6);
+}
+
+TEST(test_a_stale_heir_takes_the_members_that_it_has_missed, setup, teardown) {
+    struct world *w = *state;
+    struct command abandon = abandon_second(5);
+    struct member late = member_numbered(3, MEMBER_UP);
+    struct members *table;
+    struct buf encoded;
+    uint64_t epoch;
+    swarm_of(w, 2, &epoch);
+    late.changed = epoch; /* The heir has used this epoch for an entry that was never committed. */
+    assert_int_equal(members_new(&table), 0);
+    assert_int_equal(members_apply(table, &late, late.changed), 0);
+    buf_init(&encoded, PEER_BODY_MAX);
+    members_delta_encode(table, 4, 3, 0, &encoded);
+    abandon.u.abandon.table = (struct space_bytes){encoded.bytes, encoded.size};
+    assert_int_equal(apply(w, abandon).status, 0);
+    assert_int_equal(row_of(w, 3).changed, late.changed);
+    assert_true(row_of(w, 2).changed > late.changed);
+    assert_int_equal(apply(w, join(1, 4, 1)).status, ERR_AUTH);
+    assert_int_equal(apply(w, ticket_add(2, 1, EXPIRES_MS)).status, 0);
+    struct command next = join(2, 4, 1);
+    next.u.join.protocol_newest = 12;
+    assert_int_equal(apply(w, next).node, 4);
+    buf_release(&encoded);
+    members_free(table);
 }

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 19)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 23)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -185,6 +185,11 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_TICKET_ADD,
          .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
         {.kind = COMMAND_ERA_RAISE, .u.era = 3},
+        {.kind = COMMAND_ARC_RESCUE, .u.era = 3},
+        {.kind = COMMAND_PUTS_VOID, .u.void_ms = 70000},
+        {.kind = COMMAND_ROOT_RESCUED, .u.abandon = {.node = 2, .era = 3}},
+        {.kind = COMMAND_ROOT_ABANDON,
+         .u.abandon = {{.replicas = 3, .protocol = 12}, 2, 3, {(const uint8_t *)"\0\0\0\7", 4}}},
         {.kind = COMMAND_WITHDRAW, .u.withdrawn = COMMAND_FS},
         {.kind = COMMAND_SPACE_COMPACT, .u.compact = {{"x/y", 3}, 70000}},
         {.kind = COMMAND_SPACE_SET, .u.space_set = {.name = {"x/y", 3}, .trims = true, .history = {UINT64_MAX, 0, 9}}},
@@ -446,7 +451,11 @@ static void check_late_kind(const struct command *a, const struct command *b) {
         assert_true(a->u.compact.name.size == b->u.compact.name.size && a->u.compact.revision == b->u.compact.revision);
     } else if (a->kind == COMMAND_WITHDRAW) {
         assert_int_equal(a->u.withdrawn, b->u.withdrawn);
-    } else if (a->kind == COMMAND_ERA_RAISE) {
+    } else if (a->kind == COMMAND_PUTS_VOID) {
+        assert_int_equal(a->u.void_ms, b->u.void_ms);
+    } else if (a->kind == COMMAND_ROOT_ABANDON || a->kind == COMMAND_ROOT_RESCUED) {
+        assert_true(a->u.abandon.era == b->u.abandon.era && a->u.abandon.lost.size == b->u.abandon.lost.size);
+    } else if (a->kind == COMMAND_ERA_RAISE || a->kind == COMMAND_ARC_RESCUE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
         assert_int_equal(a->u.loaded.id.size, b->u.loaded.id.size);

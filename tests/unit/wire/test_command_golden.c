@@ -159,6 +159,13 @@ static void golden_space_commands(struct golden *g) {
         g, "withdraw",
         &(const struct command){.kind = COMMAND_WITHDRAW, .client = 7, .seq = 300, .u.withdrawn = COMMAND_FS});
     golden_command(g, "era-raise", &(const struct command){.kind = COMMAND_ERA_RAISE, .u.era = 300});
+    golden_command(g, "arc-rescue", &(const struct command){.kind = COMMAND_ARC_RESCUE, .u.era = 300});
+    golden_command(g, "puts-void", &(const struct command){.kind = COMMAND_PUTS_VOID, .u.void_ms = 70000});
+    c = (struct command){.kind = COMMAND_ROOT_ABANDON,
+                         .u.abandon = {{.replicas = 3, .protocol = 12}, 2, 300, {(const uint8_t *)"\0\0\0\7", 4}}};
+    golden_command(g, "root-abandon", &c);
+    c.kind = COMMAND_ROOT_RESCUED;
+    golden_command(g, "root-rescued", &c);
     c = (struct command){.kind = COMMAND_FENCE_LOAD,
                          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.token = 7}}};
     golden_command(g, "fence-load", &c);
@@ -661,12 +668,12 @@ static void corrupt(uint8_t family, const char *name, const uint8_t *bytes, size
 TEST(test_encodings_are_as_checked_in) {
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 123);
+    assert_int_equal(g.count, 127);
     assert_int_equal(g.faults, 0);
 }
 
 TEST(test_commands_withstand_corruption) {
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 123);
+    assert_int_equal(g.count, 127);
 }

@@ -1,0 +1,110 @@
+/* Operations after the loss of nodes: the rescue in place, and chunks from their disks. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "node/chunks/reclaim.h"
+#include "node/machine/files/chunk_list.h"
+#include "node/service/operation_internal.h"
+
+static void abandon_decided(void *ctx, int status, const char *message) {
+    if (status) {
+        request_refuse(ctx, status, message);
+    } else {
+        request_reply(ctx, &(struct client_message){.kind = CLIENT_TEXT, .u.text = client_text_of(message)});
+    }
+}
+
+static void abandon_begin(struct service_request *r, const struct client_message *message) {
+    roster_abandon(r->node->roster, &message->u.abandon, abandon_decided, r);
+}
+
+static void describe_abandon(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    if (message->u.abandon.confirms) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "abandon %" PRIu32 " nodes and rescue the swarm",
+                       message->u.abandon.count);
+    }
+}
+
+/* ---- CHUNK_RETURN ---- */
+
+struct return_work {
+    struct reclaim_params params;
+    struct reclaim *reclaim; /* NULL while the body arrives */
+    struct buf body;
+};
+
+static void return_release(struct service_request *r) {
+    struct return_work *w = r->work;
+    if (w) {
+        buf_release(&w->body);
+    }
+    free(w);
+    r->work = NULL;
+}
+
+static void return_abandon(struct service_request *r) {
+    const struct return_work *w = r->work;
+    if (w->reclaim) {
+        reclaim_forget(w->reclaim);
+    }
+    return_release(r);
+}
+
+static bool is_list(const struct buf *stored) {
+    uint32_t flags;
+    uint64_t size;
+    return chunk_header_decode(stored->bytes, stored->size, &flags, &size) == 0 && flags == CHUNK_IS_LIST;
+}
+
+/* A rescue could not restore the references of the entries in a lost list. */
+static void chunk_returned(void *ctx, int status) {
+    struct service_request *r = ctx;
+    const struct return_work *w = r->work;
+    if (status == 0 && is_list(&w->body)) {
+        roster_repeat_walks(r->node->roster);
+    }
+    return_release(r);
+    if (status != 0) {
+        request_refuse(r, status, err_text(status));
+    } else {
+        request_result(r, &(struct files_result){0});
+    }
+}
+
+static void return_begin(struct service_request *r, const struct client_message *message) {
+    struct return_work *w = r->work = calloc(1, sizeof(*w));
+    if (!w) {
+        request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
+        return;
+    }
+    w->params =
+        (struct reclaim_params){message->u.chunk_return.chunk, message->u.chunk_return.shards, chunk_returned, r};
+    buf_init(&w->body, CHUNK_STORED_MAX);
+}
+
+static void return_input(struct service_request *r, const struct client_message *message) {
+    struct return_work *w = r->work;
+    if (message->kind != CLIENT_END) {
+        buf_append(&w->body, message->u.data.bytes, message->u.data.size);
+        return;
+    }
+    const int rc = reclaim_begin(r->node->chunks, &w->params, &w->body, &w->reclaim);
+    if (rc != 0) {
+        chunk_returned(r, rc);
+    }
+}
+
+static size_t return_held(const struct service_request *r) {
+    return ((const struct return_work *)r->work)->body.size;
+}
+
+static const struct operation operations[] = {
+    {OPERATION(CLIENT_ABANDON, "abandon", abandon_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_RESCUE),
+     .describe = describe_abandon},
+    {OPERATION(CLIENT_CHUNK_RETURN, "reclaim", return_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT,
+     .input = return_input, .held = return_held, .body_max = CHUNK_STORED_MAX, .abandon = return_abandon,
+     .release = return_release},
+};
+const struct family rescue_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -1,0 +1,352 @@
+/* `shoal abandon`: shows what a rescue in place would give up, and records the operator's consent to it.
+ *
+ *   census ──▶ report ──confirmed──▶ propose ROOT_ABANDON
+ *                           └──the root group is stranded──▶ its census ──▶ its heir appends ROOT_ABANDON */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/base/remedy.h"
+#include "node/swarm/client_records.h"
+#include "node/swarm/rescue_internal.h"
+
+#define ARCS_LISTED_MAX 256
+
+struct abandonment {
+    struct waiter waiter;
+    struct roster *roster;
+    struct rescue_census_params census;
+    bool confirms;
+    bool is_root_stranded;
+    uint32_t stranded, empty, undecided; /* arcs */
+    uint32_t era;
+    uint32_t root_heir; /* the node for root_order, or 0 */
+    struct rescue_order root_order;
+    struct buf report;
+    roster_changed_cb *done;
+    void *ctx;
+};
+
+static void abandonment_free(struct waiter *waiter) {
+    struct abandonment *a = (struct abandonment *)waiter;
+    LIST_REMOVE(waiter, link);
+    buf_release(&a->report);
+    free(a);
+}
+
+static void __attribute__((format(printf, 3, 4))) refuse(struct abandonment *a, int status, const char *format, ...) {
+    char line[CLIENT_MESSAGE_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(line, sizeof(line), format, args);
+    va_end(args);
+    a->done(a->ctx, status, line);
+    abandonment_free(&a->waiter);
+}
+
+static void __attribute__((format(printf, 2, 3))) print(struct abandonment *a, const char *format, ...) {
+    char line[CLIENT_MESSAGE_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(line, sizeof(line), format, args);
+    va_end(args);
+    buf_append(&a->report, line, strlen(line));
+}
+
+static void finish(struct abandonment *a, int status) {
+    buf_append(&a->report, "", 1);
+    if (status == 0) {
+        status = a->report.error;
+    }
+    if (status != 0) {
+        refuse(a, status, "%s; see with 'shoal status' whether the rescue has begun, and otherwise retry",
+               err_text(status));
+        return;
+    }
+    a->done(a->ctx, 0, (const char *)a->report.bytes);
+    abandonment_free(&a->waiter);
+}
+
+/* ---- the report ---- */
+
+static void print_stateless(struct abandonment *a, const struct group_survey *survey) {
+    for (const struct survivor *s = survey->survivors; s < survey->survivors + survey->count; s++) {
+        if (s->config.count > 0) {
+            print(a, "  this deletes a replica without a usable state on node %" PRIu32 "; copy its directory first\n",
+                  s->node);
+        }
+    }
+}
+
+static void print_group(struct abandonment *a, const struct group_survey *survey) {
+    char age[PHRASE_SIZE] = "";
+    if (survey->group == GROUPS_ROOT) {
+        print(a, "member table: continues from the members' copies; all tickets and remote clients are revoked\n");
+        return;
+    }
+    print(a, "arc %" PRIu32 ": ", survey->group - 1);
+    if (!survey->newest) {
+        print(a, "no replica is left, so it starts empty\n");
+        print_stateless(a, survey);
+        return;
+    }
+    print(a, "continues from node %" PRIu32, survey->newest->node);
+    if (survey->newest->wall_ms != 0) {
+        const uint64_t now_ms = roster_wall_ms(a->roster);
+        phrase_span(age, now_ms - MIN(survey->newest->wall_ms, now_ms));
+        print(a, ", whose last change was %s ago", age);
+    }
+    print(a, "\n");
+}
+
+static void group_surveyed(void *ctx, const struct group_survey *survey, uint64_t ballot) {
+    struct abandonment *a = ctx;
+    (void)ballot;
+    if (survey->fate != FATE_STRANDED) {
+        a->undecided += survey->fate == FATE_UNDECIDED;
+        return;
+    }
+    if (survey->group == GROUPS_ROOT) {
+        a->is_root_stranded = true;
+    } else {
+        a->stranded++;
+        a->empty += survey->newest == NULL;
+    }
+    if (a->stranded <= ARCS_LISTED_MAX) {
+        print_group(a, survey);
+    }
+}
+
+static void print_summary(struct abandonment *a) {
+    const struct rescue_query *query = &a->census.query;
+    print(a, "%" PRIu32 " of %" PRIu32 " arcs have lost their quorum, and %" PRIu32 " of them every replica.\n",
+          a->stranded, a->census.groups - 1, a->empty);
+    if (a->stranded > 0) {
+        print(a, "They lose the changes that reached only the lost nodes. A file is lost if no copy of one of\n"
+                 "its chunks is left, or too few shards; that affects nearly all coded chunks of these arcs.\n");
+    }
+    if (a->empty > 0) {
+        print(a, "An empty arc loses its files, spaces and file systems.\n");
+    }
+    if (a->confirms) {
+        print(a, "The rescue has begun: follow 'shoal status', and keep the disks of the lost nodes.\n");
+        return;
+    }
+    print(a, "To give this up permanently, run: shoal abandon --yes");
+    for (uint32_t i = 0; i < query->lost_count; i++) {
+        print(a, " %" PRIu32, query->lost[i]);
+    }
+    print(a, "\n");
+}
+
+/* ---- the consent ---- */
+
+static struct command consent_of(const struct abandonment *a, uint8_t lost[CLIENT_ABANDON_MAX * sizeof(uint32_t)]) {
+    const struct rescue_query *query = &a->census.query;
+    struct command command = {.kind = COMMAND_ROOT_ABANDON,
+                              .u.abandon = {.settings = a->roster->swarm.settings,
+                                            .node = a->roster->swarm.self,
+                                            .era = a->era,
+                                            .lost = {lost, query->lost_count * sizeof(uint32_t)}}};
+    command.u.abandon.settings.protocol = a->roster->upgrade.own.active;
+    for (uint32_t i = 0; i < query->lost_count; i++) {
+        put_u32(lost + i * sizeof(uint32_t), query->lost[i]);
+    }
+    return command;
+}
+
+static void consent_committed(void *ctx, int status, const struct raft_config *config,
+                              const struct command_result *result) {
+    (void)config;
+    (void)result;
+    finish(ctx, status);
+}
+
+static void root_responded(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
+    (void)config;
+    (void)result;
+    (void)size;
+    finish(ctx, status);
+}
+
+/* The heir serves a query only when the consent is durable. */
+static void root_inherited(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct abandonment *a = ctx;
+    (void)body;
+    (void)size;
+    if (status != 0) {
+        finish(a, status);
+    } else {
+        table_query_root(a->roster, root_responded, a);
+    }
+}
+
+static void appoint_root_heir(struct abandonment *a) {
+    const struct swarm_settings *settings = &a->roster->swarm.settings;
+    uint8_t lost[CLIENT_ABANDON_MAX * sizeof(uint32_t)];
+    struct command consent = consent_of(a, lost);
+    struct buf table, command;
+    buf_init(&table, RAFT_ENTRY_MAX);
+    buf_init(&command, RAFT_ENTRY_MAX);
+    members_delta_encode(a->roster->members, settings->bits, settings->replicas, 0, &table);
+    consent.u.abandon.table = (struct space_bytes){table.bytes, table.size};
+    command_encode(&consent, &command);
+    a->root_order.era = a->era;
+    a->root_order.command = (struct space_bytes){command.bytes, command.size};
+    if (table.error || command.error) {
+        refuse(a, ERR_TOO_LARGE, "the member table does not fit into a log entry; use 'shoal rescue --from'");
+    } else {
+        rescue_send(a->roster, a->root_heir, OP_RESCUE_ORDER, &rescue_order_schema, &a->root_order, root_inherited, a);
+    }
+    buf_release(&table);
+    buf_release(&command);
+}
+
+/* Returns false, and ends the request, unless every member that is not lost has reported. */
+static bool check_census(struct abandonment *a, const struct rescue_census_result *result) {
+    if (result->status == ERR_IN_USE) {
+        refuse(a, ERR_REFUSED, "node %" PRIu32 " is still running; repair its network, and follow 'shoal status'",
+               result->node);
+    } else if (result->status != 0) {
+        refuse(a, ERR_REFUSED, "node %" PRIu32 " has not reported its replicas; start it, or name it too if it is lost",
+               result->node);
+    } else if (result->ahead != 0) {
+        char remedy[PHRASE_SIZE] = "";
+        remedy_print(remedy, (struct remedy){.kind = REMEDY_RUN_THERE, .number = result->ahead});
+        refuse(a, ERR_REFUSED, "this node's member table is outdated; %s", remedy);
+    } else if (a->undecided > 0) {
+        refuse(a, ERR_REFUSED, "some groups are still changing; retry in a moment");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static void root_surveyed(void *ctx, const struct group_survey *survey, uint64_t ballot) {
+    struct abandonment *a = ctx;
+    if (survey->fate != FATE_STRANDED) {
+        a->undecided++;
+        return;
+    }
+    a->root_order = rescue_order_for(survey);
+    a->root_order.ballot = ballot;
+    a->root_heir = survey->newest ? survey->newest->node : a->roster->swarm.self;
+}
+
+static void root_census_taken(void *ctx, const struct rescue_census_result *result) {
+    if (check_census(ctx, result)) {
+        appoint_root_heir(ctx);
+    }
+}
+
+static void record_consent(struct abandonment *a) {
+    if (a->is_root_stranded) {
+        a->census.groups = GROUPS_ROOT + 1;
+        a->census.gives_orders = true;
+        a->census.surveyed = root_surveyed;
+        a->census.done = root_census_taken;
+        rescue_census_take(a->roster, &a->census);
+        return;
+    }
+    uint8_t lost[CLIENT_ABANDON_MAX * sizeof(uint32_t)];
+    const struct command consent = consent_of(a, lost);
+    groups_command(a->roster->params.groups, GROUPS_ROOT, &consent, ROSTER_ROOT_MS, consent_committed, a);
+}
+
+static void census_taken(void *ctx, const struct rescue_census_result *result) {
+    struct abandonment *a = ctx;
+    const uint32_t begun = members_rescue(a->roster->members).begun;
+    if (!check_census(a, result)) {
+        return;
+    }
+    if (a->stranded == 0 && !a->is_root_stranded) {
+        refuse(a, ERR_REFUSED, "every group has a quorum, so nothing needs a rescue; follow 'shoal status'");
+        return;
+    }
+    if (MAX(result->era, begun) >= RESCUE_ERA_MAX) {
+        refuse(a, ERR_TOO_LARGE, "the swarm has used up its eras; restore its files into a new swarm");
+        return;
+    }
+    a->era = MAX(result->era, begun) + 1;
+    print_summary(a);
+    if (a->confirms) {
+        record_consent(a);
+    } else {
+        finish(a, 0);
+    }
+}
+
+/* ---- the request ---- */
+
+static void assume_unreachable_lost(const struct roster *r, struct rescue_query *query) {
+    const struct groups *g = r->params.groups;
+    for (uint32_t node = groups_next_member(g, 0); node != 0; node = groups_next_member(g, node)) {
+        if (!peers_alive(r->params.peers, node) && query->lost_count < CLIENT_ABANDON_MAX) {
+            query->lost[query->lost_count++] = node;
+        }
+    }
+}
+
+void roster_abandon(struct roster *r, const struct client_abandon *request, roster_changed_cb *done, void *ctx) {
+    struct abandonment *a = calloc(1, sizeof(*a));
+    CHECK(a && request->count <= CLIENT_ABANDON_MAX);
+    *a = (struct abandonment){.waiter.free = abandonment_free,
+                              .roster = r,
+                              .census = {.groups = groups_count(r->params.groups),
+                                         .surveyed = group_surveyed,
+                                         .done = census_taken,
+                                         .ctx = a},
+                              .confirms = request->confirms,
+                              .done = done,
+                              .ctx = ctx};
+    buf_init(&a->report, CLIENT_TEXT_MAX);
+    LIST_INSERT_HEAD(&r->waiters, &a->waiter, link);
+    if (r->state != ROSTER_RUNNING || !table_has_us(r) || r->table_corrupt > 0) {
+        refuse(a, ERR_REFUSED, "this node has no complete member table; run the command on another node");
+        return;
+    }
+
+    struct rescue_query *query = &a->census.query;
+    query->lost_count = request->count;
+    memcpy(query->lost, request->nodes, request->count * sizeof(query->lost[0]));
+    if (request->count == 0 && !request->confirms) {
+        assume_unreachable_lost(r, query);
+    }
+    for (uint32_t i = 0; i < query->lost_count; i++) {
+        const struct member *row = members_find(r->members, query->lost[i]);
+        if (!row || row->node == r->swarm.self) {
+            refuse(a, ERR_REFUSED, "node %" PRIu32 " is not another member of the swarm: see 'shoal status'",
+                   query->lost[i]);
+            return;
+        }
+        print(a, "node %" PRIu32 " (%s, %s): given up as lost\n", row->node, row->name, row->addr);
+    }
+    rescue_census_take(r, &a->census);
+}
+
+/* ---- repeating the walks ---- */
+
+static void repeat_committed(void *ctx, int status, const struct raft_config *config,
+                             const struct command_result *result) {
+    struct roster *r = ctx;
+    (void)config;
+    (void)result;
+    if ((status == ERR_UNAVAILABLE || status == ERR_TIMEOUT) && r->state == ROSTER_RUNNING) {
+        roster_repeat_walks(r);
+    }
+}
+
+void roster_repeat_walks(struct roster *r) {
+    struct command repeat = {.kind = COMMAND_ROOT_ABANDON,
+                             .u.abandon = {.settings = r->swarm.settings, .node = r->swarm.self}};
+    repeat.u.abandon.settings.protocol = r->upgrade.own.active;
+    if (members_rescue(r->members).begun > 0) {
+        groups_command(r->params.groups, GROUPS_ROOT, &repeat, ROSTER_ROOT_MS, repeat_committed, r);
+    }
+}
