@@ -4,11 +4,14 @@ import contextlib
 import json
 import os
 import re
+import select
 import shlex
+import socket
 import subprocess
 import tempfile
 import unittest
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 SHOAL = os.environ["SHOAL"]
@@ -77,6 +80,25 @@ def requests():
     )
 
 
+def relay_in_one_trip(listener, first, last):
+    """Holds the responses back from the request with `first` to that with `last`. Returns the later requests."""
+    with listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as node:
+        node.connect(os.environ["SHOAL_DATA"] + "/shoal.sock")
+        sent = b""
+        with contextlib.suppress(ConnectionError):
+            while True:
+                holds = first in sent and last not in sent
+                source = select.select(
+                    [client] if holds else [client, node], [], [], 30
+                )[0][0]
+                if not (more := source.recv(65536)):
+                    break
+                if source is client:
+                    sent += more
+                (node if source is client else client).sendall(more)
+        return sent.split(last)[1]
+
+
 class InDirectory(unittest.TestCase):
     def setUp(self):
         os.chdir(tempfile.mkdtemp())
@@ -138,7 +160,9 @@ class Surprises(InDirectory):
         )
 
     def test_sync_does_not_delete(self):
-        self.assertIn("up to date", typed("shoal sync alpha synced && shoal sync -n alpha synced"))
+        self.assertIn(
+            "up to date", typed("shoal sync alpha synced && shoal sync -n alpha synced")
+        )
         self.assertIn("(1); --delete", typed("rm alpha/x.c && shoal sync alpha synced"))
         self.assertEqual(piped("shoal sync alpha synced")[1], "")
         self.assertIn("--back", typed("shoal sync synced down", 1))
@@ -210,9 +234,14 @@ class ClosingLines(InDirectory):
 
     def test_undoing_a_move_onto_a_file_restores_both(self):
         for layout in "flat", "fs":
-            piped(f"shoal bucket create onto-{layout} layout={layout} && shoal put *.txt onto-{layout}/")
+            piped(
+                f"shoal bucket create onto-{layout} layout={layout} && shoal put *.txt onto-{layout}/"
+            )
             follow(typed(f"shoal mv onto-{layout}/a.txt onto-{layout}/b.txt"))
-            self.assertEqual(stored(f"onto-{layout}/a.txt") + stored(f"onto-{layout}/b.txt"), "a.txtb.txt")
+            self.assertEqual(
+                stored(f"onto-{layout}/a.txt") + stored(f"onto-{layout}/b.txt"),
+                "a.txtb.txt",
+            )
 
     def test_no_undo_is_promised_without_a_version(self):
         piped(
@@ -241,6 +270,16 @@ class ClosingLines(InDirectory):
         before = requests()
         typed("shoal put a.txt requests/ && shoal get requests/a.txt")
         self.assertEqual(requests() - before, Counter(put=1, stat=1, buckets=1, get=1))
+
+    def test_lookups_share_the_round_trip_of_the_put(self):
+        piped("shoal put a.txt trips/ && echo CONTENT >a.txt")
+        with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor() as pool:
+            listener.bind("shoal.sock")
+            listener.listen()
+            listener.settimeout(30)
+            later = pool.submit(relay_in_one_trip, listener, b"trips", b"CONTENT")
+            self.assertIn("replaced 1;", typed("shoal put -d . a.txt trips/a.txt"))
+            self.assertNotIn(b"trips", later.result())
 
     def test_names_stay_text(self):
         for base in (
@@ -327,7 +366,9 @@ class Habits(InDirectory):
         self.assertIn("omit -r", typed("shoal rm -rf force/sub/a.txt", 3))
         self.assertIn("give -r", typed("shoal rm -f force/sub", 3))
         piped("shoal rm -f 'force/sub/*'", 3)
-        self.assertIn("default/beta/", typed("shoal put -rq beta && shoal rm -rf beta", 3))
+        self.assertIn(
+            "default/beta/", typed("shoal put -rq beta && shoal rm -rf beta", 3)
+        )
 
     def test_foreign_words(self):
         self.assertIn("use --dry-run", typed("shoal sync --dryrun alpha foreign", 2))
