@@ -183,7 +183,8 @@ static bool has_fault(struct program *p, const struct shoal_fs_result *r) {
         expect_fault(&p->task, r->status, !p->kernel->has_responded);
         return true;
     }
-    p->kernel->has_responded = true;
+    const bool may_be_local = p->s.call.kind == SHOAL_FS_OPENDIR || p->s.call.kind == SHOAL_FS_RELEASE;
+    p->kernel->has_responded |= !may_be_local;
     if ((r->error == EIO && p->type->loses_locks) ||
         ((r->error == EIO || r->error == ENOSPC) && p->s.call.kind == SHOAL_FS_WRITE)) {
         return true;
