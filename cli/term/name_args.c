@@ -362,8 +362,9 @@ bool names_bucket_has_quota(struct shoal *s, const char *name) {
     char bucket[SHOAL_BUCKET_MAX + 1];
     names_bucket(name, bucket);
     struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(s, bucket), QUOTA_LOOKUP_MS);
-    bool has_quota = false;
-    if (shoal_bucket_next(op, &found) == 0) {
+    const int rc = shoal_bucket_next(op, &found);
+    bool has_quota = rc == SHOAL_ERR_TIMEOUT || rc == SHOAL_ERR_UNAVAILABLE || rc == SHOAL_ERR_BUSY;
+    if (rc == 0) {
         has_quota = found->settings.files_max > 0 || found->settings.bytes_max > 0;
     }
     shoal_op_free(op);

@@ -58,7 +58,7 @@ size_t names_folder_size(const char *prefix, const char *name);
 void names_warn_of_dots(const char *name);
 /* Warns if a file was stored under a typed name that is also the name of a bucket. Returns true if it has. */
 bool names_warn_of_bucket(struct shoal *s, const char *name);
-/* Whether the bucket of a name has a quota. It returns false if that cannot be found out quickly. */
+/* Whether the bucket of a name has a quota. It returns true if the swarm does not respond in time. */
 bool names_bucket_has_quota(struct shoal *s, const char *name);
 /* After an empty listing, prints a hint if the user has probably meant another bucket. Asks the node. */
 void names_explain_empty(const struct cli_args *args, const char *prefix);
