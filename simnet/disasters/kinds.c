@@ -13,6 +13,7 @@
 #define MOVE_US (200 * (uint64_t)SIM_MS)
 #define LATE_OUT_MS 120000
 #define DISTURBANCES_MAX 3
+#define STALL_SECONDS 150 /* The rescue waits for the node meanwhile, through sweeps and its marking as out. */
 #define SECOND_LOSS_NODES_MIN 6
 #define DURABLE_SECONDS 20 /* The states of all running replicas then have the earlier files. */
 #define MOMENT_BITS_MAX 24 /* In microseconds: about 17 seconds. */
@@ -197,6 +198,9 @@ bool disaster_disturb_rescue(struct disaster *d) {
             return true;
         }
         switch_off(d, host);
+        if (left == 1 && prng_chance(&d->prng, HALF) && !console_wait(d, STALL_SECONDS)) {
+            return false;
+        }
         sim_host_start(sim_host(d->stage.swarm.sim, host));
     }
     return true;

@@ -251,15 +251,23 @@ static bool confirmed_by_sole_voter(const struct inquiry *q) {
     return false;
 }
 
-/* Returns whether an heir has left the replica out. Its log may be shorter, and the voters that could confirm it are
- * lost, so the rescue in the member table is the second source. */
+/* Returns whether an heir has dropped this replica of an earlier era, which has had no vote since. The voters that
+ * could confirm it are lost, so the rescue in the member table is the second source. */
 static bool confirmed_by_heir(const struct inquiry *q) {
-    const struct groups *g = q->replica->groups;
-    const uint32_t own_era = rescue_era_of(raft_config(q->replica->raft));
-    for (uint32_t i = 0; groups_rescue_runs(g) && !replica_is_blank(q->replica) && i < q->count; i++) {
+    const struct replica *r = q->replica;
+    const struct raft_config *config = raft_config(r->raft);
+    const struct raft_replica *own = raft_config_find(config, r->id);
+    const bool has_vote = own && own->flags != RAFT_LEARNER;
+    for (uint32_t i = 0; !replica_is_blank(r) && i < q->count; i++) {
         const struct queried_node *queried = &q->nodes[i];
-        const bool is_later = queried->era > own_era && queried->era <= groups_rescue(g).begun;
-        if (is_later && !queried->holds && q->replica->id >> RESCUE_ID_SHIFT < queried->era) {
+        if (!queried->gone || r->id >> RESCUE_ID_SHIFT >= queried->era) {
+            continue;
+        }
+        if (queried->era == rescue_era_of(config) && !has_vote) {
+            return true;
+        }
+        const bool is_later = queried->era > rescue_era_of(config) && queried->era <= groups_rescue(r->groups).begun;
+        if (is_later && groups_rescue_runs(r->groups)) {
             return true;
         }
     }
@@ -418,7 +426,8 @@ static void note_config(struct inquiry *q, struct queried_node *queried, const s
     queried->votes = own && votes(own);
     queried->holds = here && here->node == q->replica->groups->self;
     /* Absence shows a removal only if the configuration is newer, and had already assigned the replica's id. */
-    const bool is_newer = config->index > q->known.index || queried->era > rescue_era_of(&q->known);
+    const uint32_t known_era = rescue_era_of(&q->known);
+    const bool is_newer = queried->era == known_era ? config->index > q->known.index : queried->era > known_era;
     queried->gone = is_newer && q->replica->id < config->next_id && !queried->holds;
     queried->vouches = unknown_replica && unknown_replica->node == q->from;
 }
