@@ -20,6 +20,7 @@
     COMMAND(get) \
     COMMAND(cat) \
     COMMAND(sync) \
+    COMMAND(check) \
     COMMAND(cp) \
     COMMAND(mv) \
     COMMAND(compose) \
@@ -27,6 +28,7 @@
     COMMAND(du) \
     COMMAND(rm) \
     COMMAND(undo) \
+    COMMAND(share) \
     COMMAND(bucket) \
     COMMAND(stat) \
     COMMAND(digest) \

@@ -4,6 +4,7 @@
 #include <sys/prctl.h>
 
 #include "cli/term/command.h"
+#include "cli/cmd/complete.h"
 #include "cli/cmd/help.h"
 #include "cli/term/run.h"
 #include "node/daemon/descriptors.h"
@@ -51,14 +52,17 @@ static int skip_data_options(int argc, char **argv) {
     return at;
 }
 
-/* Runs the command named by argv[at], as if the options before it had followed it. */
-static int run_command(const struct cli_command *command, int at, int argc, char **argv) {
-    if (command->no_options) {
+/* Runs the command named by argv[at], as if the options before it had followed it, or completes its next word. */
+static int run_command(const struct cli_command *command, int at, int argc, char **argv, const char *unfinished) {
+    if (command->no_options && !unfinished) {
         return cli_run(command, argc - at, argv + at);
     }
     char *name = argv[at];
     memmove(argv + 2, argv + 1, (size_t)(at - 1) * sizeof(*argv));
     argv[1] = name;
+    if (unfinished) {
+        return complete_names(command, argc - 1, argv + 1, unfinished);
+    }
     return cli_run(command, argc - 1, argv + 1);
 }
 
@@ -69,6 +73,12 @@ int main(int argc, char **argv) {
     /* Disable core dumps: keys, tickets and user data are in too many places to exclude them page by page. This also
      * keeps other processes of the same user from reading the memory; root still can, with a debugger. */
     (void)prctl(PR_SET_DUMPABLE, 0);
+    const char *unfinished = NULL;
+    if (argc > 2 && strcmp(argv[1], "__complete") == 0) {
+        unfinished = argv[2];
+        argc -= 2;
+        argv += 2;
+    }
     int at = skip_data_options(argc, argv);
     if (argc > 1 && at > argc) {
         cli_error("option %s needs a value; see: shoal help", argv[argc - 1]);
@@ -91,5 +101,5 @@ int main(int argc, char **argv) {
         cli_error("cannot initialize libsodium; check that the system provides random numbers (getrandom)");
         return CLI_FAILED;
     }
-    return run_command(command, at, argc, argv);
+    return run_command(command, at, argc, argv, unfinished);
 }

@@ -8,17 +8,22 @@
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"
+#include "cli/tree/finding.h"
 #include "cli/tree/snapshot_listing.h"
 #include "cli/tree/stored_sum.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
+
+#define LOGINS_TEXT_SIZE 16384
 
 struct sum {
     uint64_t files, bytes, stored_bytes;
 };
 
 struct du {
-    const char *prefix;
-    bool json;
+    char prefix[NAMES_TEXT_SIZE];
+    struct tree_options tree;
+    bool json, summarizes;
     struct json_writer list;
     bool found;               /* a name starts with the prefix */
     struct stored_sum stored; /* it has a handle only with --stored */
@@ -58,7 +63,7 @@ static void end_folder(struct du *du) {
         du->exit_code = stored_sum_take(&du->stored, &du->current.stored_bytes);
     }
     du->all.stored_bytes += du->current.stored_bytes;
-    if (du->folder_size > 0 && du->exit_code == CLI_DONE) {
+    if (du->folder_size > 0 && !du->summarizes && du->exit_code == CLI_DONE) {
         print_sum(du, du->folder, du->folder_size, &du->current);
     }
     du->folder_size = 0;
@@ -67,6 +72,11 @@ static void end_folder(struct du *du) {
 
 static bool add_file(void *ctx, const struct shoal_file *file) {
     struct du *du = ctx;
+    du->found = true;
+    if (!finding_takes(&du->tree.filter, du->prefix, file)) {
+        return true;
+    }
+
     size_t size = names_folder_size(du->prefix, file->name);
     bool is_directory = file->name[strlen(file->name) - 1] == '/';
     if (size != du->folder_size || memcmp(du->folder, file->name, size) != 0) {
@@ -75,7 +85,6 @@ static bool add_file(void *ctx, const struct shoal_file *file) {
         du->folder_size = size;
     }
 
-    du->found = true;
     if (!is_directory) {
         du->current.files++;
         du->all.files++;
@@ -90,8 +99,9 @@ static bool add_file(void *ctx, const struct shoal_file *file) {
 
 static int list_folders(const struct cli_args *args, struct du *du) {
     const struct listing_params listing = {.prefix = du->prefix, .each = add_file, .ctx = du};
-    du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-    int exit_code = snapshot_list(args, &listing, SNAPSHOT_NOW, NULL);
+    du->found = false;
+    du->all = (struct sum){0};
+    int exit_code = finding_list(args, &listing, SNAPSHOT_NOW);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -108,7 +118,7 @@ static int list_folders(const struct cli_args *args, struct du *du) {
         names_explain_empty(args, du->prefix);
     }
     print_sum(du, du->prefix, strlen(du->prefix), &du->all);
-    return finish(du);
+    return CLI_DONE;
 }
 
 /* A bucket counts its names and bytes, but not by folder. */
@@ -121,8 +131,8 @@ static int show_total(struct cli_args *args, struct du *du) {
     }
     const size_t size = strcspn(bucket, "/");
     const bool is_whole_bucket = size > 0 && size <= SHOAL_BUCKET_MAX && strlen(bucket) <= size + 1;
-    if (!is_whole_bucket || cli_given(args, "stored")) {
-        return cli_refuse(args, "du: --total takes a whole bucket, and no --stored");
+    if (!is_whole_bucket || args->operand_count > 1 || cli_given_except(args, "total json summarize")) {
+        return cli_refuse(args, "du: --total takes a whole bucket, and no --stored or filter");
     }
 
     int exit_code = cli_connect(args, NULL, -1, &shoal);
@@ -145,31 +155,92 @@ static int show_total(struct cli_args *args, struct du *du) {
     return exit_code;
 }
 
-static int du_run(struct cli_args *args) {
-    struct du du = {.prefix = ""};
-    if (cli_parse(args, &du) == CLI_STOP) {
-        return args->exit;
+/* A single total would hide that the prefix "a/b" also covers "a/b2/". */
+static void prefer_folder(const struct cli_args *args, char prefix[NAMES_TEXT_SIZE]) {
+    char folder[NAMES_TEXT_SIZE];
+    if (prefix[0] == '\0' || names_is_folder(prefix)) {
+        return;
     }
-    if (cli_expect_operands(args, 0, 1) == CLI_STOP) {
-        return args->exit;
+    const int size = snprintf(folder, sizeof(folder), "%s%s/", strchr(prefix, '/') ? "" : "default/", prefix);
+    if ((size_t)size < sizeof(folder) && names_exist(args, folder)) {
+        memcpy(prefix, folder, (size_t)size + 1);
     }
-    if (cli_given(args, "total")) {
-        return show_total(args, &du);
-    }
+}
 
-    char prefix[NAMES_TEXT_SIZE];
-    if (names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
-        return args->exit;
+static int du_operand(struct cli_args *args, struct du *du, int operand) {
+    if (finding_read_prefix(args, &du->tree.filter, operand, du->prefix) == CLI_STOP) {
+        return CLI_STOP;
     }
-    du.prefix = prefix;
-    if (strcmp(du.prefix, "/") == 0) {
+    if (strcmp(du->prefix, "/") == 0) {
         return cli_refuse(args, "du: use 'shoal bucket ls' for the sizes of all buckets");
     }
-    if (cli_given(args, "stored")) {
-        TRY(cli_connect(args, NULL, -1, &du.stored.shoal));
+    if (du->summarizes) {
+        prefer_folder(args, du->prefix);
     }
-    const int exit_code = list_folders(args, &du);
+    if (cli_given(args, "stored") && !du->stored.shoal) {
+        TRY(cli_connect(args, NULL, -1, &du->stored.shoal));
+    }
+    return list_folders(args, du);
+}
+
+static bool has_login(const char *name) {
+    char names[LOGINS_TEXT_SIZE] = "", *rest = names;
+    (void)shoal_login_names(names, sizeof(names));
+    for (const char *login; (login = strsep(&rest, ", ")) != NULL;) {
+        if (strcmp(login, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* -s selects a login, as in every command. It has the meaning of du(1) only if its value cannot be meant as one. */
+static bool means_summarize(const char *word, const char *next) {
+    if (strcmp(word, "-sh") == 0) {
+        return !has_login("h");
+    }
+    return strcmp(word, "-s") == 0 && strchr(next, '/');
+}
+
+static void du_rename_s(struct cli_args *args) {
+    (void)snprintf(args->respelled, sizeof(args->respelled), "--summarize");
+    for (int i = 1; i < args->argc && strcmp(args->argv[i], "--") != 0; i++) {
+        if (means_summarize(args->argv[i], i + 1 < args->argc ? args->argv[i + 1] : "")) {
+            args->argv[i] = args->respelled;
+        }
+    }
+}
+
+static int du_execute(struct cli_args *args, struct du *du) {
+    if (cli_parse(args, du) == CLI_STOP) {
+        if (args->exit == CLI_DONE && args->argc > 2) {
+            cli_error("note: -h prints this help; sizes always have units, so use 'shoal du [-sh] FOLDER/'");
+        }
+        return CLI_STOP;
+    }
+    if (tree_options_finish_filter(args, &du->tree, true) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (args->swarm && !has_login(args->swarm)) {
+        cli_error("note: -s selects a login; for only the total, use 'shoal du -sh FOLDER/'");
+    }
+    if (cli_given(args, "total")) {
+        return show_total(args, du);
+    }
+
+    du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
+    for (int i = 0; i < MAX(args->operand_count, 1); i++) {
+        TRY(du_operand(args, du, i));
+    }
+    return finish(du);
+}
+
+static int du_run(struct cli_args *args) {
+    struct du du = {0};
+    tree_options_init(&du.tree, args, PLAN_COPY);
+    const int exit_code = du_execute(args, &du);
     shoal_close(du.stored.shoal);
+    tree_options_release(&du.tree);
     return exit_code;
 }
 
@@ -182,17 +253,23 @@ static const struct cli_option options[] = {
     {"total", 0, NULL,
      "Print only the total of BUCKET, at once. It includes stored directories and the parts of unfinished uploads.",
      CLI_NO_FIELD},
+    {"summarize", 0, NULL, "Print only the total of each folder or PREFIX. -sh is the same.",
+     CLI_FLAG(struct du, summarizes)},
+    {CLI_INCLUDE(tree_pattern_options, struct du, tree)},
+    {CLI_INCLUDE(tree_bound_options, struct du, tree)},
     {0}};
 
 const struct cli_command command_du = {
     .name = "du",
     .summary = "show the size of stored folders",
-    .synopsis = "  shoal du [-d DIR] [--json] [--stored] [PREFIX]\n"
+    .synopsis = "  shoal du [-d DIR] [--json] [--stored] [-sh] [FILTER...] [PREFIX...]\n"
                 "  shoal du [-d DIR] [--json] --total [BUCKET]\n",
     .options = options,
-    .description = "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
-                   "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"
-                   "only in the stored size. Content that files share counts for each of them.\n\n"
-                   "If no name starts with PREFIX, du prints zeros; with --stored it fails with status 3.\n",
+    .description =
+        "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
+        "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"
+        "only in the stored size. Content that files share counts for each of them.\n\n"
+        "If no name starts with PREFIX, du prints zeros; with --stored it fails with status 3.\n\n" FINDING_USAGE,
+    .respell = du_rename_s,
     .run = du_run,
 };

@@ -523,6 +523,7 @@ static const struct cli_option get_options[] = {
     {"recursive", 'r', NULL, "Restore everything in FOLDER into DIRECTORY, and never outside of it.",
      CLI_FLAG(struct get, recursive)},
     {CLI_INCLUDE(tree_common_options, struct get, options)},
+    {CLI_INCLUDE(tree_bound_options, struct get, options)},
     {CLI_INCLUDE(tree_local_options, struct get, options)},
     {CLI_INCLUDE(tree_restore_options, struct get, options)},
     {"json", 0, NULL, "With -r, print the summary as {fetched, skipped, failed, size}. --no-clobber adds {kept}.",

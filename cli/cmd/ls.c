@@ -1,6 +1,7 @@
 /* shoal ls: lists names in order, one page at a time. */
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/term/format.h"
@@ -9,15 +10,33 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
+#include "cli/tree/finding.h"
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define CLUSTER_MAX 8 /* bytes of short options in one argument */
+#define FIRST_CAPACITY 64
+
+enum ls_order { LS_BY_NAME, LS_BY_TIME, LS_BY_SIZE };
+
+/* A file that waits to be sorted. Of its pointers, only the name is valid. */
+struct ls_row {
+    uint64_t rank; /* the highest comes first */
+    size_t position;
+    struct shoal_file file;
+    char name[];
+};
 
 struct ls {
-    bool details, digest, json, versions, human, found;
+    bool details, digest, json, versions, human, reverse, found;
+    enum ls_order order;
+    struct ls_row **rows;
+    size_t row_count, row_capacity;
+    struct tree_options tree;
+    char prefix[NAMES_TEXT_SIZE];
     uint64_t at_ms;
     struct json_writer list;
     struct listing_params listing;
@@ -60,14 +79,57 @@ static void ls_print_text(const struct ls *ls, const struct shoal_file *file) {
     putchar('\n');
 }
 
-static bool ls_each(void *ctx, const struct shoal_file *file) {
-    struct ls *ls = ctx;
-    CHECK(file->name[0] != '\0');
-    ls->found = true;
+static void ls_print(struct ls *ls, const struct shoal_file *file) {
     if (ls->json) {
         file_json_entry(&ls->list, file, is_folder(ls, file), ls->versions);
     } else {
         ls_print_text(ls, file);
+    }
+}
+
+static void ls_add_row(struct ls *ls, const struct shoal_file *file) {
+    const uint64_t ranks[] = {[LS_BY_NAME] = 0, [LS_BY_TIME] = file->modified_ms, [LS_BY_SIZE] = file->size};
+    const size_t size = strlen(file->name) + 1;
+    if (ls->row_count == ls->row_capacity) {
+        ls->row_capacity = 2 * ls->row_capacity + FIRST_CAPACITY;
+        ls->rows = reallocarray(ls->rows, ls->row_capacity, sizeof(struct ls_row *));
+    }
+    struct ls_row *row = malloc(sizeof(*row) + size);
+    CHECK(ls->rows && row);
+    *row =
+        (struct ls_row){.rank = is_folder(ls, file) ? 0 : ranks[ls->order], .position = ls->row_count, .file = *file};
+    row->file.name = memcpy(row->name, file->name, size);
+    ls->rows[ls->row_count++] = row;
+}
+
+static int compare_rows(const void *left, const void *right) {
+    const struct ls_row *a = *(struct ls_row *const *)left, *b = *(struct ls_row *const *)right;
+    if (a->rank != b->rank) {
+        return a->rank > b->rank ? -1 : 1;
+    }
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+static void ls_print_rows(struct ls *ls) {
+    if (ls->row_count > 0) {
+        qsort(ls->rows, ls->row_count, sizeof(struct ls_row *), compare_rows);
+    }
+    for (size_t i = 0; i < ls->row_count; i++) {
+        ls_print(ls, &ls->rows[ls->reverse ? ls->row_count - 1 - i : i]->file);
+    }
+}
+
+static bool ls_each(void *ctx, const struct shoal_file *file) {
+    struct ls *ls = ctx;
+    CHECK(file->name[0] != '\0');
+    ls->found = true;
+    if (!finding_takes(&ls->tree.filter, ls->listing.prefix, file)) {
+        return true;
+    }
+    if (ls->order == LS_BY_NAME && !ls->reverse) {
+        ls_print(ls, file);
+    } else {
+        ls_add_row(ls, file);
     }
     return true;
 }
@@ -88,33 +150,39 @@ static int ls_buckets(struct ls *ls, const struct cli_args *args) {
     return exit_code;
 }
 
-static int ls_list(struct ls *ls, const struct cli_args *args) {
-    ls->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-    if (strcmp(ls->listing.prefix, "/") == 0) {
-        TRY(ls_buckets(ls, args));
-    } else {
-        TRY(snapshot_list(args, &ls->listing, ls->at_ms, NULL));
+static int ls_operand(struct ls *ls, struct cli_args *args, int operand) {
+    if (finding_read_prefix(args, &ls->tree.filter, operand, ls->prefix) == CLI_STOP) {
+        return CLI_STOP;
     }
-    if (!ls->found && ls->at_ms == SNAPSHOT_NOW && strcmp(ls->listing.prefix, "/") != 0) {
-        names_explain_empty(args, ls->listing.prefix);
+    if (strcmp(ls->prefix, "/") == 0) {
+        if (ls->versions || ls->at_ms != SNAPSHOT_NOW) {
+            return cli_refuse(args, "ls: --versions and --at need a bucket: give BUCKET/");
+        }
+        ls->listing.options.folders = true;
+        return ls_buckets(ls, args);
     }
-    if (ls->json) {
-        json_end(&ls->list);
+
+    ls->found = false;
+    ls->listing.options.folders = !cli_given(args, "recursive versions") && filter_is_empty(&ls->tree.filter);
+    TRY(finding_list(args, &ls->listing, ls->at_ms));
+    if (!ls->found && ls->at_ms == SNAPSHOT_NOW) {
+        names_explain_empty(args, ls->prefix);
     }
-    return cli_finish_output();
+    return CLI_DONE;
 }
 
 static bool is_cluster(const char *argument, char letter) {
     size_t size = strlen(argument);
-    return argument[0] == '-' && size < CLUSTER_MAX && strspn(argument + 1, "lrh") == size - 1 &&
+    return argument[0] == '-' && size < CLUSTER_MAX && strspn(argument + 1, "alrRtSh") == size - 1 &&
            strchr(argument, letter);
 }
 
 /* -h alone prints help, as in every command. Beside -l it means what it means to ls(1), and is passed on as -H. */
-static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
+static void ls_rename_h(struct cli_args *args) {
+    char **argv = args->argv, *cluster = args->respelled;
     int with_h = 0;
     bool has_l = false;
-    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+    for (int i = 1; i < args->argc && strcmp(argv[i], "--") != 0; i++) {
         if (is_cluster(argv[i], 'l')) {
             has_l = true;
         }
@@ -123,48 +191,66 @@ static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
         }
     }
     if (has_l && with_h > 0) {
-        (void)snprintf(cluster, CLUSTER_MAX, "%s", argv[with_h]);
+        (void)snprintf(cluster, CLI_RESPELLED_SIZE, "%s", argv[with_h]);
         *strchr(cluster, 'h') = 'H';
         argv[with_h] = cluster;
     }
 }
 
-static int ls_run(struct cli_args *args) {
-    char cluster[CLUSTER_MAX], prefix[NAMES_TEXT_SIZE];
-    struct ls ls = {.at_ms = SNAPSHOT_NOW, .listing = {.prefix = "", .each = ls_each, .ctx = &ls}};
-    ls_rename_h(args->argc, args->argv, cluster);
-    if (cli_parse(args, &ls) == CLI_STOP) {
-        return args->exit;
+/* In ls(1), the r of -ltr reverses the order. */
+static void ls_explain_r(const struct ls *ls, const struct cli_args *args) {
+    for (int i = 1; i < args->argc && ls->order != LS_BY_NAME && !ls->reverse; i++) {
+        if (is_cluster(args->argv[i], 'r')) {
+            cli_error("note: -r lists recursively, like -R; --reverse reverses the order");
+            return;
+        }
     }
-    if (cli_expect_operands(args, 0, 1) == CLI_STOP) {
-        return args->exit;
-    }
-    if (names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
-        return args->exit;
-    }
+}
 
-    ls.listing.prefix = prefix;
-    bool buckets = strcmp(prefix, "/") == 0;
-    bool has_time = ls.at_ms != SNAPSHOT_NOW;
-    if (ls.human) {
-        ls.details = true;
+static int ls_execute(struct ls *ls, struct cli_args *args) {
+    if (cli_parse(args, ls) == CLI_STOP) {
+        return CLI_STOP;
     }
-
-    ls.listing.options.folders = buckets || !cli_given(args, "recursive versions");
-    if (buckets && (ls.versions || has_time)) {
-        return cli_refuse(args, "ls: --versions and --at need a bucket: give BUCKET/");
+    if (tree_options_finish_filter(args, &ls->tree, true) == CLI_STOP) {
+        return CLI_STOP;
     }
-    if (ls.versions && has_time) {
+    if (ls->versions && ls->at_ms != SNAPSHOT_NOW) {
         return cli_refuse(args, "ls: --at cannot be used with --versions");
     }
-    ls.listing.options.old_versions = ls.versions;
-    return ls_list(&ls, args);
+
+    ls->details |= ls->human;
+    ls->listing.options.old_versions = ls->versions;
+    ls->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
+    for (int i = 0; i < MAX(args->operand_count, 1); i++) {
+        TRY(ls_operand(ls, args, i));
+    }
+    ls_print_rows(ls);
+    if (ls->json) {
+        json_end(&ls->list);
+    }
+    ls_explain_r(ls, args);
+    return cli_finish_output();
+}
+
+static int ls_run(struct cli_args *args) {
+    struct ls ls = {.at_ms = SNAPSHOT_NOW, .listing = {.prefix = ls.prefix, .each = ls_each, .ctx = &ls}};
+    tree_options_init(&ls.tree, args, PLAN_COPY);
+    const int exit_code = ls_execute(&ls, args);
+    for (size_t i = 0; i < ls.row_count; i++) {
+        free(ls.rows[i]);
+    }
+    free(ls.rows);
+    tree_options_release(&ls.tree);
+    return exit_code;
 }
 
 static const struct cli_option options[] = {
     {"recursive", 'r', NULL, "List all names. By default, each folder is one line.", CLI_NO_FIELD},
     {"long", 'l', NULL, "Print the size in bytes and the time of storing.", CLI_FLAG(struct ls, details)},
     {"human-readable", 'H', NULL, "Like -l, with sizes such as 1.5 GiB. -lh is the same.", CLI_FLAG(struct ls, human)},
+    {"by-time", 't', NULL, "Sort by the time of storing, newest first.", CLI_CONSTANT(struct ls, order, LS_BY_TIME)},
+    {"by-size", 'S', NULL, "Sort by size, largest first.", CLI_CONSTANT(struct ls, order, LS_BY_SIZE)},
+    {"reverse", 0, NULL, "Reverse the order.", CLI_FLAG(struct ls, reverse)},
     {"digest", 0, NULL, "Print the digest of the content, as 'shoal digest' does.", CLI_FLAG(struct ls, digest)},
     {"versions", 0, NULL,
      "Print versions, and also list the kept ones of replaced or removed files. 'mark' is a delete marker of a "
@@ -174,6 +260,8 @@ static const struct cli_option options[] = {
      "List the files as they were at TIME, from kept versions: 2026-01-31, '2026-01-31 14:00' (local time), "
      "2026-01-31T13:00:00Z or '2h ago'.",
      CLI_FIELD(snapshot_read_time, uint64_t, struct ls, at_ms)},
+    {CLI_INCLUDE(tree_pattern_options, struct ls, tree)},
+    {CLI_INCLUDE(tree_bound_options, struct ls, tree)},
     {CLI_STALE_OPTION},
     {"json", 0, NULL,
      "Print an array of {name, size, modified, version, digest}. A folder has only {name}. --versions adds {kept}, "
@@ -184,14 +272,16 @@ static const struct cli_option options[] = {
 const struct cli_command command_ls = {
     .name = "ls",
     .summary = "list stored files",
-    .synopsis = "  shoal ls [-d DIR] [-r] [-l | -lh] [--digest] [--versions | --at TIME] [--json] [PREFIX]\n",
+    .synopsis = "  shoal ls [-d DIR] [-r] [-l | -lh] [-t | -S] [--versions | --at TIME] [OPTION...] [PREFIX...]\n",
     .options = options,
     .description =
         "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"
         "A PREFIX without a slash lists matching names in bucket default or, if there are none, the bucket\n"
-        "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n\n"
-        "Examples:\n\n"
+        "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n\n" FINDING_USAGE
+        "\nExamples:\n\n"
         "    shoal ls /\n"
-        "    shoal ls -lh docs/\n",
+        "    shoal ls -lh docs/\n"
+        "    shoal ls -lt --only '*.pdf' --max-age 7d docs/\n",
+    .respell = ls_rename_h,
     .run = ls_run,
 };

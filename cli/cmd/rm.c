@@ -5,6 +5,7 @@
 #include "cli/tree/batch.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
+#include "cli/tree/finding.h"
 #include "cli/tree/receipt.h"
 #include "crypto/errors.h"
 
@@ -69,6 +70,8 @@ struct rm_command {
     struct name_fence guard;
     struct batch_params batch;
     struct receipt receipt;
+    struct tree_options tree;
+    struct tree_entries planned;
     bool recursive, now;
 };
 
@@ -97,6 +100,10 @@ static int rm_recursive(struct cli_args *args, struct rm_command *c) {
     if (tree.now) {
         TRY(rm_find_versioning(args, folder, &tree.by_version));
     }
+    if (!filter_is_empty(&c->tree.filter)) {
+        TRY(finding_plan_removal(&c->tree, folder, tree.now, &c->planned));
+        params.planned = &c->planned;
+    }
     params.versions = tree.now;
     params.ctx = &tree;
     const int exit_code = batch_run(args, &params);
@@ -119,6 +126,9 @@ static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     if (c->batch.dry_run && !c->recursive) {
         return cli_refuse(args, "rm: --dry-run requires -r");
     }
+    if (tree_options_finish_filter(args, &c->tree, c->recursive) == CLI_STOP) {
+        return CLI_STOP;
+    }
     if (c->how.bypass_governance && !c->now && !versioned) {
         return cli_refuse(args, "rm: --bypass-governance requires --now or --version");
     }
@@ -131,26 +141,34 @@ static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     return lock_fence_verify(args, cli_given_value(args, "fence"));
 }
 
+static int rm_execute(struct cli_args *args, struct rm_command *c) {
+    if (rm_read_options(args, c) == CLI_STOP) {
+        return args->exit;
+    }
+    receipt_init(&c->receipt, args);
+    if (c->recursive) {
+        return rm_recursive(args, c);
+    }
+    c->how.purge = c->now || c->how.bypass_governance;
+    c->how.fence_lock = c->guard.token ? c->guard.lock : NULL;
+    c->how.fence_token = c->guard.token;
+    int exit_code = batch_run_operands(args, &c->batch, &c->how);
+    if (!cli_given(args, "version") && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
+        rm_warn_of_folders(args);
+    }
+    rm_print_receipt(args, c, NULL, exit_code);
+    return exit_code;
+}
+
 static int rm_run(struct cli_args *args) {
     struct rm_command c = {
         .how.size = sizeof(c.how),
         .batch = {
             .verb = "remove", .done = "removed", .change = shoal_remove, .request = rm_below, .receipt = &c.receipt}};
-    if (rm_read_options(args, &c) == CLI_STOP) {
-        return args->exit;
-    }
-    receipt_init(&c.receipt, args);
-    if (c.recursive) {
-        return rm_recursive(args, &c);
-    }
-    c.how.purge = c.now || c.how.bypass_governance;
-    c.how.fence_lock = c.guard.token ? c.guard.lock : NULL;
-    c.how.fence_token = c.guard.token;
-    int exit_code = batch_run_operands(args, &c.batch, &c.how);
-    if (!cli_given(args, "version") && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
-        rm_warn_of_folders(args);
-    }
-    rm_print_receipt(args, &c, NULL, exit_code);
+    tree_options_init(&c.tree, args, PLAN_COPY);
+    const int exit_code = rm_execute(args, &c);
+    entries_release(&c.planned);
+    tree_options_release(&c.tree);
     return exit_code;
 }
 
@@ -177,6 +195,8 @@ static const struct cli_option options[] = {
      CLI_FLAG(struct rm_command, how.bypass_governance)},
     {"ciphertext", 0, NULL, "Take the names in an encrypted bucket as they are stored. This needs no key.",
      .read = rm_read_ciphertext},
+    {CLI_INCLUDE(tree_pattern_options, struct rm_command, tree)},
+    {CLI_INCLUDE(tree_bound_options, struct rm_command, tree)},
     {NAMES_FENCE_OPTION(struct rm_command, guard)},
     {0}};
 
@@ -184,15 +204,16 @@ const struct cli_command command_rm = {
     .name = "rm",
     .summary = "remove stored files",
     .synopsis = "  shoal rm [-d DIR] [--now [--bypass-governance]] [--fence LOCK:TOKEN] NAME...\n"
-                "  shoal rm [-d DIR] [--now [--bypass-governance]] [-n] -r FOLDER\n"
+                "  shoal rm [-d DIR] [--now [--bypass-governance]] [-n] [FILTER...] -r FOLDER\n"
                 "  shoal rm [-d DIR] [--bypass-governance] --version V NAME\n",
     .options = options,
-    .description = "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
-                   "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n\n"
-                   "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
-                   "with --version brings the file back. A version with an object lock cannot be removed.\n\n"
-                   "Examples:\n\n"
-                   "    shoal rm docs/report.pdf\n"
-                   "    shoal rm -r --now archive/\n",
+    .description =
+        "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
+        "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n\n"
+        "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
+        "with --version brings the file back. A version with an object lock cannot be removed.\n\n" FINDING_USAGE
+        "\nExamples:\n\n"
+        "    shoal rm docs/report.pdf\n"
+        "    shoal rm -r --now archive/\n",
     .run = rm_run,
 };

@@ -19,7 +19,7 @@
 #define STATUS_WATCH_MS 1000
 
 struct status_run {
-    bool json, all, watch;
+    bool json, all, watch, details;
     struct shoal *shoal;
     struct shoal_op *op; /* the latest reading */
     struct interrupt interrupt;
@@ -42,6 +42,8 @@ static int status_read(struct status_run *s, struct status_page *page) {
 static void status_print(FILE *out, const struct status_run *s, const struct status_page *page) {
     if (s->json) {
         status_print_json(out, page, s->all);
+    } else if (!s->details && isatty(STDOUT_FILENO) == 1) {
+        status_print_brief(out, page, s->all);
     } else {
         status_print_text(out, page, s->all);
     }
@@ -182,6 +184,8 @@ done:
 
 static const struct cli_option options[] = {
     {"all", 0, NULL, "Include members that are gone.", CLI_FLAG(struct status_run, all)},
+    {"long", 'l', NULL, "Print all lines and columns on a terminal too, as in a pipe.",
+     CLI_FLAG(struct status_run, details)},
     {"watch", 0, NULL,
      "Refresh every second until interrupted. Unless the output is text on a terminal, print only when something has "
      "changed.",
@@ -199,7 +203,7 @@ static const struct cli_option options[] = {
 const struct cli_command command_status = {
     .name = "status",
     .summary = "show the health of the swarm and its members",
-    .synopsis = "  shoal status [-d DIR] [--all] [--watch] [--json]\n",
+    .synopsis = "  shoal status [-d DIR] [-l] [--all] [--watch] [--json]\n",
     .options = options,
     .description =
         "The verdict comes first, then each reason with its remedy, worst first:\n"

@@ -9,7 +9,6 @@
 #include "cli/gateways/web/server.h"
 #include "cli/gateways/web/sessions.h"
 
-#define DEFAULT_ADDRESS "127.0.0.1:3901"
 #define HOSTS_MAX 16
 #define CONNECTIONS_MAX 256 /* with the handles, this fits the usual limit of 1,024 descriptors */
 #define TIMEOUT_MS 60000
@@ -167,9 +166,9 @@ static const struct web_verb *read_arguments(struct web_command *c) {
 static int web_run(struct cli_args *args) {
     struct web_command c = {
         .args = args,
-        .server.http = {.listen = DEFAULT_ADDRESS, .connections_max = CONNECTIONS_MAX, .timeout_ms = TIMEOUT_MS},
-        .url = "http://" DEFAULT_ADDRESS,
-        .host = DEFAULT_ADDRESS,
+        .server.http = {.listen = WEB_DEFAULT_ADDRESS, .connections_max = CONNECTIONS_MAX, .timeout_ms = TIMEOUT_MS},
+        .url = "http://" WEB_DEFAULT_ADDRESS,
+        .host = WEB_DEFAULT_ADDRESS,
         .token_ms = TOKEN_DEFAULT_MS};
     struct shoal *shoal;
     c.server.hosts = c.hosts;

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/coord/lock_fence.h"
 #include "cli/proc/process.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
@@ -255,6 +256,7 @@ static int report_loss(struct lock_runner *r) {
 int lock_run_command(const struct lock_run_params *p) {
     struct lock_runner r = {.params = p, .reported = LOCK_IS_LOST};
     char token[24];
+    lock_fence_export_swarm(p->events->shoal);
     if (read_lease(&r) != 0) {
         return report_loss(&r);
     }

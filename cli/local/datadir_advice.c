@@ -2,6 +2,8 @@
 #include "cli/local/datadir_advice.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "node/daemon/format_check.h"
@@ -12,6 +14,17 @@
 #define RUNNING_TEXT_MAX 512
 #define PARTS_TEXT 64
 
+/* A directory from $SHOAL_DATA keeps its option, because the user may run the command in another shell. */
+const char *advice_dir_option(const char *dir, char out[ADVICE_OPTION_SIZE]) {
+    const char *home = getenv("HOME");
+    const bool is_in_home = home && home[0] != '\0' && strncmp(dir, home, strlen(home)) == 0;
+    if (is_in_home && strcmp(dir + strlen(home), "/.local/share/shoal") == 0 && !getenv("SHOAL_DATA")) {
+        return "";
+    }
+    (void)snprintf(out, ADVICE_OPTION_SIZE, " -d %s", dir);
+    return out;
+}
+
 /* If a node already runs on this machine, the user hardly wants a second swarm, so the advice puts joining first. */
 static void explain_no_node(const char *dir, char *out, size_t size) {
     struct running nodes;
@@ -20,15 +33,15 @@ static void explain_no_node(const char *dir, char *out, size_t size) {
     running_describe(&nodes, running, sizeof(running));
     if (nodes.count == 0) {
         snprintf(out, size,
-                 "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node -d %s --join "
-                 "TICKET'; to create one, run 'shoal init -d %s'",
-                 dir, dir, dir);
+                 "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node%s --join "
+                 "TICKET'; to create one, run 'shoal init%s'",
+                 dir, DIR_OPTION(dir), DIR_OPTION(dir));
     } else {
         snprintf(
             out, size,
             "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal invite "
-            "-d %s' and run 'shoal node -d %s --join TICKET'; to create another swarm, run 'shoal init -d %s'",
-            dir, running, nodes.dirs[0], dir, dir);
+            "-d %s' and run 'shoal node%s --join TICKET'; to create another swarm, run 'shoal init%s'",
+            dir, running, nodes.dirs[0], DIR_OPTION(dir), DIR_OPTION(dir));
     }
 }
 
@@ -65,14 +78,14 @@ static void explain_no_key(const struct parts *seen, const char *dir, char *out,
 static void explain_taken(const struct parts *seen, const char *dir, char *out, size_t size) {
     if (seen->key == PARTS_KEY_JOINING) {
         snprintf(out, size,
-                 "the node in %s has begun to join a swarm: run 'shoal node -d %s --join TICKET' to finish, or choose "
+                 "the node in %s has begun to join a swarm: run 'shoal node%s --join TICKET' to finish, or choose "
                  "another directory for a new swarm. Nothing was changed",
-                 dir, dir);
+                 dir, DIR_OPTION(dir));
     } else {
         snprintf(out, size,
-                 "%s holds a node already: start it with 'shoal node -d %s', or choose another directory for a new "
+                 "%s holds a node already: start it with 'shoal node%s', or choose another directory for a new "
                  "swarm. Nothing was changed",
-                 dir, dir);
+                 dir, DIR_OPTION(dir));
     }
 }
 
@@ -82,7 +95,8 @@ static void explain_unfounded(const char *dir, char *out, size_t size) {
     if ((size_t)length < sizeof(marker) && access(marker, F_OK) == 0) {
         snprintf(out, size, "the rescue into %s was interrupted: repeat the command 'shoal rescue --from'", dir);
     } else {
-        snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init -d %s' again", dir, dir);
+        snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init%s' again", dir,
+                 DIR_OPTION(dir));
     }
 }
 
@@ -102,9 +116,9 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
         break;
     case PARTS_UNJOINED:
         snprintf(out, size,
-                 "the node in %s has not joined its swarm yet: retry with 'shoal node -d %s --join TICKET'; 'shoal "
+                 "the node in %s has not joined its swarm yet: retry with 'shoal node%s --join TICKET'; 'shoal "
                  "invite' on a member prints a ticket",
-                 dir, dir);
+                 dir, DIR_OPTION(dir));
         break;
     default:
         CHECK(verdict == PARTS_TAKEN);
@@ -123,8 +137,8 @@ void advice_not_running(const char *dir, char *out, size_t size) {
         return;
     }
     if (datadir_is_node(dir)) {
-        snprintf(out, size, "no node is running in %s: start it with 'shoal node -d %s' and its previous options", dir,
-                 dir);
+        snprintf(out, size, "no node is running in %s: start it with 'shoal node%s' and its previous options", dir,
+                 DIR_OPTION(dir));
         return;
     }
 
@@ -135,8 +149,8 @@ void advice_not_running(const char *dir, char *out, size_t size) {
                  running);
     } else {
         snprintf(out, size,
-                 "no node is running in %s, which is not a data directory: create a swarm with 'shoal init -d %s', "
-                 "join one with 'shoal node -d %s --join TICKET', or use one remotely with 'shoal login TICKET'",
-                 dir, dir, dir);
+                 "no node is running in %s, which is not a data directory: create a swarm with 'shoal init%s', "
+                 "join one with 'shoal node%s --join TICKET', or use one remotely with 'shoal login TICKET'",
+                 dir, DIR_OPTION(dir), DIR_OPTION(dir));
     }
 }

@@ -2,9 +2,16 @@
 #ifndef SHOAL_ADVICE_H
 #define SHOAL_ADVICE_H
 
+#include <limits.h>
 #include <stddef.h>
 
 #include "node/runtime/parts.h"
+
+#define ADVICE_OPTION_SIZE (PATH_MAX + sizeof(" -d "))
+
+/* Returns " -d DIR", or "" for the default directory. The macro's result lasts until the end of the enclosing block. */
+const char *advice_dir_option(const char *dir, char out[ADVICE_OPTION_SIZE]);
+#define DIR_OPTION(dir) advice_dir_option((dir), (char[ADVICE_OPTION_SIZE]){0})
 
 /* For a verdict that refuses the directory, which is left unchanged. */
 void advice_refused(const struct parts *seen, enum parts_verdict verdict, const char *dir, char *out, size_t size);

@@ -1,12 +1,15 @@
 /* Prints the status of a swarm, as text and as JSON. */
 #include "cli/status/status_print.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/term/format.h"
 #include "cli/status/scrub_text.h"
 #include "cli/term/json.h"
+#include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/minmax.h"
 #include "node/base/time_span.h"
 
 #define SHORT_ID 6 /* bytes of an id that are printed */
@@ -46,15 +49,8 @@ static void print_corruption(FILE *out, const struct shoal_swarm *swarm) {
     fprintf(out, "%s\n", any ? "" : "none found");
 }
 
-static void print_head(FILE *out, const struct status_page *page) {
-    const struct shoal_swarm *swarm = page->swarm;
-    char id[HEX_SIZE(sizeof(swarm->id))], time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
-    hex_encode(swarm->id, sizeof(swarm->id), id);
-    format_time(page->time_ms, time);
-    fprintf(out, "\ntime      %s\nswarm     %s\nepoch     %llu\nreplicas  %u\n", time, id,
-            (unsigned long long)swarm->epoch, swarm->replicas);
-    fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", swarm->arcs, swarm->arcs_healthy,
-            swarm->arcs_under_replicated, swarm->arcs_leaderless);
+static void print_margins(FILE *out, const struct shoal_swarm *swarm) {
+    char size[FORMAT_SIZE_MAX];
     if (swarm->tolerance) {
         fprintf(out, "tolerance %s\n", swarm->tolerance);
     }
@@ -65,17 +61,33 @@ static void print_head(FILE *out, const struct status_page *page) {
         format_size(swarm->usable, size);
         fprintf(out, "free      %s for files, until node %u is full\n", size, swarm->first_full);
     }
+}
+
+static void print_repair(FILE *out, const struct status_page *page) {
+    if (page->repair_ms > 0) {
+        char span[TIME_SPAN_SIZE];
+        time_span_format((int64_t)page->repair_ms, span);
+        fprintf(out, "repair    about %s to go\n", span);
+    }
+}
+
+static void print_head(FILE *out, const struct status_page *page) {
+    const struct shoal_swarm *swarm = page->swarm;
+    char id[HEX_SIZE(sizeof(swarm->id))], time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
+    hex_encode(swarm->id, sizeof(swarm->id), id);
+    format_time(page->time_ms, time);
+    fprintf(out, "\ntime      %s\nswarm     %s\nepoch     %llu\nreplicas  %u\n", time, id,
+            (unsigned long long)swarm->epoch, swarm->replicas);
+    fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", swarm->arcs, swarm->arcs_healthy,
+            swarm->arcs_under_replicated, swarm->arcs_leaderless);
+    print_margins(out, swarm);
 
     if (swarm->coded_chunks > 0) {
         format_size(swarm->coded_bytes, size);
         fprintf(out, "coded     %llu %s, %s\n", (unsigned long long)swarm->coded_chunks,
                 swarm->coded_chunks == 1 ? "chunk" : "chunks", size);
     }
-    if (page->repair_ms > 0) {
-        char span[TIME_SPAN_SIZE];
-        time_span_format((int64_t)page->repair_ms, span);
-        fprintf(out, "repair    about %s to go\n", span);
-    }
+    print_repair(out, page);
     print_corruption(out, swarm);
     fprintf(out, "\n  node  name          id            address                 zone      state      seen         used "
                  "of capacity    "
@@ -88,6 +100,15 @@ static const char *liveness_of(const struct shoal_node *member) {
         return member->maintenance_ms > 0 || is_part_time ? "away" : "dead";
     }
     return strcmp(member->disk, "works") == 0 ? "alive" : member->disk;
+}
+
+static void print_clock(FILE *out, const struct shoal_node *node) {
+    if (node->clock_ignored) {
+        char span[TIME_SPAN_SIZE];
+        time_span_format(node->clock_offset_ms, span);
+        fprintf(out, "        its clock is %s %s the majority's and is ignored; set the time\n", span,
+                node->clock_offset_ms > 0 ? "ahead of" : "behind");
+    }
 }
 
 static void print_member(FILE *out, const struct shoal_node *node, bool self) {
@@ -103,12 +124,7 @@ static void print_member(FILE *out, const struct shoal_node *node, bool self) {
     if (node->role && strcmp(node->role, "steady") != 0) {
         fprintf(out, "        its role is %s\n", node->role);
     }
-    if (node->clock_ignored) {
-        char span[TIME_SPAN_SIZE];
-        time_span_format(node->clock_offset_ms, span);
-        fprintf(out, "        its clock is %s %s the majority's and is ignored; set the time\n", span,
-                node->clock_offset_ms > 0 ? "ahead of" : "behind");
-    }
+    print_clock(out, node);
 }
 
 static void print_hosts(FILE *out, const struct status_page *page) {
@@ -147,6 +163,77 @@ void status_print_text(FILE *out, const struct status_page *page, bool all) {
             scrubbed_print_text(out, page->swarm->nodes[i]);
         }
     }
+}
+
+/* ---- one screen -------------------------------------------------------------------------------------------------- */
+
+struct brief_widths {
+    int host, name, address;
+};
+
+static const char *or_dash(const char *text) {
+    return text && text[0] != '\0' ? text : "-";
+}
+
+static int compare_by_host(const void *left, const void *right) {
+    const struct shoal_node *a = *(const struct shoal_node *const *)left, *b = *(const struct shoal_node *const *)right;
+    const int order = strcmp(or_dash(a->host), or_dash(b->host));
+    return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+static void print_brief_member(FILE *out, const struct brief_widths *widths, const char *host,
+                               const struct shoal_node *node, bool self) {
+    char used[FORMAT_SIZE_MAX] = "-", capacity[FORMAT_SIZE_MAX];
+    if (node->reachable) {
+        format_size(node->used, used);
+    }
+    format_size(node->capacity, capacity);
+    fprintf(out, "%-*s %c%4u  %-*s  %-*s  %-5s %10s of %s", widths->host, host, self ? '*' : ' ', node->number,
+            widths->name, or_dash(node->name), widths->address, node->address, liveness_of(node), used, capacity);
+    if (node->state != SHOAL_NODE_UP) {
+        fprintf(out, ", %s", node->state_name);
+    }
+    if (node->role && strcmp(node->role, "steady") != 0) {
+        fprintf(out, ", %s", node->role);
+    }
+    if (node->zone[0] != '\0') {
+        fprintf(out, ", zone %s", node->zone);
+    }
+    fputc('\n', out);
+    print_clock(out, node);
+}
+
+static void print_brief_members(FILE *out, const struct shoal_swarm *swarm, bool all) {
+    struct brief_widths widths = {sizeof("host") - 1, sizeof("name") - 1, sizeof("address") - 1};
+    const struct shoal_node **nodes = calloc(swarm->node_count + 1, sizeof(struct shoal_node *));
+    size_t count = 0;
+    CHECK(nodes);
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (is_shown(node, all)) {
+            nodes[count++] = node;
+            widths.host = MAX(widths.host, (int)strlen(or_dash(node->host)));
+            widths.name = MAX(widths.name, (int)strlen(node->name));
+            widths.address = MAX(widths.address, (int)strlen(node->address));
+        }
+    }
+    qsort(nodes, count, sizeof(struct shoal_node *), compare_by_host);
+
+    fprintf(out, "\n%-*s  node  %-*s  %-*s  seen        used of capacity\n", widths.host, "host", widths.name, "name",
+            widths.address, "address");
+    for (size_t i = 0; i < count; i++) {
+        const bool repeats = i > 0 && nodes[i]->host && strcmp(nodes[i]->host, or_dash(nodes[i - 1]->host)) == 0;
+        print_brief_member(out, &widths, repeats ? "" : or_dash(nodes[i]->host), nodes[i],
+                           nodes[i]->number == swarm->self);
+    }
+    free(nodes);
+}
+
+void status_print_brief(FILE *out, const struct status_page *page, bool all) {
+    print_verdict(out, page->swarm);
+    print_margins(out, page->swarm);
+    print_repair(out, page);
+    print_brief_members(out, page->swarm, all);
 }
 
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */

@@ -15,6 +15,8 @@ struct status_page {
 
 /* `all` includes the members that have left. */
 void status_print_text(FILE *out, const struct status_page *page, bool all);
+/* For a terminal: the verdict, the tolerance, the free space, and one line for each member. */
+void status_print_brief(FILE *out, const struct status_page *page, bool all);
 /* Prints one object and a newline. */
 void status_print_json(FILE *out, const struct status_page *page, bool all);
 

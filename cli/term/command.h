@@ -21,6 +21,7 @@ enum cli_exit {
 };
 
 #define CLI_DIR_MAX 4096
+#define CLI_RESPELLED_SIZE 16
 #define CLI_OPTIONS_MAX 64
 
 struct cli_args;
@@ -38,6 +39,8 @@ struct cli_command {
      * gets a connected handle. Both return an exit code, or the CLI_STOP of cli_refuse(). */
     int (*run)(struct cli_args *args);
     int (*query)(struct cli_args *args, struct shoal *s);
+    /* Rewrites words of `argv` before they are parsed. May be NULL. */
+    void (*respell)(struct cli_args *args);
     bool protects_sse;    /* for shoal_protect_sse */
     int encryption;       /* enum shoal_encryption, for its handles */
     bool opens_dir;       /* it opens the data directory itself, so it never defaults to the system node */
@@ -69,14 +72,16 @@ struct cli_args {
     const struct cli_command *command;
     int argc;
     char **argv;
-    char dir[CLI_DIR_MAX];  /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
-    bool dir_given;         /* by -d */
-    const char *swarm;      /* the login that -s names, or NULL */
-    bool remote;            /* the command uses a remote swarm, and `dir` is empty */
-    bool ciphertext;        /* by an option: it uses encrypted buckets as they are stored */
-    uint64_t bandwidth;     /* --bwlimit, or 0 */
-    bool stale;             /* --stale, for files */
-    uint64_t *stale_age_ms; /* the greatest of the handles that cli_disconnect has closed */
+    char dir[CLI_DIR_MAX];              /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
+    bool dir_given;                     /* by -d */
+    const char *swarm;                  /* the login that -s names, or NULL */
+    bool remote;                        /* the command uses a remote swarm, and `dir` is empty */
+    bool ciphertext;                    /* by an option: it uses encrypted buckets as they are stored */
+    uint64_t bandwidth;                 /* --bwlimit, or 0 */
+    bool stale;                         /* --stale, for files */
+    uint64_t *stale_age_ms;             /* the greatest of the handles that cli_disconnect has closed */
+    bool completes;                     /* the line is unfinished, so its options are counted but not read */
+    char respelled[CLI_RESPELLED_SIZE]; /* for a word that `respell` puts into `argv` */
     int operand_count;
     char **operands;
     int after_dashes;     /* the number of words after the first "--", or -1 without one */

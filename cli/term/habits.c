@@ -31,6 +31,9 @@ static const struct verb_habit verbs[] = {
     {"list dir lsd lsf", "use 'shoal ls FOLDER/', or 'shoal ls /' for the buckets"},
     {"ll lsl", "use 'shoal ls -l FOLDER/'"},
     {"lsjson", "use 'shoal ls --json FOLDER/'"},
+    {"find search locate", "use 'shoal ls -l FOLDER/' with --only '*.txt', --min-size 1MB or --max-age 7d"},
+    {"diff cmp compare verify", "use 'shoal check DIRECTORY FOLDER'"},
+    {"link presign url", "use 'shoal share [--expires 1h] NAME'"},
     {"tree", "use 'shoal ls -r FOLDER/'"},
     {"size ncdu", "use 'shoal du FOLDER/'"},
     {"df about info", "use 'shoal status', or 'shoal stat NAME' for a file"},
@@ -81,6 +84,15 @@ static const struct option_habit options[] = {
     {"get ls sync", "--rewind", "use --at TIME"},
     {"rm", "--versions --purge", "use --now, which cannot be undone"},
     {"bucket", "-f --force", "'shoal rm -r --now BUCKET/' empties a bucket for good"},
+    {"ls du get rm", "--name --glob --pattern --filter", "use --only PATTERN"},
+    {"ls du get rm", "--larger --larger-than --smaller --smaller-than --size", "use --min-size 1MB or --max-size 1MB"},
+    {"ls du get rm", "--older-than --newer-than --mtime",
+     "use --min-age 7d for older files, or --max-age 7d for newer ones"},
+    {"check", "-r -R --recursive -c --checksum --size-only --one-way",
+     "omit it: check compares the content of every local file"},
+    {"share", "--expires-in --expiry --valid-for --ttl -E", "use --expires with a unit, such as --expires 1h"},
+    {"ls", "--sort --sort-by --order-by", "use -t for the newest first, or -S for the largest first"},
+    {"du", "--human-readable --human -H --si", "omit it: du prints sizes with units"},
     {"ls", "--summarize", "use 'shoal du FOLDER/'"},
     {"ls", "-a -A --all -1 -F -p --color", "omit it: ls prints every name on its own line, and folders with a slash"},
     {"ls du", "--max-depth --depth", "omit it to see one level"},
@@ -94,6 +106,7 @@ static const struct option_habit options[] = {
 static const struct {
     const char *commands, *words;
 } newer_options[] = {
+    {"ls", "reverse"},
     {"rm", "force verbose"},
     {"backup restore", "space bucket-settings"},
 };

@@ -79,12 +79,52 @@ static bool hint_at_nearest(const struct cli_args *args, const char *name, size_
     return true;
 }
 
+static const char *selecting_verb(const struct cli_args *args) {
+    if (args->command == &command_rm) {
+        return cli_given(args, "dry-run") ? "rm -n -r --only" : "rm -r --only";
+    }
+    if (args->command == &command_get) {
+        return "get -r --only";
+    }
+    if (args->command == &command_cp || args->command == &command_mv) {
+        return args->command == &command_cp ? "cp -r --only" : "mv -r --only";
+    }
+    return args->command == &command_du ? "du --only" : "ls --only";
+}
+
+/* The pattern is anchored, because a shell's '*' does not reach into other folders either. */
+static bool hint_at_pattern(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    char folder[NAMES_TEXT_SIZE] = "default/", pattern[NAMES_TEXT_SIZE + 1];
+    const char *star = strchr(name, '*'), *directory = NULL;
+    if (!star || args->operand_count == 0) {
+        return false;
+    }
+    const char *slash = memrchr(name, '/', (size_t)(star - name));
+    if (slash) {
+        (void)snprintf(folder, sizeof(folder), "%.*s", (int)(slash + 1 - name), name);
+        name = slash + 1;
+    }
+    const bool may_have_added_slash = strchr(args->operands[0], '*') && !names_is_folder(args->operands[0]);
+    const size_t size = may_have_added_slash ? size_without_slash(name) : strlen(name);
+    (void)snprintf(pattern, sizeof(pattern), "/%.*s", (int)size, name);
+    if (args->command == &command_get || args->command == &command_cp || args->command == &command_mv) {
+        directory = args->operand_count > 1 ? args->operands[args->operand_count - 1] : ".";
+    }
+    (void)snprintf(out, HINT_SIZE, "; a name is not a pattern; to select files: %s",
+                   SHELL_COMMAND(args, selecting_verb(args), pattern, folder, directory));
+    return true;
+}
+
 bool hint_for_missing(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
     out[0] = '\0';
     if (hint_at_upload(args, name, out)) {
         return true;
     }
-    return hint_at_nearest(args, name, NAME_SEARCH_EDITS, out);
+    const bool has_nearest = hint_at_nearest(args, name, NAME_SEARCH_EDITS, out);
+    if (has_nearest && strchr(out, '*')) {
+        return true; /* The '*' belongs to a stored name. */
+    }
+    return hint_at_pattern(args, name, out) || has_nearest;
 }
 
 /* Skips the start of a local path, or the "remote:" of rclone and scp. */

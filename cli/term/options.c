@@ -307,7 +307,7 @@ static int read_row(struct cli_args *args, size_t index, void *state) {
         return cli_refuse(args, "%s: the value of --%s is empty", args->command->name, option->name);
     }
     int rc = CLI_END;
-    if (option->read) {
+    if (option->read && !args->completes) {
         char *base = (char *)state + row->state_offset;
         rc = option->read(&(struct cli_value){
             .args = args, .option = option, .text = text, .state = base, .field = base + option->offset});
@@ -415,6 +415,9 @@ int cli_peek_operands(const struct cli_args *args, const char **out) {
 
 int cli_parse(struct cli_args *args, void *state) {
     struct getopt_tables tables;
+    if (args->command->respell) {
+        args->command->respell(args);
+    }
     add_table(&args->rows, args->command->options);
     make_tables(args->command, &args->rows, "", &tables);
     args->after_dashes = -1;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/term/name_hints.h"
+#include "cli/tree/finding.h"
 #include "cli/tree/receipt.h"
 #include "cli/tree/worker_pool.h"
 #include "cli/term/format.h"
@@ -20,7 +21,7 @@ struct batch {
     char prefix[NAMES_TEXT_SIZE];
     struct worker_pool pool;
     char last[SHOAL_NAME_MAX + 1]; /* the previous name, or ""; a name's first entry shows whether it is removed */
-    bool gone;
+    bool gone, is_selected;
     atomic_ullong done; /* files, without the directories */
 };
 
@@ -56,9 +57,10 @@ static bool submit_name(void *ctx, const struct shoal_file *file) {
 
     if (first) {
         b->gone = file->is_old;
+        b->is_selected = !b->params->planned || finding_removes(b->params->planned, file);
         (void)snprintf(b->last, sizeof(b->last), "%s", file->name);
     }
-    if (!b->params->request(b->params->ctx, file, first, b->gone, &options)) {
+    if (!b->is_selected || !b->params->request(b->params->ctx, file, first, b->gone, &options)) {
         return true;
     }
     if (b->params->dry_run) {

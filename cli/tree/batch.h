@@ -5,6 +5,7 @@
 #include "cli/term/connect.h"
 
 struct receipt;
+struct tree_entries;
 
 /* shoal_remove or shoal_restore. */
 typedef struct shoal_op *batch_change(struct shoal *s, const char *name, const struct shoal_change_options *options);
@@ -13,8 +14,9 @@ struct batch_params {
     const char *verb, *done; /* "remove" for a dry run, and "removed" for the summary */
     bool versions;           /* also call `request` for kept versions */
     bool dry_run, verbose, quiet;
-    bool accepts_missing;    /* rm --force */
-    struct receipt *receipt; /* counts the removed files; may be NULL */
+    bool accepts_missing;               /* rm --force */
+    struct receipt *receipt;            /* counts the removed files; may be NULL */
+    const struct tree_entries *planned; /* from finding_plan_removal; NULL takes all names */
     batch_change *change;
     /* Sets the options of the change, or returns false to pass over the entry. `first`: this is the first entry of its
      * name. `gone`: the name has only kept versions. */

@@ -273,6 +273,19 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
     return !has_only || selected ? FILTER_TAKEN : FILTER_UNSELECTED;
 }
 
+bool filter_is_empty(const struct filter *f) {
+    return f->count == 0 && !f->has_bounds;
+}
+
+static bool is_within(struct filter_range range, uint64_t value) {
+    return value >= range.least && value <= range.most;
+}
+
+bool filter_within_bounds(const struct filter *f, uint64_t size_bytes, uint64_t stored_ms) {
+    const uint64_t age_ms = f->now_ms - MIN(stored_ms, f->now_ms);
+    return !f->has_bounds || (is_within(f->size_bytes, size_bytes) && is_within(f->age_ms, age_ms));
+}
+
 bool filter_rule_applies(const struct filter_rule *rule, const char *path) {
     char normal[PATH_MAX];
     path = normalize(path, normal);
@@ -322,6 +335,15 @@ const struct filter_rule *filter_unreachable_include(const struct filter *f) {
             return rule;
         }
         all_excluded |= rule->kind == FILTER_EXCLUDE && !rule->file && matches_everything(rule);
+    }
+    return NULL;
+}
+
+const struct filter_rule *filter_idle_include(const struct filter *f) {
+    for (size_t i = f->count; i-- > 0 && f->rules[i].kind != FILTER_EXCLUDE;) {
+        if (is_include_option(&f->rules[i])) {
+            return &f->rules[i];
+        }
     }
     return NULL;
 }

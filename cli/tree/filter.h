@@ -10,6 +10,7 @@
 #include <locale.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define FILTER_RULES_MAX 10000
 #define FILTER_COMPONENTS_MAX 64 /* in one pattern */
@@ -31,9 +32,17 @@ struct filter_rule {
     bool had_effect; /* set by filter_judge */
 };
 
+/* Both ends are inclusive. */
+struct filter_range {
+    uint64_t least, most;
+};
+
 struct filter {
     struct filter_rule *rules;
     size_t count;
+    bool has_bounds; /* it takes only files, and only those within both ranges */
+    struct filter_range size_bytes, age_ms;
+    uint64_t now_ms; /* since 1970 */
 };
 
 /* Adds a rule to a filter that started as all zeros. ERR_INVALID: the pattern can match no path. ERR_TOO_LARGE. */
@@ -41,12 +50,16 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
 void filter_release(struct filter *f);
 /* `path` is relative to the root of the tree, which is "" and always taken. */
 enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory);
+bool filter_is_empty(const struct filter *f);
+bool filter_within_bounds(const struct filter *f, uint64_t size_bytes, uint64_t stored_ms);
 /* Returns false if nothing below the directory can be taken, so that it need not be read. */
 bool filter_descends(const struct filter *f, const char *path);
 /* Returns true if the pattern matches the file at `path` or a directory above it, whatever other rules decide. */
 bool filter_rule_applies(const struct filter_rule *rule, const char *path);
 /* Returns the first --include that follows an --exclude of everything, or NULL. */
 const struct filter_rule *filter_unreachable_include(const struct filter *f);
+/* Returns an --include that no exclusion follows, or NULL. */
+const struct filter_rule *filter_idle_include(const struct filter *f);
 /* Returns a "- *" whose file includes names at any depth, but no directory in which to find them, or NULL. */
 const struct filter_rule *filter_hiding_directories(const struct filter *f);
 

@@ -51,7 +51,12 @@ static char *fold(const char *text, bool letters) {
 static void find_doomed(struct pattern_review *review) {
     const struct transfer *t = review->transfer;
     bool restores = t->options->plan.direction == PLAN_RESTORE;
-    char *root = realpath(restores ? t->to : t->from, NULL);
+    char *root;
+    if (t->is_removal) {
+        root = strndup(t->from, strlen(t->from) - 1);
+    } else {
+        root = realpath(restores ? t->to : t->from, NULL);
+    }
 
     review->root_name = fold(root ? sys_base_name(root) : "", true);
     free(root);
@@ -333,7 +338,7 @@ bool filter_review(const struct transfer *transfer) {
         cli_error("warning: %s also excludes directories, as in rsync; put '+ */' before it to search them",
                   label_of(hiding, label));
     }
-    if (f->count > 0 && transfer->plan.selected == 0) {
+    if (f->count > 0 && !transfer->is_removal && transfer->plan.selected == 0) {
         cli_error("warning: the patterns select no file in %s", transfer->from);
     }
     for (size_t i = 0; i < review.doomed_count; i++) {

@@ -11,6 +11,7 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/errors.h"
+#include "node/system/system.h"
 
 #define PATTERN_FILE_MAX (1 << 20)
 
@@ -18,6 +19,7 @@ void tree_options_init(struct tree_options *o, const struct cli_args *args, enum
     *o = (struct tree_options){.command = args->command->name,
                                .args = args,
                                .plan = {.direction = direction, .max_delete = PLAN_NO_LIMIT},
+                               .filter = {.size_bytes.most = UINT64_MAX, .age_ms.most = UINT64_MAX},
                                .policy = metadata_default_policy(),
                                .at_ms = SNAPSHOT_NOW};
 }
@@ -103,12 +105,55 @@ static int read_restore_flag(const struct cli_value *value) {
     return cli_read_flag(value);
 }
 
+static void note_bound(const struct cli_value *value) {
+    struct tree_options *o = value->state;
+    o->tree_option = value->option->name;
+    o->filter.has_bounds = true;
+    o->filter.now_ms = sys_wall_ms();
+}
+
+/* A number without a unit would be KiB in rclone, and blocks in find(1). */
+static int read_size_bound(const struct cli_value *value) {
+    const bool has_unit = value->text[strspn(value->text, "0123456789. ")] != '\0';
+    if (!has_unit && strcmp(value->text, "0") != 0) {
+        return cli_refuse_value(value);
+    }
+    note_bound(value);
+    return cli_read_size(value);
+}
+
+static int read_age_bound(const struct cli_value *value) {
+    note_bound(value);
+    return cli_read_duration(value);
+}
+
+#define SIZE_BOUND(end)                                                                      \
+    CLI_INTEGER(read_size_bound, struct tree_options, filter.size_bytes.end, 0, UINT64_MAX), \
+        .refusal = "{command}: --{option} {value}: expected a size with a unit, such as 100B or 1MB"
+#define AGE_BOUND(end)                                                                  \
+    CLI_INTEGER(read_age_bound, struct tree_options, filter.age_ms.end, 0, UINT64_MAX), \
+        .refusal = "{command}: --{option} {value}: expected a duration, such as 12h or 30d"
+
+const struct cli_option tree_bound_options[] = {
+    {"min-size", 0, "SIZE", "Select only files of at least SIZE, such as 1MB.", SIZE_BOUND(least)},
+    {"max-size", 0, "SIZE", "Select only files of at most SIZE.", SIZE_BOUND(most)},
+    {"min-age", 0, "TIME", "Select only files that were stored at least TIME ago, such as 30d.", AGE_BOUND(least)},
+    {"max-age", 0, "TIME", "Select only files that were stored at most TIME ago.", AGE_BOUND(most)},
+    {0}};
+
+// clang-format off
+#define PATTERN_ROWS \
+    {"exclude", 0, "PATTERN", "Skip matching paths and everything below them.", .read = read_exclude}, \
+    {"exclude-from", 0, "FILE", "Read patterns to exclude from FILE, in gitignore or rsync format.", \
+     .read = read_exclude_from}, \
+    {"include", 0, "PATTERN", "Keep matching paths that a later --exclude would skip.", .read = read_include}, \
+    {"only", 0, "PATTERN", "Select only matching paths. May be repeated.", .read = read_only}
+// clang-format on
+
+const struct cli_option tree_pattern_options[] = {PATTERN_ROWS, {0}};
+
 const struct cli_option tree_common_options[] = {
-    {"exclude", 0, "PATTERN", "Skip matching paths and everything below them.", .read = read_exclude},
-    {"exclude-from", 0, "FILE", "Read patterns to exclude from FILE, in gitignore or rsync format.",
-     .read = read_exclude_from},
-    {"include", 0, "PATTERN", "Keep matching paths that a later --exclude would skip.", .read = read_include},
-    {"only", 0, "PATTERN", "Select only matching paths. May be repeated.", .read = read_only},
+    PATTERN_ROWS,
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.",
      CLI_FIELD(read_tree_flag, bool, struct tree_options, dry_run)},
     {"verbose", 'v', NULL, "Print each action when it is done.", CLI_FLAG(struct tree_options, verbose)},
@@ -154,6 +199,9 @@ int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recu
                           "%s: --include '%s' follows an --exclude of everything: use --only '%s' instead of both",
                           o->command, include->text, include->text);
     }
+    if (o->filter.size_bytes.least > o->filter.size_bytes.most || o->filter.age_ms.least > o->filter.age_ms.most) {
+        return cli_refuse(args, "%s: the minimum exceeds the maximum, so no file can match: swap them", o->command);
+    }
     if (o->owners_given && (o->no_owners_given || o->policy.nothing)) {
         return cli_refuse(args, "%s: --owners contradicts --no-owners and --no-metadata", o->command);
     }
@@ -162,4 +210,13 @@ int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recu
     }
     o->policy.setuid |= o->plan.direction == PLAN_STORE; /* only a restore has to decide whether to trust privileges */
     return CLI_END;
+}
+
+int tree_options_finish_filter(struct cli_args *args, struct tree_options *o, bool recursive) {
+    const struct filter_rule *include = filter_idle_include(&o->filter);
+    if (include && !filter_unreachable_include(&o->filter)) {
+        return cli_refuse(args, "%s: --include only overrides a later --exclude: use %s--only '%s' to select files",
+                          o->command, recursive ? "" : "-r ", include->text);
+    }
+    return tree_options_finish(args, o, recursive);
 }

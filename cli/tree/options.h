@@ -8,6 +8,8 @@
 
 /* Tables of a struct tree_options: for every command, for those that use a local tree, and for those that write one. */
 extern const struct cli_option tree_common_options[], tree_local_options[], tree_restore_options[];
+/* The patterns alone, which the first of those includes; and the bounds on the size and age of stored files. */
+extern const struct cli_option tree_pattern_options[], tree_bound_options[];
 
 #define TREE_PATTERN_USAGE                                                                             \
     "Patterns follow gitignore: '*.o' matches at any depth, '/build' and 'src/*.o' start at the top\n" \
@@ -48,5 +50,7 @@ void tree_options_init(struct tree_options *o, const struct cli_args *args, enum
 void tree_options_release(struct tree_options *o);
 /* Refuses contradictory options and completes the policy, after all options have been read. */
 int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recursive);
+/* The same for a command that copies nothing. It also refuses an --include that was probably meant to select. */
+int tree_options_finish_filter(struct cli_args *args, struct tree_options *o, bool recursive);
 
 #endif

@@ -42,9 +42,18 @@ bool plan_keeps_names(const struct plan_options *options) {
 
 /* ---- what is taken, and what must stay --------------------------------------------------------------------------- */
 
+bool plan_selects(struct filter *filter, const struct tree_entry *entry) {
+    if (filter_judge(filter, entry->path, entry->is_directory) != FILTER_TAKEN) {
+        return false;
+    }
+    if (entry->is_directory) {
+        return !filter->has_bounds || !entry->parent;
+    }
+    return filter_within_bounds(filter, entry->size, entry->stored_ms);
+}
+
 bool plan_takes_file(struct filter *filter, const struct tree_entry *entry) {
-    return !entry->is_directory && entry->state == ENTRY_PRESENT &&
-           filter_judge(filter, entry->path, false) == FILTER_TAKEN;
+    return !entry->is_directory && entry->state == ENTRY_PRESENT && plan_selects(filter, entry);
 }
 
 /* With --only, the directories that lead to a selected source entry are taken too, so that they keep their modes. */
@@ -53,10 +62,10 @@ static void apply_filter(struct tree_entries *entries, struct filter *filter, bo
         struct tree_entry *entry = entries->all[i];
         bool may_hide_taken =
             entry->state == ENTRY_UNREADABLE && entry->is_directory && filter_descends(filter, entry->path);
-        entry->taken = filter_judge(filter, entry->path, entry->is_directory) == FILTER_TAKEN || may_hide_taken;
+        entry->taken = plan_selects(filter, entry) || may_hide_taken;
         for (struct tree_entry *above = entry->parent; takes_parents && entry->taken && above && !above->taken;
              above = above->parent) {
-            above->taken = above->is_implied || filter_judge(filter, above->path, true) == FILTER_UNSELECTED;
+            above->taken = above->is_implied || filter_judge(filter, above->path, true) != FILTER_EXCLUDED;
         }
     }
 }

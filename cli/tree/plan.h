@@ -84,6 +84,8 @@ bool plan_compares_digests(const struct tree_entry *source, const struct tree_en
 bool plan_link_replaces_sse(const struct tree_entry *source, const struct tree_entry *destination);
 /* Whether both sides have stored names, which are copied as they are. */
 bool plan_keeps_names(const struct plan_options *options);
+/* Whether the filter takes the entry for its own sake, and not only for the entries below it. */
+bool plan_selects(struct filter *filter, const struct tree_entry *entry);
 /* Whether the entry is a file or link that shows that its tree is not empty. */
 bool plan_takes_file(struct filter *filter, const struct tree_entry *entry);
 

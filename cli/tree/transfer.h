@@ -41,6 +41,7 @@ struct transfer {
     bool has_listed, has_doubtful_pattern;
     bool is_partial;                                                     /* the listings show only a scope */
     enum { TARGET_UNPROBED, TARGET_EMPTY, TARGET_MAY_HAVE_NAMES } probe; /* a hook has examined the unlisted target */
+    bool is_removal; /* of rm -r: it has no sides, and `from` is the folder */
     bool is_applied;
     char stage[TEMP_NAME_SIZE]; /* the start of the temporary names of staged entries */
     struct json_writer json;    /* valid with --json once an action is listed */

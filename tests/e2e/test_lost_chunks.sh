@@ -70,6 +70,10 @@ grep -q 'data is lost' "$work/stdout" || fail "a monitor does not see the loss: 
 ! grep -q doomed "$work/stdout" || fail 'a monitor sees the name of a file'
 refused 1 'permission denied' 'a monitor cannot list the files' env HOME="$work" "$SHOAL" lost
 refused 1 'no intact copy' 'get reports the loss' get 4 'coded/doomed file' "$work/out"
+mkdir "$work/copy"
+cp "$work/doomed" "$work/copy/doomed file"
+expect 1 'check does not trust the digest of a lost file' shoal 4 check "$work/copy" coded
+grep -qx 'unchecked doomed file' "$work/stdout" || fail "check prints: $(cat "$work/stdout")"
 
 wait_for 60 'a node may stop' shoal 1 ok-to-stop "$corrupted" >/dev/null 2>&1
 stop_node "$corrupted"

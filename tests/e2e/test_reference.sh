@@ -80,7 +80,7 @@ examples_of() { # COMMAND...: as a page for test_manual.sh
 
 {
     echo '<!-- test: mkdir project && echo x | tee report.pdf >project/main.c && ln -s /bin/cat job.sh -->'
-    examples_of put get ls cp mv rm undo sync bucket kv lock queue invite backup restore
+    examples_of put get ls share cp mv rm undo sync check bucket kv lock queue invite backup restore
     echo '<!-- test: skip it needs agents -->'
     examples_of run
 } >"$work/examples.md"

@@ -111,7 +111,7 @@ static void start_session(struct web_request *r) {
     (void)snprintf(session->subject, sizeof(session->subject), "%s", r->subject);
     session->started_ms = session->checked_ms = sys_wall_ms();
     session->expires_ms = session->started_ms + web_session_lifetime_ms(r->subject);
-    login->cookie = web_code_new(r, session->expires_ms);
+    login->cookie = web_code_new(&r->arena, session->expires_ms);
     const int rc = web_session_add(r->service->sessions, session, login->cookie, login->link, session->started_ms);
     if (rc != 0) {
         if (!refuse_link(r, rc)) {

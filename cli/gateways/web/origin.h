@@ -4,6 +4,8 @@
 
 #include "cli/gateways/web/request.h"
 
+#define WEB_DEFAULT_ADDRESS "127.0.0.1:3901"
+
 /* Writes HOST[:PORT] in lowercase, and without the ports 80 and 443. Returns false if the text is anything else. */
 bool web_normalize_host(const char *text, char out[WEB_HOST_SIZE]);
 /* Reads a path with or without the slashes at its ends, and writes "" or "/PATH". */

@@ -3,6 +3,7 @@
 
 #include "cli/gateways/s3/objects/object_record.h"
 #include "cli/gateways/web/parameters.h"
+#include "cli/term/connect.h"
 
 static void apply_row(struct s3_bucket *bucket, const struct shoal_key *row) {
     for (unsigned setting = 0; setting <= S3_SETTING_OWNERSHIP; setting++) {
@@ -21,26 +22,53 @@ static void conclude(struct web_request *r, int rc) {
     }
 }
 
-static void settings_arrived(struct web_request *r) {
+static int read_settings(struct shoal_op *list, struct s3_bucket *bucket) {
     const struct shoal_key *row;
     int rc;
-    while ((rc = shoal_key_next(r->op, &row)) == 0) {
-        apply_row(r->bucket, row);
+    while ((rc = shoal_key_next(list, &row)) == 0) {
+        apply_row(bucket, row);
     }
-    conclude(r, rc == SHOAL_ERR_NOT_FOUND ? 0 : rc);
+    return rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
+}
+
+static void settings_arrived(struct web_request *r) {
+    conclude(r, read_settings(r->op, r->bucket));
 }
 
 /* A bucket that commands have filled has no record. */
-static void record_arrived(struct web_request *r) {
+static int find_rows(struct shoal_op *head, struct http_arena *arena, const char *bucket, const char **ret_prefix) {
     const struct shoal_bucket *found;
-    const int rc = shoal_bucket_next(r->op, &found);
-    if (rc != 0 && rc != SHOAL_ERR_NO_BUCKET) {
+    const int rc = shoal_bucket_next(head, &found);
+    const uint64_t created_ms = rc == 0 ? found->record.created_ms : 0;
+    *ret_prefix = http_arena_printf(arena, S3_BUCKET_ROW_FORMAT, bucket, created_ms, "");
+    return rc == SHOAL_ERR_NO_BUCKET ? 0 : rc;
+}
+
+static void record_arrived(struct web_request *r) {
+    const char *rows;
+    const int rc = find_rows(r->op, &r->arena, r->bucket->name, &rows);
+    if (rc != 0) {
         conclude(r, rc);
         return;
     }
-    const uint64_t created_ms = rc == 0 ? found->record.created_ms : 0;
-    const char *rows = http_arena_printf(&r->arena, S3_BUCKET_ROW_FORMAT, r->bucket->name, created_ms, "");
     web_follow(r, shoal_kv_list(r->service->shoal, S3_CONFIG_SPACE, rows, NULL), settings_arrived);
+}
+
+int web_find_sharing_now(struct shoal *shoal, struct http_arena *arena, const char *name, bool *ret_is_allowed) {
+    struct s3_bucket *bucket = s3_bucket_new(name, &(const struct shoal_bucket_record){.owner = ""});
+    struct shoal_op *op = shoal_bucket_head(shoal, name);
+    const char *rows;
+    int rc = find_rows(op, arena, name, &rows);
+    if (rc == 0) {
+        shoal_op_free(op);
+        op = shoal_kv_list(shoal, S3_CONFIG_SPACE, rows, NULL);
+        rc = read_settings(op, bucket);
+    }
+    *ret_is_allowed = web_bucket_allows_sharing(bucket);
+    const int exit_code = cli_report(op, rc);
+    shoal_op_free(op);
+    s3_bucket_unref(bucket);
+    return exit_code;
 }
 
 void web_load_bucket(struct web_request *r, const char *bucket, web_step *next) {

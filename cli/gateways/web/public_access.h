@@ -11,5 +11,7 @@ void web_load_bucket(struct web_request *r, const char *bucket, web_step *next);
 /* The same for the bucket of a file. */
 void web_load_bucket_of(struct web_request *r, const char *name, web_step *next);
 bool web_bucket_allows_sharing(const struct s3_bucket *bucket);
+/* The same for a command, by the bucket's name. It waits, prints errors and returns an exit code. */
+int web_find_sharing_now(struct shoal *shoal, struct http_arena *arena, const char *name, bool *ret_is_allowed);
 
 #endif

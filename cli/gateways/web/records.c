@@ -14,12 +14,12 @@
 #define FIRST_KEY "0"
 #define CLOCK_SKEW_MAX_MS ((uint64_t)10 * 60 * 1000) /* between dashboards */
 
-const char *web_code_new(struct web_request *r, uint64_t expires_ms) {
+const char *web_code_new(struct http_arena *arena, uint64_t expires_ms) {
     uint8_t random[RANDOM_SIZE];
     char digits[2 * RANDOM_SIZE + 1];
     CHECK(getentropy(random, sizeof(random)) == 0);
     http_hex(random, sizeof(random), digits);
-    return http_arena_printf(&r->arena, "%0*" PRIx64 "%s", WEB_EXPIRY_DIGITS, expires_ms, digits);
+    return http_arena_printf(arena, "%0*" PRIx64 "%s", WEB_EXPIRY_DIGITS, expires_ms, digits);
 }
 
 uint64_t web_code_expiry(const char *code) {
@@ -43,38 +43,61 @@ struct web_new_record {
     web_step *next;
 };
 
+static struct web_new_record *new_record(struct http_arena *arena, const char *space, const char *key, json_t *value) {
+    struct web_new_record *record = http_arena_alloc(arena, sizeof(*record));
+    char *text = json_dumps(value, JSON_COMPACT);
+    CHECK(text);
+    *record = (struct web_new_record){.space = space, .key = key, .value = http_arena_copy(arena, text, strlen(text))};
+    free(text);
+    json_decref(value);
+    return record;
+}
+
+static struct shoal_op *list_expired(struct shoal *shoal, struct http_arena *arena, const char *space) {
+    const char *now = http_arena_printf(arena, "%0*" PRIx64, WEB_EXPIRY_DIGITS, sys_wall_ms());
+    struct shoal_op *list = shoal_kv_list(shoal, space, FIRST_KEY, SHOAL_OPTIONS(shoal_read_options, .end = now));
+    return shoal_op_set_timeout(list, TIMEOUT_MS);
+}
+
 /* An error of the listing recurs in the transaction, unless the space is only missing. */
-static void expired_records_arrived(struct web_request *r) {
-    struct web_new_record *record = r->record;
+static int read_expired(struct shoal_op *list, struct http_arena *arena, struct web_new_record *record) {
     const struct shoal_key *key;
     int rc;
-    while ((rc = shoal_key_next(r->op, &key)) == 0 && record->expired < DELETED_MAX) {
+    while ((rc = shoal_key_next(list, &key)) == 0 && record->expired < DELETED_MAX) {
         record->expired++;
-        record->deleted_end = http_arena_printf(&r->arena, "%s~", key->key);
+        record->deleted_end = http_arena_printf(arena, "%s~", key->key);
     }
-    if (rc == SHOAL_PENDING) {
-        return;
-    }
+    return rc;
+}
 
+static struct shoal_op *write_record(struct shoal *shoal, const struct web_new_record *record) {
     const struct shoal_step steps[] = {
         {.kind = SHOAL_STEP_PUT, .key = record->key, .value = record->value, .value_size = strlen(record->value)},
         {.kind = SHOAL_STEP_REMOVE, .key = FIRST_KEY, .end = record->deleted_end}};
-    struct shoal_op *txn = shoal_txn(r->service->shoal, record->space, steps, record->deleted_end ? 2 : 1, NULL);
-    web_follow_stream(r, shoal_op_set_timeout(txn, TIMEOUT_MS), record->next);
+    return shoal_op_set_timeout(shoal_txn(shoal, record->space, steps, record->deleted_end ? 2 : 1, NULL), TIMEOUT_MS);
+}
+
+static void expired_records_arrived(struct web_request *r) {
+    if (read_expired(r->op, &r->arena, r->record) != SHOAL_PENDING) {
+        web_follow_stream(r, write_record(r->service->shoal, r->record), r->record->next);
+    }
 }
 
 void web_record_add(struct web_request *r, const char *space, const char *key, json_t *value, web_step *next) {
-    const char *now = http_arena_printf(&r->arena, "%0*" PRIx64, WEB_EXPIRY_DIGITS, sys_wall_ms());
-    char *text = json_dumps(value, JSON_COMPACT);
-    CHECK(text);
-    r->record = http_arena_alloc(&r->arena, sizeof(*r->record));
-    *r->record = (struct web_new_record){
-        .space = space, .key = key, .value = http_arena_copy(&r->arena, text, strlen(text)), .next = next};
-    free(text);
-    json_decref(value);
-    struct shoal_op *list =
-        shoal_kv_list(r->service->shoal, space, FIRST_KEY, SHOAL_OPTIONS(shoal_read_options, .end = now));
-    web_follow_stream(r, shoal_op_set_timeout(list, TIMEOUT_MS), expired_records_arrived);
+    r->record = new_record(&r->arena, space, key, value);
+    r->record->next = next;
+    web_follow_stream(r, list_expired(r->service->shoal, &r->arena, space), expired_records_arrived);
+}
+
+int web_record_add_now(struct shoal *shoal, const char *space, const char *key, json_t *value) {
+    struct http_arena arena = {0};
+    struct web_new_record *record = new_record(&arena, space, key, value);
+    struct shoal_op *list = list_expired(shoal, &arena, space);
+    (void)read_expired(list, &arena, record);
+    shoal_op_free(list);
+    const int rc = shoal_finish(write_record(shoal, record));
+    http_arena_release(&arena);
+    return rc;
 }
 
 const char *web_record_text(struct web_request *r, const struct shoal_key *record, const char *member) {

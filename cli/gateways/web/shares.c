@@ -1,6 +1,8 @@
 /* Share links. The code of a link is the key of its record (records.h), so deleting the record revokes the link.
  *
  * The code of a link from release 0.3.0 is an attestation instead. Such a link has no record, and still works. */
+#include "cli/gateways/web/shares.h"
+
 #include "cli/gateways/web/auth.h"
 #include "cli/gateways/web/download.h"
 #include "cli/gateways/web/parameters.h"
@@ -10,34 +12,30 @@
 #include "cli/gateways/web/s3_user.h"
 #include "node/system/system.h"
 
-#define SHARE_DEFAULT_MS WEB_DAY_MS
-#define SHARE_MAX_MS (30 * WEB_DAY_MS)
 #define SHARES_PER_SUBJECT 1000 /* unexpired; concurrent requests can each add one more */
 #define AFTER_ALL_CODES "g"
 
-struct web_share {
-    const char *name, *version, *code;
-    uint64_t returns, lifetime_ms;
-    size_t others; /* links of the same subject */
-};
-
 /* The query parameter and the signed text are those of release 0.3.0 unless the version has returned. */
-static const char *returns_text(struct web_request *r, uint64_t returns) {
+static const char *returns_text(struct http_arena *arena, uint64_t returns) {
     if (returns > 0) {
-        return http_arena_printf(&r->arena, "&returns=%" PRIu64, returns);
+        return http_arena_printf(arena, "&returns=%" PRIu64, returns);
     }
     return "";
 }
 
 static const char *purpose_of(struct web_request *r, const struct web_share *s) {
-    return http_arena_printf(&r->arena, WEB_PURPOSE_SHARE "%s%s %s", s->version, returns_text(r, s->returns), s->name);
+    return http_arena_printf(&r->arena, WEB_PURPOSE_SHARE "%s%s %s", s->version, returns_text(&r->arena, s->returns),
+                             s->name);
+}
+
+const char *web_share_path(struct http_arena *arena, const struct web_share *s) {
+    return http_arena_printf(arena, "/share?name=%s&version=%s%s&code=%s", http_url_encode(arena, s->name, true),
+                             s->version, returns_text(arena, s->returns), s->code);
 }
 
 static void put_link(struct web_request *r, const struct web_share *s) {
-    const char *url =
-        http_arena_printf(&r->arena, "%s://%s%s/share?name=%s&version=%s%s&code=%s", web_scheme(r),
-                          web_header(r, "Host"), r->service->base_path, http_url_encode(&r->arena, s->name, true),
-                          s->version, returns_text(r, s->returns), s->code);
+    const char *url = http_arena_printf(&r->arena, "%s://%s%s%s", web_scheme(r), web_header(r, "Host"),
+                                        r->service->base_path, web_share_path(&r->arena, s));
     JSON_PUT(&r->json, json_text("url", url), json_time("expires", web_code_expiry(s->code)), json_text("id", s->code));
 }
 
@@ -88,6 +86,13 @@ static bool check_bucket(struct web_request *r) {
 
 /* ---- creating --------------------------------------------------------------------------------------------------- */
 
+json_t *web_share_issue(struct http_arena *arena, struct web_share *s, const char *subject, const char *creator) {
+    const uint64_t now_ms = sys_wall_ms();
+    s->code = web_code_new(arena, now_ms + s->lifetime_ms);
+    return json_pack("{sssssIsssssI}", "name", s->name, "version", s->version, "returns", (json_int_t)s->returns,
+                     "subject", subject, "created_by", creator, "created_ms", (json_int_t)now_ms);
+}
+
 static void share_recorded(struct web_request *r) {
     const int rc = shoal_wait(r->op);
     if (web_has_result(r, rc)) {
@@ -101,11 +106,7 @@ static void record_share(struct web_request *r) {
     if (!check_bucket(r)) {
         return;
     }
-    const uint64_t now_ms = sys_wall_ms();
-    s->code = web_code_new(r, now_ms + s->lifetime_ms);
-    json_t *record =
-        json_pack("{sssssIsssssI}", "name", s->name, "version", s->version, "returns", (json_int_t)s->returns,
-                  "subject", r->subject, "created_by", r->user->name, "created_ms", (json_int_t)now_ms);
+    json_t *record = web_share_issue(&r->arena, s, r->subject, r->user->name);
     web_record_add(r, WEB_SHARES_SPACE, s->code, record, share_recorded);
 }
 

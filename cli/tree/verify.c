@@ -1,0 +1,216 @@
+/* Compares a directory with a folder by content. A user may delete the directory afterwards, so a doubt is a failure.
+ */
+#include "cli/tree/verify.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/term/format.h"
+#include "cli/term/name_args.h"
+#include "cli/term/shell_text.h"
+#include "cli/tree/directory_internal.h"
+#include "cli/tree/filter_review.h"
+#include "cli/tree/remote_index.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/system/libc.h"
+
+enum verify_result { VERIFY_EQUAL, VERIFY_MISSING, VERIFY_DIFFERENT, VERIFY_UNCHECKED, VERIFY_RESULTS };
+
+static const char *const result_names[VERIFY_RESULTS] = {"equal", "missing", "different", "unchecked"};
+
+struct tree_verifier {
+    struct transfer transfer;
+    bool downloads;
+    uint64_t counts[VERIFY_RESULTS];
+};
+
+/* A listing shows the digest of a file even if its chunks are lost. */
+static bool reports_lost_data(struct shoal *shoal) {
+    const struct shoal_swarm *swarm;
+    struct shoal_op *op = shoal_status_get(shoal, true);
+    const int rc = shoal_status_result(op, &swarm);
+    bool is_lost = false;
+    for (size_t i = 0; rc == 0 && i < swarm->reason_count; i++) {
+        const char *reason = swarm->reasons[i].name;
+        is_lost |= strcmp(reason, "unreadable") == 0 || strcmp(reason, "chunks") == 0;
+    }
+    shoal_op_free(op);
+    return is_lost;
+}
+
+static int hash_download(struct shoal_op *get, struct shoal_digest *out) {
+    struct shoal_hasher *hasher = shoal_hasher_new();
+    const uint8_t *bytes;
+    size_t size;
+    int rc;
+    while ((rc = shoal_read(get, &bytes, &size)) == 0) {
+        shoal_hasher_add(hasher, bytes, size);
+    }
+    CHECK(shoal_hasher_finish(hasher, out) == 0);
+    return rc;
+}
+
+/* An object with server-side encryption has matched by its ETag, so its ciphertext only has to be readable. */
+static enum verify_result compare_download(struct transfer *t, const struct tree_entry *local,
+                                           const struct tree_entry *stored) {
+    struct shoal_digest digest;
+    struct shoal_op *get =
+        shoal_get(t->target_side.shoal, stored->name,
+                  SHOAL_OPTIONS(shoal_get_options, .version = stored->version, .raw = stored->has_sse));
+    const int rc = hash_download(get, &digest);
+    const int exit_code = cli_report(get, rc);
+    shoal_op_free(get);
+    if (rc == SHOAL_ERR_CLOSED || rc == SHOAL_ERR_TIMEOUT || rc == SHOAL_ERR_UNREACHABLE) {
+        t->gave_up = exit_code;
+    }
+    if (exit_code != CLI_DONE) {
+        return VERIFY_UNCHECKED;
+    }
+    const bool is_equal = stored->has_sse || memcmp(digest.bytes, local->digest.bytes, sizeof(digest.bytes)) == 0;
+    return is_equal ? VERIFY_EQUAL : VERIFY_DIFFERENT;
+}
+
+static const char *why_unchecked(const struct tree_entry *local) {
+    switch (local->state) {
+    case ENTRY_UNREADABLE:
+        return strerror(local->error);
+    case ENTRY_SPECIAL:
+        return "a device, socket or pipe is never stored; skip it with --exclude";
+    case ENTRY_NODE:
+    case ENTRY_SECRET:
+        return "Shoal's own data and secrets are never stored with a tree; keep it, and skip it with --exclude";
+    case ENTRY_UNNAMEABLE:
+        return "the path is too long to be stored";
+    default:
+        return "it is unreadable, or has just changed";
+    }
+}
+
+static enum verify_result report_unchecked(struct transfer *t, const struct tree_entry *local) {
+    (void)transfer_error(t, t->from, local->path, why_unchecked(local));
+    return VERIFY_UNCHECKED;
+}
+
+static enum verify_result compare_entry(struct tree_verifier *v, const struct tree_entry *local) {
+    struct transfer *t = &v->transfer;
+    const struct tree_entry *stored = entries_find(&t->destination, local->path, local->is_directory);
+    if (local->state != ENTRY_PRESENT) {
+        return report_unchecked(t, local);
+    }
+    if (!stored || stored->state != ENTRY_PRESENT) {
+        return VERIFY_MISSING;
+    }
+    if (local->is_directory) {
+        return VERIFY_EQUAL;
+    }
+    if (local->size != stored->size || S_ISLNK(local->metadata.mode) != S_ISLNK(stored->metadata.mode)) {
+        return VERIFY_DIFFERENT;
+    }
+    if (!local->has_digest && stored->has_sse) {
+        return VERIFY_DIFFERENT;
+    }
+    if (!local->has_digest) {
+        return report_unchecked(t, local);
+    }
+    if (!v->downloads && digest_equal(&local->digest, &stored->digest)) {
+        return VERIFY_EQUAL;
+    }
+    return compare_download(t, local, stored); /* A file that was written in parts has another digest. */
+}
+
+/* The entries of a directory stand for it. One that was not read may hide selected files. */
+static bool is_compared(struct transfer *t, size_t index) {
+    const struct tree_entry *entry = t->source.all[index];
+    const bool is_selected = plan_selects(&t->options->filter, entry);
+    if (entry->is_directory && entry->state != ENTRY_PRESENT) {
+        return filter_descends(&t->options->filter, entry->path);
+    }
+    const bool has_entries = index + 1 < t->source.count && t->source.all[index + 1]->parent == entry;
+    return is_selected && !has_entries;
+}
+
+/* If the user has named the parent of the copy, a sync would spill the files into that parent. */
+static void advise(const struct tree_verifier *v) {
+    const struct transfer *t = &v->transfer;
+    char inside[NAMES_TEXT_SIZE + PATH_MAX];
+    char *path = realpath(t->from, NULL);
+    const struct tree_entry *copy = entries_find(&t->destination, path ? sys_base_name(path) : "", true);
+    free(path);
+    if (copy && copy->parent && !entries_find(&t->source, copy->path, true)) {
+        (void)snprintf(inside, sizeof(inside), "%s%s/", t->to, copy->path);
+        cli_error("check: the copy may be one level down: %s",
+                  SHELL_COMMAND(t->options->args, "check", t->from, inside));
+        return;
+    }
+    cli_error("check: keep %s; to store its files%s: %s", t->from,
+              t->options->filter.count > 0 ? ", add the same patterns to" : "",
+              SHELL_COMMAND(t->options->args, "sync --checksum", t->from, t->to));
+}
+
+static int summarize(struct tree_verifier *v) {
+    struct transfer *t = &v->transfer;
+    const uint64_t absent = v->counts[VERIFY_MISSING] + v->counts[VERIFY_DIFFERENT];
+    const uint64_t failures = absent + v->counts[VERIFY_UNCHECKED];
+    for (int i = 0; i < VERIFY_RESULTS; i++) {
+        printf("%" PRIu64 " %s%s", v->counts[i], result_names[i], i + 1 < VERIFY_RESULTS ? ", " : "\n");
+    }
+    TRY(cli_finish_output());
+    t->plan.selected = failures + v->counts[VERIFY_EQUAL];
+    (void)filter_review(t);
+    if (t->plan.selected == 0) {
+        cli_error("check: %s has no file to compare", t->from);
+        return CLI_FAILED;
+    }
+    if (absent > 0) {
+        advise(v);
+    }
+    return failures > 0 ? CLI_FAILED : CLI_DONE;
+}
+
+static int verify(struct tree_verifier *v, const struct tree_scope *scope) {
+    struct transfer *t = &v->transfer;
+    TRY(tree_directory_kind.begin(&t->source_side));
+    TRY(tree_folder_kind.list(&t->target_side, scope, &t->destination));
+    if (remote_index_is_empty(&t->destination)) {
+        return names_report_empty_folder(t->options->args, t->to);
+    }
+    TRY(tree_directory_kind.list(&t->source_side, scope, &t->source));
+    TRY(directory_compare(&t->source_side, &t->source, &t->destination));
+    if (!v->downloads && reports_lost_data(t->target_side.shoal)) {
+        cli_error("warning: the swarm has lost data, so check reads the stored files; see 'shoal lost'");
+        v->downloads = true;
+    }
+
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *entry = t->source.all[i];
+        if (!is_compared(t, i)) {
+            continue;
+        }
+        const enum verify_result result = compare_entry(v, entry);
+        TRY(t->gave_up);
+        if (result != VERIFY_EQUAL) {
+            format_planned(result_names[result], entry->path);
+        }
+        if (result != VERIFY_EQUAL || !entry->is_directory) {
+            v->counts[result]++;
+        }
+    }
+    return summarize(v);
+}
+
+int tree_verify(struct tree_options *options, const struct tree *directory, const struct tree *folder, bool downloads) {
+    struct tree_verifier *v = calloc(1, sizeof(*v));
+    struct tree_scope scope;
+    CHECK(v && options->plan.direction == PLAN_STORE);
+    options->plan.skip_unchanged = options->plan.checksum = true;
+    v->downloads = downloads;
+    transfer_init(&v->transfer, options, directory, folder, NULL);
+    scope_init(&scope, NULL, 0);
+    const int exit_code = verify(v, &scope);
+    scope_release(&scope);
+    transfer_release(&v->transfer);
+    free(v);
+    return exit_code;
+}
