@@ -4,11 +4,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
@@ -20,14 +22,17 @@
 
 #define PATH_SIZE 4096
 #define NAME_SIZE 16
+#define ZEROED_STEP ((size_t)32 * WAL_BLOCK)
+#define SMALL_WRITE_MAX ((size_t)4 * WAL_BLOCK)
 
 struct wal_directory {
     struct wal_files base;
     char path[PATH_SIZE - NAME_SIZE];
-    int acked_fd;  /* -1 if the file could not be opened, which is tolerated */
-    int fd;        /* the file that is written, or -1 */
-    uint32_t slot; /* of that file */
-    bool direct;   /* fd bypasses the page cache */
+    int acked_fd;                   /* -1 if the file could not be opened, which is tolerated */
+    int fd;                         /* the file that is written, or -1 */
+    uint32_t slot;                  /* of that file */
+    bool direct;                    /* fd bypasses the page cache */
+    uint64_t blank_from, blank_end; /* the preallocated part that zero_ahead() has not visited */
     struct space_wait space_wait;
 };
 
@@ -166,6 +171,12 @@ static bool set_direct(int fd, bool direct) {
     return fcntl(fd, F_SETFL, direct ? flags | O_DIRECT : flags & ~O_DIRECT) == 0;
 }
 
+/* With copy on write, every sync writes metadata, and only the first write of a block uses its preallocation. */
+static bool overwrites_in_place(int fd) {
+    struct statfs st;
+    return fstatfs(fd, &st) == 0 && (st.f_type == EXT4_SUPER_MAGIC || st.f_type == XFS_SUPER_MAGIC);
+}
+
 /* Uses O_DIRECT if the file system supports it. */
 static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_t allocate_bytes) {
     struct wal_directory *d = directory_of(f);
@@ -193,6 +204,10 @@ static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_
         return io_error();
     }
     d->direct = set_direct(d->fd, true);
+    d->blank_from = d->blank_end = 0;
+    if (rc == 0 && overwrites_in_place(d->fd)) {
+        d->blank_end = allocate_bytes;
+    }
     return 0;
 }
 
@@ -212,11 +227,48 @@ static int write_all(const struct wal_directory *d, const uint8_t *bytes, size_t
     return 0;
 }
 
+/* A cached page counts as data, and the recovery has read the whole file. */
+static bool is_unwritten_from(int fd, off_t offset) {
+    (void)posix_fadvise(fd, offset, 0, POSIX_FADV_DONTNEED);
+    return lseek(fd, offset, SEEK_DATA) < 0 && errno == ENXIO;
+}
+
+/*
+ * The sync after the first write of a preallocated block also commits the file system's journal, which more than
+ * doubles its time on a hard disk. So a small write initializes the blocks of the next ones too. They read as zeros
+ * either way.
+ */
+static int zero_ahead(struct wal_directory *d, size_t written, uint64_t end) {
+    if (end <= d->blank_from) {
+        return 0;
+    }
+    d->blank_from = end;
+    if (written > SMALL_WRITE_MAX || end + ZEROED_STEP > d->blank_end) {
+        return 0;
+    }
+    d->blank_from += ZEROED_STEP;
+    if (!is_unwritten_from(d->fd, (off_t)end)) {
+        return 0;
+    }
+
+    uint8_t *zeros = aligned_alloc(WAL_BLOCK, ZEROED_STEP);
+    if (!zeros) {
+        return 0;
+    }
+    memset(zeros, 0, ZEROED_STEP);
+    const int rc = write_all(d, zeros, ZEROED_STEP, (off_t)end);
+    free(zeros);
+    return rc;
+}
+
 /* A file system may accept O_DIRECT but fail the writes; the flag is then cleared. */
 static int current_write(struct wal_files *f, const uint8_t *bytes, size_t size, uint32_t offset) {
     struct wal_directory *d = directory_of(f);
     int rc = write_all(d, bytes, size, offset);
-    if (rc == 0 || !d->direct || errno != EINVAL) {
+    if (rc == 0 && d->direct) {
+        return zero_ahead(d, size, offset + size);
+    }
+    if (!d->direct || errno != EINVAL) {
         return rc;
     }
 

@@ -2,7 +2,7 @@
  * A write-ahead log that makes each record durable with one sequential write and one flush.
  *
  * Each file holds one segment. Files are preallocated, and are reused when their segment is no longer needed. A flush
- * therefore writes no file system metadata, except during a file's first use.
+ * therefore writes no file system metadata, except at times during a file's first use.
  *
  *   "wal-N"   block 0: magic (16), segment (8), first record (8), salt (8), checksum (8); a copy in mid-block
  *             records, each block-aligned: salt (8), segment (8), number (8), size (4), 0 (4), checksum (8), body
