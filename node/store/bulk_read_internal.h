@@ -4,7 +4,8 @@
 
 #include "node/store/txn.h"
 
-/* The values of `count` rows, from the one with this key on, will be read next. It does not wait, and cannot fail. */
+/* The values of up to `count` rows will be read next: the one with this key, and those after it whose keys differ only
+ * in the last byte. It does not wait, and cannot fail. */
 void txn_prefetch(struct txn *t, enum txn_table table, struct slice key, size_t count);
 
 struct txn_destination {

@@ -124,11 +124,21 @@ static void prefetch(const struct held_copy *c, size_t first, size_t end) {
     txn_prefetch(c->txn, TABLE_CHUNKS, piece_key(c, first, key), (rest + CHUNK_PIECE - 1) / CHUNK_PIECE);
 }
 
+/* As find_copy(), before all pieces are read. Piece 0 of a whole copy is large, and joins their disk request. */
+static int find_and_prefetch(struct txn *txn, const struct digest *digest, enum chunk_form last, struct held_copy *out,
+                             struct slice *ret_first) {
+    prefetch(&(const struct held_copy){.txn = txn, .digest = digest, .form = CHUNK_WHOLE}, 0, CHUNK_STORED_MAX);
+    TRY(find_copy(txn, digest, last, out, ret_first));
+    if (out->form != CHUNK_WHOLE) {
+        prefetch(out, 1, out->size);
+    }
+    return 0;
+}
+
 /* Reads every piece; `value` is the first. Copies the bytes to `out` and compares them with `expected`, unless these
  * are NULL. ERR_EXISTS: the copy is intact, but differs. */
 static int read_pieces(const struct held_copy *c, struct slice value, uint8_t *out, const uint8_t *expected) {
     bool differs = false;
-    prefetch(c, 1, c->size);
     for (size_t piece = 0; piece_offset(c, piece) < c->size; piece++) {
         size_t at = piece_offset(c, piece);
         size_t size = piece_size(c, piece);
@@ -189,7 +199,7 @@ static int decompress_out(const struct held_copy *c, struct slice first, uint8_t
 int chunk_get(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, size_t *ret_size) {
     struct held_copy c;
     struct slice first;
-    TRY(find_copy(txn, digest, CHUNK_ZSTD, &c, &first));
+    TRY(find_and_prefetch(txn, digest, CHUNK_ZSTD, &c, &first));
     if (c.form == CHUNK_ZSTD) {
         return decompress_out(&c, first, out, capacity, ret_size);
     }
@@ -262,7 +272,7 @@ int chunk_read(struct txn *txn, const struct digest *digest, uint8_t *out, size_
                size_t *ret_size) {
     struct held_copy c;
     struct slice first;
-    int rc = find_copy(txn, digest, CHUNK_SHARD, &c, &first);
+    int rc = find_and_prefetch(txn, digest, CHUNK_SHARD, &c, &first);
     *ret_form = c.form;
     if (rc != 0) {
         return rc;
@@ -346,7 +356,7 @@ int chunk_add(struct txn *txn, const struct digest *digest, enum chunk_form form
     const struct held_copy c = {txn, digest, form, size};
     struct held_copy held;
     struct slice first;
-    int rc = find_copy(txn, digest, CHUNK_SHARD, &held, &first);
+    int rc = find_and_prefetch(txn, digest, CHUNK_SHARD, &held, &first);
     if (rc == ERR_NOT_FOUND) {
         return write_pieces(&c, bytes);
     }

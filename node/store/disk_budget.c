@@ -44,7 +44,10 @@
 #define SEGMENT (8 * MIB)
 #define SEGMENT_LEAST (MIB / 4)
 #define TXN (16 * MIB)
-#define TXN_CHUNKS (4 * MIB) /* held in memory while open; a larger one is no faster */
+#define TXN_CHUNKS (4 * MIB)
+#define TXN_CHUNKS_MAX (20 * MIB) /* held in memory while open; a run of 16 chunks fits with some to spare */
+#define TXN_CHUNKS_ROOM_SHARE 64
+#define TXN_CHUNKS_SLOW_MS 600 /* the journal's syncs wait behind a commit on the same disk */
 /*
  * Entries that were logged before the names stopped must still be applied. One state transaction and one journal file
  * fit between the levels of names and logs, so that deletions can continue afterwards.
@@ -90,6 +93,16 @@ uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use) {
         return TXN_CHUNKS;
     }
     return MIN(TXN, disk_budget_reserve(capacity) / TXN_RESERVE_SHARE);
+}
+
+uint64_t disk_budget_next_chunk_txn(uint64_t limit_bytes, uint64_t room_bytes, uint64_t bytes, uint64_t took_ms) {
+    const uint64_t most = MIN(room_bytes / TXN_CHUNKS_ROOM_SHARE, TXN_CHUNKS_MAX);
+    if (took_ms > TXN_CHUNKS_SLOW_MS) {
+        limit_bytes /= 2;
+    } else {
+        limit_bytes = MAX(limit_bytes, bytes * TXN_CHUNKS_SLOW_MS / (took_ms + 1));
+    }
+    return MAX(MIN(limit_bytes, most), TXN_CHUNKS);
 }
 
 uint64_t disk_budget_txn_space(uint64_t free_bytes) {

@@ -67,6 +67,11 @@ uint64_t disk_budget_logs(uint64_t capacity);
 uint32_t disk_budget_segment(uint64_t capacity);
 /* The size at which a state or chunk transaction is committed. */
 uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use);
+/*
+ * Adapts that size for chunks, from `limit_bytes`, after a commit of `bytes`. A larger one shares the seeks of a hard
+ * disk among more chunks. It stays small on a slow disk, and with little room in the file system, a file or its map.
+ */
+uint64_t disk_budget_next_chunk_txn(uint64_t limit_bytes, uint64_t room_bytes, uint64_t bytes, uint64_t took_ms);
 /* The disk space that a store holds in advance, in case another program fills the file system. */
 uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
 

@@ -107,14 +107,14 @@ bool map_is_cached(const void *at) {
     return mincore((void *)(address - address % (uintptr_t)sysconf(_SC_PAGESIZE)), 1, &cached) == 0 && (cached & 1);
 }
 
-/* The advice visits every page, even a cached one. The last page shows best whether an earlier read has covered all. */
+/* The advice visits every page, even a cached one. The read of a neighbour may have covered the last page. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size) {
     const uint8_t *bytes = at;
     mdb_filehandle_t fd;
     if (size == 0 || !in_map(r, bytes)) {
         return;
     }
-    if (map_is_cached(bytes + size - 1)) {
+    if (map_is_cached(bytes + size - 1) && map_is_cached(bytes + size / 2)) {
         return;
     }
     if (mdb_env_get_fd(r->env, &fd) == 0) {

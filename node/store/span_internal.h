@@ -92,6 +92,10 @@ struct span_store {
     struct span_file *target; /* takes all new chunks, and stays open */
     bool is_indexed;          /* the store has STORE_FORMAT_INDEXED */
     uint64_t epoch;           /* see span_index_begin_epoch() */
+
+    /* While the target only appends (span_target.c): */
+    struct txn *pin;                         /* a reader of the target, or NULL */
+    uint64_t pin_file_bytes, pin_used_bytes; /* the target's sizes when it began */
 };
 
 /* A chunk in a file. */
@@ -168,6 +172,12 @@ uint64_t span_free_bytes(const struct span_store *s);
 bool span_may_skip(int rc);
 /* Replaces the target if it is full or fragmented. No write transaction may be open. */
 int span_choose_target(struct span_store *s);
+/* Call this after a commit of the target. After a large one, the next ones append instead of reusing freed pages. */
+void span_target_committed(struct span_store *s, uint64_t written_bytes);
+/* Whether the disk can afford the pages that appending leaves unused. */
+bool span_may_append(const struct span_store *s);
+/* Lets the target reuse and return those pages. */
+void span_stop_appending(struct span_store *s);
 /* Takes note of the result of a write to the target, and returns it. */
 int span_target_result(struct span_store *s, int rc);
 

@@ -1,4 +1,4 @@
-/* Chooses the file that takes new chunks. */
+/* Chooses the file that takes new chunks, and whether it reuses its free pages. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -11,6 +11,9 @@
 #define AMPLE_BYTES ((uint64_t)1 << 30)
 #define REUSE_SHARE 8     /* a file that refused a write is used again when this share of its rows is deleted */
 #define OVERHEAD_SHARE 64 /* the free list, which counts as spare, takes less of a file than this */
+#define APPEND_COMMIT_MIN ((uint64_t)1 << 20)
+#define APPEND_WASTE_SHARE 32 /* of the appended bytes */
+#define APPEND_WASTE_MIN ((uint64_t)256 << 10)
 
 uint64_t span_free_bytes(const struct span_store *s) {
     if (!s->options.free_bytes) {
@@ -31,6 +34,48 @@ int span_upgrade(struct span_store *s) {
         return 0;
     }
     return span_index_begin_epoch(s);
+}
+
+/* ---- appending ---- */
+
+/* Without an index, no other file could replace a target whose free list has grown long. */
+bool span_may_append(const struct span_store *s) {
+    return atomic_load(&s->allowed) == SPAN_INDEXED && span_free_bytes(s) > AMPLE_BYTES;
+}
+
+void span_stop_appending(struct span_store *s) {
+    if (s->pin) {
+        store_abort(s->pin);
+        s->pin = NULL;
+    }
+}
+
+/* Deletions and small commits free many pages for the bytes that they add. */
+static bool is_appending_wasteful(const struct span_store *s) {
+    const uint64_t appended = s->target->file_bytes - s->pin_file_bytes;
+    const uint64_t allowed = APPEND_WASTE_MIN + appended / APPEND_WASTE_SHARE;
+    return s->target->used_bytes + allowed < s->pin_used_bytes + appended;
+}
+
+/*
+ * Each chunk changes a random leaf, which LMDB writes to a free page anywhere in the file. That seek takes as long as
+ * writing the chunk. LMDB reuses no page that a reader may see, so an open reader makes it append. The reader outlasts
+ * a stream, or the next one would seek to all the pages that this one has freed.
+ */
+void span_target_committed(struct span_store *s, uint64_t written_bytes) {
+    struct txn *reader;
+    if (!span_may_append(s) || (s->pin && is_appending_wasteful(s))) {
+        span_stop_appending(s);
+        return;
+    }
+    if (s->pin || written_bytes < APPEND_COMMIT_MIN) {
+        return;
+    }
+    if (store_begin(s->target->store, false, &reader) == 0) {
+        s->pin = reader;
+        s->pin_file_bytes = s->target->file_bytes;
+        s->pin_used_bytes = s->target->used_bytes;
+    }
 }
 
 /* ---- the file size limit ---- */
@@ -67,7 +112,11 @@ static uint64_t full_bytes(const struct span_store *s) {
 
 /* A full disk must not make the store add files, so only a file that is near its limit counts as full. */
 int span_target_result(struct span_store *s, int rc) {
-    if (rc == ERR_NO_SPACE && s->target->file_bytes >= full_bytes(s)) {
+    if (rc != ERR_NO_SPACE) {
+        return rc;
+    }
+    span_stop_appending(s);
+    if (s->target->file_bytes >= full_bytes(s)) {
         set_refused_at(s, s->target, s->target->used_bytes);
     }
     return rc;
@@ -114,6 +163,7 @@ static int set_target(struct span_store *s, struct span_file *f) {
         return rc;
     }
 
+    span_stop_appending(s);
     span_file_release(s, s->target);
     span_file_measure(s, f);
     f->drain = SPAN_DRAIN_NONE;

@@ -567,8 +567,10 @@ static int commit_deletions(struct span_txn *t) {
 
 /* LMDB writes and syncs nothing for a file that was only read. */
 static int commit_target_first(struct span_txn *t) {
+    const uint64_t written_bytes = store_txn_bytes(&t->base);
     leave_chunk(t);
     TRY(span_target_result(t->store, span_visit_commit(t->store, &t->target)));
+    span_target_committed(t->store, written_bytes);
     TRY(span_visit_commit(t->store, &t->home));
     return commit_deletions(t);
 }

@@ -135,6 +135,9 @@ bool span_return_space(struct store *base, bool all) {
     if (index) {
         (void)store_return_space(index, all);
     }
+    if (all || !span_may_append(s)) {
+        span_stop_appending(s);
+    }
     punch(s, s->target, all);
 
     struct span_file *f = find_punchable(s, all || needs_all_spare(s));

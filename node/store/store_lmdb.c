@@ -668,6 +668,7 @@ static int open_attached_writer(struct lmdb_store *s, const struct store_options
 }
 
 static int attach_environment(struct lmdb_store *s, const struct store_options *options) {
+    MDB_stat stat;
     (void)snprintf(s->path, sizeof(s->path), "%s", options->path);
     if (options->read_only) {
         TRY(lmdb_env_open(options->path, options->map_size, MDB_NORDAHEAD | MDB_RDONLY | MDB_NOLOCK, &s->env));
@@ -675,6 +676,8 @@ static int attach_environment(struct lmdb_store *s, const struct store_options *
         TRY(open_attached_writer(s, options));
     }
     TRY(watch_assertions(s));
+    CHECK(mdb_env_stat(s->env, &stat) == 0);
+    s->page_size = stat.ms_psize;
     s->map = map_base(s->env);
     s->evicted_bytes = lmdb_file_bytes(s);
     return open_tables(s, false);

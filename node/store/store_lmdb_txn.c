@@ -1,6 +1,5 @@
 /* The transactions of an LMDB store. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -9,17 +8,17 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/store/evict_internal.h"
 #include "node/store/file_system.h"
 #include "node/store/heads_internal.h"
 #include "node/store/leaf_prefetch_internal.h"
 #include "node/store/map_read_internal.h"
 #include "node/store/store_lmdb_internal.h"
 
-#define LARGE_MIN 4081 /* a value this large spans several pages, and the check reads only the first */
-#define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
-#define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
-#define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
-#define ROW_OVERHEAD 12                  /* LMDB's bytes for a row in a leaf */
+#define LARGE_MIN 4081         /* a value this large spans several pages, and the check reads only the first */
+#define READ_AHEAD_ROWS 17     /* the rows of one full chunk */
+#define PREFETCH_GAP_MAX 65536 /* between two values that are still read in one request */
+#define ROW_OVERHEAD 12        /* LMDB's bytes for a row in a leaf */
 /* LMDB writes pages before the commit only if a transaction has modified 2^17 of them, which is 32 times this size. */
 #define UNSPILLED_MAX ((uint64_t)16 << 20)
 
@@ -54,18 +53,6 @@ MDB_val lmdb_text(const char *text) {
 
 bool lmdb_is_text(MDB_val value, const char *text) {
     return value.mv_size == strlen(text) && memcmp(value.mv_data, text, value.mv_size) == 0;
-}
-
-/* Without this, one large file would push everything else out of the page cache, the names among it. The pages are
- * synced already, and the kernel keeps those of the tree that are mapped. */
-static void evict_appended(struct lmdb_store *s) {
-    uint64_t end = lmdb_file_bytes(s) / CACHED_TAIL * CACHED_TAIL;
-    mdb_filehandle_t fd;
-    if (end > s->evicted_bytes + CACHED_TAIL && mdb_env_get_fd(s->env, &fd) == 0) {
-        uint64_t size = end - CACHED_TAIL - s->evicted_bytes;
-        (void)posix_fadvise(fd, (off_t)s->evicted_bytes, (off_t)size, POSIX_FADV_DONTNEED);
-        s->evicted_bytes += size;
-    }
 }
 
 /* ---- transactions ---- */
@@ -388,6 +375,9 @@ static void lmdb_txn_prefetch(struct txn *base, enum txn_table table, struct sli
     }
     for (size_t i = 0; i < count; i++) {
         if (mdb_cursor_get(cursor, &k, &v, i == 0 ? MDB_SET : MDB_NEXT) != 0) {
+            break;
+        }
+        if (k.mv_size != key.size || memcmp(k.mv_data, key.bytes, key.size - 1) != 0) {
             break;
         }
         if (v.mv_size < LARGE_MIN || v.mv_size > TXN_VALUE_MAX) {

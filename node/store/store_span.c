@@ -68,6 +68,7 @@ static bool span_in_place(const struct store *base) {
 static void span_close(struct store *base) {
     struct span_store *s = (struct span_store *)base;
     struct span_file *f, *next;
+    span_stop_appending(s);
     store_close(atomic_load(&s->index));
     if (s->target) {
         span_file_release(s, s->target);

@@ -42,11 +42,10 @@ struct op_queue {
 struct writer {
     struct disk *disk;
     enum disk_env env;
-    uint64_t capacity;      /* constant: the disk's capacity at opening */
-    uint64_t txn_bytes_max; /* constant */
-    uint64_t file_limit;    /* constant */
-    uint64_t device;        /* constant */
-    char dir[PATH_SIZE];    /* constant */
+    uint64_t capacity;   /* constant: the disk's capacity at opening */
+    uint64_t file_limit; /* constant */
+    uint64_t device;     /* constant */
+    char dir[PATH_SIZE]; /* constant */
     uv_thread_t thread;
     uv_mutex_t mutex;
     uv_cond_t wake;
@@ -72,6 +71,7 @@ struct writer {
     bool gives_more;       /* more spare space is to be returned soon */
     bool maintains_more;   /* the last step on the chunk files found work */
     uint64_t maintain_ns;  /* when the next one is due */
+    uint64_t txn_bytes_max;
     uint64_t committed_ns, commit_took_ns;
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* the open transaction, or NULL */

@@ -245,6 +245,13 @@ static int writer_keep_reserve(struct writer *w) {
     return 0;
 }
 
+static void writer_adapt_txn(struct writer *w, uint64_t committed_bytes) {
+    const uint64_t file_bytes = MIN(w->file_limit, w->disk->maps.bytes[DISK_USE_CHUNKS]);
+    const uint64_t free_bytes = writer_free_bytes(w);
+    w->txn_bytes_max = disk_budget_next_chunk_txn(w->txn_bytes_max, MIN(file_bytes, free_bytes), committed_bytes,
+                                                  w->commit_took_ns / NS_PER_MS);
+}
+
 static int writer_commit(struct writer *w) {
     struct txn *txn = w->txn;
     CHECK(txn);
@@ -262,6 +269,7 @@ static int writer_commit(struct writer *w) {
     }
     if (w->env == DISK_CHUNKS) {
         writer_refresh(w); /* the usage must include these chunks before the loop stops counting them as pending */
+        writer_adapt_txn(w, bytes);
     } else if (w->env == DISK_META || writer_free_bytes(w) < AMPLE_FREE_BYTES) {
         refresh_free(w);
     }
@@ -411,6 +419,7 @@ static int writer_recover(struct writer *w, struct op_queue *ops) {
     if (w->env != DISK_CHUNKS || w->waiting_count > 0) {
         return ERR_NO_SPACE;
     }
+    w->txn_bytes_max = disk_budget_txn(w->capacity, DISK_USE_CHUNKS);
     int rc = writer_retry(w, ops, false);
     if (rc != ERR_NO_SPACE || w->waiting_count > 0) {
         return rc;
@@ -484,12 +493,8 @@ static void writer_submit(struct disk *d, enum disk_env env, enum op_kind kind, 
     uv_mutex_lock(&w->mutex);
     ops_push(&w->queue, op);
     uv_mutex_unlock(&w->mutex);
-    if (env == DISK_CHUNKS) {
-        uv_cond_signal(&w->wake);
-    } else {
-        w->wake_due = true;
-        disk_wake_soon(d);
-    }
+    w->wake_due = true;
+    disk_wake_soon(d);
 }
 
 void writer_expedite(struct writer *w, bool stop) {

@@ -197,3 +197,16 @@ TEST(no_use_grows_beyond_its_map) {
     r.held[DISK_USE_NAMES] = 2 * GIB;
     assert_false(free_space_allows(&r, DISK_USE_NAMES, 0));
 }
+
+TEST(commits_of_chunks_grow_only_on_a_quick_disk_with_room) {
+    assert_int_equal(disk_budget_next_chunk_txn(4 * MIB, PLENTY, 4 * MIB, 70), 20 * MIB);
+    assert_int_equal(disk_budget_next_chunk_txn(20 * MIB, PLENTY, MIB / 2, 50), 20 * MIB);
+    assert_int_equal(disk_budget_next_chunk_txn(20 * MIB, PLENTY, 20 * MIB, 2000), 10 * MIB);
+    assert_int_equal(disk_budget_next_chunk_txn(4 * MIB, PLENTY, 4 * MIB, 2000), 4 * MIB);
+    assert_int_equal(disk_budget_next_chunk_txn(4 * MIB, PLENTY, 0, 0), 4 * MIB);
+    assert_int_equal(disk_budget_next_chunk_txn(20 * MIB, 256 * MIB, 20 * MIB, 70), 4 * MIB);
+    for (uint64_t limit = 16 * MIB; limit <= 8192 * MIB; limit *= 2) {
+        const uint64_t txn = disk_budget_next_chunk_txn(20 * MIB, limit, 20 * MIB, 70);
+        assert_true(disk_budget_file_holds(limit) + 2 * txn <= limit);
+    }
+}
