@@ -403,6 +403,8 @@ static void host_warn_if_remote(struct host *h, enum disk_env env) {
 #define CHUNKS_AT_ONCE_MIN 16 /* a disk needs a queue, however few cores there are */
 #define CHUNKS_PER_CORE 8
 #define MEMORY_PER_CHUNK ((uint64_t)64 << 20)
+#define UPLOAD_CHUNKS (PEERS_BULK_UNSENT_MAX / CHUNK_PLAIN_MAX) /* they may all wait for one link */
+#define UPLOAD_MEMORY_MIN ((uint64_t)768 << 20)
 #define READ_THREADS_SHARE 8 /* reads get this fraction of a thread limit */
 #define WORK_THREADS_MIN 2   /* short work does not wait for long work */
 
@@ -410,6 +412,14 @@ static void host_warn_if_remote(struct host *h, enum disk_env env) {
 static uint32_t chunks_at_once(const struct sys_resources *r) {
     const uint64_t affordable = MIN((uint64_t)r->cores * CHUNKS_PER_CORE, r->memory_bytes / MEMORY_PER_CHUNK);
     return (uint32_t)MIN(MAX(affordable, CHUNKS_AT_ONCE_MIN), UV_DISK_READ_THREADS_MAX);
+}
+
+/* A hard disk needs two runs of chunks, however few cores there are: one is written while the next is referenced. */
+static void buffer_uploads(const struct sys_resources *r, struct node_tuning *tuning) {
+    if (r->memory_bytes >= UPLOAD_MEMORY_MIN) {
+        tuning->files.put_window = UPLOAD_CHUNKS;
+        tuning->service.few_intake_bytes = UPLOAD_CHUNKS * CHUNK_PLAIN_MAX;
+    }
 }
 
 static unsigned count_read_threads(const struct sys_resources *r) {
@@ -502,6 +512,7 @@ static int host_start_node(struct host *h) {
     };
     node_tuning_default(&params.tuning);
     node_tuning_buffer(&params.tuning, chunks_at_once(&h->resources));
+    buffer_uploads(&h->resources, &params.tuning);
     params.tuning.chunks.hash_lanes = (uint32_t)digest_kernel_lanes();
     params.tuning.members.out_after_ms = h->options.out_after_ms;
     params.tuning.members.hold_upgrade = h->options.hold_upgrade;

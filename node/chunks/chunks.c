@@ -25,6 +25,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     c->params = *params;
     TAILQ_INIT(&c->arrivals);
     TAILQ_INIT(&c->incoming);
+    runs_init(&c->runs, &c->params);
     TAILQ_INIT(&c->writes);
     TAILQ_INIT(&c->shard_writes);
     TAILQ_INIT(&c->markings);

@@ -13,6 +13,7 @@
 #include "node/base/blob.h"
 #include "node/chunks/chunks.h"
 #include "node/chunks/hashing_internal.h"
+#include "node/chunks/runs_internal.h"
 
 #define CHUNKS_WRITTEN 256
 
@@ -27,12 +28,18 @@ struct chunks {
     uint64_t writing_bytes;          /* the part that is queued for the disk */
     uint64_t deferred_behind_bytes;  /* of those, the part that received chunks wait for before they are hashed */
     uint64_t announced_until_ms;     /* a writer has recently announced a chunk to this node */
+    struct {
+        struct timer timer;
+        uint32_t count, writing; /* the chunks of the last batch, and those that have not ended */
+        uint64_t began_ms, gather_ms;
+    } batch;
 
     /* serve_get.c */
     bool compares_shard;    /* a peer doubted a local shard, and a fetch checks it */
     struct digest compared; /* the chunk of that shard */
 
     /* write.c and write_shards.c */
+    struct chunk_runs runs;
     TAILQ_HEAD(, chunk_write) writes;
     TAILQ_HEAD(, shard_write) shard_writes;
     bool has_thin_uplink;

@@ -28,13 +28,23 @@
 
 #define ARRIVAL_MAGIC 0x41525256u
 #define ARRIVAL_WAIT_MS 10000 /* timeout for the reference to be applied */
-#define ARRIVAL_WATCH_MS 500  /* extension of that timeout while a query or the barrier is running */
+#define ARRIVAL_WATCH_MS 500  /* extension of that timeout while the disk is the cause */
+#define BATCHED_SIZE_MIN (128 * 1024)
+#define GATHER_SHARE 2 /* of the duration of the last batch, so that a fast disk hardly waits */
+#define GATHER_MS_MAX 60
 
 /*
  * QUERYING ──▶ BARRIER or WAITING ──▶ WRITING. An arrival passes through CROWDED if the queued writes take all free
- * space. A swap begins in WRITING.
+ * space. A large one first passes through GATHERED. A swap begins in WRITING.
  */
-enum arrival_state { ARRIVAL_QUERYING, ARRIVAL_BARRIER, ARRIVAL_WAITING, ARRIVAL_CROWDED, ARRIVAL_WRITING };
+enum arrival_state {
+    ARRIVAL_QUERYING,
+    ARRIVAL_BARRIER,
+    ARRIVAL_WAITING,
+    ARRIVAL_GATHERED,
+    ARRIVAL_CROWDED,
+    ARRIVAL_WRITING
+};
 
 struct arrival {
     uint32_t magic;
@@ -47,6 +57,7 @@ struct arrival {
     bool seen;       /* the reference was reported to the loop */
     bool dropped;    /* the chunk has lost its last reference since the query began */
     bool wait;
+    bool is_batched; /* counted in batch.writing */
     uint32_t group;
     struct digest digest;
     struct version version;
@@ -135,6 +146,7 @@ static int write_run(struct txn *t, struct disk_op *op) {
 
 static void arrival_write(struct arrival *a);
 static void read_reference(struct arrival *a);
+static void batch_written(struct chunks *c);
 
 static void write_done(struct disk_op *op, int status) {
     struct arrival *a = arrival_of(op), *next;
@@ -147,6 +159,9 @@ static void write_done(struct disk_op *op, int status) {
     }
     if (status == 0 && !a->before && !c->stopped) {
         repair_retry_if_lost(c, &a->digest);
+    }
+    if (a->is_batched) {
+        batch_written(c);
     }
     arrival_finish(a, status);
     for (a = TAILQ_FIRST(&c->arrivals); a && !c->stopped; a = next) {
@@ -163,6 +178,10 @@ bool store_chunk_fits(const struct chunks *c, uint64_t size) {
 
 static void queue_write(struct arrival *a) {
     struct chunks *c = a->chunks;
+    if (a->state == ARRIVAL_GATHERED) {
+        a->is_batched = true;
+        c->batch.writing++;
+    }
     a->state = ARRIVAL_WRITING;
     c->writing_bytes += a->size;
     a->op = (struct disk_op){.run = write_run, .done = write_done, .refusable = a->bytes != NULL};
@@ -195,6 +214,87 @@ static void arrival_write(struct arrival *a) {
     queue_write(a);
 }
 
+/* ---- batches of large chunks ---- */
+
+/* The oldest gathered arrival of this version, or else of any. */
+static struct arrival *next_gathered(const struct chunks *c, const struct version *version) {
+    struct arrival *a, *oldest = NULL;
+    TAILQ_FOREACH(a, &c->arrivals, link) {
+        if (a->state != ARRIVAL_GATHERED) {
+            continue;
+        }
+        if (memcmp(&a->version, version, sizeof(*version)) == 0) {
+            return a;
+        }
+        if (!oldest) {
+            oldest = a;
+        }
+    }
+    return oldest;
+}
+
+/* References are applied in any order. A batch restores that of each file, so that a get reads the disk in sequence. */
+static void batch_due(struct timer *t) {
+    struct chunks *c = CONTAINER(t, struct chunks, batch.timer);
+    struct version version = {0};
+    struct arrival *a;
+    while (!c->stopped && (a = next_gathered(c, &version)) != NULL) {
+        version = a->version;
+        arrival_write(a);
+    }
+    timer_stop(c->params.timers, t); /* The callback of a refused chunk may have started it. */
+    c->batch.count = c->batch.writing;
+    c->batch.began_ms = clock_now_ms(c->params.clock);
+}
+
+static uint32_t count_gathered(const struct chunks *c) {
+    const struct arrival *a;
+    uint32_t count = 0;
+    TAILQ_FOREACH(a, &c->arrivals, link) {
+        count += a->state == ARRIVAL_GATHERED;
+    }
+    return count;
+}
+
+/* The chunks of a run become ready within moments, and the first must not take a commit for itself. So a batch waits
+ * in proportion to the part of the last one that it lacks. Chunks that come one at a time do not wait. */
+static void schedule_batch(struct chunks *c) {
+    if (c->batch.writing > 0 || c->stopped) {
+        return;
+    }
+    const uint32_t count = count_gathered(c);
+    if (count == 0) {
+        return;
+    }
+    uint64_t at_ms = clock_now_ms(c->params.clock);
+    if (count < c->batch.count) {
+        at_ms += c->batch.gather_ms * (c->batch.count - count) / c->batch.count;
+    }
+    if (c->batch.timer.slot == 0 || at_ms < c->batch.timer.at_ms) {
+        c->batch.timer.fire = batch_due;
+        timer_start(c->params.timers, &c->batch.timer, at_ms);
+    }
+}
+
+static void batch_written(struct chunks *c) {
+    const uint64_t took_ms = clock_now_ms(c->params.clock) - c->batch.began_ms;
+    CHECK(c->batch.writing > 0);
+    c->batch.writing--;
+    c->batch.gather_ms = MIN(took_ms / GATHER_SHARE, GATHER_MS_MAX);
+    schedule_batch(c);
+}
+
+static void arrival_referenced(struct arrival *a) {
+    if (a->size < BATCHED_SIZE_MIN) {
+        arrival_write(a);
+        return;
+    }
+    a->state = ARRIVAL_GATHERED;
+    schedule_batch(a->chunks);
+}
+
+/* ---- waiting for the reference ---- */
+
 static int barrier_run(struct txn *t, struct disk_op *op) {
     (void)t;
     (void)op;
@@ -209,7 +309,7 @@ static void barrier_done(struct disk_op *op, int status) {
     } else if (status) {
         arrival_finish(a, status);
     } else {
-        arrival_write(a);
+        arrival_referenced(a);
     }
 }
 
@@ -220,7 +320,7 @@ static void reference_read(void *ctx, int status, const struct raft_config *conf
     CHECK(a->magic == ARRIVAL_MAGIC);
     a->is_reading = false;
     if (a->seen) {
-        arrival_write(a);
+        arrival_referenced(a);
         return;
     }
     int rc = status;
@@ -242,7 +342,7 @@ static void reference_read(void *ctx, int status, const struct raft_config *conf
 static void arrival_fire(struct timer *t) {
     struct arrival *a = CONTAINER(t, struct arrival, timer);
     CHECK(a->magic == ARRIVAL_MAGIC);
-    if (a->is_reading) {
+    if (a->is_reading || a->state == ARRIVAL_GATHERED) {
         timer_start(a->chunks->params.timers, &a->timer, clock_now_ms(a->chunks->params.clock) + ARRIVAL_WATCH_MS);
     } else {
         arrival_finish(a, ERR_TIMEOUT);
@@ -306,7 +406,7 @@ void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form f
 }
 
 static bool waits_for(const struct arrival *a, const struct machine_effect *effect) {
-    if (a->state >= ARRIVAL_CROWDED || !digest_equal(&a->digest, &effect->digest)) {
+    if (a->state >= ARRIVAL_GATHERED || !digest_equal(&a->digest, &effect->digest)) {
         return false;
     }
     return a->any_version || memcmp(&a->version, &effect->version, sizeof(a->version)) == 0;
@@ -320,7 +420,7 @@ void store_chunk_effect(struct chunks *c, const struct machine_effect *effect) {
         if (waits_for(a, effect)) {
             a->seen = true;
             if (!a->is_reading) {
-                arrival_write(a);
+                arrival_referenced(a);
             }
         }
     }
@@ -336,6 +436,7 @@ void store_chunk_dropped(struct chunks *c, const struct digest *digest) {
 }
 
 void store_chunk_release(struct chunks *c) {
+    timer_stop(c->params.timers, &c->batch.timer);
     while (!TAILQ_EMPTY(&c->arrivals)) {
         arrival_free(TAILQ_FIRST(&c->arrivals));
     }

@@ -46,6 +46,7 @@ struct chunk_write {
     TAILQ_ENTRY(chunk_write) link;
     struct hash_job hash;
     struct disk_op compress;
+    struct run_member run;
     struct timer timer; /* retries */
     uint32_t group;
     uint32_t refs; /* pending callbacks */
@@ -62,7 +63,7 @@ struct chunk_write {
     struct version version;
     struct chunk_ref *ref; /* the writer's */
     struct copies copies;
-    uint64_t referenced_ms; /* UINT64_MAX while the reference is being committed */
+    uint64_t referenced_ms; /* UINT64_MAX while the reference waits for its run or its commit */
     /* Copies wait for the commit of the reference, which removes any mark. Else a replica could acknowledge its copy
      * on the strength of an earlier, coded reference of this version, and then replace it with a shard. */
     bool holds_back;
@@ -71,6 +72,7 @@ struct chunk_write {
 
 static void write_free(struct chunk_write *c) {
     TAILQ_REMOVE(&c->chunks->writes, c, link);
+    runs_leave(&c->chunks->runs, &c->run);
     timer_stop(c->chunks->params.timers, &c->timer);
     blob_unref(c->bytes);
     blob_unref(c->frame);
@@ -101,6 +103,9 @@ static void hash_unless_busy(struct chunk_writer *writer) {
 }
 
 void chunk_writer_flush(struct chunk_writer *writer) {
+    if (writer->streams) {
+        runs_flush(&writer->chunks->runs);
+    }
     writer->streams = false;
     hash_unless_busy(writer);
 }
@@ -120,6 +125,7 @@ bool chunk_writer_was_refused(const struct chunk_writer *writer) {
 static void write_finish(struct chunk_write *c, bool durable) {
     struct chunk_writer *w = c->writer;
     c->writer = NULL;
+    runs_leave(&c->chunks->runs, &c->run);
     if (c->shards) {
         shard_write_cancel(c->shards);
         c->shards = NULL;
@@ -609,6 +615,26 @@ static bool shards_may_succeed(const struct chunk_write *c) {
 
 /* ---- the start ---- */
 
+static void commit_first_reference(struct chunk_write *c) {
+    if (!c->holds_back) {
+        commit_reference(c, false, reference_committed);
+    } else if (shards_may_succeed(c)) {
+        commit_reference(c, true, coded_reference_committed);
+    } else {
+        fall_back(c);
+    }
+}
+
+static void run_started(struct run_member *m) {
+    struct chunk_write *c = CONTAINER(m, struct chunk_write, run);
+    CHECK(c->magic == WRITE_MAGIC && c->writer);
+    c->refs++;
+    if (continue_or_finish(c)) {
+        commit_first_reference(c);
+    }
+    write_unref(c);
+}
+
 static void reference_and_send(struct chunk_write *c) {
     c->group = chunks_group_of(c->chunks, &c->digest);
     c->holds_back = wants_shards(c);
@@ -617,12 +643,12 @@ static void reference_and_send(struct chunk_write *c) {
     c->forwards =
         copy_bytes(c)->size >= FORWARDED_SIZE_MIN && groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);
 
-    if (!c->holds_back) {
-        commit_reference(c, false, reference_committed);
-    } else if (shards_may_succeed(c)) {
-        commit_reference(c, true, coded_reference_committed);
+    if (c->writer->streams) {
+        c->referenced_ms = UINT64_MAX;
+        c->run.start = run_started;
+        runs_join(&c->chunks->runs, &c->run);
     } else {
-        fall_back(c);
+        commit_first_reference(c);
     }
     send_all(c);
     retry_after(c, WRITE_RETRY_MS);

@@ -5,7 +5,9 @@
 #include "node/base/container.h"
 #include "node/files/put_internal.h"
 
-#define PUT_SLOW_MS 2000   /* a chunk that takes longer was queued, so the window shrinks */
+#define PUT_SLOW_MS 2000 /* a chunk that takes longer was queued, so the window shrinks */
+#define PUT_QUICK_MS 400 /* a chunk that takes less shows a fast link, so the window grows by PUT_QUICK_STEP */
+#define PUT_QUICK_STEP 4
 #define PUT_WINDOW_LEAST 2 /* one is sent while the other is synced */
 #define PUT_WINDOW_FIRST 8 /* until the links are known to be fast */
 #define WHOLE_BUFFERS_MAX 8
@@ -169,7 +171,8 @@ static void chunk_failed(struct chunk_writer *w, int status) {
 /* Additive increase, multiplicative decrease. A longer queue is no faster, and delays other clients. */
 static void adapt_window(struct files_put *p, uint64_t took_ms) {
     uint32_t most = p->files->params.tuning.put_window;
-    uint32_t window = took_ms > PUT_SLOW_MS ? p->window / 2 : p->window + 1;
+    const uint32_t step = took_ms < PUT_QUICK_MS ? PUT_QUICK_STEP : 1;
+    uint32_t window = took_ms > PUT_SLOW_MS ? p->window / 2 : p->window + step;
     window = MAX(window, PUT_WINDOW_LEAST);
     p->window = MIN(window, most);
 }

@@ -1,8 +1,10 @@
 /* Applies the decisions of the intake (intake.h) to the channels of all clients. */
 #include "node/service/clients_internal.h"
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 
+#define FEW_UPLOADS 10                       /* many clients need the memory for their connections and requests */
 #define CLIENTS_SPARE (4 * CHUNK_STORED_MAX) /* lets uploads finish their chunks when the budget is exhausted */
 
 static struct channel *channel_of(struct intake_source *source) {
@@ -32,6 +34,10 @@ void clients_serve(struct clients *c) {
         c->intake.passed_on = files_storing(c->node->files);
     } else {
         c->intake.passed_on = 0;
+    }
+    c->intake.capacity = c->node->tuning.intake_bytes;
+    if (c->intake.count <= FEW_UPLOADS) {
+        c->intake.capacity = MAX(c->intake.capacity, c->node->tuning.few_intake_bytes);
     }
     while ((source = intake_next(&c->intake)) != NULL) {
         clients_flow(channel_of(source));

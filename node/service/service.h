@@ -106,6 +106,7 @@ void channel_close(struct channel *channel);
 
 struct service_tuning {
     uint32_t intake_bytes;      /* received from all clients and not yet stored; beyond this, clients take turns */
+    uint32_t few_intake_bytes;  /* the same while only a few uploads are open, if it is more */
     uint32_t share_after_bytes; /* of whole chunks on a local connection, until it is offered shared memory */
     uint32_t shared_slots;      /* that have pages, on all connections; beyond this, chunks go through the socket */
 };

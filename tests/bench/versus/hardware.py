@@ -53,7 +53,7 @@ class HardDisk:
         model.mkdir()
         top.mkdir()
         command = [str(build / "bench_hard_disk"), "-f", "-o", "max_threads=32,max_idle_threads=32", str(model)]
-        process = stack.enter_context(subprocess.Popen(command, start_new_session=True))  # It must outlast a Ctrl-C.
+        process = stack.enter_context(subprocess.Popen(command, process_group=0))  # It must outlast a Ctrl-C.
         stack.callback(process.terminate)
         wait_for("the disk model is mounted", model.is_mount)
 

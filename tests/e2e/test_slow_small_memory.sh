@@ -1,0 +1,69 @@
+#!/bin/sh
+# A node in a cgroup of 256 MiB stores and serves more data than that, while its peers send it their uploads too.
+# No node exceeds the private memory that the manual states.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+[ -z "${SANITIZE:-}" ] || skip "a sanitizer needs more memory"
+LIMIT=$((256 << 20))
+PRIVATE_KIB=$((200 << 10))
+
+if [ -d /sys/fs/cgroup/memory ]; then
+    cgroup=/sys/fs/cgroup/memory$(sed -n 's/^[0-9]*:memory://p' /proc/self/cgroup)/${work##*/}
+    limit_file=memory.limit_in_bytes
+else
+    cgroup=/sys/fs/cgroup/${work##*/}
+    limit_file=memory.max
+fi
+[ "$(stat -f -c %T "$work")" != tmpfs ] || skip 'the data would count as memory'
+mkdir "$cgroup" 2>/dev/null || skip 'cannot create a cgroup'
+at_end() {
+    until_true 10 rmdir "$cgroup"
+}
+[ -f "$cgroup/$limit_file" ] || skip 'there is no memory controller'
+echo "$LIMIT" >"$cgroup/$limit_file" || fail "setting the limit"
+
+program=$SHOAL
+SHOAL=$work/confined
+cat >"$SHOAL" <<END
+#!/bin/sh
+[ "\$1" != node ] || echo \$\$ >'$cgroup/cgroup.procs'
+exec '$program' "\$@"
+END
+chmod +x "$SHOAL"
+found 1 --arcs 16
+SHOAL=$program
+grep -qx "$(pid_of 1)" "$cgroup/cgroup.procs" || fail "node 1 is not in the cgroup"
+join 2 1
+join 3 1
+await_healthy 1 3
+shoal 1 bucket create coded class=coded after=0 >/dev/null || fail "creating a coded bucket"
+
+for file in plain1 plain2 plain3 coded1 coded2 coded3; do
+    random_file "$work/$file" $((64 << 20))
+done
+transfers=
+for n in 1 2 3; do
+    for bucket in plain coded; do
+        (put "$n" "$work/$bucket$n" "$bucket/$n" && shoal 1 get "$bucket/$n" - | cmp - "$work/$bucket$n") &
+        transfers="$transfers $!"
+    done
+done
+pids="$pids $transfers"
+
+for pid in $transfers; do
+    while running "$pid"; do
+        for n in 1 2 3; do
+            memory_kib "$n" >>"$work/memory$n"
+        done
+        sleep 0.2
+    done
+    wait "$pid" || fail "a file was not stored and read back"
+done
+ok "six files of 64 MiB were stored at once, and read through the confined node"
+
+for n in 1 2 3; do
+    running "$(pid_of "$n")" || fail "node $n has ended"
+    most=$(sort -n "$work/memory$n" | tail -n 1)
+    [ "$most" -le "$PRIVATE_KIB" ] || fail "node $n took $most KiB of private memory"
+    ok "node $n took at most $((most >> 10)) MiB of private memory"
+done
