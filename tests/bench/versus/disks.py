@@ -1,4 +1,4 @@
-"""The workloads on modelled hard disks. The disks' own counters depend little on the speed of the machine."""
+"""The workloads on modelled hard disks. A busy machine also raises their counts, because batches shrink."""
 
 import concurrent.futures
 import os
