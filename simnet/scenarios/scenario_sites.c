@@ -257,8 +257,7 @@ void scenario_sites_latency(struct script *s) {
     fixture_run_for(d, 5000);
     for (uint32_t reader = 1; reader <= 2; reader++) {
         expect_near_reads(d, reader, "large", 100); /* The first requests measure the nodes. */
-        expect_near_reads(d, reader, "large",
-                          10); /* Later ones measure each far node again, or replace a late request. */
+        expect_near_reads(d, reader, "large", 12);  /* Four of 36 may measure the four far nodes again. */
     }
     fixture_end(d);
 }
