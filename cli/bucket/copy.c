@@ -79,7 +79,7 @@ static const char *find_remedy(const struct bucket_copy *copy, bool rules_differ
     const struct bucket_description *from = copy->source, *to = &copy->target.description;
     const bool needs_flat = lacks_versioning(&from->modes, &to->modes) || from->modes.sse == SHOAL_SSE_REQUIRED;
     if (to->is_fs ? needs_flat : from->is_fs) {
-        return "a layout cannot change, so copy the whole bucket into a new one";
+        return "a layout cannot change, so copy the whole bucket into a new one with --bucket-settings";
     }
     if (rules_differ && !has_same_name(copy)) {
         return "S3 rules name their bucket, so set them through S3";

@@ -181,7 +181,8 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct sync_command, from_login), .nonempty = true},
     {"to-swarm", 0, "NAME", "Write TARGET in the swarm of this login. Implies --folders.",
      CLI_TEXT(struct sync_command, to_login), .nonempty = true},
-    {"bucket-settings", 0, NULL, "Give an existing TARGET the protections, quota and S3 rules of SOURCE's bucket.",
+    {"bucket-settings", 0, NULL,
+     "Give TARGET the protections, quota and S3 rules of SOURCE's bucket, and a new one also its layout.",
      CLI_FLAG(struct sync_command, tree.bucket.updates)},
     {"decrypt", 0, NULL, "Allow an encrypted SOURCE to become plain text in TARGET.",
      CLI_FLAG(struct sync_command, tree.decrypts)},
@@ -219,7 +220,7 @@ const struct cli_command command_sync = {
                    "FOLDER is BUCKET or BUCKET/PATH. --setuid, --no-metadata and --at require --back; with\n"
                    "--no-metadata, files are compared by content.\n\n"
                    "SOURCE and TARGET may be in any kinds of bucket. A whole encrypted bucket is copied without its\n"
-                   "key if TARGET is a new bucket, or has the same key. A new bucket is created like its source.\n\n"
+                   "key if TARGET is a new bucket, or has the same key.\n\n"
                    "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable,\n"
                    "impossible to store or outside this client's prefixes are never deleted. The data directory of a\n"
                    "node, and files with credentials, job keys or tickets, are never stored, replaced or "

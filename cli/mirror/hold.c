@@ -204,9 +204,9 @@ bool hold_review(struct deletion_hold *hold, const struct transfer *t, bool is_r
     }
     if (hold->is_active) {
         cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so nothing is deleted until they return; "
-                  "mount their disk, or copy them back with 'sync --update'; to delete them, run this sync once "
+                  "mount their disk, or copy them back with 'sync --update%s'; to delete them, run this sync once "
                   "without --watch and with --allow-empty",
-                  t->from, t->plan.losses, files, t->to);
+                  t->from, t->plan.losses, files, t->to, t->options->bucket.updates ? " --bucket-settings" : "");
     }
     return hold->is_active;
 }

@@ -14,7 +14,6 @@ struct bucket_check {
     struct tree_options *options;
     struct found_bucket source;
     struct bucket_copy copy;
-    bool is_counterpart; /* the files keep their keys, so the target stands for the source's bucket */
 };
 
 static int find_buckets(struct bucket_check *check, const struct tree_side *from, const struct tree_side *to) {
@@ -36,10 +35,25 @@ static void release_buckets(struct bucket_check *check) {
     bucket_description_release(&check->copy.target.description);
 }
 
+/* Describes the source as a bucket that has nothing but its key. */
+static int find_target_and_key(struct bucket_check *check, const struct tree_side *from, const struct tree_side *to) {
+    struct bucket_description *source = &check->source.description;
+    char name[SHOAL_BUCKET_MAX + 1];
+    check->copy = (struct bucket_copy){.shoal = to->shoal, .source = source};
+    bucket_description_init(source, folder_bucket(from->tree->root, name));
+    TRY(bucket_keys_find_id(from->shoal, source->name, &source->key_id, &source->has_record));
+    return bucket_find(to->shoal, folder_bucket(to->tree->root, name), &check->copy.target);
+}
+
 int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
                             bool *ret_is_new) {
     struct bucket_check check = {.options = options};
-    int rc = find_buckets(&check, from, to);
+    int rc;
+    if (options->bucket.updates) {
+        rc = find_buckets(&check, from, to);
+    } else {
+        rc = find_target_and_key(&check, from, to);
+    }
     *ret_is_new = bucket_is_missing(&check.copy.target) && !check.copy.target.has_old_versions;
     if (rc == CLI_DONE && *ret_is_new && !options->dry_run) {
         rc = bucket_copy_create(&check.copy);
@@ -75,12 +89,12 @@ static void warn_once(const struct bucket_check *check) {
 
 static int prepare_target(struct bucket_check *check) {
     struct tree_bucket *state = &check->options->bucket;
-    const bool creates = (check->is_counterpart || state->updates) && bucket_is_missing(&check->copy.target) &&
-                         !bucket_keys_may_have(state->target->root);
+    const bool creates =
+        state->updates && bucket_is_missing(&check->copy.target) && !bucket_keys_may_have(state->target->root);
     if (bucket_is_missing(&check->source)) {
         return CLI_DONE;
     }
-    if (check->options->dry_run && (creates || state->updates)) {
+    if (check->options->dry_run && state->updates) {
         return CLI_DONE;
     }
     if (creates) {
@@ -117,19 +131,17 @@ int folder_prepare_bucket(const struct transfer *t) {
         return CLI_DONE;
     }
     t->options->bucket.due_ms = 0;
-    check.is_counterpart = strcmp(t->from, t->to) == 0 || (folder_is_bucket(t->from) && folder_is_bucket(t->to));
 
     int rc = find_buckets(&check, &t->source_side, &t->target_side);
     if (rc == CLI_DONE) {
         rc = prepare_target(&check);
-    } else if (!t->options->bucket.updates && !bucket_is_missing(&check.copy.target)) {
+    } else if (!t->options->bucket.updates) {
         /* The rules are in an arc that the files do not need, and files must be able to leave a failing swarm. */
         cli_error("warning: the settings of the two buckets were not compared");
         t->options->bucket.due_ms = sys_boot_ms() + CHECK_INTERVAL_MS;
         rc = CLI_DONE;
     } else {
-        cli_error("%s: cannot read the settings of the buckets; to copy only the files, create the target with 'shoal "
-                  "bucket create', and omit --bucket-settings",
+        cli_error("%s: cannot read the settings of the buckets; to copy only the files, omit --bucket-settings",
                   t->options->command);
     }
     release_buckets(&check);

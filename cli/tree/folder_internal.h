@@ -23,7 +23,7 @@ int folder_check_pair(const struct transfer *t);
 /* folder_bucket.c: creates, updates or reviews the target's bucket, in each whole run and at most once a minute in
  * others. */
 int folder_prepare_bucket(const struct transfer *t);
-/* folder_bucket.c: creates the target's bucket like the source's, with its key id, if it is new. */
+/* folder_bucket.c: creates the target's bucket with the source's key id, if it is new. */
 int folder_create_encrypted(struct tree_options *options, const struct tree_side *from, const struct tree_side *to,
                             bool *ret_is_new);
 

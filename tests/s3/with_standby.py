@@ -190,9 +190,9 @@ def test_a_restore_into_a_directory_decrypts(sites, layout):
 def test_a_new_target_answers_as_its_source(sites):
     sites.seed()
     sites.fill("docs", locked=True)
-    sites.first.shoal("sync", "-n", "--to-swarm", "standby", "docs", "docs")
+    sites.first.shoal("sync", "-n", "--bucket-settings", "--to-swarm", "standby", "docs", "docs")
     assert "docs" not in sites.second.shoal("bucket", "ls")
-    assert sites.warnings("sync", "--delete", "--to-swarm", "standby", "docs", "docs") == ""
+    assert sites.warnings("sync", "--delete", "--bucket-settings", "--to-swarm", "standby", "docs", "docs") == ""
     assert sites.answers(sites.far, "docs") == sites.answers(sites.near, "docs")
 
 
@@ -202,16 +202,30 @@ def test_a_new_target_has_the_kind_and_the_settings(sites, monkeypatch):
         name = f"kind{n}"
         sites.first.shoal("bucket", "create", name, kind, "versions=9", "keep=30d", "size=1GB")
         sites.first.shoal("put", "-", f"{name}/file", stdin=b"text")
-        assert sites.warnings("sync", "--to-swarm", "standby", name, name) == ""
+        assert sites.warnings("sync", "--bucket-settings", "--to-swarm", "standby", name, name) == ""
         assert description(sites.second, name) == description(sites.first, name)
         assert sites.second.shoal("cat", f"{name}/file") == "text"
+
+
+@pytest.mark.parametrize("kind", ["object-lock=compliance:1d", "files=1", "layout=fs", "sse=required", "--encrypt files=1"])
+def test_a_plain_sync_makes_an_ordinary_bucket(sites, kind):
+    shoal = sites.first.shoal
+    shoal("bucket", "create", "docs", *([] if kind == "sse=required" else kind.split()))
+    shoal("put", "-", "docs/file", stdin=b"text")
+    if kind == "sse=required":
+        shoal("bucket", "set", "docs", kind)
+    shoal("sync", "--to-swarm", "standby", "docs", "docs")
+    assert sites.second.shoal("cat", "docs/file") == "text"
+    assert description(sites.second, "docs")["files_max"] == 0
+    sites.second.shoal("put", "-", "docs/file/below")
+    sites.second.shoal("rm", "-r", "--now", "docs/")
 
 
 def test_a_copy_gets_no_setting_that_would_cost_it_files(sites):
     sites.seed()
     sites.fill("docs")
     sites.first.shoal("bucket", "set", "docs", "files=1")
-    sites.first.shoal("sync", "--to-swarm", "standby", "docs", "docs")
+    sites.first.shoal("sync", "--bucket-settings", "--to-swarm", "standby", "docs", "docs")
     assert contents(sites.far, "docs") == contents(sites.near, "docs")
     sites.second.shoal("bucket", "set", "docs", "versions=50", "keep=90d")
     before = description(sites.second, "docs")
@@ -232,14 +246,14 @@ def test_a_weaker_target_is_reported_and_can_be_raised(sites):
     assert sites.far.client().get_object_lock_configuration(Bucket="docs")["ObjectLockConfiguration"] == LOCK
     assert "may lack" in sites.warnings("sync", "--to-swarm", "writer", "docs", "docs")
 
-    assert re.search("S3 policy.*through S3", sites.warnings("sync", "--folders", "docs", "renamed"))
+    assert re.search("S3 policy.*through S3", sites.warnings("sync", "--bucket-settings", "--folders", "docs", "renamed"))
     sites.first.shoal("key", "allow", "main", "renamed", "--owner")
     deny(sites.near, "renamed", "secret")
     assert "S3 policy" not in sites.warnings("sync", "--folders", "docs", "renamed")
 
 
 def test_a_mirror_may_start_before_its_source_exists(sites):
-    mirror = sites.start("mirror", "sync", "--watch", "--to-swarm", "standby", "home", "home")
+    mirror = sites.start("mirror", "sync", "--watch", "--bucket-settings", "--to-swarm", "standby", "home", "home")
     wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
     sites.first.shoal("bucket", "create", "home", "layout=fs")
     sites.first.shoal("put", "-", "home/file")
@@ -247,7 +261,7 @@ def test_a_mirror_may_start_before_its_source_exists(sites):
     assert description(sites.second, "home")["layout"] == "fs"
     sites.first.shoal("bucket", "create", "flat")
     assert re.search("layout=fs.*a new one", sites.warnings("sync", "--folders", "home", "flat"))
-    assert sites.warnings("sync", "--folders", "home", "new") == ""
+    assert sites.warnings("sync", "--bucket-settings", "--folders", "home", "new") == ""
 
 
 def test_several_copies_may_create_one_target(sites):
@@ -257,7 +271,7 @@ def test_several_copies_may_create_one_target(sites):
     for folder in folders:
         sites.first.shoal("put", "-", f"{folder}/file")
     with concurrent.futures.ThreadPoolExecutor(len(folders)) as pool:
-        list(pool.map(lambda folder: sites.first.shoal("sync", "--to-swarm", "standby", folder, folder), folders))
+        list(pool.map(lambda folder: sites.first.shoal("sync", "--bucket-settings", "--to-swarm", "standby", folder, folder), folders))
     assert len(contents(sites.far, "docs")) == len(folders)
 
 
