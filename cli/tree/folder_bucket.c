@@ -1,4 +1,5 @@
 /* Prepares the target's bucket of a copy between two folders: creates it, updates it, or warns that it is weaker. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/bucket/copy.h"
@@ -76,10 +77,8 @@ static int create_plain(struct bucket_check *check) {
     return CLI_DONE;
 }
 
-static void warn_once(const struct bucket_check *check) {
-    char warning[BUCKET_WARNING_SIZE];
+static void warn_once(const struct bucket_check *check, const char *warning) {
     struct digest digest;
-    bucket_copy_review(&check->copy, warning);
     digest_of(warning, strlen(warning), &digest);
     if (warning[0] != '\0' && !digest_equal(&digest, &check->options->bucket.last_warning)) {
         cli_error("%s", warning);
@@ -87,7 +86,45 @@ static void warn_once(const struct bucket_check *check) {
     check->options->bucket.last_warning = digest;
 }
 
-static int prepare_target(struct bucket_check *check) {
+/* Such a source may have been lost and created again, and its rules would expose or expire the earlier files. */
+static bool source_is_younger(const struct bucket_check *check) {
+    const struct bucket_description *target = &check->copy.target.description;
+    return target->has_record && target->created_ms < check->source.description.created_ms;
+}
+
+static bool lacks_earlier_files(const struct bucket_check *check, const struct transfer *t) {
+    for (size_t i = 0; i < t->destination.count; i++) {
+        const struct tree_entry *entry = t->destination.all[i];
+        const bool is_earlier = !entry->is_directory && entry->stored_ms < check->source.description.created_ms;
+        if (is_earlier && !entries_find_key(&t->source, entry)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool keeps_own_settings(const struct bucket_check *check, const struct transfer *t) {
+    char warning[BUCKET_WARNING_SIZE];
+    if (!source_is_younger(check)) {
+        return false;
+    }
+    if (t->is_partial) {
+        return true; /* The next rescan decides. */
+    }
+    if (!lacks_earlier_files(check, t)) {
+        return false;
+    }
+    (void)snprintf(
+        warning, sizeof(warning),
+        "warning: the target bucket %s keeps its settings, because it has the only copy of files that are older than "
+        "its source bucket; copy them back with 'sync --update --bucket-settings', or delete them and sync again",
+        check->copy.target.description.name);
+    warn_once(check, warning);
+    return true;
+}
+
+static int prepare_target(struct bucket_check *check, const struct transfer *t) {
+    char warning[BUCKET_WARNING_SIZE];
     struct tree_bucket *state = &check->options->bucket;
     const bool creates =
         state->updates && bucket_is_missing(&check->copy.target) && !bucket_keys_may_have(state->target->root);
@@ -97,13 +134,18 @@ static int prepare_target(struct bucket_check *check) {
     if (check->options->dry_run && state->updates) {
         return CLI_DONE;
     }
+    if (state->updates && keeps_own_settings(check, t)) {
+        state->due_ms = sys_boot_ms() + CHECK_INTERVAL_MS;
+        return CLI_DONE;
+    }
     if (creates) {
         TRY(create_plain(check));
     }
     if (state->updates) {
         TRY(bucket_copy_update(&check->copy));
     }
-    warn_once(check);
+    bucket_copy_review(&check->copy, warning);
+    warn_once(check, warning);
     state->due_ms = sys_boot_ms() + CHECK_INTERVAL_MS;
     return CLI_DONE;
 }
@@ -134,7 +176,7 @@ int folder_prepare_bucket(const struct transfer *t) {
 
     int rc = find_buckets(&check, &t->source_side, &t->target_side);
     if (rc == CLI_DONE) {
-        rc = prepare_target(&check);
+        rc = prepare_target(&check, t);
     } else if (!t->options->bucket.updates) {
         /* The rules are in an arc that the files do not need, and files must be able to leave a failing swarm. */
         cli_error("warning: the settings of the two buckets were not compared");

@@ -252,6 +252,29 @@ def test_a_weaker_target_is_reported_and_can_be_raised(sites):
     assert "S3 policy" not in sites.warnings("sync", "--folders", "docs", "renamed")
 
 
+@pytest.mark.parametrize("copies_back", [True, False])
+def test_a_source_that_is_created_again_does_not_open_its_copy(sites, copies_back):
+    sites.fill("docs")
+    sites.seed()
+    sites.delete("docs")
+    sites.s3.create_bucket(Bucket="docs")
+    sites.s3.put_object(Bucket="docs", Key="later", Body=b"text")
+    command = "sync", "--bucket-settings", "--to-swarm", "standby", "docs", "docs"
+    mirror = sites.start("mirror", *command, "--watch")
+    wait_for("the first pass", lambda: "whole tree: 1 copied" in mirror.out.read_text())
+    mirror.stop()
+    assert sites.is_denied(sites.far, "docs/secret")
+    assert "keeps its settings" in sites.warnings(*command)
+
+    if copies_back:
+        sites.first.shoal("sync", "--update", "--bucket-settings", "--from-swarm", "standby", "docs", "docs")
+    else:
+        sites.first.shoal(*command, "--delete")
+    assert sites.warnings(*command) == ""
+    statuses = {200 if copies_back else 404}
+    wait_for("the rules agree", lambda: {site.raw("GET", "/docs?policy").status for site in (sites.near, sites.far)} == statuses)
+
+
 def test_a_mirror_may_start_before_its_source_exists(sites):
     mirror = sites.start("mirror", "sync", "--watch", "--bucket-settings", "--to-swarm", "standby", "home", "home")
     wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
