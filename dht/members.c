@@ -156,9 +156,11 @@ struct replica_setting members_replicas(const struct members *m, uint32_t founde
 }
 
 void rescue_setting_merge(struct rescue_setting *into, struct rescue_setting other) {
+    if (other.begun > into->begun) {
+        into->epoch = other.epoch; /* A consent holds for one era only. */
+    }
     into->begun = MAX(into->begun, other.begun);
     into->ended = MAX(into->ended, other.ended);
-    into->epoch = MAX(into->epoch, other.epoch);
 }
 
 struct rescue_setting members_rescue(const struct members *m) {

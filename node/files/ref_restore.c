@@ -46,6 +46,7 @@ struct ref_restore {
     uint64_t void_ms;
     uint32_t last_group;
     bool has_repaired_records;
+    bool lacks_space;          /* References then go without sizes, which a full disk accepts. */
     struct restore_walk *walk; /* NULL between walks */
     uint64_t logged[NAMES_REMEMBERED];
     uint8_t *rescued, *walked; /* sets of groups, in `sets` */
@@ -99,6 +100,9 @@ static void references_added(void *ctx, int status, const struct raft_config *co
                              const struct command_result *result) {
     (void)config;
     (void)result;
+    if (status == ERR_NO_SPACE) {
+        CONTAINER((struct walk *)ctx, struct restore_item, walk)->restore->lacks_space = true;
+    }
     version_continue(ctx, status);
 }
 
@@ -111,8 +115,8 @@ static void add_references(struct restore_item *item, const struct walk_batch *b
                                            .chunks = batch->chunks,
                                            .coded = !group_set_has(item->restore->rescued, batch->group)}};
     for (uint32_t i = 0; i < batch->count; i++) {
-        if (chunk_ref_is_list(&batch->chunks[i])) {
-            batch->chunks[i].size = 0; /* The entry has the size of the listed content. */
+        if (chunk_ref_is_list(&batch->chunks[i]) || item->restore->lacks_space) {
+            batch->chunks[i].size = 0; /* The entry of a list has the size of the listed content. */
         }
     }
     groups_command(item->restore->files->params.groups, batch->group, &add, FILES_TIMEOUT_MS, references_added,

@@ -149,7 +149,7 @@ bool command_may_return_version(const uint8_t *bytes, size_t size) {
 }
 
 unsigned command_traits(const uint8_t *bytes, size_t size) {
-    struct chunk_ref none[1]; /* The commands that are decoded here have no chunks. */
+    struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
     struct command command;
     const struct command_row *row = row_of(bytes, size);
     if (!row) {
@@ -157,7 +157,7 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
     }
     unsigned traits = row->traits;
     /* A step of a transaction also has traits of the command that it carries. */
-    if (row->carries && command_decode(bytes, size, none, &command) == 0) {
+    if (row->carries && command_decode(bytes, size, chunks, &command) == 0) {
         bytes = command.u.txn.command.bytes;
         size = command.u.txn.command.size;
         row = row_of(bytes, size);
@@ -170,7 +170,7 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
     }
 
     const bool depends_on_fields = row->adds_bytes || row->keeps_bytes;
-    if (!depends_on_fields || command_decode(bytes, size, none, &command) != 0) {
+    if (!depends_on_fields || command_decode(bytes, size, chunks, &command) != 0) {
         return traits;
     }
     if (row->adds_bytes && row->adds_bytes(&command)) {

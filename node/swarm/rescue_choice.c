@@ -48,10 +48,20 @@ static bool would_vote(void *ctx, uint64_t id) {
     return voter && !has_newer_log(voter, c->candidate);
 }
 
-/* A learner never campaigns. */
+static bool some_voter_has_state(const struct group_survey *survey, const struct raft_config *config) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct survivor *s = find_replica(survey, &config->replicas[i]);
+        if (s && s->has_state && config->replicas[i].flags != RAFT_LEARNER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A learner never campaigns, and a leader is of no use if no voter can serve. */
 static bool can_win(const struct group_survey *survey, const struct survivor *s) {
     const struct raft_replica *own = raft_config_find(&s->config, s->id);
-    if (s->config.count == 0 || (own && own->flags == RAFT_LEARNER)) {
+    if (!some_voter_has_state(survey, &s->config) || (own && own->flags == RAFT_LEARNER)) {
         return false;
     }
     return raft_config_quorum(&s->config, would_vote, &(struct candidacy){survey, s});

@@ -140,6 +140,8 @@ static void check_chunks(struct rescue_lead *l, const struct group_survey *surve
     const struct groups *g = l->roster->params.groups;
     const struct raft_config *config = &survey->newest->config;
     struct gathering *gathering = &l->gatherings[survey->group];
+    /* A full disk may keep the group from its placement until removals free space again (I21). */
+    const bool cannot_move = roster_faults(l->roster, (struct member_domain){0}).full != 0;
     if (gathering->index == 0) {
         for (uint32_t i = 0; i < survey->count; i++) {
             if (rescue_era_of(&survey->survivors[i].config) == rescue_era_of(config)) {
@@ -149,7 +151,7 @@ static void check_chunks(struct rescue_lead *l, const struct group_survey *surve
     }
     for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
         const struct replica_request request = {.group = survey->group, .replica = row->id, .index = gathering->index};
-        if ((row->flags & RAFT_VOTER) && groups_places(g, survey->group, row->node) &&
+        if ((row->flags & RAFT_VOTER) && (cannot_move || groups_places(g, survey->group, row->node)) &&
             !groups_is_witness(g, row->node)) {
             l->pending++;
             rescue_send(l->roster, row->node, OP_REPLICA_CHUNKS, &replica_request_schema, &request, chunks_checked,
@@ -251,7 +253,7 @@ static bool has_consent(const struct members *members) {
             return false;
         }
     }
-    return true;
+    return epoch != 0;
 }
 
 static void begin_turn(struct timer *timer) {

@@ -70,6 +70,7 @@ int stored_put_only(struct txn *txn, const struct stored *s, uint32_t node) {
     epoch = MAX(epoch, s->roster.table_epoch); /* a corrupt table loads with epoch 0 */
     row.state = MEMBER_UP;
     row.replicas = members_replicas(table, 0); /* the count may be stored in a row that is dropped */
+    row.rescue = members_rescue(table);
     row.changed = epoch + STORED_EPOCH_STEP;
     return table_replace(txn, table, &row, row.changed);
 }

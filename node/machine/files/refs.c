@@ -188,13 +188,19 @@ static bool refs_belong(const struct machine_arc *arc, const struct command *com
     return true;
 }
 
+/* A rescue restores references without sizes if the disks are full, because it frees no space before that (I21). */
+static bool announces_bytes(const struct command *command) {
+    return command->u.refs.chunks[0].size > 0;
+}
+
 const struct command_row command_ref_add = {.items = 2 + FIELDS_NAME,
                                             .later = coded_later_fields,
                                             .put = put_refs,
                                             .get = get_refs,
                                             .belongs = refs_belong,
                                             .apply = refs_add,
-                                            .traits = COMMAND_KEEPS_PRECEDENTS | COMMAND_ADDS_BYTES};
+                                            .adds_bytes = announces_bytes,
+                                            .traits = COMMAND_KEEPS_PRECEDENTS};
 const struct command_row command_ref_del = {.items = 2,
                                             .put = put_refs,
                                             .get = get_refs,

@@ -95,6 +95,9 @@ static int root_abandon(struct apply_context *context, const struct command *com
     for (size_t at = 0; at < lost.size; at += NODE_SIZE) {
         TRY(dismiss(context, &root, get_u32(lost.bytes + at)));
     }
+    if (row.rescue.ended == row.rescue.begun) {
+        row.rescue.epoch = 0; /* The consent has ended with its rescue. */
+    }
     row.rescue.begun = MAX(row.rescue.begun + 1, command->u.abandon.era);
     result->epoch = root.epoch + 1;
     if (command->u.abandon.era != 0) {

@@ -67,3 +67,17 @@ TEST(the_walk_visits_current_versions_before_old_ones, world_setup, world_teardo
     store_abort(txn);
     assert_int_equal(expected, 0);
 }
+
+static unsigned traits_of_references(struct world *w, uint64_t size) {
+    for (uint32_t i = 0; i < COMMAND_CHUNKS_MAX; i++) {
+        w->space[i] = (struct chunk_ref){.size = size};
+    }
+    const struct command add = refs(COMMAND_REF_ADD, 1, "docs/a", w->space, COMMAND_CHUNKS_MAX);
+    assert_int_equal(world_apply(w, &add).status, 0);
+    return command_traits(w->command.bytes, w->command.size);
+}
+
+TEST(a_full_disk_accepts_only_references_without_sizes, world_setup, world_teardown) {
+    assert_true(traits_of_references(*state, 1) & COMMAND_ADDS_BYTES);
+    assert_false(traits_of_references(*state, 0) & COMMAND_ADDS_BYTES);
+}

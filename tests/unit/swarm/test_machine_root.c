@@ -709,6 +709,10 @@ TEST(test_only_the_latest_rescue_can_end, setup, teardown) {
     end.u.abandon.era = 6;
     assert_int_equal(apply(w, end).status, 0);
     assert_int_equal(row_of(w, 3).rescue.ended, 6);
+    assert_int_equal(apply(w, abandon_second(0)).status, 0);
+    struct rescue_setting repeated = row_of(w, 1).rescue;
+    rescue_setting_merge(&repeated, row_of(w, 3).rescue);
+    assert_int_equal(repeated.epoch, 0);
 }
 
 TEST(test_a_stale_heir_takes_the_members_that_it_has_missed, setup, teardown) {

@@ -71,3 +71,10 @@ TEST(a_state_that_is_being_installed_is_awaited) {
     assert_int_equal(fate_of((struct survivor){.node = 4, .is_changing = true}, survivor_of(2, 2, 5, "vvv")),
                      FATE_UNDECIDED);
 }
+
+TEST(a_majority_without_any_state_starts_empty) {
+    struct survivor a = survivor_of(1, 2, 9, "vvv"), b = survivor_of(2, 2, 9, "vvv");
+    (void)state;
+    a.has_state = b.has_state = false;
+    assert_int_equal(order_of(a, b).id, 0);
+}
