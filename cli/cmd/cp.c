@@ -24,6 +24,7 @@ struct copy_request {
     struct receipt receipt;
     int exit_code; /* of the first file that has failed */
     bool has_warned;
+    bool may_be_stray; /* One of the two names of a single file was probably meant as a local path. */
 };
 
 static bool begins_with(const char *text, const char *start) {
@@ -33,6 +34,10 @@ static bool begins_with(const char *text, const char *start) {
 /* `back` is the verb that would bring everything at `to` back to `from`, or NULL. */
 static void print_receipt(const struct copy_request *copy, const char *from, const char *to, const char *back) {
     const struct receipt *r = &copy->receipt;
+    if (!copy->moves && copy->may_be_stray && r->replaced + r->unknown == 0) {
+        receipt_print_stored(r, "copied", to, SHELL_COMMAND(r->args, "rm", to));
+        return;
+    }
     const bool can_move_back = copy->moves && back && r->unknown == 0;
     receipt_print_stored(r, copy->moves ? "moved" : "copied", to,
                          can_move_back ? SHELL_COMMAND(r->args, back, to, from) : NULL);
@@ -178,7 +183,7 @@ static int copy_files(struct cli_args *args, struct copy_request *copy) {
         return copy->exit_code;
     }
     if (copy->exit_code == CLI_DONE && !copy->has_warned) {
-        (void)hint_after_copy(args, args->operands[0], args->operands[1]);
+        copy->may_be_stray = hint_after_copy(args, args->operands[0], args->operands[1]);
     }
     print_receipt(copy, names.old_name, names.new_name, copy->receipt.replaced > 0 ? "cp" : "mv");
     return copy->exit_code;
@@ -252,7 +257,7 @@ static int copy_run(struct cli_args *args) {
     return exit_code;
 }
 
-/* A source needs a slash to be local, because "." and ".." are valid names of stored files. */
+/* "." and ".." are valid names of stored files, but such a file cannot be copied into a folder. */
 static const struct cli_command *command_for(const char *const *operands, int count) {
     if (count < 2) {
         return &command_cp;
@@ -260,8 +265,9 @@ static const struct cli_command *command_for(const char *const *operands, int co
     if (names_is_local(operands[count - 1])) {
         return &command_get;
     }
+    const bool is_into_folder = names_is_folder(operands[count - 1]);
     for (int i = 0; i < count - 1; i++) {
-        if (names_is_local(operands[i]) && strchr(operands[i], '/')) {
+        if (names_is_local(operands[i]) && (is_into_folder || strchr(operands[i], '/'))) {
             return &command_put;
         }
     }

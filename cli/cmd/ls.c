@@ -158,6 +158,9 @@ static int ls_operand(struct ls *ls, struct cli_args *args, int operand) {
         if (ls->versions || ls->at_ms != SNAPSHOT_NOW) {
             return cli_refuse(args, "ls: --versions and --at need a bucket: give BUCKET/");
         }
+        if (cli_given(args, "recursive")) {
+            cli_error("note: / lists only the buckets, also with -r; for their files, use 'shoal ls -r BUCKET/...'");
+        }
         ls->listing.options.folders = true;
         return ls_buckets(ls, args);
     }

@@ -534,7 +534,7 @@ static void put_warn_of_missing_slash(const struct cli_args *args, const struct 
     }
     (void)snprintf(inside, sizeof(inside), "%s/%s", p->name, sys_base_name(source));
     cli_error("warning: %s has no final slash, so it names the file; to move that into a bucket: %s", p->name,
-              SHELL_COMMAND(args, "mv", p->name, inside));
+              SHELL_COMMAND(args, "mv --if-absent", p->name, inside));
 }
 
 static void put_warn_of_surprise(const struct cli_args *args, const struct put *p) {

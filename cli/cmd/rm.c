@@ -129,6 +129,9 @@ static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     if (tree_options_finish_filter(args, &c->tree, c->recursive) == CLI_STOP) {
         return CLI_STOP;
     }
+    if (cli_given(args, "include") && !cli_given(args, "only")) { /* In rclone, it spares all other files. */
+        return cli_refuse(args, "rm: --include does not spare other files: select the files to remove with --only");
+    }
     if (c->how.bypass_governance && !c->now && !versioned) {
         return cli_refuse(args, "rm: --bypass-governance requires --now or --version");
     }

@@ -1,7 +1,10 @@
 /* shoal undo: restores replaced or removed files. */
+#include <unistd.h>
+
 #include "cli/term/options.h"
 #include "cli/tree/batch.h"
 #include "cli/term/name_args.h"
+#include "crypto/errors.h"
 
 /* Restores the newest version of each removed name, unless the name is stored again meanwhile. */
 static bool restore(const void *ctx, const struct shoal_file *file, bool first, bool gone,
@@ -32,7 +35,11 @@ static int undo_run(struct cli_args *args) {
             &(const struct batch_params){
                 .verb = "restore", .done = "restored", .versions = true, .change = shoal_restore, .request = restore});
     }
-    return batch_run_operands(args, &(const struct batch_params){.change = shoal_restore}, &how);
+    TRY(batch_run_operands(args, &(const struct batch_params){.change = shoal_restore}, &how));
+    if (isatty(STDERR_FILENO) == 1) {
+        fprintf(stderr, "restored %d file%s\n", args->operand_count, args->operand_count == 1 ? "" : "s");
+    }
+    return CLI_DONE;
 }
 
 static const struct cli_option options[] = {

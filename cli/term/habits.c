@@ -25,7 +25,8 @@ static const struct verb_habit verbs[] = {
     {"move moveto rename", "use 'shoal mv [-r] NAME NEW'"},
     {"delete deletefile del unlink", "use 'shoal rm NAME...', or 'shoal rm -r FOLDER'"},
     {"purge rmdir rmdirs", "use 'shoal rm -r FOLDER', or 'shoal bucket rm BUCKET' for an empty bucket"},
-    {"rb", "use 'shoal bucket rm BUCKET'; 'shoal rm -r --now BUCKET/' empties it for good"},
+    {"rb", "'shoal rm -r --now BUCKET/' destroys its files for good; only if 'shoal ls /' still lists the empty "
+           "bucket, use 'shoal bucket rm BUCKET'"},
     {"mb mkdir",
      "buckets and folders appear with their first file; 'shoal bucket create BUCKET' makes an empty bucket"},
     {"list dir lsd lsf", "use 'shoal ls FOLDER/', or 'shoal ls /' for the buckets"},

@@ -412,7 +412,8 @@ void names_explain_empty(const struct cli_args *args, const char *prefix) {
         cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets%s", bucket,
                   prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so", hint);
     } else if ((strchr(prefix, '*') || isatty(STDERR_FILENO) == 1) && hint_for_missing(args, prefix, hint)) {
-        cli_error("note: no name starts with '%s'%s", prefix, hint);
+        cli_error("note: no name%s starts with '%s'%s", prefix[size] == '/' ? "" : " in the bucket 'default'", prefix,
+                  hint);
     }
     shoal_close(s);
 }

@@ -52,7 +52,7 @@ static bool hint_at_upload(const struct cli_args *args, const char *name, char o
             (void)snprintf(out, HINT_SIZE, "; %s; to upload: %s",
                            args->command == &command_cp ? "a local path starts with ./ in cp"
                                                         : "mv takes only stored names",
-                           SHELL_COMMAND(args, put_verb(path), path, args->operands[args->operand_count - 1]));
+                           SHELL_RETRY(args, put_verb(path), path, args->operands[args->operand_count - 1]));
             return true;
         }
     }
@@ -79,9 +79,10 @@ static bool hint_at_nearest(const struct cli_args *args, const char *name, size_
     return true;
 }
 
+/* Returns NULL for a command without --only. A pattern also selects whole folders, so a removal is shown first. */
 static const char *selecting_verb(const struct cli_args *args) {
     if (args->command == &command_rm) {
-        return cli_given(args, "dry-run") ? "rm -n -r --only" : "rm -r --only";
+        return cli_given(args, "dry-run") ? "rm -r --only" : "rm -n -r --only";
     }
     if (args->command == &command_get) {
         return "get -r --only";
@@ -89,7 +90,10 @@ static const char *selecting_verb(const struct cli_args *args) {
     if (args->command == &command_cp || args->command == &command_mv) {
         return args->command == &command_cp ? "cp -r --only" : "mv -r --only";
     }
-    return args->command == &command_du ? "du --only" : "ls --only";
+    if (args->command == &command_du) {
+        return "du --only";
+    }
+    return args->command == &command_ls ? "ls --only" : NULL;
 }
 
 /* The pattern is anchored, because a shell's '*' does not reach into other folders either. */
@@ -110,8 +114,17 @@ static bool hint_at_pattern(const struct cli_args *args, const char *name, char 
     if (args->command == &command_get || args->command == &command_cp || args->command == &command_mv) {
         directory = args->operand_count > 1 ? args->operands[args->operand_count - 1] : ".";
     }
-    (void)snprintf(out, HINT_SIZE, "; a name is not a pattern; to select files: %s",
-                   SHELL_COMMAND(args, selecting_verb(args), pattern, folder, directory));
+
+    const char *verb = selecting_verb(args);
+    if (!verb || cli_given(args, "only")) { /* A second --only would select more files, not fewer. */
+        (void)snprintf(out, HINT_SIZE, "; a name is not a pattern; to list the matches: %s",
+                       SHELL_COMMAND(args, "ls --only", pattern, folder));
+        return true;
+    }
+    const bool adds_dry_run = args->command == &command_rm && !cli_given(args, "dry-run");
+    (void)snprintf(out, HINT_SIZE, "; a name is not a pattern; to %s: %s",
+                   adds_dry_run ? "list the matches, or without -n to remove them" : "select files",
+                   SHELL_RETRY(args, verb, pattern, folder, directory));
     return true;
 }
 
@@ -204,14 +217,14 @@ bool hint_after_put(const struct cli_args *args, const char *source, const char 
     if (names_is_local(destination)) {
         cli_error(
             "warning: the stored file is named '%s', because the swarm has no current folder; to keep its name: %s",
-            destination, SHELL_COMMAND(args, "put", source));
+            destination, SHELL_RETRY(args, "put", source));
         return true;
     }
     if (!are_local_siblings(source, destination)) {
         return false;
     }
     cli_error("warning: %s was stored under the name %s; to store both, end with a folder: %s", SHELL_WORD(source),
-              SHELL_WORD(destination), SHELL_COMMAND(args, put_verb(source), source, destination, "default/"));
+              SHELL_WORD(destination), SHELL_RETRY(args, put_verb(source), source, destination, "default/"));
     return true;
 }
 
@@ -240,7 +253,7 @@ bool hint_after_copy(const struct cli_args *args, const char *source, const char
     const bool moves = args->command == &command_mv;
     if (resembles_upload(source, destination) && (!moves || names_has_scheme(destination))) {
         cli_error("warning: the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
-                  SHELL_COMMAND(args, put_verb(source), source, destination));
+                  SHELL_RETRY(args, put_verb(source), source, destination));
         return true;
     }
     if (!resembles_download(source, destination, is_tree)) {
@@ -250,7 +263,7 @@ bool hint_after_copy(const struct cli_args *args, const char *source, const char
         cli_error("warning: %s is a stored name, not a local path; 'shoal get' downloads", SHELL_WORD(destination));
     } else {
         cli_error("warning: %s is a stored name, because a local path starts with ./ in cp; to download: %s",
-                  SHELL_WORD(destination), SHELL_COMMAND(args, is_tree ? "get -r" : "get", source, destination));
+                  SHELL_WORD(destination), SHELL_RETRY(args, is_tree ? "get -r" : "get", source, destination));
     }
     return true;
 }

@@ -413,6 +413,19 @@ int cli_peek_operands(const struct cli_args *args, const char **out) {
     return count;
 }
 
+void cli_visit_options(const struct cli_args *args, cli_option_visitor *visit, void *ctx) {
+    struct getopt_tables tables;
+    make_tables(args->command, &args->rows, "-", &tables);
+    optind = 0;
+    for (int code; (code = next_option(args, &tables)) != -1;) {
+        for (size_t i = 0; i < args->rows.count; i++) {
+            if (tables.all[i].val == code) {
+                visit(ctx, tables.all[i].name, tables.all[i].has_arg ? optarg : NULL);
+            }
+        }
+    }
+}
+
 int cli_parse(struct cli_args *args, void *state) {
     struct getopt_tables tables;
     if (args->command->respell) {

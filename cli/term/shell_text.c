@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/term/format.h"
+#include "cli/term/operands.h"
 #include "node/base/name_escape.h"
 
 static void append_bytes(struct shell_text *text, const char *bytes, size_t size) {
@@ -62,17 +63,9 @@ const char *shell_word(struct shell_text *text, const char *word) {
     return text->is_cut ? "(a long name)" : text->bytes;
 }
 
-static bool has_leading_dash(const char *const *words) {
-    while (*words && (*words)[0] != '-') {
-        words++;
-    }
-    return *words != NULL;
-}
-
-const char *shell_command(struct shell_text *text, const struct cli_args *args, const char *verb,
-                          const char *const *operands) {
+static void begin_command(struct shell_text *text, const struct cli_args *args, const char *verb) {
     append(text, "shoal ");
-    append(text, verb);
+    append_bytes(text, verb, strcspn(verb, " "));
     if (args->swarm) {
         append(text, " -s ");
         append_word(text, args->swarm);
@@ -80,16 +73,59 @@ const char *shell_command(struct shell_text *text, const struct cli_args *args, 
         append(text, " -d ");
         append_word(text, args->dir);
     }
-    if (has_leading_dash(operands)) {
-        append(text, " --");
-    }
+}
+
+static const char *end_command(struct shell_text *text, const char *verb, const char *const *operands) {
+    const size_t name_size = strcspn(verb, " ");
+    bool has_dashes = false;
+    append(text, verb + name_size);
     for (; *operands; operands++) {
+        if (!has_dashes && (*operands)[0] == '-' && (*operands)[1] != '\0') {
+            append(text, " --");
+            has_dashes = true;
+        }
         append(text, " ");
         append_word(text, *operands);
     }
     if (text->is_cut) {
-        (void)snprintf(text->bytes, sizeof(text->bytes), "# too long to show; see: shoal help %.*s",
-                       (int)strcspn(verb, " "), verb);
+        (void)snprintf(text->bytes, sizeof(text->bytes), "# too long to show; see: shoal help %.*s", (int)name_size,
+                       verb);
     }
     return text->bytes;
+}
+
+const char *shell_command(struct shell_text *text, const struct cli_args *args, const char *verb,
+                          const char *const *operands) {
+    begin_command(text, args, verb);
+    return end_command(text, verb, operands);
+}
+
+struct repeated_options {
+    struct shell_text *text;
+    bool is_for_get;
+};
+
+/* An option that the new command refuses is repeated too: without it, that command might change more than was meant. */
+static void repeat_option(void *ctx, const char *name, const char *value) {
+    const struct repeated_options *repeated = ctx;
+    if (strcmp(name, "recursive") == 0 || strcmp(name, "download") == 0) {
+        return;
+    }
+    if (repeated->is_for_get && strcmp(name, "if-absent") == 0) {
+        name = "no-clobber";
+    }
+    append(repeated->text, " --");
+    append(repeated->text, name);
+    if (value) {
+        append(repeated->text, " ");
+        append_word(repeated->text, value);
+    }
+}
+
+const char *shell_retry(struct shell_text *text, const struct cli_args *args, const char *verb,
+                        const char *const *operands) {
+    struct repeated_options repeated = {.text = text, .is_for_get = strncmp(verb, "get", strlen("get")) == 0};
+    begin_command(text, args, verb);
+    cli_visit_options(args, repeat_option, &repeated);
+    return end_command(text, verb, operands);
 }

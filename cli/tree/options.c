@@ -58,6 +58,9 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
                         error == EFBIG ? "the file is larger than 1 MiB" : text_strerror(error));
     } else if (!filter_file_add(&o->filter, path, text.bytes, &refused)) {
         rc = cli_refuse(args, "%s: %s:%zu: '%.256s': %s", o->command, path, refused.line, refused.text, refused.cause);
+    } else if (o->filter.count == before && args->command == &command_rm) {
+        rc =
+            cli_refuse(args, "rm: --exclude-from %s has no pattern, so it protects nothing: fill it, or omit it", path);
     } else if (o->filter.count == before) {
         cli_error("warning: --exclude-from %s had no effect: it has no pattern", path);
     }

@@ -60,7 +60,7 @@ void receipt_add_removed(struct receipt *r, const char *name);
 struct tree_hooks receipt_hooks(struct receipt *r);
 
 /* These print the line if it is shown. For a change in the swarm, `place` is the new name or folder, and `back` is
- * NULL or the command that gives moved files their old names again. */
+ * NULL or the command that reverts a move or a copy. */
 void receipt_print_stored(const struct receipt *r, const char *verb, const char *place, const char *back);
 void receipt_print_fetched(const struct receipt *r, const char *path);
 /* `folder` is NULL if files were removed by name. */

@@ -19,7 +19,9 @@ static bool begin_line(const struct receipt *r, const char *verb, uint64_t files
     }
     fflush(stdout);
     if (cli_given(r->args, "dry-run")) {
-        fputs("dry run: nothing was changed\n", stderr);
+        const bool may_mean_no_clobber = r->args->command == &command_get && !cli_given(r->args, "no-clobber");
+        fprintf(stderr, "dry run: nothing was changed%s\n",
+                may_mean_no_clobber ? " (--no-clobber fetches, and keeps local files)" : "");
         return false;
     }
     fprintf(stderr, "%s %" PRIu64 " file%s", verb, files, plural(files));
@@ -63,7 +65,7 @@ static void warn_of_similar_bucket(const struct receipt *r, const char *place) {
     }
     (void)snprintf(meant, sizeof(meant), "%s%s", r->similar_bucket, place + strcspn(place, "/"));
     cli_error("warning: the bucket '%s' is new; if you meant '%s': %s", r->bucket, r->similar_bucket,
-              SHELL_COMMAND(r->args, names_is_folder(place) ? "mv -r" : "mv", place, meant));
+              SHELL_COMMAND(r->args, names_is_folder(place) ? "mv -r --if-absent" : "mv --if-absent", place, meant));
 }
 
 void receipt_print_stored(const struct receipt *r, const char *verb, const char *place, const char *back) {
@@ -139,7 +141,7 @@ void receipt_warn_of_mixing(const struct receipt *r, const char *typed_source, c
     const char *remedy =
         r->args->command == &command_mv
             ? SHELL_WORD(inside)
-            : SHELL_COMMAND(r->args, r->args->command == &command_cp ? "cp -r" : "put -r", typed_source, inside);
+            : SHELL_RETRY(r->args, r->args->command == &command_cp ? "cp -r" : "put -r", typed_source, inside);
     cli_error("warning: the content of %s is now mixed with other files in %s, and has replaced %s%" PRIu64
               "; for a folder of its own: %s",
               SHELL_WORD(typed_source), SHELL_WORD(target), r->unknown > 0 ? "at least " : "", r->replaced, remedy);

@@ -3,6 +3,7 @@
 #include "cli/tree/verify.h"
 
 #include <inttypes.h>
+#include <mntent.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,18 +27,61 @@ struct tree_verifier {
     uint64_t counts[VERIFY_RESULTS];
 };
 
-/* A listing shows the digest of a file even if its chunks are lost. */
-static bool reports_lost_data(struct shoal *shoal) {
+/* A listing shows the digest of a file even if its chunks are lost. A client with prefixes gets no status. */
+static bool warn_of_possible_loss(struct shoal *shoal) {
     const struct shoal_swarm *swarm;
     struct shoal_op *op = shoal_status_get(shoal, true);
     const int rc = shoal_status_result(op, &swarm);
-    bool is_lost = false;
+    bool may_be_lost = false;
     for (size_t i = 0; rc == 0 && i < swarm->reason_count; i++) {
         const char *reason = swarm->reasons[i].name;
-        is_lost |= strcmp(reason, "unreadable") == 0 || strcmp(reason, "chunks") == 0;
+        may_be_lost |= strcmp(reason, "unreadable") == 0 || strcmp(reason, "chunks") == 0;
+        may_be_lost |= strcmp(reason, "leaderless") == 0 || strcmp(reason, "rescue") == 0;
     }
     shoal_op_free(op);
-    return is_lost;
+
+    if (rc != 0) {
+        cli_error("note: the swarm's status is not available to this client, so check reads the stored files");
+        return true;
+    }
+    if (may_be_lost) {
+        cli_error("warning: the swarm may have lost data, so check reads the stored files; see 'shoal status'");
+    }
+    return may_be_lost;
+}
+
+static bool has_entry_on(const struct tree_entries *entries, const char *mount_point) {
+    struct stat st;
+    if (stat(mount_point, &st) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < entries->count; i++) {
+        if (entries->all[i]->state == ENTRY_PRESENT && entries->all[i]->device == st.st_dev) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A mounted file equals itself, and deleting it would delete the only copy. */
+static int refuse_own_mount(const struct transfer *t) {
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    int exit_code = CLI_DONE;
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    if (!mounts) {
+        return CLI_DONE;
+    }
+    names_bucket(t->to, bucket);
+    for (const struct mntent *mount; (mount = getmntent(mounts)) != NULL;) {
+        const bool shows_bucket = strcmp(mount->mnt_type, "fuse.shoal") == 0 && strcmp(mount->mnt_fsname, bucket) == 0;
+        if (shows_bucket && has_entry_on(&t->source, mount->mnt_dir)) {
+            cli_error("check: %s is a mount of bucket %s, not a copy: deleting its files would remove the stored ones",
+                      mount->mnt_dir, bucket);
+            exit_code = CLI_FAILED;
+        }
+    }
+    (void)endmntent(mounts);
+    return exit_code;
 }
 
 static int hash_download(struct shoal_op *get, struct shoal_digest *out) {
@@ -140,13 +184,16 @@ static void advise(const struct tree_verifier *v) {
     free(path);
     if (copy && copy->parent && !entries_find(&t->source, copy->path, true)) {
         (void)snprintf(inside, sizeof(inside), "%s%s/", t->to, copy->path);
-        cli_error("check: the copy may be one level down: %s",
-                  SHELL_COMMAND(t->options->args, "check", t->from, inside));
+        cli_error("check: the copy may be one level down: %s", SHELL_RETRY(t->options->args, "check", t->from, inside));
         return;
     }
-    cli_error("check: keep %s; to store its files%s: %s", t->from,
-              t->options->filter.count > 0 ? ", add the same patterns to" : "",
-              SHELL_COMMAND(t->options->args, "sync --checksum", t->from, t->to));
+    if (v->counts[VERIFY_DIFFERENT] > 0) { /* The stored file may be the newer one, or the only intact one. */
+        cli_error("check: keep %s; a sync would replace the stored files that differ; to list its changes: %s", t->from,
+                  SHELL_RETRY(t->options->args, "sync -n --checksum", t->from, t->to));
+        return;
+    }
+    cli_error("check: keep %s; to store its files: %s", t->from,
+              SHELL_RETRY(t->options->args, "sync --checksum", t->from, t->to));
 }
 
 static int summarize(struct tree_verifier *v) {
@@ -177,10 +224,10 @@ static int verify(struct tree_verifier *v, const struct tree_scope *scope) {
         return names_report_empty_folder(t->options->args, t->to);
     }
     TRY(tree_directory_kind.list(&t->source_side, scope, &t->source));
+    TRY(refuse_own_mount(t));
     TRY(directory_compare(&t->source_side, &t->source, &t->destination));
-    if (!v->downloads && reports_lost_data(t->target_side.shoal)) {
-        cli_error("warning: the swarm has lost data, so check reads the stored files; see 'shoal lost'");
-        v->downloads = true;
+    if (!v->downloads) {
+        v->downloads = warn_of_possible_loss(t->target_side.shoal);
     }
 
     for (size_t i = 0; i < t->source.count; i++) {

@@ -51,11 +51,11 @@ def piped(line, status=0):
     return result
 
 
-def follow(message):
+def follow(message, status=0):
     """Pastes the first suggested command into a shell."""
     found = re.search(r": (shoal .*?)(; see: .*)?$", message, re.MULTILINE)
     assert found, message
-    return typed(found[1])
+    return typed(found[1], status)
 
 
 def stored(name):
@@ -149,8 +149,15 @@ class Surprises(InDirectory):
             self.assertEqual(Path(path).read_text(), "a.txt")
         self.assertEqual(piped("shoal cp looks/a.txt shoal://down/")[1], "")
 
+    def test_a_stray_copy(self):
+        piped("shoal put a.txt stray/")
+        follow(typed("shoal cp stray/a.txt down/stray").splitlines()[-1])
+        piped("shoal stat down/stray", 3)
+        self.assertEqual(typed("shoal undo down/stray"), "restored 1 file")
+
     def test_a_missing_slash(self):
         follow(typed("shoal put a.txt slash"))
+        self.assertRegex(typed("shoal ls slash"), "bucket 'default'.* is slash/")
         piped("shoal cp slash/a.txt slash/sub/first")
         follow(piped("shoal put b.txt slash/sub")[1])
         follow(typed("shoal mv slash/a.txt slash/sub"))
@@ -174,6 +181,58 @@ class Surprises(InDirectory):
         self.assertEqual(
             stored("docs/a.txt") + stored("docs/alpha/x.c"), "a.txtalpha/x.c"
         )
+
+
+class SafeAdvice(InDirectory):
+    def test_a_pattern_keeps_the_swarm(self):
+        piped("shoal put a.txt located/")
+        advice = typed("shoal ls -d $SHOAL_DATA 'located/*.txt'")
+        self.assertEqual(follow(advice), "located/a.txt")
+        follow(typed("mkdir ./-x && shoal get -- 'located/*' -x", 3))
+        self.assertEqual(os.listdir("-x"), ["a.txt"])
+
+    def test_a_download_keeps_its_condition(self):
+        piped("shoal put a.txt careful/mine")
+        follow(typed("shoal get --no-clobber 'careful/*' down", 3))
+        follow(typed("shoal cp --if-absent careful/mine down/mine"))
+        self.assertEqual(Path("down/mine").read_text(), "down/mine")
+
+    def test_an_upload_keeps_its_options(self):
+        follow(typed("shoal cp -rn alpha filtered/", 3))
+        follow(typed("shoal cp alpha filtered/ -r --include x.c --exclude '*'", 3))
+        self.assertEqual(piped("shoal ls -r filtered/")[0], "filtered/x.c\n")
+
+    def test_a_removal_is_shown_first(self):
+        piped("shoal put -r a.txt b.txt alpha shown/")
+        self.assertIn("shown/alpha/x.c", follow(typed("shoal rm 'shown/*'", 3)))
+        advice = typed("shoal rm -r --exclude a.txt 'shown/*.txt'", 3)
+        self.assertEqual(follow(advice), "remove shown/b.txt")
+        follow(typed("shoal mv -r --only x.c 'shown/*' elsewhere/", 3))
+        piped("shoal cat shown/{a.txt,b.txt,alpha/README}")
+
+    def test_an_empty_list_of_exclusions(self):
+        piped("shoal put a.txt unlisted/")
+        piped("false | shoal rm -r --now --exclude-from - unlisted", 2)
+        self.assertEqual(stored("unlisted/a.txt"), "a.txt")
+
+    def test_include_beside_an_exclusion(self):
+        piped("shoal put -r alpha beta included/")
+        piped("shoal rm -r --include '*.c' --exclude beta included", 2)
+        output = piped("shoal rm -rn --only '*.c' --exclude beta included")[0]
+        self.assertEqual(output, "remove included/alpha/x.c\n")
+
+    def test_a_guessed_name_is_not_replaced(self):
+        piped("shoal put b.txt guessed/sub/a.txt")
+        for name in "guessed/sub", "geussed/sub/":
+            follow(typed("shoal put a.txt " + name), 4)
+        self.assertEqual(stored("guessed/sub/a.txt"), "b.txt")
+
+    def test_check_replaces_nothing(self):
+        piped("shoal put -r alpha checked/")
+        follow(typed("shoal check --download beta checked", 1))
+        follow(typed("shoal check --exclude README beta checked", 1))
+        self.assertEqual(stored("checked/README"), "alpha/README")
+        self.assertEqual(stored("checked/y.c"), "beta/y.c")
 
 
 class ClosingLines(InDirectory):
@@ -325,6 +384,15 @@ class Habits(InDirectory):
         piped("shoal stat .", 3)
         follow(typed("shoal cp beta/y.c both/", 3))
         self.assertEqual(stored("both/y.c"), "beta/y.c")
+
+    def test_cp_uploads_the_current_directory(self):
+        piped("shoal cp . s3://current/ --recursive --only a.txt")
+        self.assertEqual(piped("shoal ls -r current/")[0], "current/a.txt\n")
+
+    def test_options_with_another_meaning(self):
+        piped("shoal put a.txt meaning/")
+        self.assertIn("--no-clobber", typed("shoal get -rn meaning down"))
+        self.assertIn("only the buckets", typed("shoal ls -r /"))
 
     def test_several_names(self):
         piped("shoal put a.txt b.txt several/ && shoal mv several/{a,b}.txt several/d/")

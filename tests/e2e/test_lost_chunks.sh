@@ -74,6 +74,9 @@ mkdir "$work/copy"
 cp "$work/doomed" "$work/copy/doomed file"
 expect 1 'check does not trust the digest of a lost file' shoal 4 check "$work/copy" coded
 grep -qx 'unchecked doomed file' "$work/stdout" || fail "check prints: $(cat "$work/stdout")"
+shoal 1 invite --client --prefix coded/ | "$SHOAL" login --as limited >/dev/null || fail 'no login with a prefix'
+expect 1 'check without access to the status' "$SHOAL" check -s limited "$work/copy" coded
+grep -qx 'unchecked doomed file' "$work/stdout" || fail "check prints: $(cat "$work/stdout")"
 
 wait_for 60 'a node may stop' shoal 1 ok-to-stop "$corrupted" >/dev/null 2>&1
 stop_node "$corrupted"

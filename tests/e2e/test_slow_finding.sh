@@ -25,6 +25,10 @@ follow_advice() {
     sh -c "$advice"
 }
 
+follow_advice_without_n() {
+    sh -c "${advice%% -n *} ${advice#* -n }"
+}
+
 advised() { # CODE COMMAND...
     local code=$1
     shift
@@ -58,7 +62,8 @@ prints '1 moved' follow_advice
 prints '3 B 1 copies/sub/' shoal du -sh copies/sub
 SHELL=/bin/sh script -qec 'shoal ls Docs/' /dev/null </dev/null | grep -q 'name is docs/' || fail "no hint for Docs/"
 advised 3 shoal rm 'docs/*.pdf'
-prints '1 removed' follow_advice
+prints 'remove docs/c.pdf' follow_advice
+prints '1 removed' follow_advice_without_n
 
 refused 2 "use --only '\*.txt'" "rclone's --include" shoal rm -r --include '*.txt' docs
 refused 2 "use --only '\*.txt'" "the AWS CLI's --include" shoal rm -r --exclude '*' --include '*.txt' docs
@@ -107,7 +112,7 @@ for kind in flat:versions=1 files:layout=fs versioned:versioning=enabled sealed:
     advised 1 shoal check changed "$top"
     [ "$(head -n 4 stdout | xargs)" = 'missing cache/c different keep missing new missing sub/b.tmp' ] ||
         fail "check prints: $(cat stdout)"
-    expect 0 "$advice" follow_advice
+    expect 0 "$advice" follow_advice_without_n
     expect 0 'check after the advice' shoal check changed "$top"
     rm -r down changed
 done

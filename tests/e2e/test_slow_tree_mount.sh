@@ -59,6 +59,8 @@ attach 1
 mkdir -p "$m/docs/empty" && random_file "$m/docs/large" 1500000 && : >"$m/blank" && ln -s docs/large "$m/link" &&
     echo end | write_at "$m/sparse" 1200000 && touch "$m/twin" || fail "cannot write"
 arrives_everywhere 5
+refused 1 'not a copy' "check of a folder against its own mount" shoal 1 check "$m/docs" home/docs
+expect 0 "check of a mount against another bucket" shoal 1 check "$m/docs" flat/docs
 echo edit | write_at "$m/docs/large" 1100000 && chmod 600 "$m/sparse" && mv "$m/blank" "$m/docs" || fail "cannot write"
 write_twin 3
 arrives_everywhere 4
