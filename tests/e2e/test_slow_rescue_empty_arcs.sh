@@ -1,0 +1,38 @@
+#!/bin/sh
+# With one replica, a rescue in place starts arcs empty. It names the lost files, and fencing tokens keep rising (I15).
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+token_of() { # LOCK
+    shoal 1 lock "$1" -- printenv SHOAL_FENCE
+}
+
+is_named() { # NAME
+    cat "$work/1.log" "$work/2.log" | grep -q "knows a version of $1\$" || shoal 1 lost | grep -q " $1\$"
+}
+
+has_ended() {
+    cat "$work/1.log" "$work/2.log" | grep -q 'the rescue is complete'
+}
+
+swarm 3 --arcs 16 --replicas 1
+random_file "$work/file" 20000000 # some of its 20 chunks survive, and with them a reference for each name
+put 1 "$work/file" docs/0 >/dev/null || fail "cannot store"
+for i in $(seq 16); do
+    shoal 1 cp docs/0 "docs/$i" >/dev/null || fail "cannot copy"
+    token_of "lock$i" >"$work/token$i" || fail "cannot lock"
+done
+kill_nodes 3
+
+wait_for 60 "the outage" says 1 5 "^unavailable"
+expect 0 "the rescue" shoal 1 abandon --yes 3
+grep -q 'starts empty' "$work/stdout" || fail "the report has no empty arc: $(cat "$work/stdout")"
+wait_for 120 "the end of the rescue" has_ended
+for i in $(seq 16); do
+    is_named "docs/$i" || same 1 "docs/$i" "$work/file" || fail "docs/$i is lost without a report"
+    [ "$(token_of "lock$i")" -gt "$(cat "$work/token$i")" ] || fail "the token of lock$i has not risen"
+done
+ok "every loss is named, and every token has risen"
+
+expect 0 "the old disk has the chunks" shoal 1 reclaim "$work/3"
+wait_for 120 "the verdict ok" says 1 0 '^ok'
