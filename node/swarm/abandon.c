@@ -259,9 +259,19 @@ static void record_consent(struct abandonment *a) {
     groups_command(a->roster->params.groups, GROUPS_ROOT, &consent, ROSTER_ROOT_MS, consent_committed, a);
 }
 
+/* An heir of the root may die before any member learns of its era. The next rescue then gives up more members, and so
+ * gets a higher era. The next member number is included here, because only that heir may have reported it. */
+static uint64_t choose_era(const struct abandonment *a, uint32_t reported) {
+    const struct members *members = a->roster->members;
+    const uint32_t begun = members_rescue(members).begun;
+    const uint32_t next_node = members_at(members, members_count(members) - 1)->node + 1;
+    const uint64_t used = MAX(reported, MAX(begun, next_node));
+    return used + 1 + (a->is_root_stranded ? a->census.query.lost_count : 0);
+}
+
 static void census_taken(void *ctx, const struct rescue_census_result *result) {
     struct abandonment *a = ctx;
-    const uint32_t begun = members_rescue(a->roster->members).begun;
+    const uint64_t era = choose_era(a, result->era);
     if (!check_census(a, result)) {
         return;
     }
@@ -269,11 +279,11 @@ static void census_taken(void *ctx, const struct rescue_census_result *result) {
         refuse(a, ERR_REFUSED, "every group has a quorum, so nothing needs a rescue; follow 'shoal status'");
         return;
     }
-    if (MAX(result->era, begun) >= RESCUE_ERA_MAX) {
+    if (era > RESCUE_ERA_MAX) {
         refuse(a, ERR_TOO_LARGE, "the swarm has used up its eras; restore its files into a new swarm");
         return;
     }
-    a->era = MAX(result->era, begun) + 1;
+    a->era = (uint32_t)era;
     print_summary(a);
     if (a->confirms) {
         record_consent(a);

@@ -10,7 +10,9 @@
 #include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
-#define TERM_GAP 4096 /* Routes may remember terms that only the lost replicas had reached. */
+/* Routes may remember terms that only the lost replicas had reached. The era is added too, so that the entries differ
+ * from those of an earlier heir that no survivor has met. */
+#define TERM_GAP 4096
 
 struct rescue_setting groups_rescue(const struct groups *g) {
     return g->rescue.setting;
@@ -110,7 +112,7 @@ static void take_over(struct replica *r, const struct rescue_order *order) {
     }
     struct raft_event event = {
         .kind = RAFT_EV_RESCUE,
-        .rescue = {.term = MAX(order->term, own_term) + TERM_GAP, .config = &config, .command = &command}};
+        .rescue = {.term = MAX(order->term, own_term) + TERM_GAP + order->era, .config = &config, .command = &command}};
     (void)replica_step(r, &event);
     buf_release(&command);
     log_event(r->groups->params.log, LOG_RESCUE, LOG_FIELDS({"era", order->era}), "%s has lost its quorum, and %s",
