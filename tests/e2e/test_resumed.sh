@@ -7,8 +7,10 @@ FIRST=8        # are sent before it is known that they are there
 metric() { # N NAME, with its labels
     "$SHOAL" metrics -d "$work/$1" | sed -n "s/^shoal_$2 //p"
 }
-sent_mib() { # to other nodes, as bulk
-    echo $(($(metric 1 'peer_sent_bytes_total{lane="bulk"}') / 1048576))
+sent_mib() { # between the nodes, as bulk
+    for n in 1 2 3; do
+        metric "$n" 'peer_sent_bytes_total{lane="bulk"}'
+    done | awk '{ sum += $1 } END { print int(sum / 1048576) }'
 }
 arrived() {
     [ "$(sent_mib)" -ge $((before + 2 * SENT)) ] && [ "$(metric 1 clients_bytes)" -eq 0 ]
