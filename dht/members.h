@@ -46,8 +46,8 @@ struct replica_setting {
     uint64_t epoch;
 };
 
-/* The swarm's rescues in place (node/swarm/RESCUE.md). They are stored like a replica_setting, and the highest value of
- * each field holds for the whole table. */
+/* The swarm's rescues in place (node/swarm/RESCUE.md). They are stored like a replica_setting, and the highest eras
+ * hold for the whole table. `epoch` goes with the highest `begun`. */
 struct rescue_setting {
     uint32_t begun, ended; /* the eras of the last rescue that has begun, and of the last that has ended */
     uint64_t epoch;        /* the operator has given up the members that were gone at this epoch */

@@ -50,8 +50,11 @@ static void start_multiplexing(struct connection *c) {
     c->session = session_number(c->params.principal, c->client_session);
     output_read(c, SIZE_MAX);
     const uint32_t active = roster_versions(service_node(c->params.service)->roster)->active;
-    const struct client_message result = {
-        .kind = CLIENT_RESULT, .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST, .before = active}};
+    struct client_message result = {.kind = CLIENT_RESULT,
+                                    .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST}};
+    if (active >= feature_version(FEATURE_GUARDS)) {
+        result.u.result.before = active;
+    }
     (void)output_send(c, 0, &result, NULL, 0);
 }
 

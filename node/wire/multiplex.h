@@ -39,8 +39,8 @@
  * file is stored only in a bucket with the key of its seal. With `trusts_checksums`, a GET has no CHUNK responses: the
  * node verifies its own whole copies by their checksums, and all other chunks by digest.
  *
- * `before` in the RESULT of MULTIPLEX is the swarm's active protocol version, or 0 from a node of release 0.5.0 or
- * earlier. With FEATURE_GUARDS, every node accepts `protects_sse` in a PUT, and warns of plain text in its RESULT.
+ * `before` in the RESULT of MULTIPLEX is the swarm's active protocol version, or 0 before FEATURE_GUARDS.
+ * With that feature, every node accepts `protects_sse` in a PUT, and warns of plain text in its RESULT.
  *
  * With `stale`, files and buckets are read from any replica if their group has no quorum, and changes are refused. A
  * STALE_AGE then precedes the response. It belongs to the connection, like a PONG.
