@@ -347,7 +347,7 @@ kill_nodes() {
     # shellcheck disable=SC2086 # a list
     signal KILL $victims
     for pid in $victims; do
-        wait "$pid" 2>/dev/null
+        wait "$pid" 2>/dev/null || :
     done
 }
 
