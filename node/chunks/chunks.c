@@ -80,6 +80,7 @@ void chunks_set_thin_uplink(struct chunks *c, bool is_thin) {
 void chunks_stop(struct chunks *c) {
     c->stopped = true;
     hashing_stop(c->hashing);
+    runs_stop(&c->runs);
     repair_stop(c);
     swap_stop(c);
     sweep_stop(c);

@@ -4,6 +4,9 @@
 #include "node/base/container.h"
 
 static void start_within(struct chunk_runs *r, uint64_t wait_ms) {
+    if (r->is_stopped) {
+        return;
+    }
     const uint64_t at_ms = clock_now_ms(r->params->clock) + wait_ms;
     if (r->waiting == 0) {
         timer_stop(r->params->timers, &r->timer);
@@ -39,6 +42,11 @@ static void run_due(struct timer *t) {
 void runs_init(struct chunk_runs *r, const struct chunks_params *params) {
     *r = (struct chunk_runs){.params = params, .timer.fire = run_due};
     TAILQ_INIT(&r->queue);
+}
+
+void runs_stop(struct chunk_runs *r) {
+    r->is_stopped = true;
+    timer_stop(r->params->timers, &r->timer);
 }
 
 void runs_join(struct chunk_runs *r, struct run_member *m) {

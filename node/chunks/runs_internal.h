@@ -29,10 +29,13 @@ struct chunk_runs {
     struct timer timer; /* runs only while chunks wait */
     TAILQ_HEAD(, run_member) queue;
     uint32_t waiting, started;
+    bool is_stopped;
 };
 
 /* It needs no release once all members have left. */
 void runs_init(struct chunk_runs *r, const struct chunks_params *params);
+/* Starts no more chunks. Members can then leave without the clock, which is gone when the node is freed. */
+void runs_stop(struct chunk_runs *r);
 void runs_join(struct chunk_runs *r, struct run_member *m);
 void runs_leave(struct chunk_runs *r, struct run_member *m);
 /* Starts the waiting chunks at the end of this turn. */

@@ -358,6 +358,7 @@ static void dead(void *ctx, struct sim_host *h) {
         node_stop(n->node);
     }
     sim_host_abandon_ops(h);
+    sim_host_close_clock(h);
     bootstrap_free(n->founding);
     state_repair_free(n->repair);
     rescue_free(n->rescue);

@@ -31,6 +31,11 @@ void sim_clock_kill(struct clock *c) {
     CHECK(c->wake.slot == 0);
 }
 
+void sim_host_close_clock(struct sim_host *h) {
+    CHECK(!h->up);
+    h->clock->is_closed = true;
+}
+
 void sim_clock_free(struct clock *c) {
     if (c) {
         sim_clock_kill(c);
@@ -39,6 +44,7 @@ void sim_clock_free(struct clock *c) {
 }
 
 static uint64_t local_us(const struct clock *c, uint64_t world_us) {
+    CHECK(!c->is_closed);
     int64_t passed = (int64_t)(world_us - c->started_us);
     return c->base_us + (uint64_t)(passed + passed * c->host->drift_ppm / (int64_t)PRNG_MILLION);
 }
@@ -68,6 +74,7 @@ uint64_t clock_exact_us(const struct clock *c) {
 }
 
 uint64_t clock_wall_ms(const struct clock *c) {
+    CHECK(!c->is_closed);
     const struct sim_host *h = c->host;
     int64_t now = (int64_t)h->sim->now_us;
     int64_t shown = now + now * h->drift_ppm / (int64_t)PRNG_MILLION + h->wall_offset_us;
@@ -75,6 +82,7 @@ uint64_t clock_wall_ms(const struct clock *c) {
 }
 
 void clock_wake_at(struct clock *c, uint64_t when_ms) {
+    CHECK(!c->is_closed);
     struct sim *s = c->host->sim;
     if (!c->host->up || when_ms == UINT64_MAX) {
         events_cancel(&s->events, &c->wake);

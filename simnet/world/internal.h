@@ -47,6 +47,7 @@ struct clock {
     uint64_t started_us; /* World time of the boot, or of the last change of rate. */
     uint64_t base_us;    /* Monotonic time at `started_us`. */
     uint64_t wake_ms;    /* Requested wake-up time; valid while `wake` is scheduled. */
+    bool is_closed;      /* A real node has freed its clock at this point. */
 };
 
 struct random {

@@ -127,6 +127,8 @@ void sim_host_crash(struct sim_host *h, enum sim_crash how);
  * `ran` has not been called yet gets that call first, whether or not it ran.
  */
 void sim_host_abandon_ops(struct sim_host *h);
+/* Makes any further use of a crashed host's clock fail the run, as it crashes a real node that is being freed. */
+void sim_host_close_clock(struct sim_host *h);
 /* Delays all of the host's events until then, as SIGSTOP or heavy swapping would. */
 void sim_host_pause(struct sim_host *h, uint64_t until_us);
 /* Suspends the machine until then. Unlike a pause, this also postpones the pending timer by the time asleep. */
