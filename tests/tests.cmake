@@ -113,7 +113,8 @@ if(NOT SHOAL_SANITIZE)
   add_test(NAME sim_short_seed COMMAND shoal-simnet --seed 1 --minutes 2 --twice)
   set_tests_properties(sim_short_seed PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 
-  foreach(kind dead-disks dead-majority dead-root dead-stale dead-in-turn role-change coding-change rotten-chunks rotten-rows bad-page)
+  foreach(kind dead-disks dead-majority dead-root dead-stale dead-rewritten dead-in-turn role-change coding-change
+               rotten-chunks rotten-rows bad-page sole-voter)
     string(REPLACE - _ name sim_disaster_${kind})
     add_test(NAME ${name} COMMAND shoal-simnet --disaster ${kind} --seeds 1..4)
     set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 600)

@@ -174,7 +174,7 @@ static void check_references(struct sweep *s) {
             candidate->spared = is_placed(g, group);
         }
         /* Any node may have the last copy of a chunk whose reference a rescue has yet to restore. */
-        if (groups_rescue_runs(g) || groups_lacks_references(g, group)) {
+        if (groups_lacks_references(g, group)) {
             candidate->spared = true;
         }
     }

@@ -65,6 +65,8 @@ void revival_release(struct disaster *d);
 /* inventory.c: the files, and the checker of their fate */
 bool inventory_store(struct disaster *d, uint32_t count);
 void inventory_begin_puts(struct disaster *d); /* They run in the background, and may fail. */
+/* Removes each file that has whole chunks, and puts the same content again. */
+bool inventory_rewrite_files(struct disaster *d);
 /* Copies each file that has whole chunks. inventory_remove_originals then removes them in the background. */
 bool inventory_copy_files(struct disaster *d);
 void inventory_remove_originals(struct disaster *d);

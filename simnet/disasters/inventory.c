@@ -21,6 +21,13 @@
 #define BACKGROUND_PUTS 3
 #define BACKGROUND_FILES_MAX 90
 
+static struct user_request put_of(const struct inventory_file *file) {
+    struct user_request put = {
+        .kind = USER_PUT, .content = file->content, .size = file->size, .timeout_us = STAGE_CALL_US};
+    memcpy(put.name, file->name, sizeof(put.name));
+    return put;
+}
+
 static struct user_request add_file(struct disaster *d) {
     CHECK(d->file_count < INVENTORY_MAX);
     const uint32_t index = d->file_count++;
@@ -34,10 +41,7 @@ static struct user_request add_file(struct disaster *d) {
     }
     snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
              index);
-    struct user_request put = {
-        .kind = USER_PUT, .content = file->content, .size = file->size, .timeout_us = STAGE_CALL_US};
-    memcpy(put.name, file->name, sizeof(put.name));
-    return put;
+    return put_of(file);
 }
 
 bool inventory_store(struct disaster *d, uint32_t count) {
@@ -71,11 +75,26 @@ void inventory_begin_puts(struct disaster *d) {
     }
 }
 
+static bool has_whole_chunks(const struct inventory_file *file) {
+    return file->size > INLINE_MAX && strncmp(file->name, INVENTORY_PLAIN, strlen(INVENTORY_PLAIN)) == 0;
+}
+
+bool inventory_rewrite_files(struct disaster *d) {
+    for (const struct inventory_file *file = d->files; file < d->files + d->file_count; file++) {
+        struct user_request removal = {.kind = USER_REMOVE, .now = true};
+        memcpy(removal.name, file->name, sizeof(removal.name));
+        if (has_whole_chunks(file) && (!console_require(d, removal) || !console_require(d, put_of(file)))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool inventory_copy_files(struct disaster *d) {
     const uint32_t count = d->file_count;
     for (struct inventory_file *original = d->files; original < d->files + count; original++) {
         struct user_request request = {.kind = USER_COPY};
-        if (original->size <= INLINE_MAX || strncmp(original->name, INVENTORY_PLAIN, strlen(INVENTORY_PLAIN)) != 0) {
+        if (!has_whole_chunks(original)) {
             continue;
         }
         CHECK(d->file_count < INVENTORY_MAX);

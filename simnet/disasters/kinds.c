@@ -144,20 +144,33 @@ static bool strike_disks(struct disaster *d) {
     return true;
 }
 
-/* An arc's only survivor has missed the references of copies. The release of their originals waits for its rescue. */
-static bool strike_stale(struct disaster *d) {
+/* Leaves an arc with one survivor, which has missed the changes. */
+static bool strand_stale_replica(struct disaster *d, bool (*change_files)(struct disaster *d)) {
     struct swarm *w = &d->stage.swarm;
     const uint32_t group = (uint32_t)prng_range(&d->prng, 1, w->raft_checker->groups - 1);
     const struct raft_config config = *checker_config(w->raft_checker, group);
     switch_off(d, copies_host(w, config.replicas[0].node));
-    if (!inventory_copy_files(d) || !console_wait(d, DURABLE_SECONDS)) {
+    if (!change_files(d) || !console_wait(d, DURABLE_SECONDS)) {
         return false;
     }
     for (uint32_t i = 1; i < config.count; i++) {
         destroy_disk(d, copies_host(w, config.replicas[i].node));
     }
+    return true;
+}
+
+/* The survivor lacks the references of copies. The release of their originals waits for its rescue. */
+static bool strike_stale(struct disaster *d) {
+    if (!strand_stale_replica(d, inventory_copy_files)) {
+        return false;
+    }
     inventory_remove_originals(d);
     return true;
+}
+
+/* The survivor's names have old versions. In other arcs, only their lost successors refer to the same chunks. */
+static bool strike_stale_names(struct disaster *d) {
+    return strand_stale_replica(d, inventory_rewrite_files);
 }
 
 /* The groups are replacing the first dead disks when another one dies, so some have joint configurations. */
@@ -330,6 +343,7 @@ static const struct disaster_kind kinds[] = {
     {"sole-voter", shape_pair, strike_sole_voter, .is_drawn = true},
     {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = true},
     {"bad-page", shape_unreplicated, strike_page, .is_drawn = true},
+    {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true},
 };
 
 const struct disaster_kind *disaster_kind_at(size_t index) {

@@ -437,7 +437,7 @@ static bool lacks_quorum(const struct swarm_seen *s) {
 }
 
 static bool reason_rescue(const struct swarm_seen *s, struct verdict_reason *out) {
-    phrase_add(out->problem, "a rescue is checking the files of the arcs that had lost their quorum");
+    phrase_add(out->problem, "a rescue is checking all files, and removals free no chunks meanwhile");
     return largest_value(s, FACT_RESCUE) > 0;
 }
 

@@ -25,10 +25,10 @@ bool groups_rescue_runs(const struct groups *g) {
 bool groups_lacks_references(const struct groups *g, uint32_t group) {
     const struct replica *r = groups_replica(g, group);
     const bool has_table = g->members && members_epoch(g->members) > 0;
-    if (has_table && !groups_rescue_runs(g)) {
-        return false; /* An offline rescue may have lost the record of the replica's era. */
+    if (has_table) {
+        return groups_rescue_runs(g); /* An intact arc has released the versions that an heir revives. */
     }
-    return r && rescue_era_of(raft_config(r->raft)) > g->rescue.setting.ended;
+    return r && rescue_era_of(raft_config(r->raft)) > 0;
 }
 
 uint32_t groups_next_member(const struct groups *g, uint32_t after) {

@@ -8,7 +8,7 @@
 /* These two follow the local member table. */
 struct rescue_setting groups_rescue(const struct groups *g);
 bool groups_rescue_runs(const struct groups *g);
-/* Whether the local replica may lack references of live versions, so that it must delete no chunk. */
+/* Whether the group may lack references of live versions, so that this node must delete none of its chunks. */
 bool groups_lacks_references(const struct groups *g, uint32_t group);
 /* Returns the lowest member above `after` that may hold data, or 0. */
 uint32_t groups_next_member(const struct groups *g, uint32_t after);
