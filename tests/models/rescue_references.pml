@@ -4,8 +4,9 @@
  * its majority, and its heir (rescue_quorum.pml) may have missed any of the references. Each name's group then walks its
  * versions and restores theirs. A dead disk may later return the chunk.
  *
- * Raft is assumed, as in references.pml. Left out: shards, and the rescue of a name's group, which can revive a version
- * and so needs the same walk. */
+ * Or the chunk's group stays intact, and the heir of a name's group revives a version whose reference is already deleted.
+ *
+ * Raft is assumed, as in references.pml. Left out: shards. */
 #include "rules.pml"
 
 #define RULE_SWEEP_AWAITS_WALKS 1            /* check_references */
@@ -14,11 +15,12 @@
 #define RULE_OLD_ERA_PUT_REFUSED 4           /* machine_put_is_void */
 #define RULE_HOLD_IS_DURABLE 5               /* root_abandon */
 #define RULE_MISSING_CHUNK_KEEPS_REFERENCE 6 /* add_references */
+#define RULE_INTACT_ARC_AWAITS_WALKS 7       /* groups_lacks_references */
 
 #define BIT(n) (1 << (n))
 
 /* The names' groups, by version. */
-bool live[2], knows_era[2], has_walked[2];
+bool live[2], is_released[2], knows_era[2], has_walked[2];
 
 /* The chunk's group, and the survivor's replica of it. Repair reports a chunk that has a reference and no bytes. */
 byte references, survivor_references;
@@ -42,6 +44,7 @@ proctype version(byte v) {
     live[v] = false;
     d_step {
         references = references & ~BIT(v);
+        is_released[v] = true;
         if
         :: is_rescued && references == 0 && !(holds_deletions && HOLDS(RULE_RELEASE_AWAITS_WALKS)) -> delete_chunk()
         :: else
@@ -69,7 +72,15 @@ proctype survivor() {
     :: d_step { survivor_references != 0 -> survivor_has_chunk = true }
     :: break
     od;
-    atomic { references = survivor_references; is_rescued = true; holds_deletions = true }
+    if
+    :: d_step { references = survivor_references; is_rescued = true; holds_deletions = true }
+    :: d_step {
+           is_released[0] -> live[0] = true;
+           survivor_has_chunk = references != 0;
+           is_rescued = true;
+           holds_deletions = HOLDS(RULE_INTACT_ARC_AWAITS_WALKS)
+       }
+    fi;
     do
     :: d_step { has_walked[0] && (has_walked[1] || !HOLDS(RULE_EVERY_GROUP_WALKS)) -> holds_deletions = false }
     :: d_step { !HOLDS(RULE_HOLD_IS_DURABLE) -> holds_deletions = false } /* a restart */
