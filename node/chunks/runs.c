@@ -8,7 +8,7 @@ static void start_within(struct chunk_runs *r, uint64_t wait_ms) {
         return;
     }
     const uint64_t at_ms = clock_now_ms(r->params->clock) + wait_ms;
-    if (r->waiting == 0) {
+    if (TAILQ_EMPTY(&r->queue)) {
         timer_stop(r->params->timers, &r->timer);
     } else if (r->timer.slot == 0 || at_ms < r->timer.at_ms) {
         timer_start(r->params->timers, &r->timer, at_ms);
@@ -29,11 +29,15 @@ static void run_due(struct timer *t) {
     struct chunk_runs *r = CONTAINER(t, struct chunk_runs, timer);
     struct run_member *m;
     while ((m = TAILQ_FIRST(&r->queue)) != NULL) {
-        CHECK(m->state == RUN_WAITING && r->waiting > 0);
         TAILQ_REMOVE(&r->queue, m, link);
-        r->waiting--;
-        r->started++;
-        m->state = RUN_STARTED;
+        if (m->state == RUN_RIDING) {
+            m->state = RUN_OUTSIDE;
+        } else {
+            CHECK(m->state == RUN_WAITING && r->waiting > 0);
+            r->waiting--;
+            r->started++;
+            m->state = RUN_STARTED;
+        }
         m->start(m);
     }
     schedule(r);
@@ -57,11 +61,20 @@ void runs_join(struct chunk_runs *r, struct run_member *m) {
     schedule(r);
 }
 
+void runs_ride(struct chunk_runs *r, struct run_member *m) {
+    CHECK(m->state == RUN_OUTSIDE && m->start);
+    m->state = RUN_RIDING;
+    TAILQ_INSERT_TAIL(&r->queue, m, link);
+    schedule(r);
+}
+
 void runs_leave(struct chunk_runs *r, struct run_member *m) {
     if (m->state == RUN_OUTSIDE) {
         return;
     }
-    if (m->state == RUN_WAITING) {
+    if (m->state == RUN_RIDING) {
+        TAILQ_REMOVE(&r->queue, m, link);
+    } else if (m->state == RUN_WAITING) {
         CHECK(r->waiting > 0);
         TAILQ_REMOVE(&r->queue, m, link);
         r->waiting--;

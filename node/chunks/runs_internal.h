@@ -15,8 +15,12 @@
 #define RUN_FILL_MS 40  /* the wait of a run that is already as large as the work before it */
 #define RUN_WAIT_MS 250 /* the longest wait, because the chunks under way may be stuck */
 
-/* OUTSIDE ──runs_join──▶ WAITING ──`start`──▶ STARTED; runs_leave returns to OUTSIDE from any state. */
-enum run_state { RUN_OUTSIDE, RUN_WAITING, RUN_STARTED };
+/*
+ * OUTSIDE ──runs_join──▶ WAITING ──`start`──▶ STARTED
+ * OUTSIDE ──runs_ride──▶ RIDING ───`start`──▶ OUTSIDE
+ * runs_leave returns to OUTSIDE from any state.
+ */
+enum run_state { RUN_OUTSIDE, RUN_WAITING, RUN_STARTED, RUN_RIDING };
 
 struct run_member {
     TAILQ_ENTRY(run_member) link;
@@ -26,7 +30,7 @@ struct run_member {
 
 struct chunk_runs {
     const struct chunks_params *params;
-    struct timer timer; /* runs only while chunks wait */
+    struct timer timer; /* runs only while the queue has members */
     TAILQ_HEAD(, run_member) queue;
     uint32_t waiting, started;
     bool is_stopped;
@@ -37,6 +41,8 @@ void runs_init(struct chunk_runs *r, const struct chunks_params *params);
 /* Starts no more chunks. Members can then leave without the clock, which is gone when the node is freed. */
 void runs_stop(struct chunk_runs *r);
 void runs_join(struct chunk_runs *r, struct run_member *m);
+/* For a proposal that nothing waits for. It shares the syncs of the next run, and does not count as one of its chunks. */
+void runs_ride(struct chunk_runs *r, struct run_member *m);
 void runs_leave(struct chunk_runs *r, struct run_member *m);
 /* Starts the waiting chunks at the end of this turn. */
 void runs_flush(struct chunk_runs *r);

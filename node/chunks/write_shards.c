@@ -34,6 +34,7 @@ struct shard_write {
     struct shard_write_params params; /* without the configuration; `report` is NULL once it has ended */
     uint64_t config_index;
     struct timer timer;
+    struct run_member mark;
     uint64_t begun_ms, late_ms;
     uint32_t pending; /* callbacks; it is freed when it has ended and none is left */
     bool before;
@@ -44,6 +45,7 @@ struct shard_write {
 static void write_free(struct shard_write *w) {
     TAILQ_REMOVE(&w->chunks->shard_writes, w, link);
     timer_stop(w->chunks->params.timers, &w->timer);
+    runs_leave(&w->chunks->runs, &w->mark);
     blob_unref(w->params.chunk);
     for (uint32_t i = 0; i < w->count; i++) {
         blob_unref(w->targets[i].chunk);
@@ -84,14 +86,22 @@ static void mark_responded(void *ctx, int status, const struct raft_config *conf
     (void)result;
 }
 
-/* The put need not wait for the mark: without it, the replicas rebuild whole copies from these shards. */
-static void write_succeed(struct shard_write *w) {
+static void propose_mark(struct run_member *m) {
+    struct shard_write *w = CONTAINER(m, struct shard_write, mark);
     const struct shard_write_params *p = &w->params;
     const struct command mark = {
         .kind = COMMAND_CHUNK_MARK,
         .u.mark = {.digest = p->digest, .k = p->k, .config_index = w->config_index, .since = p->coded_index}};
-    if (!p->marked) {
-        groups_command(w->chunks->params.groups, p->group, &mark, SHARD_MARK_MS, mark_responded, NULL);
+    groups_command(w->chunks->params.groups, p->group, &mark, SHARD_MARK_MS, mark_responded, NULL);
+    write_unref(w);
+}
+
+/* The put need not wait for the mark: without it, the replicas rebuild whole copies from these shards. */
+static void write_succeed(struct shard_write *w) {
+    if (!w->params.marked) {
+        w->pending++;
+        w->mark.start = propose_mark;
+        runs_ride(&w->chunks->runs, &w->mark);
     }
     write_end(w, w->before ? SHARDS_FOUND : SHARDS_STORED);
 }

@@ -20,7 +20,7 @@ static struct {
     struct timers timers;
     struct chunks chunks;
     struct run_member members[COUNT_MAX];
-    size_t joined, started;
+    size_t joined, started, rides;
     struct disk_op *writes[COUNT_MAX];
     char order[COUNT_MAX]; /* the names of the queued chunks */
     size_t queued, written, acknowledged;
@@ -140,6 +140,36 @@ TEST(stuck_chunks_delay_a_run_only_briefly, set_up, tear_down) {
     runs_flush(&f.chunks.runs);
     assert_int_equal(join(0, 0), 7);
     assert_int_equal(join(1, 0), 7);
+}
+
+static void rider_started(struct run_member *m) {
+    assert_int_equal(m->state, RUN_OUTSIDE);
+    f.rides++;
+}
+
+/* Returns the number of started riders, `ms` after one more has been added. */
+static size_t ride(struct run_member *m, uint64_t ms) {
+    m->start = rider_started;
+    runs_ride(&f.chunks.runs, m);
+    pass(ms);
+    return f.rides;
+}
+
+TEST(a_rider_waits_for_the_next_run_only_while_chunks_are_under_way, set_up, tear_down) {
+    struct run_member rider = {0};
+    assert_int_equal(ride(&rider, 0), 1);
+    assert_int_equal(join(RUN_CHUNKS, 0), RUN_CHUNKS);
+    assert_int_equal(ride(&rider, 0), 1);
+    assert_int_equal(join(RUN_CHUNKS - 1, 0), RUN_CHUNKS);
+    assert_int_equal(f.rides, 1);
+    assert_int_equal(join(1, 0), 2 * RUN_CHUNKS);
+    assert_int_equal(f.rides, 2);
+
+    assert_int_equal(ride(&rider, RUN_WAIT_MS), 3);
+    assert_int_equal(ride(&rider, 0), 3);
+    leave(f.started);
+    pass(0);
+    assert_int_equal(f.rides, 4);
 }
 
 /* ---- batches ---- */
