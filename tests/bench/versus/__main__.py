@@ -154,7 +154,7 @@ def main() -> None:
         raise Failure(f"{options.dir} is in memory, where nothing is durable; choose a disk with --dir")
     machine = manual.describe_machine(file_system)
     if options.write_manual:
-        manual.check(PAGE, options.cases, machine)
+        manual.check(PAGE, options.cases)
     isolate()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 

@@ -92,37 +92,42 @@ def draw_chart(text: str, path: Path) -> None:
     figure.savefig(path, metadata={"Date": None, "Creator": None})
 
 
-def check(page: Path, cases: list[str], machine: str) -> None:
-    """Refuses, before anything is measured, a run whose figures could not be written or would be mislabelled."""
+def list_blocks(text: str) -> list[set[str]]:
+    return [set(names.split()) for names in BLOCK.findall(text) if names != "machine"]
+
+
+def check(page: Path, cases: list[str]) -> None:
+    """Refuses, before anything is measured, a run whose figures could not be written."""
     if not importlib.util.find_spec("matplotlib"):
         raise Failure("--write-manual needs matplotlib; see --help")
-    text = page.read_text()
-    blocks = [set(names.split()) for names in BLOCK.findall(text) if names != "machine"]
+    blocks = list_blocks(page.read_text())
     for block in blocks:
         if block.intersection(cases) and not block.issubset(cases):
             raise Failure(f"--write-manual needs these cases together: {', '.join(sorted(block))}")
-    replaced = [block for block in blocks if block.issubset(cases)]
-    if not replaced:
+    if not any(block.issubset(cases) for block in blocks):
         raise Failure("the manual has no table for these cases")
-    if machine not in text and replaced != blocks:
-        raise Failure("the manual's other tables are of another machine; measure all of them")
 
 
 def write(page: Path, samples: report.Samples, flags: str, versions: dict[str, str], machine: str) -> None:
     """Replaces each block '<!-- versus: CASE... -->' whose cases have all been measured. `versions` is by system."""
+    text = page.read_text()
+    machine_block = f"<!-- versus: machine -->\n{machine}\n<!-- end -->"
+    is_page_machine = machine_block in text or all(block.issubset(samples) for block in list_blocks(text))
 
     def replace(block: re.Match[str]) -> str:
         cases = block[1].split()
         if cases == ["machine"]:
-            return f"<!-- versus: machine -->\n{machine}\n<!-- end -->"
+            return machine_block if is_page_machine else block[0]
         if not all(case in samples for case in cases):
             return block[0]
         systems = [name for name in versions if any(name in row for case in cases for row in samples[case].values())]
         programs = ", ".join(dict.fromkeys(versions[name] for name in systems))
         caption = f"`versus --cases {','.join(cases)} {flags}`, with {programs}:\n"
+        if not is_page_machine:
+            caption = f"These figures are from another machine. {machine}\n{caption}"
         tables = [report.case_table(samples, case, DETAILS) for case in cases]
         return "\n".join([f"<!-- versus: {block[1]} -->", caption, *tables, "<!-- end -->"])
 
-    text = BLOCK.sub(replace, page.read_text())
+    text = BLOCK.sub(replace, text)
     page.write_text(text)
     draw_chart(text, page.with_suffix(".svg"))
