@@ -570,16 +570,27 @@ static int abort_uploads(struct bucket_command *c) {
     return cli_report(op, rc);
 }
 
+static int refuse_not_empty(struct bucket_command *c, const struct shoal_bucket *bucket, const char *why) {
+    const bool is_configured = bucket->record.created_ms != 0 || bucket->settings.changed_ms != 0;
+    cli_error("bucket rm %s: %s: remove them permanently with 'shoal rm -r --now', %s", c->bucket, why,
+              is_configured ? "and then retry" : "which also removes the bucket");
+    return cli_exit_of(ERR_PRECONDITION);
+}
+
 static int bucket_rm(struct bucket_command *c) {
-    bool is_fs = false;
+    bool exists, is_fs = false;
     struct shoal_bucket bucket;
-    TRY(find_bucket(c, NULL, &bucket));
+    TRY(find_bucket(c, &exists, &bucket));
+    if (!exists) {
+        return refuse(c, ERR_NOT_FOUND,
+                      "no such bucket; a bucket without settings disappears with its last file; see 'shoal bucket ls'");
+    }
     TRY(fs_check_layout(c->shoal, c->bucket, &is_fs));
     if (bucket.files > 0) {
-        return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
+        return refuse_not_empty(c, &bucket, "there are files in it");
     }
     if (bucket.old_versions > 0 && !is_fs) {
-        return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
+        return refuse_not_empty(c, &bucket, "it holds kept versions");
     }
 
     int rc = 0;

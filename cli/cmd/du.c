@@ -131,7 +131,8 @@ static int show_total(struct cli_args *args, struct du *du) {
     }
     const size_t size = strcspn(bucket, "/");
     const bool is_whole_bucket = size > 0 && size <= SHOAL_BUCKET_MAX && strlen(bucket) <= size + 1;
-    if (!is_whole_bucket || args->operand_count > 1 || cli_given_except(args, "total json summarize")) {
+    if (!is_whole_bucket || args->operand_count > 1 ||
+        cli_given_except(args, "total json summarize human-readable recursive")) {
         return cli_refuse(args, "du: --total takes a whole bucket, and no --stored or filter");
     }
 
@@ -232,7 +233,11 @@ static int du_execute(struct cli_args *args, struct du *du) {
     for (int i = 0; i < MAX(args->operand_count, 1); i++) {
         TRY(du_operand(args, du, i));
     }
-    return finish(du);
+    TRY(finish(du));
+    if (args->operand_count == 0 && du->found) {
+        names_note_other_buckets(args);
+    }
+    return CLI_DONE;
 }
 
 static int du_run(struct cli_args *args) {
@@ -255,6 +260,8 @@ static const struct cli_option options[] = {
      CLI_NO_FIELD},
     {"summarize", 0, NULL, "Print only the total of each folder or PREFIX. -sh is the same.",
      CLI_FLAG(struct du, summarizes)},
+    {"human-readable", 'H', NULL, "Print sizes with units. This is the default.", CLI_NO_FIELD},
+    {"recursive", 'r', NULL, "Count the files in all subfolders. This is the default.", CLI_NO_FIELD},
     {CLI_INCLUDE(tree_pattern_options, struct du, tree)},
     {CLI_INCLUDE(tree_bound_options, struct du, tree)},
     {0}};

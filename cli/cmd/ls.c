@@ -232,6 +232,9 @@ static int ls_execute(struct ls *ls, struct cli_args *args) {
         json_end(&ls->list);
     }
     ls_explain_r(ls, args);
+    if (args->operand_count == 0 && ls->found) {
+        names_note_other_buckets(args);
+    }
     return cli_finish_output();
 }
 

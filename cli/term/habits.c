@@ -24,7 +24,8 @@ static const struct verb_habit verbs[] = {
     {"copy copyto scp", "use 'shoal cp [-r] SOURCE TARGET', and start a local path with ./"},
     {"move moveto rename", "use 'shoal mv [-r] NAME NEW'"},
     {"delete deletefile del unlink", "use 'shoal rm NAME...', or 'shoal rm -r FOLDER'"},
-    {"purge rmdir rmdirs", "use 'shoal rm -r FOLDER', or 'shoal bucket rm BUCKET' for an empty bucket"},
+    {"rmdir rmdirs", "use 'shoal rm -r FOLDER', or 'shoal bucket rm BUCKET' for an empty bucket"},
+    {"purge", "use 'shoal rm -r FOLDER', and add --now to destroy the kept versions too, which cannot be undone"},
     {"rb", "'shoal rm -r --now BUCKET/' destroys its files for good; only if 'shoal ls /' still lists the empty "
            "bucket, use 'shoal bucket rm BUCKET'"},
     {"mb mkdir",
@@ -38,6 +39,7 @@ static const struct verb_habit verbs[] = {
     {"tree", "use 'shoal ls -r FOLDER/'"},
     {"size ncdu", "use 'shoal du FOLDER/'"},
     {"df about info", "use 'shoal status', or 'shoal stat NAME' for a file"},
+    {"admin health ping ready", "use 'shoal status' for the health of the swarm; 'shoal help' lists all commands"},
     {"mirror rsync", "use 'shoal sync [--delete] DIRECTORY FOLDER', with --back to download"},
     {"pipe rcat tee", "use 'shoal put - NAME'"},
     {"touch", "use 'shoal put --if-absent /dev/null NAME'"},
@@ -93,12 +95,12 @@ static const struct option_habit options[] = {
      "omit it: check compares the content of every local file"},
     {"share", "--expires-in --expiry --valid-for --ttl -E", "use --expires with a unit, such as --expires 1h"},
     {"ls", "--sort --sort-by --order-by", "use -t for the newest first, or -S for the largest first"},
-    {"du", "--human-readable --human -H --si", "omit it: du prints sizes with units"},
+    {"du", "--si", "omit it: du prints sizes with units"},
     {"ls", "--summarize", "use 'shoal du FOLDER/'"},
     {"ls", "-a -A --all -1 -F -p --color", "omit it: ls prints every name on its own line, and folders with a slash"},
     {"ls du", "--max-depth --depth", "omit it to see one level"},
     {"du", "-b --bytes -k -m", "use --json for sizes in bytes"},
-    {"du", "-r -R --recursive -c", "omit it: du counts everything in the folder, and ends with the total"},
+    {"du", "-c", "omit it: du counts everything in the folder, and ends with the total"},
     {"cat", "--offset --count --head --tail", "use 'shoal get --range A-B NAME -'"},
     {FILE_COMMANDS, "--profile --endpoint-url --region --config", "omit it, or select a login with -s NAME"},
 };
@@ -108,6 +110,7 @@ static const struct {
     const char *commands, *words;
 } newer_options[] = {
     {"ls", "reverse"},
+    {"du", "human-readable"},
     {"rm", "force verbose"},
     {"backup restore", "space bucket-settings"},
 };

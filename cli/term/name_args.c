@@ -11,6 +11,7 @@
 #include "cli/term/name_hints.h"
 #include "node/base/name_escape.h"
 #include "cli/term/parse.h"
+#include "cli/term/shell_text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
@@ -371,18 +372,52 @@ bool names_bucket_has_quota(struct shoal *s, const char *name) {
     return has_quota;
 }
 
-static void hint_at_buckets(struct shoal *s, const char *command) {
+static bool has_only_removed_files(const struct shoal_bucket *bucket) {
+    return bucket->files == 0 && bucket->old_versions > 0;
+}
+
+static void hint_at_buckets(struct shoal *s, const char *command, bool is_empty) {
     const struct shoal_bucket *bucket;
-    struct shoal_op *op = shoal_bucket_list(s, NULL);
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(s, NULL), HINT_TIMEOUT_MS);
     int rc;
     do {
         rc = shoal_bucket_next(op, &bucket);
-    } while (rc == 0 && strcmp(bucket->name, "default") == 0);
+    } while (rc == 0 && (strcmp(bucket->name, "default") == 0 || has_only_removed_files(bucket)));
     if (rc == 0) {
-        cli_error("note: without a bucket, %s shows the bucket 'default', which is empty; try 'shoal %s %s/', or "
+        cli_error("note: without a bucket, %s shows the bucket 'default'%s; try 'shoal %s %s/', or "
                   "'shoal bucket ls' for all buckets",
-                  command, command, bucket->name);
+                  command, is_empty ? ", which is empty" : "", command, bucket->name);
     }
+}
+
+static bool is_on_terminal(void) {
+    return isatty(STDOUT_FILENO) == 1 && isatty(STDERR_FILENO) == 1;
+}
+
+void names_note_other_buckets(const struct cli_args *args) {
+    struct shoal *s;
+    if (!is_on_terminal()) {
+        return;
+    }
+    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+        return;
+    }
+    hint_at_buckets(s, args->command->name, false);
+    shoal_close(s);
+}
+
+static void note_empty_prefix(const struct cli_args *args, const char *prefix) {
+    char hint[HINT_SIZE];
+    const bool has_hint = hint_for_missing(args, prefix, hint);
+    if (!has_hint && !is_on_terminal()) {
+        return;
+    }
+    if (!has_hint && is_in_use(args, prefix)) {
+        (void)snprintf(hint, sizeof(hint), "; to list the removed files: %s",
+                       SHELL_COMMAND(args, "ls --versions", prefix));
+    }
+    cli_error("note: no name%s starts with '%s'%s", strchr(prefix, '/') ? "" : " in the bucket 'default'", prefix,
+              hint);
 }
 
 /* An invalid name counts as a missing bucket only if a slash followed it. */
@@ -406,14 +441,13 @@ void names_explain_empty(const struct cli_args *args, const char *prefix) {
     }
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)size, prefix);
     if (prefix[0] == '\0') {
-        hint_at_buckets(s, args->command->name);
+        hint_at_buckets(s, args->command->name, true);
     } else if (is_missing_bucket(s, bucket, size, prefix[size] == '/')) {
         (void)hint_for_missing(args, prefix, hint);
         cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets%s", bucket,
                   prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so", hint);
-    } else if ((strchr(prefix, '*') || isatty(STDERR_FILENO) == 1) && hint_for_missing(args, prefix, hint)) {
-        cli_error("note: no name%s starts with '%s'%s", prefix[size] == '/' ? "" : " in the bucket 'default'", prefix,
-                  hint);
+    } else if (strchr(prefix, '*') || isatty(STDERR_FILENO) == 1) {
+        note_empty_prefix(args, prefix);
     }
     shoal_close(s);
 }

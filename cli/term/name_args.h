@@ -60,8 +60,11 @@ void names_warn_of_dots(const char *name);
 bool names_warn_of_bucket(struct shoal *s, const char *name);
 /* Whether the bucket of a name has a quota. It returns true if the swarm does not respond in time. */
 bool names_bucket_has_quota(struct shoal *s, const char *name);
-/* After an empty listing, prints a hint if the user has probably meant another bucket. Asks the node. */
+/* After an empty listing, prints a note on a terminal, or if the user has probably meant another name. Asks the node.
+ */
 void names_explain_empty(const struct cli_args *args, const char *prefix);
+/* After a listing of bucket default on a terminal, prints a note if there are other buckets. Asks the node. */
+void names_note_other_buckets(const struct cli_args *args);
 /* Prints the error and returns CLI_NOT_FOUND. */
 int names_report_empty_folder(const struct cli_args *args, const char *folder);
 /* Reads a version into an output that starts as zeros, and refuses a second one. */

@@ -39,20 +39,64 @@ static const char *put_verb(const char *path) {
     return local_type(path) == S_IFDIR ? "put -r" : "put";
 }
 
+/* Changes the start of the name into the most similar bucket name. Returns false if that is invalid or has no slash. */
+static bool make_bucket_valid(char *name) {
+    const size_t size = strcspn(name, "/");
+    for (size_t i = 0; i < size; i++) {
+        name[i] = (char)(name[i] == '_' || name[i] == ' ' ? '-' : tolower((unsigned char)name[i]));
+    }
+    return name[size] == '/' && names_is_bucket(name, size);
+}
+
+/* Translates the "docs:" or "me@docs:a.txt" of scp and rclone into "docs/" or "docs/a.txt". Returns false for any other
+ * name, also for one with a time, a number or a sentence after its colon. */
+static bool respell_remote(const char *name, char out[NAMES_TEXT_SIZE]) {
+    const size_t size = strcspn(name, ":/ ");
+    if (name[size] != ':') {
+        return false;
+    }
+    const char *path = name + size + 1;
+    if (path[strspn(path, "./~")] == '\0') {
+        path = "";
+    }
+    if (strpbrk(path, ":/") || isdigit((unsigned char)path[0]) || path[0] == ' ') {
+        return false;
+    }
+    const char *at = memrchr(name, '@', size);
+    const char *host = at ? at + 1 : name;
+    (void)snprintf(out, NAMES_TEXT_SIZE, "%.*s/%s", (int)(name + size - host), host, path);
+    return make_bucket_valid(out);
+}
+
+/* The same for the destination of a file, which gets a final slash if it resembles a folder. */
+static bool respell_destination(const char *source, const char *destination, char out[NAMES_TEXT_SIZE]) {
+    if (strchr(sys_base_name(source), ':') || !respell_remote(destination, out)) {
+        return false;
+    }
+    const size_t size = strlen(out);
+    if (hint_resembles_folder(source, out)) {
+        (void)snprintf(out + size, NAMES_TEXT_SIZE - size, "/");
+    }
+    return true;
+}
+
 /* ---- errors ------------------------------------------------------------------------------------------------------ */
 
 static bool hint_at_upload(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    char meant[NAMES_TEXT_SIZE];
     if (args->command != &command_cp && args->command != &command_mv) {
         return false;
     }
     for (int i = 0; i + 1 < args->operand_count; i++) {
         const char *path = args->operands[i];
         const bool is_named = is_same_but_for_slash(path, name) || is_same_but_for_slash(path, names_key(name));
-        if (is_named && local_type(path) != 0) {
+        const char *destination = args->operands[args->operand_count - 1];
+        const bool is_remote = respell_destination(path, destination, meant);
+        if ((is_named || is_remote) && local_type(path) != 0) {
             (void)snprintf(out, HINT_SIZE, "; %s; to upload: %s",
                            args->command == &command_cp ? "a local path starts with ./ in cp"
                                                         : "mv takes only stored names",
-                           SHELL_RETRY(args, put_verb(path), path, args->operands[args->operand_count - 1]));
+                           SHELL_RETRY(args, put_verb(path), path, is_remote ? meant : destination));
             return true;
         }
     }
@@ -67,8 +111,12 @@ static const char *advice_on_kind(const struct cli_args *args, const char *name,
 }
 
 static bool hint_at_nearest(const struct cli_args *args, const char *name, size_t edits_max, char out[HINT_SIZE]) {
-    char nearest[NAMES_TEXT_SIZE];
-    if (!name_search(args, name, edits_max, nearest)) {
+    char nearest[NAMES_TEXT_SIZE], meant[NAMES_TEXT_SIZE];
+    bool is_found = name_search(args, name, edits_max, nearest);
+    if (!is_found && respell_remote(name, meant)) {
+        is_found = name_search(args, meant, edits_max, nearest);
+    }
+    if (!is_found) {
         return false;
     }
     if (strcmp(strchr(name, '/') ? nearest : names_key(nearest), name) == 0) {
@@ -152,11 +200,7 @@ static const char *skip_foreign_start(const char *name) {
 static bool hint_at_valid_bucket(const char *name, char out[HINT_SIZE]) {
     char valid[NAMES_TEXT_SIZE];
     (void)snprintf(valid, sizeof(valid), "%s", name);
-    const size_t size = strcspn(valid, "/");
-    for (size_t i = 0; i < size; i++) {
-        valid[i] = (char)(valid[i] == '_' || valid[i] == ' ' ? '-' : tolower((unsigned char)valid[i]));
-    }
-    if (valid[size] != '/' || !names_is_bucket(valid, size)) {
+    if (!make_bucket_valid(valid)) {
         return false;
     }
     (void)snprintf(out, HINT_SIZE, "; a valid name is %s", SHELL_WORD(valid));
@@ -165,6 +209,7 @@ static bool hint_at_valid_bucket(const char *name, char out[HINT_SIZE]) {
 
 /* The name may be a destination, so a file that is merely similar is not offered: it would be replaced. */
 bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    char meant[NAMES_TEXT_SIZE];
     out[0] = '\0';
     if (!name_is_plain(name) || names_is_bucket(name, strcspn(name, "/"))) {
         return false;
@@ -172,10 +217,11 @@ bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HI
     if (hint_at_upload(args, name, out)) {
         return true;
     }
-    if (hint_at_nearest(args, skip_foreign_start(name), 0, out)) {
+    const char *native = respell_remote(name, meant) ? meant : skip_foreign_start(name);
+    if (hint_at_nearest(args, native, 0, out)) {
         return true;
     }
-    return hint_at_valid_bucket(skip_foreign_start(name), out);
+    return hint_at_valid_bucket(native, out);
 }
 
 int hint_report(const struct cli_args *args, const char *name, const struct shoal_op *op, int status) {
@@ -213,7 +259,23 @@ static bool are_local_siblings(const char *a, const char *b) {
     return local_type(a) != 0 && local_type(a) == local_type(b);
 }
 
+/* Standard input has no name to keep, so its destination is meant as typed. */
+static bool warn_of_colon(const struct cli_args *args, const char *source, const char *destination) {
+    char meant[NAMES_TEXT_SIZE], whole[NAMES_TEXT_SIZE + NAME_MAX];
+    if (strcmp(source, "-") == 0 || !respell_destination(source, destination, meant)) {
+        return false;
+    }
+    (void)snprintf(whole, sizeof(whole), "%s%s", meant, names_is_folder(meant) ? sys_base_name(source) : "");
+    cli_error("warning: %s names a file in the bucket 'default', because a bucket ends with a slash, not a colon; to "
+              "move it: %s",
+              SHELL_WORD(destination), SHELL_COMMAND(args, "mv --if-absent", destination, whole));
+    return true;
+}
+
 bool hint_after_put(const struct cli_args *args, const char *source, const char *destination) {
+    if (warn_of_colon(args, source, destination)) {
+        return true;
+    }
     if (names_is_local(destination)) {
         cli_error(
             "warning: the stored file is named '%s', because the swarm has no current folder; to keep its name: %s",
@@ -251,6 +313,9 @@ static bool resembles_download(const char *source, const char *destination, bool
 bool hint_after_copy(const struct cli_args *args, const char *source, const char *destination) {
     const bool is_tree = cli_given(args, "recursive");
     const bool moves = args->command == &command_mv;
+    if (warn_of_colon(args, source, destination)) {
+        return true;
+    }
     if (resembles_upload(source, destination) && (!moves || names_has_scheme(destination))) {
         cli_error("warning: the source was the stored %s, not the local one; to upload: %s", SHELL_WORD(source),
                   SHELL_RETRY(args, put_verb(source), source, destination));

@@ -69,7 +69,9 @@ void receipt_end_bucket(struct receipt *r, struct shoal *shoal) {
     if (rc == 0 && bucket->record.versioning != SHOAL_VERSIONING_ENABLED) {
         r->keeps_no_versions = bucket->settings.changed_ms != 0 && bucket->settings.versions == 0;
     }
-    const bool only_adds = r->files > 0 && r->replaced == 0 && strcmp(r->bucket, "default") != 0;
+    const bool is_default = strcmp(r->bucket, "default") == 0;
+    const bool only_adds = r->files > 0 && r->replaced == 0 && !is_default;
+    r->is_missing_bucket = rc == SHOAL_ERR_NOT_FOUND && !is_default;
     r->is_new_bucket = only_adds && rc == SHOAL_ERR_NOT_FOUND;
     const bool is_unclear = only_adds && rc == 0 && may_be_new(r, bucket) && bucket->files <= r->files;
     if (r->is_new_bucket || is_unclear) {

@@ -34,7 +34,7 @@ struct receipt {
     /* Of the destination's bucket: */
     char bucket[SHOAL_BUCKET_MAX + 1];
     struct shoal_op *bucket_lookup;
-    bool is_new_bucket, keeps_no_versions;
+    bool is_new_bucket, is_missing_bucket, keeps_no_versions;
     char similar_bucket[SHOAL_BUCKET_MAX + 1];
 };
 

@@ -112,6 +112,9 @@ void receipt_print_removed(const struct receipt *r, const char *folder, bool is_
     if (folder) {
         fprintf(stderr, " from %s", SHELL_WORD(folder));
     }
+    if (r->is_missing_bucket) {
+        fprintf(stderr, "; the empty bucket '%s' is gone too", r->bucket);
+    }
     if (is_final) {
         fputs("; this cannot be undone", stderr);
     } else if (folder && !r->keeps_no_versions) {

@@ -23,31 +23,39 @@ static const char *const result_names[VERIFY_RESULTS] = {"equal", "missing", "di
 
 struct tree_verifier {
     struct transfer transfer;
+    const struct shoal_swarm *swarm; /* NULL for a client with prefixes; it is freed with the target's handle */
     bool downloads;
     uint64_t counts[VERIFY_RESULTS];
 };
 
-/* A listing shows the digest of a file even if its chunks are lost. A client with prefixes gets no status. */
-static bool warn_of_possible_loss(struct shoal *shoal) {
-    const struct shoal_swarm *swarm;
-    struct shoal_op *op = shoal_status_get(shoal, true);
-    const int rc = shoal_status_result(op, &swarm);
+/* A listing shows the digest of a file even if its chunks are lost. */
+static bool warn_of_possible_loss(const struct shoal_swarm *swarm) {
     bool may_be_lost = false;
-    for (size_t i = 0; rc == 0 && i < swarm->reason_count; i++) {
+    if (!swarm) {
+        cli_error("note: the swarm's status is not available to this client, so check reads the stored files");
+        return true;
+    }
+    for (size_t i = 0; i < swarm->reason_count; i++) {
         const char *reason = swarm->reasons[i].name;
         may_be_lost |= strcmp(reason, "unreadable") == 0 || strcmp(reason, "chunks") == 0;
         may_be_lost |= strcmp(reason, "leaderless") == 0 || strcmp(reason, "rescue") == 0;
-    }
-    shoal_op_free(op);
-
-    if (rc != 0) {
-        cli_error("note: the swarm's status is not available to this client, so check reads the stored files");
-        return true;
     }
     if (may_be_lost) {
         cli_error("warning: the swarm may have lost data, so check reads the stored files; see 'shoal status'");
     }
     return may_be_lost;
+}
+
+/* Users take equal files as permission to delete the directory. */
+static void warn_of_weak_swarm(const struct shoal_swarm *swarm, const char *directory) {
+    const bool has_single_copies = swarm->copies_count > 1 && swarm->copies[1] > 0;
+    if (has_single_copies) {
+        cli_error("warning: the swarm has only one copy of %s files, so keep %s or another backup; see 'shoal status'",
+                  swarm->copies[1] == swarm->arcs ? "its" : "some", SHELL_WORD(directory));
+    } else if (swarm->health != SHOAL_HEALTHY) {
+        cli_error("warning: the swarm is %s, so keep %s until 'shoal status' reports ok",
+                  shoal_health_name(swarm->health), SHELL_WORD(directory));
+    }
 }
 
 static bool has_entry_on(const struct tree_entries *entries, const char *mount_point) {
@@ -213,7 +221,13 @@ static int summarize(struct tree_verifier *v) {
     if (absent > 0) {
         advise(v);
     }
-    return failures > 0 ? CLI_FAILED : CLI_DONE;
+    if (failures > 0) {
+        return CLI_FAILED;
+    }
+    if (v->swarm) {
+        warn_of_weak_swarm(v->swarm, t->from);
+    }
+    return CLI_DONE;
 }
 
 static int verify(struct tree_verifier *v, const struct tree_scope *scope) {
@@ -226,8 +240,11 @@ static int verify(struct tree_verifier *v, const struct tree_scope *scope) {
     TRY(tree_directory_kind.list(&t->source_side, scope, &t->source));
     TRY(refuse_own_mount(t));
     TRY(directory_compare(&t->source_side, &t->source, &t->destination));
+    if (shoal_status_result(shoal_status_get(t->target_side.shoal, true), &v->swarm) != 0) {
+        v->swarm = NULL;
+    }
     if (!v->downloads) {
-        v->downloads = warn_of_possible_loss(t->target_side.shoal);
+        v->downloads = warn_of_possible_loss(v->swarm);
     }
 
     for (size_t i = 0; i < t->source.count; i++) {

@@ -166,6 +166,55 @@ class Surprises(InDirectory):
             "slash/sub/a.txt\nslash/sub/b.txt\nslash/sub/first\n",
         )
 
+    def test_a_remote_with_a_colon(self):
+        for line, status, name in (
+            ("put a.txt colon:", 0, "colon/a.txt"),
+            ("put a.txt me@Colon:c.txt", 0, "colon/c.txt"),
+            ("cp ./a.txt colon:sub", 0, "colon/sub/a.txt"),
+            ("cp colon/a.txt colon2:", 0, "colon2/a.txt"),
+            ("mv colon2/a.txt colon3:.", 0, "colon3/a.txt"),
+            ("cp alpha/x.c colon:", 3, "colon/x.c"),
+            ("cp -r beta colon4:", 2, "colon4/y.c"),
+        ):
+            with self.subTest(line):
+                follow(piped("shoal " + line, status)[1])
+                piped("shoal stat " + name)
+        self.assertNotIn("colon", piped("shoal ls")[0])
+        self.assertIn("valid name is colon/", typed("shoal put -r alpha colon:", 2))
+        self.assertIn("name is colon/a.txt", typed("shoal get colon:a.txt", 3))
+
+    def test_a_colon_that_is_meant(self):
+        write("x:y")
+        for words in (
+            "a.txt at-21:30.txt",
+            "a.txt 're: plan.txt'",
+            "a.txt default/x:",
+            "x:y x:z",
+            "- user:ann",
+        ):
+            self.assertEqual(piped("shoal put " + words), ("", ""))
+
+    def test_check_warns_of_a_single_copy(self):
+        piped("shoal put -r alpha single/")
+        for option in "", "--download":
+            output, warning = piped(f"shoal check {option} alpha single")
+            self.assertEqual(output, "2 equal, 0 missing, 0 different, 0 unchecked\n")
+            self.assertIn("only one copy of its files, so keep alpha", warning)
+
+    def test_a_listing_without_a_bucket(self):
+        piped("shoal put a.txt bare.txt && shoal put a.txt bare/")
+        for command in "ls", "du":
+            self.assertIn("for all buckets", typed(f"shoal {command}"))
+            self.assertNotIn("note", typed(f"shoal {command} default/"))
+            self.assertNotIn("note", typed(f"shoal {command} | cat"))
+
+    def test_an_empty_listing(self):
+        piped("shoal put a.txt aaa-emptied/ && shoal rm -r aaa-emptied")
+        self.assertIn("aaa-emptied/a.txt", follow(typed("shoal ls -R aaa-emptied/")))
+        self.assertIn("no name starts with", typed("shoal ls aaa-emptied/none/"))
+        self.assertEqual(typed("shoal ls -R aaa-emptied/ | cat"), "")
+        self.assertNotIn("aaa-emptied", typed("shoal ls"))
+
     def test_sync_does_not_delete(self):
         self.assertIn(
             "up to date", typed("shoal sync alpha synced && shoal sync -n alpha synced")
@@ -226,6 +275,18 @@ class SafeAdvice(InDirectory):
         for name in "guessed/sub", "geussed/sub/":
             follow(typed("shoal put a.txt " + name), 4)
         self.assertEqual(stored("guessed/sub/a.txt"), "b.txt")
+
+    def test_removing_a_bucket(self):
+        piped("shoal put a.txt implied/ && shoal rm -r implied")
+        self.assertIn("also removes the bucket", typed("shoal bucket rm implied", 4))
+        self.assertIn("'implied' is gone", typed("shoal rm -r --now implied"))
+        self.assertIn("bucket rm implied: no such", typed("shoal bucket rm implied", 3))
+        piped("shoal bucket create made && shoal put a.txt made/")
+        piped("shoal put a.txt tuned/ && shoal bucket set tuned versions=2")
+        for bucket in "made", "tuned":
+            self.assertIn("then retry", typed(f"shoal bucket rm {bucket}", 4))
+            self.assertNotIn("gone", typed(f"shoal rm -r --now {bucket}"))
+            piped(f"shoal bucket rm {bucket}")
 
     def test_check_replaces_nothing(self):
         piped("shoal put -r alpha checked/")
@@ -445,6 +506,13 @@ class Habits(InDirectory):
         )
         self.assertIn("similar is --recursive", typed("shoal put --recusrive alpha", 2))
         self.assertIn("shoal bucket rm", typed("shoal rb s3://foreign", 2))
+        self.assertIn("'shoal status'", typed("shoal admin info", 2))
+
+    def test_du_takes_the_options_of_a_summarizing_ls(self):
+        piped("shoal put a.txt summed/")
+        words = "summed/ --recursive --human-readable --summarize"
+        self.assertIn("shoal du", typed("shoal ls " + words, 2))
+        self.assertEqual(piped("shoal du " + words), piped("shoal du summed/"))
 
     def test_released_abbreviations(self):
         for row in (

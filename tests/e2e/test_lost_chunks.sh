@@ -74,6 +74,10 @@ mkdir "$work/copy"
 cp "$work/doomed" "$work/copy/doomed file"
 expect 1 'check does not trust the digest of a lost file' shoal 4 check "$work/copy" coded
 grep -qx 'unchecked doomed file' "$work/stdout" || fail "check prints: $(cat "$work/stdout")"
+mkdir "$work/spared"
+cp "$work/intact.1" "$work/spared/"
+expect 0 'check finds an intact file equal' shoal 4 check "$work/spared" coded
+grep -q 'the swarm is degraded, so keep' "$work/stderr" || fail "check does not warn: $(cat "$work/stderr")"
 shoal 1 invite --client --prefix coded/ | "$SHOAL" login --as limited >/dev/null || fail 'no login with a prefix'
 expect 1 'check without access to the status' "$SHOAL" check -s limited "$work/copy" coded
 grep -qx 'unchecked doomed file' "$work/stdout" || fail "check prints: $(cat "$work/stdout")"
@@ -91,6 +95,8 @@ wait_for 120 'the old version is listed' lists 4 '[.[].state] == ["old"]'
 expect 0 'the old version is removed' shoal 4 rm --version "$version" 'coded/doomed file'
 wait_for 120 'nothing is lost any more' shoal 4 lost >/dev/null
 await_healthy 4 3
+expect 0 'check in a healthy swarm' shoal 4 check "$work/spared" coded
+[ ! -s "$work/stderr" ] || fail "check warns: $(cat "$work/stderr")"
 for node in 1 3 4; do
     stop_node "$node"
 done
