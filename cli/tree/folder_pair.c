@@ -5,6 +5,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/term/bucket_keys.h"
 #include "cli/tree/folder_internal.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 
 struct paired_bucket {
@@ -87,6 +88,7 @@ static int pair_buckets(struct tree_options *options, struct paired_bucket *from
 
     const bool has_same_key = memcmp(&from->key_id, &to->key_id, sizeof(to->key_id)) == 0;
     if (has_same_key && can_copy_ciphertext(options, from->tree, to->tree)) {
+        CHECK(from->tree->swarm && to->tree->swarm);
         from->tree->swarm->ciphertext = to->tree->swarm->ciphertext = true;
         from->tree->is_sealed = to->tree->is_sealed = false;
     }

@@ -30,6 +30,7 @@ static const char *const templates[REMEDY_KINDS] = {
         "if this persists and no chunks are lost, stop {nodes} and run 'shoal rescue --repair' there",
 
     [REMEDY_START_FIRST] = "{nodes} is unreachable: start it first",
+    /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): a long sentence continues on the next line */
     [REMEDY_START_QUORUM] = "check that {nodes} {is|are} running and reachable; until then these arcs have no quorum, "
                             "and their files cannot be read or written" IF_LOST_RESCUE,
     [REMEDY_START_OTHERS] = "check that they are running and that this machine's network works; they may continue "
