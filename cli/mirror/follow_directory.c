@@ -249,7 +249,10 @@ static void take_event(struct directory_follower *f, const struct inotify_event 
     }
     const bool is_root = watch->path[0] == '\0';
     if (event->mask & IN_IGNORED) {
-        f->must_restart |= is_root;
+        if (is_root) {
+            f->mirror->lost_root = true;
+            f->must_restart = true;
+        }
         forget_watch(f, watch);
     } else if (event->len > 0) {
         child_path(watch, event->name, path);

@@ -22,7 +22,7 @@ struct deletion_hold {
 void hold_open(struct deletion_hold *hold, const struct plan_options *options, const struct tree *source,
                const struct tree *target);
 void hold_close(struct deletion_hold *hold);
-/* Begins a hold without a listing, because the source's directory is gone. */
+/* Begins a hold without a listing, because the source's directory or its disk is gone. */
 void hold_everything(struct deletion_hold *hold);
 /* Call it when no deletion is pending. */
 void hold_expire_arrivals(struct deletion_hold *hold, uint64_t now_ms);

@@ -31,6 +31,7 @@ struct mirror {
     int stop_fd;           /* readable when the other threads must end */
     atomic_int exit_code;  /* any other than CLI_DONE ends the mirror */
     atomic_bool is_halted; /* the source may have lost files, so no further pass runs */
+    atomic_bool lost_root; /* the source's directory was removed since the last pass, and may exist again */
     struct mirror_source_id source_id;
     struct mirror_disk *disks;
     struct deletion_hold hold;

@@ -133,16 +133,26 @@ static bool keys_are_unchanged(const struct mirror *mirror) {
     return true;
 }
 
+/* A new disk or directory may be more than half restored before a pass lists it, so the hold cannot wait for that. */
+static void hold_if_source_is_lost(struct mirror *mirror, bool has_disk) {
+    const bool was_removed = atomic_exchange(&mirror->lost_root, false);
+    if (mirror->source->swarm) {
+        return;
+    }
+    if (was_removed || !has_disk || access(mirror->source->root, F_OK) != 0) {
+        hold_everything(&mirror->hold);
+    }
+}
+
 static int sync_pass(struct mirror *mirror, struct tree_pass *pass) {
     if (!keys_are_unchanged(mirror)) {
         mirror->exit_code = CLI_FAILED;
         return CLI_FAILED;
     }
-    if (!mirror_disks_are_present(mirror, true)) {
+    const bool has_disk = mirror_disks_are_present(mirror, true);
+    hold_if_source_is_lost(mirror, has_disk);
+    if (!has_disk) {
         return CLI_FAILED;
-    }
-    if (!mirror->source->swarm && access(mirror->source->root, F_OK) != 0) {
-        hold_everything(&mirror->hold);
     }
     const bool faces_deletions = !pass->postponed || mirror->hold.is_active;
     if (faces_deletions && !mirror->options->plan.allow_empty && !mirror_disks_are_present(mirror, false)) {

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/watch_lib.sh"
 
 at_end() {
-    umount -l "$work/small" "$work/top/disk" 2>/dev/null
+    umount -l "$work/small" "$work/top/disk" "$work/disk" 2>/dev/null
 }
 
 fill() { # DIRECTORY COUNT
@@ -102,6 +102,40 @@ disks() {
     expect 0 'a missing disk with few files is held back, also after a restart' has_files top/disk/ 3
 }
 
+# A stopped mirror stands for one that is busy with a large file.
+restore_most_unseen() { # NAME COMMAND...
+    local name="$1"
+    shift
+    signal STOP "$(pid_of "$name")"
+    "$@" || fail "$*"
+    expect 0 'most of a restore' shoal 1 get -r --exclude '/[12]' "$name/" "$name"
+    signal CONT "$(pid_of "$name")"
+    logs "$name" 'lacks 2 of the 10 files'
+    expect 0 'the rest of the restore' shoal 1 sync --update --back "$name" "$name/"
+    logs "$name" 'no longer held'
+    stop "$name"
+    expect 0 "a quick restore of the $name deletes nothing" has_files "$name/" 10
+}
+
+new_directory() {
+    fill directory 10
+    mirror directory -d 1 directory directory/
+    restore_most_unseen directory rm -r directory
+}
+
+new_disk() {
+    mkdir disk
+    if ! mount -t tmpfs none disk 2>/dev/null; then
+        echo 'new_disk: not tested without the right to mount'
+        return
+    fi
+    fill disk 10
+    mirror disk -d 1 disk disk/
+    umount -l disk
+    logs disk 'no longer mounted'
+    restore_most_unseen disk mount -t tmpfs none disk
+}
+
 swap() {
     mv live other && mv idle live && mv other idle
 }
@@ -150,6 +184,6 @@ signal.pause()'
 }
 
 found 1 --arcs 4
-for case in ${CASES:-deletions moves full_bucket disks swaps files_in_use}; do
+for case in ${CASES:-deletions moves full_bucket disks new_directory new_disk swaps files_in_use}; do
     "$case"
 done
