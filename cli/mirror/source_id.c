@@ -77,10 +77,9 @@ void mirror_halt(struct mirror *mirror, struct shoal *source) {
         hex_encode(id.bytes, sizeof(id.bytes), text);
     }
     cli_error("sync: the swarm of %s has been rescued, restored or replaced, and may have lost files, so nothing more "
-              "is copied or deleted; first copy them back from the target with 'sync --update', and then accept this "
-              "swarm by restarting "
-              "with --source-id %s",
-              mirror->source->root, text);
+              "is copied or deleted; first copy them back from the target with 'sync --update%s', and then accept "
+              "this swarm by restarting with --source-id %s",
+              mirror->source->root, mirror->options->bucket.updates ? " --bucket-settings" : "", text);
 }
 
 int mirror_source_check(void *ctx, struct shoal *source) {

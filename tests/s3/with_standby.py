@@ -275,6 +275,29 @@ def test_a_source_that_is_created_again_does_not_open_its_copy(sites, copies_bac
     wait_for("the rules agree", lambda: {site.raw("GET", "/docs?policy").status for site in (sites.near, sites.far)} == statuses)
 
 
+def test_a_restored_source_does_not_open_its_copy(sites):
+    sites.fill("docs")
+    sites.seed()
+    deny(sites.near, "docs", "secret", "open")
+    command = "sync", "--watch", "--bucket-settings", "--to-swarm", "standby", "docs", "docs"
+    mirror = sites.start("mirror", *command)
+    wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
+    mirror.stop()
+
+    sites.first = sites.stack.enter_context(Swarm(sites.folder / "c", has_key=False))
+    sites.first.main = sites.second.main
+    sites.first.shoal("restore", "seed")
+    mirror = sites.start("halted", *command)
+    wait_for("the mirror halts", lambda: "--source-id" in mirror.log_end())
+    way_back, acceptance = re.search("with '(.*)', .* with (--source-id .*)", mirror.log_end()).groups()
+    mirror.stop()
+    sites.first.shoal(*way_back.split(), "--from-swarm", "standby", "docs", "docs")
+    mirror = sites.start("accepting", *command, *acceptance.split())
+    wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
+    for gateway in sites.first.start_gateway(), sites.second.start_gateway():
+        assert sites.is_denied(gateway, "docs/open")
+
+
 def test_a_mirror_may_start_before_its_source_exists(sites):
     mirror = sites.start("mirror", "sync", "--watch", "--bucket-settings", "--to-swarm", "standby", "home", "home")
     wait_for("the first pass", lambda: "whole tree" in mirror.out.read_text())
