@@ -213,6 +213,22 @@ static int replace_space(const struct load_params *params, const char *name, str
     return drop_history(params->shoal, name);
 }
 
+/* The history may have the only copy of values that were written after the snapshot, and then removed (I23). */
+static int refuse_to_drop_history(struct shoal *shoal, const char *name) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_space_stat(shoal, name);
+    const int status = shoal_space_next(op, &space);
+    const uint64_t changes = status == 0 ? space->history_changes : 0;
+    TRY(cli_end_lookup(op, status == SHOAL_ERR_VERSION ? SHOAL_ERR_NOT_FOUND : status));
+    if (changes > 0) {
+        cli_error("space %s would lose the %" PRIu64 " changes in its history, which may have newer values than the "
+                  "snapshot; read them with 'shoal kv get --at', stop its clients, and add --overwrite",
+                  name, changes);
+        return CLI_PRECONDITION;
+    }
+    return CLI_DONE;
+}
+
 static int roll_back(const struct load_params *params, struct space_rollback *rollback, struct space_surplus *surplus) {
     TRY(compare_space(params, rollback, surplus));
     if (rollback->replaced + rollback->removed > 0 && !rollback->overwrite) {
@@ -221,13 +237,17 @@ static int roll_back(const struct load_params *params, struct space_rollback *ro
                   rollback->name, rollback->replaced, rollback->removed);
         return CLI_PRECONDITION;
     }
+    if (!rollback->overwrite) {
+        TRY(refuse_to_drop_history(params->shoal, rollback->name));
+    }
     if (rollback->dry_run) {
         return CLI_DONE;
     }
     TRY(raise_era(params, rollback->name));
     const int rc = replace_space(params, rollback->name, surplus);
     if (rc != CLI_DONE) {
-        cli_error("space %s may be restored in part; run the command again before its clients start", rollback->name);
+        cli_error("space %s may be restored in part; run the command again with --overwrite before its clients start",
+                  rollback->name);
     }
     return rc;
 }

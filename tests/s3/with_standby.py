@@ -436,6 +436,20 @@ def test_a_space_rolls_back_alone(sites):
         assert b"no longer kept" in run("kv", "get", "--at", str(last), "k8s", "changed").stderr
 
 
+def test_a_restore_drops_a_history_only_on_request(sites):
+    shoal = sites.first.shoal
+    shoal("kv", "put", "app", "key", "saved")
+    shoal("backup", "--space", "app", "alone")
+    shoal("kv", "put", "app", "key", "later")
+    last = str(revision(sites.first, "app"))
+    shoal("kv", "rm", "app", "key")
+    refusal = sites.first.run("restore", "--space", "app", "alone")
+    assert (refusal.returncode, b"history" in refusal.stderr) == (4, True)
+    assert shoal("kv", "get", "--at", last, "app", "key").strip() == "later"
+    shoal("restore", "--overwrite", "--space", "app", "alone")
+    assert shoal("kv", "get", "app", "key").strip() == "saved"
+
+
 def test_a_space_moves_into_a_swarm_that_is_in_use(sites):
     sites.first.shoal("kv", "put", "k8s", "key", "saved")
     sites.first.shoal("backup", "--space", "k8s", "alone")
