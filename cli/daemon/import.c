@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/local/datadir_advice.h"
 #include "cli/term/options.h"
 #include "node/daemon/format_check.h"
 #include "cli/tree/worker_pool.h"
@@ -59,8 +60,8 @@ static bool is_importable(const char *dir) {
         cli_error("%s", message);
     } else if (found == COMPATIBILITY_CURRENT && datadir_is_node(dir)) {
         cli_error("%s is not in the format of shoal " IMPORT_RELEASE
-                  " and needs no import: start it with 'shoal node -d %s'",
-                  dir, dir);
+                  " and needs no import: start it with 'shoal node%s'",
+                  dir, DIR_OPTION(dir));
     } else if (found == COMPATIBILITY_CURRENT) {
         cli_error("%s is not a data directory: give the directory that contains identity, log/, meta/ and chunks/",
                   dir);

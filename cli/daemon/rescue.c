@@ -222,8 +222,8 @@ static int store_peer_addresses(struct rescue_run *r) {
         if (rescue_set_address(r->rescue, peer->node, peer->addr) != 0) {
             cli_error(
                 "--peer %" PRIu32 "=%s: node %" PRIu32
-                " is not another member of this swarm, so nothing was changed; 'shoal rescue -d %s' lists the members",
-                peer->node, peer->addr, peer->node, r->dir.path);
+                " is not another member of this swarm, so nothing was changed; 'shoal rescue%s' lists the members",
+                peer->node, peer->addr, peer->node, DIR_OPTION(r->dir.path));
             return ERR_NOT_FOUND;
         }
     }
@@ -368,9 +368,9 @@ static int go_alone(struct rescue_run *r) {
                    err_text(rc));
         }
     }
-    printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
+    printf("done: start the node as a new swarm with 'shoal node%s'.\n"
            "Add other machines with empty directories and new tickets. Never start their old directories again.\n",
-           r->dir.path);
+           DIR_OPTION(r->dir.path));
     return 0;
 }
 

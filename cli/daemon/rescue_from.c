@@ -13,6 +13,7 @@
 
 #include "node/daemon/datadir.h"
 #include "cli/daemon/rescue_internal.h"
+#include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
@@ -326,9 +327,9 @@ int rescue_from(const struct rescue_from_options *options) {
         uv_world_release(&r->world);
     }
     if (rc == 0) {
-        printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
+        printf("done: start the node as a new swarm with 'shoal node%s'.\n"
                "Add other machines with empty directories and new tickets. Never start the old directories again.\n",
-               r->dir.path);
+               DIR_OPTION(r->dir.path));
     }
 
     identity_release(&r->identity);

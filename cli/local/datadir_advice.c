@@ -37,11 +37,10 @@ static void explain_no_node(const char *dir, char *out, size_t size) {
                  "TICKET'; to create one, run 'shoal init%s'",
                  dir, DIR_OPTION(dir), DIR_OPTION(dir));
     } else {
-        snprintf(
-            out, size,
-            "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal invite "
-            "-d %s' and run 'shoal node%s --join TICKET'; to create another swarm, run 'shoal init%s'",
-            dir, running, nodes.dirs[0], DIR_OPTION(dir), DIR_OPTION(dir));
+        snprintf(out, size,
+                 "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal "
+                 "invite%s' and run 'shoal node%s --join TICKET'; to create another swarm, run 'shoal init%s'",
+                 dir, running, DIR_OPTION(nodes.dirs[0]), DIR_OPTION(dir), DIR_OPTION(dir));
     }
 }
 
@@ -49,9 +48,9 @@ static void explain_missing_parts(const struct parts *seen, const char *dir, cha
     if (parts_rebuildable(seen)) {
         snprintf(out, size,
                  "%s/ is missing in %s: check that all disks are mounted, or restore it. If it is lost, run 'shoal "
-                 "node -d %s --rebuild' to fetch its contents from the other nodes; what no other node has is then "
+                 "node%s --rebuild' to fetch its contents from the other nodes; what no other node has is then "
                  "lost for good",
-                 parts_env_name(seen->env[DISK_LOG] ? DISK_META : DISK_LOG), dir, dir);
+                 parts_env_name(seen->env[DISK_LOG] ? DISK_META : DISK_LOG), dir, DIR_OPTION(dir));
         return;
     }
     snprintf(out, size,

@@ -186,4 +186,5 @@ shoal status | grep -q '^scrub' || fail "the status in a pipe is brief"
 unset SHOAL_DATA
 shoal init | grep -qF "'shoal node' starts" || fail "init names the default directory"
 refused 5 "'shoal node' and" 'the default directory' shoal ls
+refused 1 "'shoal node'" 'an import of the default directory' shoal import "$HOME/.local/share/shoal"
 refused 5 "'shoal node -d" 'a variable overrides it' env SHOAL_DATA=1 shoal ls -d "$HOME/.local/share/shoal"
