@@ -1,6 +1,7 @@
 /* shoal du: shows the total size of each folder. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
@@ -240,10 +241,21 @@ static int du_execute(struct cli_args *args, struct du *du) {
     return CLI_DONE;
 }
 
+/* In du(1), -d takes a depth. */
+static void explain_depth(const struct cli_args *args) {
+    const bool is_number = args->dir_given && args->dir[strspn(args->dir, "0123456789")] == '\0';
+    if (is_number && access(args->dir, F_OK) != 0) {
+        cli_error("du: -d selects a data directory, not a depth; omit it to see one level, or use --summarize");
+    }
+}
+
 static int du_run(struct cli_args *args) {
     struct du du = {0};
     tree_options_init(&du.tree, args, PLAN_COPY);
     const int exit_code = du_execute(args, &du);
+    if (exit_code != CLI_DONE) {
+        explain_depth(args);
+    }
     shoal_close(du.stored.shoal);
     tree_options_release(&du.tree);
     return exit_code;

@@ -278,6 +278,13 @@ static const char *similar_option(const struct cli_args *args, const char *text)
     return similar;
 }
 
+static bool runs_command(const struct cli_args *args) {
+    if (strcmp(args->command->name, "put") == 0) {
+        return cli_given(args, "stdin-from");
+    }
+    return strstr(args->command->synopsis, " -- COMMAND") != NULL;
+}
+
 static int cli_bad_option(struct cli_args *args, int code) {
     const char *text = args->argv[optind - 1];
     char letter[3] = {'-', (char)optopt, '\0'};
@@ -293,10 +300,9 @@ static int cli_bad_option(struct cli_args *args, int code) {
         return cli_refuse(args, "%s: unknown option %s; %s", args->command->name, text, advice);
     }
     const char *similar = similar_option(args, text);
-    bool runs_command = strstr(args->command->synopsis, " -- COMMAND") != NULL;
     return cli_refuse(args, "%s: unknown option %s%s%s%s", args->command->name, text,
                       similar ? "; the most similar is --" : "", similar ? similar : "",
-                      runs_command ? "; put -- before a command that has options" : "");
+                      runs_command(args) ? "; put -- before a command that has options" : "");
 }
 
 static int read_row(struct cli_args *args, size_t index, void *state) {

@@ -507,6 +507,12 @@ class Habits(InDirectory):
         self.assertIn("similar is --recursive", typed("shoal put --recusrive alpha", 2))
         self.assertIn("shoal bucket rm", typed("shoal rb s3://foreign", 2))
         self.assertIn("'shoal status'", typed("shoal admin info", 2))
+        self.assertIn("shoal share", typed("shoal cp --acl x ./a.txt s3://foreign/", 2))
+        self.assertIn("not a depth", typed("shoal du -d 1 foreign", 5))
+
+    def test_dashes_are_advised_only_before_a_command(self):
+        self.assertNotIn("put --", typed("shoal cp -L ./a.txt dashes/", 2))
+        self.assertIn("put --", typed("shoal put --stdin-from dashes/a ls -L", 2))
 
     def test_du_takes_the_options_of_a_summarizing_ls(self):
         piped("shoal put a.txt summed/")
