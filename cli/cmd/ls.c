@@ -31,7 +31,9 @@ struct ls_row {
 };
 
 struct ls {
-    bool details, digest, json, versions, human, reverse, found;
+    bool details, digest, json, versions, human, reverse;
+    uint64_t found;              /* the entries of this operand, before the filters */
+    char first[NAMES_TEXT_SIZE]; /* the name of the first one */
     enum ls_order order;
     struct ls_row **rows;
     size_t row_count, row_capacity;
@@ -122,7 +124,9 @@ static void ls_print_rows(struct ls *ls) {
 static bool ls_each(void *ctx, const struct shoal_file *file) {
     struct ls *ls = ctx;
     CHECK(file->name[0] != '\0');
-    ls->found = true;
+    if (ls->found++ == 0) {
+        (void)snprintf(ls->first, sizeof(ls->first), "%s", file->name);
+    }
     if (!finding_takes(&ls->tree.filter, ls->listing.prefix, file)) {
         return true;
     }
@@ -165,11 +169,14 @@ static int ls_operand(struct ls *ls, struct cli_args *args, int operand) {
         return ls_buckets(ls, args);
     }
 
-    ls->found = false;
+    ls->found = 0;
     ls->listing.options.folders = !cli_given(args, "recursive versions") && filter_is_empty(&ls->tree.filter);
     TRY(finding_list(args, &ls->listing, ls->at_ms));
-    if (!ls->found && ls->at_ms == SNAPSHOT_NOW) {
+    if (ls->found == 0 && ls->at_ms == SNAPSHOT_NOW) {
         names_explain_empty(args, ls->prefix);
+    }
+    if (ls->found == 1 && ls->listing.options.folders) {
+        names_note_sole_entry(args, ls->prefix, ls->first);
     }
     return CLI_DONE;
 }
@@ -232,7 +239,7 @@ static int ls_execute(struct ls *ls, struct cli_args *args) {
         json_end(&ls->list);
     }
     ls_explain_r(ls, args);
-    if (args->operand_count == 0 && ls->found) {
+    if (args->operand_count == 0 && ls->found > 0) {
         names_note_other_buckets(args);
     }
     return cli_finish_output();

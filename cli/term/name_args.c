@@ -406,6 +406,14 @@ void names_note_other_buckets(const struct cli_args *args) {
     shoal_close(s);
 }
 
+void names_note_sole_entry(const struct cli_args *args, const char *prefix, const char *entry) {
+    const size_t size = strlen(prefix);
+    const bool is_that_folder = strncmp(entry, prefix, size) == 0 && strcmp(entry + size, "/") == 0;
+    if (is_that_folder && is_on_terminal()) {
+        cli_error("note: this is the folder itself; to list its files: %s", SHELL_RETRY(args, "ls", entry));
+    }
+}
+
 static void note_empty_prefix(const struct cli_args *args, const char *prefix) {
     char hint[HINT_SIZE];
     const bool has_hint = hint_for_missing(args, prefix, hint);

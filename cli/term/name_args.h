@@ -65,6 +65,8 @@ bool names_bucket_has_quota(struct shoal *s, const char *name);
 void names_explain_empty(const struct cli_args *args, const char *prefix);
 /* After a listing of bucket default on a terminal, prints a note if there are other buckets. Asks the node. */
 void names_note_other_buckets(const struct cli_args *args);
+/* On a terminal, prints a note if the only entry of a listing is the folder that `prefix` names without its slash. */
+void names_note_sole_entry(const struct cli_args *args, const char *prefix, const char *entry);
 /* Prints the error and returns CLI_NOT_FOUND. */
 int names_report_empty_folder(const struct cli_args *args, const char *folder);
 /* Reads a version into an output that starts as zeros, and refuses a second one. */

@@ -215,6 +215,13 @@ class Surprises(InDirectory):
         self.assertEqual(typed("shoal ls -R aaa-emptied/ | cat"), "")
         self.assertNotIn("aaa-emptied", typed("shoal ls"))
 
+    def test_a_folder_without_its_slash(self):
+        piped("shoal put a.txt slashless/logs/")
+        self.assertIn("logs/a.txt", follow(typed("shoal ls -l slashless/logs")))
+        self.assertEqual(piped("shoal ls slashless/logs"), ("slashless/logs/\n", ""))
+        for words in "slashless/", "slashless/lo", "-r slashless/logs":
+            self.assertNotIn("note", typed("shoal ls " + words))
+
     def test_sync_does_not_delete(self):
         self.assertIn(
             "up to date", typed("shoal sync alpha synced && shoal sync -n alpha synced")
