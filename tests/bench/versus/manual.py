@@ -12,7 +12,7 @@ from cases import CASES
 from systems import Failure
 
 DETAILS = "busiest thread", "dirtied", "/mib", "read/byte"  # rows that only the targets and a developer need
-BLOCK = re.compile(r"<!-- versus: ([a-z ]+) -->.*?<!-- end -->", re.DOTALL)
+BLOCK = re.compile(r"<!-- versus: ([a-z0-9 ]+) -->.*?<!-- end -->", re.DOTALL)
 AHEAD, BEHIND = "#2b6cb0", "#c05621"
 
 # The label, the case, the row and Shoal's column. More is better in a row that ends with "/s".
@@ -124,7 +124,7 @@ def write(page: Path, samples: report.Samples, flags: str, versions: dict[str, s
         programs = ", ".join(dict.fromkeys(versions[name] for name in systems))
         caption = f"`versus --cases {','.join(cases)} {flags}`, with {programs}:\n"
         if not is_page_machine:
-            caption = f"These figures are from another machine. {machine}\n{caption}"
+            caption = f"{machine.replace('The machine', 'The machine of this run', 1)}\n{caption}"
         tables = [report.case_table(samples, case, DETAILS) for case in cases]
         return "\n".join([f"<!-- versus: {block[1]} -->", caption, *tables, "<!-- end -->"])
 
