@@ -41,7 +41,7 @@ void runs_init(struct chunk_runs *r, const struct chunks_params *params);
 /* Starts no more chunks. Members can then leave without the clock, which is gone when the node is freed. */
 void runs_stop(struct chunk_runs *r);
 void runs_join(struct chunk_runs *r, struct run_member *m);
-/* For a proposal that nothing waits for. It shares the syncs of the next run, and does not count as one of its chunks. */
+/* For a proposal that nothing waits for. It shares the syncs of the next run, without counting as a chunk. */
 void runs_ride(struct chunk_runs *r, struct run_member *m);
 void runs_leave(struct chunk_runs *r, struct run_member *m);
 /* Starts the waiting chunks at the end of this turn. */
