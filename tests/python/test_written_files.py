@@ -14,7 +14,7 @@ import zipfile
 from unittest import mock
 
 import shoal
-from common import Case
+from common import Case, remote_credentials
 
 KEPT = []  # wrappers that outlive their block
 
@@ -241,6 +241,21 @@ class WrittenFiles(Case):
         self.assertRaises(TypeError, file.write, "text")
         self.assertRaisesRegex(shoal.ShoalError, "not stored", file.close)
         self.assert_holds(b"old")
+
+    def test_close_reports_the_refusal_that_a_flush_has_met(self):
+        reader = self.enterContext(shoal.connect(credentials=remote_credentials("--allow", "read")))
+
+        def is_refused(file):
+            try:
+                file.flush()
+            except PermissionError:
+                return True
+            return False
+
+        with contextlib.suppress(PermissionError):  # The refusal may arrive as early as the open.
+            file = reader.open(self.file, "wb")
+            self.wait_for(lambda: is_refused(file))
+            self.assertRaises(PermissionError, file.close)
 
     def test_file_written_while_an_exception_is_handled(self):
         def report(*_):

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 from . import _abi, _convert
 from ._handle import Handle, Operation
 from ._wrappers import Wrappers
-from .errors import ClosedError, InvalidError
+from .errors import ClosedError, InvalidError, ShoalError
 from .file_info import FileInfo, copy_info, reporting_existence, take_info
 
 if TYPE_CHECKING:
@@ -122,6 +122,8 @@ class Writer(io.BufferedIOBase):
         self._handle.check()
         if self._wrappers.lost_data:
             self._fail("the garbage collector closed a wrapper, which can lose buffered data")
+        if isinstance(self._write_error, ShoalError):
+            raise self._write_error  # TextIOWrapper closes after a failed flush, where sys.exception() is not set
         if self._write_error and self._write_error is sys.exception():
             raise self._write_error  # a wrapper's last write must not hide the cause
         if self._failure:
