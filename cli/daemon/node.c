@@ -205,7 +205,9 @@ static int host_check_dir(struct host *h, enum parts_aim aim) {
     struct parts seen;
     char why[CLI_DIR_MAX + NODE_LINE_MAX];
     datadir_find_parts(&h->dir, &seen);
-    if (h->options.rebuild && parts_rebuildable(&seen)) {
+    if (h->options.rebuild && parts_judge(&seen, aim) == PARTS_UNMOUNTED) {
+        seen.has_bare_chunks = false; /* its disk was replaced */
+    } else if (h->options.rebuild && parts_rebuildable(&seen)) {
         if (datadir_mark_store_lost(&h->dir, seen.env[DISK_LOG] ? DISK_META : DISK_LOG) != 0) {
             cli_error("%s", h->dir.error);
             return ERR_IO;

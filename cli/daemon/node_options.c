@@ -284,7 +284,7 @@ const struct cli_option node_option_table[] = {
     {"swarm-secret-file", 0, "FILE",
      "Read the secret that the --peers share from FILE: 64 digits from 'openssl rand -hex 32'.",
      SETTING(enrol_read_swarm_secret_file, ROW_SECRET_PATH)},
-    {"rebuild", 0, NULL, "Recreate a lost log/ or meta/ in DIR from the other nodes.",
+    {"rebuild", 0, NULL, "Recreate a lost log/ or meta/ in DIR, or refill an empty chunks/, from the other nodes.",
      SETTING(read_rebuild, ROW_NOT_IN_FILE)},
     {"name", 0, "NAME", "Name the node at its first start (default: the host name).", SETTING(read_name, 0)},
     {"zone", 0, "ZONE",

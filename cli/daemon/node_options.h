@@ -22,7 +22,7 @@ struct node_options {
     char host[MEMBER_HOST_SIZE];      /* "": derive it from the machine id */
     uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
     bool hold_upgrade;
-    bool rebuild;          /* a missing log/ or meta/ is lost, and not on an unmounted disk */
+    bool rebuild;          /* a missing or empty store is lost, and not on an unmounted disk */
     uint64_t out_after_ms; /* 0: never */
     bool lease_reads;
     bool no_discovery;

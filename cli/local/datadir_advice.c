@@ -110,6 +110,13 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
     case PARTS_INCOMPLETE:
         explain_missing_parts(seen, dir, out, size);
         break;
+    case PARTS_UNMOUNTED:
+        snprintf(
+            out, size,
+            "chunks/ is empty in %s: mount its disk. If the disk was replaced, run 'shoal node -d %s --rebuild' to "
+            "fetch its contents from the other nodes",
+            dir, dir);
+        break;
     case PARTS_UNFOUNDED:
         explain_unfounded(dir, out, size);
         break;

@@ -74,6 +74,25 @@ static bool datadir_has(const struct datadir *d, const char *name) {
     return faccessat(d->fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
+/* A new file system or home directory has lost+found or hidden files, and still counts as empty. */
+static bool counts_as_content(const char *name) {
+    return name[0] != '.' && strcmp(name, "lost+found") != 0;
+}
+
+static bool is_empty_directory(const struct datadir *d, const char *name) {
+    DIR *list = open_listing(d->fd, name, 0);
+    if (!list) {
+        return false;
+    }
+    const struct dirent *entry = readdir(list);
+    while (entry && !counts_as_content(entry->d_name)) {
+        entry = readdir(list);
+    }
+    const bool is_empty = entry == NULL;
+    closedir(list);
+    return is_empty;
+}
+
 void datadir_find_parts(const struct datadir *d, struct parts *out) {
     *out = (struct parts){.key = PARTS_KEY_NONE};
     for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
@@ -87,6 +106,7 @@ void datadir_find_parts(const struct datadir *d, struct parts *out) {
         snprintf(file, sizeof(file), "%s/" STORE_DATA_NAME, parts_env_name((enum disk_env)env));
         out->env[env] = datadir_has(d, file);
     }
+    out->has_bare_chunks = is_empty_directory(d, parts_env_name(DISK_CHUNKS));
     if (parts_rebuildable(out)) {
         enum disk_env missing = out->env[DISK_LOG] ? DISK_META : DISK_LOG;
         char path[PATH_MAX + ENTRY_MAX];
@@ -134,9 +154,14 @@ static bool is_of_a_node(const struct datadir *d) {
     return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || has_node_lock_file(d);
 }
 
-/* A new file system or home directory has lost+found or hidden files, and still counts as empty. */
-static bool counts_as_content(const char *name) {
-    return name[0] != '.' && strcmp(name, "lost+found") != 0;
+/* The disk of a store may be mounted or linked before the node exists. */
+static bool is_unrelated(const struct datadir *d, const char *name) {
+    for (int env = 0; env < DISK_ENVS; env++) {
+        if (strcmp(name, parts_env_name((enum disk_env)env)) == 0) {
+            return !is_empty_directory(d, name);
+        }
+    }
+    return counts_as_content(name);
 }
 
 /* Refuses a directory with unrelated files, such as a source tree, that was probably given by mistake. */
@@ -150,7 +175,7 @@ static int datadir_refuse_foreign(struct datadir *d) {
     }
 
     const struct dirent *entry = readdir(list);
-    while (entry && !counts_as_content(entry->d_name)) {
+    while (entry && !is_unrelated(d, entry->d_name)) {
         entry = readdir(list);
     }
     int rc = 0;
@@ -301,7 +326,8 @@ static int datadir_check_links(struct datadir *d) {
         char target[NAME_MAX + 1] = "";
         if (readlinkat(d->fd, name, target, sizeof(target) - 1) > 0 && faccessat(d->fd, name, F_OK, 0) != 0) {
             return datadir_fail(d, ERR_IO,
-                                "%s/%s is a link to %s: %s; mount its disk, or remove the link if the disk is lost",
+                                "%s/%s is a link to %s: %s; mount its disk. If the disk was replaced, create that "
+                                "directory and start the node once with --rebuild",
                                 d->path, name, target, strerror(errno));
         }
     }
@@ -516,11 +542,11 @@ int datadir_finish(struct datadir *d, enum parts_key key) {
 }
 
 /*
- * Removes a directory with up to `depth` levels of subdirectories; a store is created in such a subdirectory. A mount
- * point cannot be removed, and is only emptied.
+ * Removes a store, or a subdirectory in which it was being created. A store that is a mount point or a link to another
+ * disk is only emptied.
  */
-static int remove_directory(int parent, const char *name, int depth) {
-    DIR *list = open_listing(parent, name, O_NOFOLLOW);
+static int remove_directory(int parent, const char *name, bool is_store) {
+    DIR *list = open_listing(parent, name, is_store ? 0 : O_NOFOLLOW);
     if (!list) {
         return errno == ENOENT ? 0 : -1;
     }
@@ -528,17 +554,17 @@ static int remove_directory(int parent, const char *name, int depth) {
     int failed = 0;
     for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
         bool self = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
-        if (self) {
+        if (self || strcmp(entry->d_name, "lost+found") == 0) {
             continue;
         }
         if (unlinkat(dirfd(list), entry->d_name, 0) == 0) {
             continue;
         }
-        if (errno != EISDIR || depth == 0) {
+        if (errno != EISDIR || !is_store) {
             failed = -1;
             continue;
         }
-        if (remove_directory(dirfd(list), entry->d_name, depth - 1) != 0) {
+        if (remove_directory(dirfd(list), entry->d_name, false) != 0) {
             failed = -1;
         }
     }
@@ -547,7 +573,7 @@ static int remove_directory(int parent, const char *name, int depth) {
     if (failed != 0) {
         return failed;
     }
-    if (unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != EBUSY) {
+    if (unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != EBUSY && errno != ENOTDIR) {
         return -1;
     }
     return 0;
@@ -569,7 +595,7 @@ int datadir_clear(struct datadir *d) {
     CHECK(d->fd >= 0 && d->lock_fd >= 0 && !datadir_has(d, parts_key_name(PARTS_KEY_WHOLE)));
     for (int env = 0; env < DISK_ENVS; env++) {
         const char *name = parts_env_name((enum disk_env)env);
-        if (remove_directory(d->fd, name, 1) != 0) {
+        if (remove_directory(d->fd, name, true) != 0) {
             return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, name, strerror(errno));
         }
     }

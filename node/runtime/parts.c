@@ -52,10 +52,13 @@ static enum parts_verdict judge_whole(const struct parts *seen, enum parts_aim a
     if (aim == PARTS_FOUND) {
         return PARTS_TAKEN;
     }
-    if (seen->env[DISK_LOG] && seen->env[DISK_META]) {
-        return PARTS_OPEN;
+    if (!seen->env[DISK_LOG] || !seen->env[DISK_META]) {
+        return PARTS_INCOMPLETE;
     }
-    return PARTS_INCOMPLETE;
+    if (seen->has_bare_chunks) {
+        return PARTS_UNMOUNTED;
+    }
+    return PARTS_OPEN;
 }
 
 bool parts_rebuildable(const struct parts *seen) {

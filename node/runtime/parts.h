@@ -26,6 +26,7 @@ enum parts_key { PARTS_KEY_NONE, PARTS_KEY_FOUNDING, PARTS_KEY_JOINING, PARTS_KE
 struct parts {
     enum parts_key key; /* if several exist, the last in enum order */
     bool env[DISK_ENVS];
+    bool has_bare_chunks; /* chunks/ is an empty directory, as the mount point of an unmounted disk is */
 };
 
 enum parts_aim { PARTS_FOUND, PARTS_JOIN, PARTS_START, PARTS_AIMS };
@@ -38,6 +39,7 @@ enum parts_verdict {
     PARTS_NOTHING,    /* start: there is no node */
     PARTS_NO_KEY,     /* there are stores, but no key */
     PARTS_INCOMPLETE, /* the log or the state is missing */
+    PARTS_UNMOUNTED,  /* the disk of the chunks is not mounted, or was replaced */
     PARTS_UNFOUNDED,  /* start: founding was interrupted */
     PARTS_UNJOINED,   /* start: joining was interrupted */
     PARTS_TAKEN       /* found: the directory already holds a node */
@@ -53,6 +55,7 @@ enum parts_verdict {
  *   joining    all              TAKEN    OPEN     UNJOINED
  *   joining    not all          TAKEN    REMAKE   UNJOINED
  *   whole      log and meta     TAKEN    OPEN     OPEN        missing chunks are fetched from other nodes
+ *   whole      bare chunks/     TAKEN    UNMOUNTED, for both     refilling it would fill another disk
  *   whole      not both         TAKEN    LACKING  LACKING
  */
 enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim);

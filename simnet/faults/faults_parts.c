@@ -25,12 +25,13 @@ static const struct {
     unsigned envs;
     bool key;
     bool older;   /* The store is replaced by an older copy, instead of removed. */
-    bool emptied; /* The store exists, but reports that it has lost everything. */
+    bool emptied; /* The store exists, but has lost everything. For chunks, only its directory exists. */
 } cases[] = {
     {"log/ is missing", LOG, false, false, false},
     {"meta/ is missing", META, false, false, false},
     {"chunks/ is missing", CHUNKS, false, false, false},
     {"chunks/ is missing", CHUNKS, false, false, false},
+    {"chunks/ is not mounted", CHUNKS, false, false, true},
     {"all but the key is missing", LOG | META | CHUNKS, false, false, false},
     {"the key is missing", 0, true, false, false},
     {"its disk is not mounted", LOG | META | CHUNKS, true, false, false},
@@ -126,6 +127,8 @@ static void take(struct plan_fault *f, size_t which) {
     f->held = sim_disk_copy(node_of(f)->host);
     if (cases[which].older) {
         swarm_mix(w, f->host, f->older, cases[which].envs);
+    } else if (cases[which].emptied && cases[which].envs == CHUNKS) {
+        swarm_unmount_chunks(w, f->host);
     } else if (cases[which].emptied) {
         swarm_empty_store(w, f->host, cases[which].envs == LOG ? DISK_LOG : DISK_META);
     } else {

@@ -73,7 +73,11 @@ static void until_back(struct script *s, unsigned envs, bool key) {
     fixture_crash(d, 2, SIM_CRASH_POWER);
     struct sim_copy *held = fixture_copy(d, 2);
     if (!s->failed) {
-        swarm_remove_parts(&d->stage.swarm, 2, envs, key);
+        if (envs == 1u << DISK_CHUNKS) {
+            swarm_unmount_chunks(&d->stage.swarm, 2);
+        } else {
+            swarm_remove_parts(&d->stage.swarm, 2, envs, key);
+        }
         must_not_start(d, 2);
         get_files(d, 1);
         script_expect(s, fixture_put(d, 3, "meanwhile", CHUNKY) == 0, "the other nodes cannot store a file");
@@ -89,6 +93,10 @@ static void until_back(struct script *s, unsigned envs, bool key) {
 
 void scenario_not_mounted(struct script *s) {
     until_back(s, SIM_ENVS_ALL, true);
+}
+
+void scenario_chunks_not_mounted(struct script *s) {
+    until_back(s, 1u << DISK_CHUNKS, false);
 }
 
 void scenario_log_missing(struct script *s) {

@@ -355,6 +355,7 @@
     X(clean_incarnation, "clean-incarnation", "I9, the member that saw a rolled-back node's last writes returns late") \
     X(clock_jump, "clock-jump", "wall clocks that jump by hours and days")                                             \
     X(not_mounted, "not-mounted", "I11, a node is started repeatedly while its disk is not mounted")                   \
+    X(chunks_not_mounted, "chunks-not-mounted", "I11, a node does not refill the mount point of its chunks")           \
     X(log_missing, "log-missing", "I11, a directory lacks its log until it is restored")                               \
     X(state_missing, "state-missing", "I11, a directory without its state")                                            \
     X(journal_emptied, "journal-emptied", "a journal that has lost every record is rebuilt")                           \

@@ -291,7 +291,7 @@ static enum parts_aim aim_of(const struct swarm_node *n) {
 }
 
 static void see_parts(struct swarm_node *n, struct parts *out) {
-    *out = (struct parts){.key = n->key};
+    *out = (struct parts){.key = n->key, .has_bare_chunks = n->has_bare_chunks};
     for (int env = 0; env < DISK_ENVS; env++) {
         out->env[env] = sim_disk_holds(n->host, (enum disk_env)env);
     }
@@ -491,7 +491,7 @@ void swarm_wipe_host(struct swarm *w, uint32_t number) {
     n->protocol_required = 0;
     n->removed = false;
     n->key = PARTS_KEY_NONE;
-    n->unfit = false;
+    n->unfit = n->has_bare_chunks = false;
     n->belongs = n->left = n->leaving = n->newcomer = false;
 }
 
@@ -583,6 +583,13 @@ void swarm_remove_parts(struct swarm *w, uint32_t number, unsigned envs, bool ke
     }
 }
 
+void swarm_unmount_chunks(struct swarm *w, uint32_t number) {
+    struct swarm_node *n = swarm_node(w, number);
+    sim_disk_lose(n->host, DISK_CHUNKS);
+    n->unfit = n->has_bare_chunks = true;
+    n->refused = 0;
+}
+
 void swarm_mix(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs) {
     struct swarm_node *n = swarm_node(w, number);
     sim_disk_restore(n->host, copy, envs);
@@ -594,7 +601,7 @@ void swarm_restore_parts(struct swarm *w, uint32_t number, const struct sim_copy
     struct swarm_node *n = swarm_node(w, number);
     sim_disk_restore(n->host, copy, SIM_ENVS_ALL);
     n->key = PARTS_KEY_WHOLE;
-    n->unfit = false;
+    n->unfit = n->has_bare_chunks = false;
 }
 
 void swarm_release(struct swarm *w) {

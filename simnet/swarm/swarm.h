@@ -52,6 +52,7 @@ struct swarm_node {
     int exit_status;                    /* The error with which the node last failed, or 0. */
     bool excused;                       /* A fault was injected that may make it exit. */
     bool unfit;                         /* Its directory is incomplete or mixed, so it must refuse to start. */
+    bool has_bare_chunks;               /* The disk of its chunks is not mounted. */
     uint32_t refused;                   /* Starts refused since it became unfit. */
     bool left;                          /* No longer a member: it exits at every start, and is not audited. */
     bool belongs;                       /* It has been started with this identity, and may be restarted. */
@@ -188,9 +189,11 @@ bool swarm_has_clones(const struct swarm *w);
  * its state or its key, the node must refuse to start.
  */
 void swarm_remove_parts(struct swarm *w, uint32_t number, unsigned envs, bool key);
+/* Leaves only the mount point of the chunks, so that the node must refuse to start. */
+void swarm_unmount_chunks(struct swarm *w, uint32_t number);
 /* Replaces some environments with those of an older copy, so that the node must refuse to start. */
 void swarm_mix(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
-/* Undoes swarm_remove_parts or swarm_mix, from a copy taken when the host went down. */
+/* Undoes one of the three functions above, from a copy taken when the host went down. */
 void swarm_restore_parts(struct swarm *w, uint32_t number, const struct sim_copy *copy);
 /* Makes the next start of a host that is down rescue it as the only member. */
 void swarm_go_alone(struct swarm *w, uint32_t number);

@@ -1,0 +1,77 @@
+#!/bin/sh
+# A node whose chunks have a file system of their own.
+# shellcheck shell=dash
+# shellcheck source=tests/e2e/isolated.sh
+. "$(dirname "$0")/isolated.sh"
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+mounts=
+mount_new() { # DIRECTORY SIZE
+    mkdir -p "$1"
+    mount -t tmpfs -o "size=$2,mode=700" tmpfs "$1" || skip 'no file system can be mounted'
+    mounts="$1 $mounts"
+}
+at_end() {
+    local dir
+    for dir in $mounts; do
+        umount "$dir" 2>/dev/null
+    done
+}
+
+shows() { # N FILTER: the filter is true of node N's status
+    [ "$(status_json "$1" "$2")" = true ]
+}
+
+# --- mounted or linked before the node exists -------------------------------------------------------------------------
+
+mount_new "$work/1" 200m
+mount_new "$work/1/chunks" 1g
+mkdir "$work/1/chunks/lost+found"
+found 1 --arcs 4
+shows 1 '.members[0].capacity == 1073741824' || fail "the capacity is not that of the chunks' disk"
+[ -d "$work/1/chunks/lost+found" ] || fail "lost+found is gone"
+
+mkdir -p "$work/2/chunks" "$work/disk"
+touch "$work/2/chunks/notes"
+refused 1 "holds other files \('chunks'\)" "a chunks/ with other files" shoal 2 init
+rm -r "$work/2/chunks"
+ln -s "$work/disk" "$work/2/chunks"
+shoal 2 init --arcs 1 >/dev/null || fail "init refuses a linked chunks/"
+mv "$work/2/identity" "$work/2/identity.founding"
+join 2 1
+[ -s "$work/disk/data.mdb" ] || fail "the link does not survive an interrupted founding"
+join 3 1
+await_healthy 1 3
+random_file "$work/file" 2500000
+put 1 "$work/file" file >/dev/null || fail "a put fails"
+ok "nodes are created with a mounted and with a linked chunks/"
+
+# --- not mounted, and replaced ----------------------------------------------------------------------------------------
+
+stop_node 1
+umount "$work/1/chunks"
+refused 78 'chunks/ is empty .*mount its disk.*--rebuild' "a bare mount point" \
+    shoal 1 node --service --listen 127.0.0.1:0
+refused 1 'chunks/ is empty' "nor does a rescue use it" shoal 1 rescue --repair
+[ -z "$(ls -A "$work/1/chunks")" ] || fail "the mount point was written to"
+
+mount_new "$work/1/chunks" 1g
+start 1 --rebuild
+wait_for 60 "the new disk is filled" grep -q 'chunks/ is restored' "$work/1.log"
+[ "$(du -sk "$work/1/chunks" | cut -f 1)" -gt 2400 ] || fail "the new disk lacks the file"
+stop_node 1
+start 1
+await_healthy 1 3
+wait_for 20 "the status is ok" says 1 0 '^ok'
+ok "--rebuild fills a replaced disk"
+
+stop_node 2
+rm -r "$work/disk"
+refused 1 'is a link to .*create that directory.*--rebuild' "a link to an unmounted disk" \
+    shoal 2 node --listen 127.0.0.1:0
+mkdir "$work/disk"
+start 2 --rebuild
+wait_for 60 "the linked disk is filled" grep -q 'chunks/ is restored' "$work/2.log"
+await_healthy 1 3
+ok "and a replaced disk behind a link"
