@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/store/chunks.h"
+#include "node/store/store.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define RESERVE (256 * MIB)
@@ -35,6 +36,7 @@
 /* The log environment maps only its LMDB rows, and not the journal. */
 #define MAP_LOGS ((uint64_t)1 << 30)
 #define MAP_SLACK_MAX (512 * MIB)
+#define MAPPED_CHUNK_FILES 16
 /* Shares of a limited address space, in sixteenths. */
 #define CUT_PARTS 16
 #define CUT_LOGS 1
@@ -152,20 +154,18 @@ static uint64_t space_available(const struct disk_usage *usage, enum disk_use us
 
 static uint64_t map_wanted(uint64_t capacity, enum disk_use use) {
     uint64_t bytes = capacity + capacity / 4 + MIN(capacity, MAP_SLACK_MAX);
-    if (use == DISK_USE_LOGS) {
-        return MIN(bytes, MAP_LOGS);
-    }
-    return bytes;
+    return MIN(bytes, use == DISK_USE_LOGS ? MAP_LOGS : DISK_BUDGET_MAP_MAX);
 }
 
 void disk_budget_maps(uint64_t capacity, uint64_t address_bytes, struct disk_budget_maps *out) {
     CHECK(capacity <= UINT64_MAX / 8);
-    uint64_t all = 0;
+    const uint64_t chunks = map_wanted(capacity, DISK_USE_CHUNKS);
+    out->wanted_bytes = chunks / STORE_INDEX_MAP_SHARE + MAPPED_CHUNK_FILES * MIN(chunks, DISK_BUDGET_CHUNK_FILE);
     for (enum disk_use use = 0; use < DISK_USES; use++) {
         out->bytes[use] = map_wanted(capacity, use);
-        all += out->bytes[use];
+        out->wanted_bytes += out->bytes[use];
     }
-    out->cut = all > address_bytes;
+    out->cut = out->wanted_bytes > address_bytes;
     if (out->cut) {
         uint64_t part = address_bytes / CUT_PARTS;
         out->bytes[DISK_USE_LOGS] = MIN(out->bytes[DISK_USE_LOGS], part * CUT_LOGS);

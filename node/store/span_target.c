@@ -131,8 +131,11 @@ static unsigned files_allowed(const struct span_store *s) {
 
 uint64_t store_span_limit_bytes(const struct store *base) {
     const struct span_store *s = (const struct span_store *)base;
-    if (atomic_load(&s->allowed) == SPAN_INDEXED || s->options.file_limit >= s->options.map_size) {
+    if (atomic_load(&s->allowed) == SPAN_INDEXED) {
         return 0;
+    }
+    if (s->options.file_limit >= s->options.map_size) {
+        return disk_budget_map_holds(s->options.map_size);
     }
     return files_allowed(s) * usable_bytes(s) - atomic_load(&s->unusable_bytes);
 }

@@ -73,7 +73,7 @@ enum span_layout {
 /* Allows a layout that older releases cannot read. One thread besides the writer may call this and the next function.
  */
 void store_span_allow(struct store *base, enum span_layout layout);
-/* The bytes that the file size limit lets the store hold now; 0 if it does not limit them. */
+/* The bytes that the file size limit and the map let a store without an index hold now; 0 if it may have one. */
 uint64_t store_span_limit_bytes(const struct store *base);
 /*
  * Takes one step of indexing and compaction, with the rules and results of store_reclaim(). ERR_CORRUPT also if a

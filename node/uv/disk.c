@@ -20,8 +20,6 @@
 #define CHECK_STATE_MS 1000
 #define CHECK_STATE_READS 2048
 #define CHECK_RETRY_MS 20
-#define CHUNK_FILE_BYTES ((uint64_t)4 << 30)
-#define MAPPED_FILES_MIN 16
 #define CUT_FILE_SHARE 16            /* of a limited address space, for one chunk file */
 #define IDLE_FILES_MAX 128           /* chunk files that stay open */
 #define IDLE_FILES_SHARE 64          /* of the descriptors; node/daemon/descriptors.c reserves them */
@@ -59,22 +57,15 @@ const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env)
 
 /* The bytes that a store may hold because of the address space and the file size limit; 0: neither limits it. */
 static uint64_t most_bytes(const struct disk *d, enum disk_env env) {
-    uint64_t mapped = 0, in_files;
-    if (d->maps.cut) {
-        mapped = disk_budget_map_holds(d->maps.bytes[use_of(env)]);
+    const uint64_t mapped = disk_budget_map_holds(d->maps.bytes[use_of(env)]);
+    if (env != DISK_CHUNKS) {
+        return MIN(mapped, disk_budget_file_holds(d->writers[env].file_limit));
     }
-    if (env == DISK_CHUNKS) {
-        in_files = store_span_limit_bytes(d->stores[env]);
-    } else {
-        in_files = disk_budget_file_holds(d->writers[env].file_limit);
-    }
-    if (mapped == 0) {
+    const uint64_t in_files = store_span_limit_bytes(d->stores[env]);
+    if (!d->maps.cut) {
         return in_files;
     }
-    if (in_files == 0) {
-        return mapped;
-    }
-    return MIN(mapped, in_files);
+    return in_files > 0 ? MIN(mapped, in_files) : mapped;
 }
 
 /* Valid only for the use of `env`, because each store may have a file system of its own. */
@@ -113,7 +104,10 @@ uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     uint64_t whole = atomic_load(&w->total_bytes), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);
     uint64_t capacity = disk_budget_capacity(allowed_bytes, whole);
     most = MAX(most, w->capacity); /* most_bytes() covers maps that were cut */
-    if (whole > 0) {               /* otherwise the directory could not be examined */
+    if (d->maps.bytes[DISK_USE_CHUNKS] == DISK_BUDGET_MAP_MAX) {
+        most = capacity; /* a restart would map no more */
+    }
+    if (whole > 0) { /* otherwise the directory could not be examined */
         d->outgrown = capacity > most && !d->maps.cut;
         d->capacity = MIN(capacity, most);
     }
@@ -130,7 +124,7 @@ void disk_allow_chunk_files(struct disk *d) {
 
 /* If address space is short, the map of the first file has taken all of it. */
 void disk_allow_chunk_index(struct disk *d) {
-    if (d->maps_more_files) {
+    if (!d->maps.cut) {
         store_span_allow(d->stores[DISK_CHUNKS], SPAN_INDEXED);
     }
 }
@@ -340,14 +334,10 @@ static void on_async(uv_async_t *async) {
 
 /* ---- opening ---- */
 
-/* Sizes the maps for a capacity, and returns their sum. */
+/* Sizes the maps for a capacity, and returns the address space that it needs. */
 static uint64_t plan_maps(struct disk *d, uint64_t capacity) {
-    uint64_t wanted = 0;
     disk_budget_maps(capacity, UINT64_MAX, &d->maps);
-    for (size_t use = 0; use < DISK_USES; use++) {
-        wanted += d->maps.bytes[use];
-    }
-    return wanted;
+    return d->maps.wanted_bytes;
 }
 
 /* LMDB cannot resize a map while it has readers. The maps therefore cover the capacity `grown` if that is cheap. */
@@ -413,10 +403,10 @@ static void set_chunk_options(const struct disk *d, struct store_options *option
     options->timeout_ms = CHECK_CHUNKS_MS;
     options->free_bytes = free_above_reserve;
     options->owner = d;
-    options->file_bytes = MIN(options->map_size, CHUNK_FILE_BYTES);
+    options->file_bytes = MIN(options->map_size, DISK_BUDGET_CHUNK_FILE);
     options->idle_files_max = (unsigned)MIN(descriptors / IDLE_FILES_SHARE, IDLE_FILES_MAX);
     if (d->maps.cut) {
-        options->file_bytes = MIN(options->map_size / CUT_FILE_SHARE, CHUNK_FILE_BYTES);
+        options->file_bytes = MIN(options->map_size / CUT_FILE_SHARE, DISK_BUDGET_CHUNK_FILE);
         options->idle_files_max = 0;
     }
 }
@@ -563,12 +553,6 @@ void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) 
     directory_fingerprint(log, out);
 }
 
-static bool can_map_more_files(const struct disk *d) {
-    const uint64_t map_bytes = d->maps.bytes[DISK_USE_CHUNKS];
-    const uint64_t wanted = map_bytes / STORE_INDEX_MAP_SHARE + MAPPED_FILES_MIN * MIN(map_bytes, CHUNK_FILE_BYTES);
-    return !d->maps.cut && address_space(wanted) == wanted;
-}
-
 /* After an error, the caller runs shut_down(). */
 static int start_up(struct disk *d, const struct uv_disk_options *options, uint64_t total_bytes) {
     int rc = locate_stores(d);
@@ -582,7 +566,6 @@ static int start_up(struct disk *d, const struct uv_disk_options *options, uint6
     }
     TRY(share_address_space(d, grown));
     TRY(open_stores(d, options));
-    d->maps_more_files = can_map_more_files(d);
     return start_threads(d, options);
 }
 

@@ -124,7 +124,6 @@ struct disk {
     bool outgrown;        /* the maps limit the capacity */
     uint64_t file_system; /* see struct disk_space */
     struct disk_budget_maps maps;
-    bool maps_more_files; /* the address space also fits an index and further files of chunks */
     struct store *stores[DISK_ENVS];
     bool read_only[DISK_ENVS];
     bool waits_for_space, checks_in_background;

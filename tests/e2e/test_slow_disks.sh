@@ -75,3 +75,24 @@ start 2 --rebuild
 wait_for 60 "the linked disk is filled" grep -q 'chunks/ is restored' "$work/2.log"
 await_healthy 1 3
 ok "and a replaced disk behind a link"
+
+# --- a huge volume ----------------------------------------------------------------------------------------------------
+
+# Many free pages make a node begin a second file of chunks.
+has_second_file() {
+    random_file "$work/large" 24000000
+    put huge "$work/large" large >/dev/null && shoal huge rm --now large && [ -d "$work/huge/chunks/index" ]
+}
+
+if [ -z "${SANITIZE:-}" ]; then # a sanitizer takes most of the address space
+    mount_new "$work/huge" 200t
+    found huge --arcs 1 --replicas 1
+    wait_for 20 "all of 200 TiB is usable" shows huge '.usable > 199 * pow(2; 40)'
+    wait_for 60 "the chunks get a second file" has_second_file
+    stop_node huge
+    start huge
+    put huge "$work/file" file >/dev/null || fail "a put fails after the restart"
+    must_be_same huge file "$work/file"
+    ! grep 'address space' "$work/huge.log" || fail "the address space limits the node"
+    ok "a node uses all of a huge volume, in several files"
+fi

@@ -161,7 +161,7 @@ static uint64_t sum(const struct disk_budget_maps *m) {
 
 TEST(maps_hold_the_capacity_where_there_is_address_space) {
     struct disk_budget_maps m;
-    for (uint64_t capacity = 16 * MIB; capacity < 40 * 1024 * GIB; capacity *= 2) {
+    for (uint64_t capacity = 16 * MIB; capacity < 25 * 1024 * GIB; capacity *= 2) {
         disk_budget_maps(capacity, (uint64_t)1 << 47, &m);
         assert_false(m.cut);
         assert_true(disk_budget_map_holds(m.bytes[DISK_USE_NAMES]) >= capacity);
@@ -169,10 +169,19 @@ TEST(maps_hold_the_capacity_where_there_is_address_space) {
     }
 }
 
-/* 256 GB in a 39-bit address space, 60 TB in a 47-bit one, and 10 GiB under small limits. */
+TEST(a_huge_volume_needs_no_more_address_space) {
+    const uint64_t largest_range = 80 * 1024 * GIB; /* that is free in a process with 47 address bits */
+    struct disk_budget_maps m;
+    for (uint64_t capacity = 40 * 1024 * GIB; capacity < 8192 * 1024 * GIB; capacity *= 5) {
+        disk_budget_maps(capacity, largest_range, &m);
+        assert_false(m.cut);
+    }
+}
+
+/* 256 GB in a 39-bit address space, 60 TB in a 46-bit one, and 10 GiB under small limits. */
 TEST(maps_are_cut_to_the_available_address_space) {
     const uint64_t capacities[] = {238 * GIB, 60 * 1024 * GIB, 10 * GIB, 10 * GIB};
-    const uint64_t spaces[] = {255 * GIB, 127 * 1024 * GIB, 2 * GIB, DISK_BUDGET_MAPS_MIN};
+    const uint64_t spaces[] = {255 * GIB, 63 * 1024 * GIB, 2 * GIB, DISK_BUDGET_MAPS_MIN};
     for (size_t i = 0; i < 4; i++) {
         struct disk_budget_maps m;
         disk_budget_maps(capacities[i], spaces[i], &m);
