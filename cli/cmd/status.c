@@ -196,7 +196,7 @@ static const struct cli_option options[] = {
      "one, ...], damage: {state, chunks, journal, replicas, local: {found, mended}}, coded: {chunks, bytes}, usable, "
      "members: [{node, name, id, addr, zone, state, alive, capacity, leaders, replicas, clock_off, used, disk, "
      "clock_ms, damage: {found, mended}, silent_ms, out_ms, maintenance_ms, scrub: {running, done, rows, chunks, "
-     "damaged, last}, host, role, usable}]}.",
+     "damaged, last}, host, role, usable, metadata_size, metadata_free}]}.",
      CLI_FLAG(struct status_run, json)},
     {0}};
 
@@ -232,6 +232,8 @@ const struct cli_command command_status = {
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
         "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones,\n"
-        "omitted, small, away, absences, witness and idle. host, usable and tolerance are null if unknown.\n",
+        "omitted, small, away, absences, witness, idle and metadata.\n"
+        "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
+        "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,
 };

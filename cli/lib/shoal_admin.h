@@ -72,6 +72,8 @@ struct shoal_node {
     uint64_t usable;  /* the bytes of file data that still fit on it, or SHOAL_USABLE_UNKNOWN */
     const char *role; /* "steady", "part-time" or "witness"; NULL without `with_health` */
     bool is_needed;   /* the swarm would not survive its loss */
+    /* The file system of its logs and names, in bytes. Both are 0 if that is unknown, or also holds its chunks. */
+    uint64_t metadata_size, metadata_free;
 };
 struct shoal_swarm { /* as the responding node sees it */
     int health;

@@ -59,6 +59,7 @@ static const char *role_of(const struct facts *facts, uint32_t node) {
 static void describe_node(const struct client_member *member, const struct facts *facts, struct shoal_node *out) {
     const struct fact *host = facts_find(facts, FACT_HOST, member->node);
     const struct fact *usable = facts_find(facts, FACT_USABLE, member->node);
+    const struct fact *metadata = facts_find(facts, FACT_METADATA_SPACE, member->node);
 
     *out = (struct shoal_node){.number = member->node,
                                .name = member->name,
@@ -72,6 +73,8 @@ static void describe_node(const struct client_member *member, const struct facts
                                .capacity = member->capacity,
                                .used = member->used,
                                .usable = usable ? usable->value : SHOAL_USABLE_UNKNOWN,
+                               .metadata_size = metadata ? metadata->other : 0,
+                               .metadata_free = metadata ? metadata->value : 0,
                                .is_needed = facts_find(facts, FACT_NEEDED, member->node) != NULL,
                                .leaders = member->leaders,
                                .replicas = member->replicas,

@@ -49,6 +49,22 @@ static void print_corruption(FILE *out, const struct shoal_swarm *swarm) {
     fprintf(out, "%s\n", any ? "" : "none found");
 }
 
+static void print_metadata_space(FILE *out, const struct shoal_swarm *swarm) {
+    const struct shoal_node *fullest = NULL;
+    char free_size[FORMAT_SIZE_MAX], size[FORMAT_SIZE_MAX];
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (node->metadata_size > 0 && (!fullest || node->metadata_free < fullest->metadata_free)) {
+            fullest = node;
+        }
+    }
+    if (fullest) {
+        format_size(fullest->metadata_free, free_size);
+        format_size(fullest->metadata_size, size);
+        fprintf(out, "          %s of %s for logs and names, on node %u\n", free_size, size, fullest->number);
+    }
+}
+
 static void print_margins(FILE *out, const struct shoal_swarm *swarm) {
     char size[FORMAT_SIZE_MAX];
     if (swarm->tolerance) {
@@ -60,6 +76,7 @@ static void print_margins(FILE *out, const struct shoal_swarm *swarm) {
     if (swarm->usable != SHOAL_USABLE_UNKNOWN) {
         format_size(swarm->usable, size);
         fprintf(out, "free      %s for files, until node %u is full\n", size, swarm->first_full);
+        print_metadata_space(out, swarm);
     }
 }
 
@@ -326,6 +343,8 @@ static void put_member(struct json_writer *w, const struct shoal_node *node) {
     scrubbed_print_json(w, node);
     JSON_PUT(w, json_text("host", node->host), json_text("role", node->role));
     put_usable(w, node->usable);
+    JSON_PUT(w, json_or_null(node->metadata_size > 0, json_uint("metadata_size", node->metadata_size)),
+             json_or_null(node->metadata_size > 0, json_uint("metadata_free", node->metadata_free)));
     json_close(w);
 }
 

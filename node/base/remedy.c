@@ -109,6 +109,7 @@ static const char *const templates[REMEDY_KINDS] = {
                                 "enlarge the file system; until then, the node cannot even remove files",
     [REMEDY_ADD_SPACE] =
         "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add a node",
+    [REMEDY_ADD_METADATA_SPACE] = "free some space on that file system, enlarge it, or remove small files",
     [REMEDY_ADD_CAPACITY] = "add a node, raise a capacity or remove files",
     [REMEDY_ENLARGE_NODE] =
         "enlarge it, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'",

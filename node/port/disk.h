@@ -142,6 +142,8 @@ struct disk_space {
     uint64_t file_system_bytes; /* the same without the node's limits */
     uint64_t file_system;       /* equal for nodes that share one; 0: unknown */
     bool outgrown;              /* the capacity is higher once the disk is opened again */
+    /* The fuller file system of the log and the state. Both are 0 if these share that of the chunks. */
+    uint64_t metadata_size_bytes, metadata_free_bytes;
 };
 struct disk_space disk_space(const struct disk *d);
 /* Returns 1 if there is no space for another chunk. */

@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 
+#include "node/base/remedy.h"
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/internal.h"
 
@@ -49,6 +50,18 @@ static void note_space(struct node *n) {
     }
     n->disks.low = low;
     n->disks.outgrown = space.outgrown;
+}
+
+static void note_metadata_space(struct node *n) {
+    const struct disk_space space = disk_space(n->params.disk);
+    const uint64_t margin = n->disks.metadata_low ? 2 : 1;
+    const bool low = space.metadata_free_bytes < space.metadata_size_bytes / DISK_WARNING_PARTS * margin;
+    if (low && !n->disks.metadata_low) {
+        log_event_as(n->params.log, LOG_DISK, LOG_WARNING, LOG_FIELDS({"free_bytes", space.metadata_free_bytes}),
+                     "only %" PRIu64 " MiB are left for log/ and meta/; %s", space.metadata_free_bytes >> 20,
+                     remedy_template(REMEDY_ADD_METADATA_SPACE));
+    }
+    n->disks.metadata_low = low;
 }
 
 void disks_note_wait(struct node *n) {
@@ -142,6 +155,7 @@ void disks_check(struct node *n) {
     roster_follow_disk(n->roster);
     note_full(n);
     note_space(n);
+    note_metadata_space(n);
     disks_note_wait(n);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         note_hung(n, env);

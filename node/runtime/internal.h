@@ -86,7 +86,7 @@ struct node {
         bool full, blocks_removals, waits;
         uint32_t hung[DISK_ENVS], slow; /* consecutive checks that found this condition */
         bool lost[DISK_ENVS];
-        bool low, outgrown;
+        bool low, metadata_low, outgrown;
     } disks; /* results of the last disk check */
     struct timer look;
     struct {

@@ -134,6 +134,12 @@ static void add_usable(const struct roster *r, struct facts *out) {
         (void)snprintf(fact.text, sizeof(fact.text), "%" PRIx64, space.file_system);
     }
     facts_add(out, &fact);
+    if (space.metadata_size_bytes > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_METADATA_SPACE,
+                                      .node = r->swarm.self,
+                                      .value = space.metadata_free_bytes,
+                                      .other = space.metadata_size_bytes});
+    }
 }
 
 static void add_counts(const struct roster *r, enum fact_kind kind, uint64_t value, uint64_t other, struct facts *out) {

@@ -146,13 +146,28 @@ int disk_full(const struct disk *d) {
            disk_waits_for_space(d, DISK_META) || disk_waits_for_space(d, DISK_LOG);
 }
 
+static void add_metadata_space(const struct disk *d, enum disk_env env, struct disk_space *space) {
+    const struct writer *w = &d->writers[env];
+    const uint64_t free_bytes = writer_free_bytes(w);
+    const uint64_t above_reserve = free_bytes - MIN(disk_budget_reserve(d->capacity), free_bytes);
+    if (w->device == d->writers[DISK_CHUNKS].device) {
+        return;
+    }
+    if (space->metadata_size_bytes == 0 || above_reserve < space->metadata_free_bytes) {
+        space->metadata_size_bytes = atomic_load(&w->total_bytes);
+        space->metadata_free_bytes = above_reserve;
+    }
+}
+
 struct disk_space disk_space(const struct disk *d) {
     const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
     struct disk_space space = {
         .file_system_bytes = free_space_in_file_system(&usage), .file_system = d->file_system, .outgrown = d->outgrown};
-    if (!disk_full(d) && disk_has_space(d, DISK_CHUNKS, 0)) {
+    if (!disk_full(d) && disk_has_space(d, DISK_CHUNKS, 0) && disk_level(d, 0) == DISK_LEVEL_NORMAL) {
         space.usable_bytes = free_space_usable(&usage);
     }
+    add_metadata_space(d, DISK_META, &space);
+    add_metadata_space(d, DISK_LOG, &space);
     return space;
 }
 

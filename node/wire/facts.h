@@ -47,7 +47,8 @@
     X(ELECTABLE, "`node` accounts for `value` halves of the arcs that have a leader or can elect one")           \
     X(STRANDED, "some arcs can never elect a leader, because their voters were removed")                         \
     X(NO_ROOT_QUORUM, "no majority of the root group's voters is reachable")                                     \
-    X(RESCUE, "the swarm can be rescued while it runs; if `value` is 1, that is in progress")
+    X(RESCUE, "the swarm can be rescued while it runs; if `value` is 1, that is in progress")                    \
+    X(METADATA_SPACE, "the names of `node` have a file system of `other` bytes, with `value` free")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

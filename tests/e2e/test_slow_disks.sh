@@ -76,6 +76,25 @@ wait_for 60 "the linked disk is filled" grep -q 'chunks/ is restored' "$work/2.l
 await_healthy 1 3
 ok "and a replaced disk behind a link"
 
+# --- the file system of the logs and names ----------------------------------------------------------------------------
+
+has_note='any(.verdict.reasons[]; .name == "metadata")'
+fill_to() { # MIB: that stay free
+    rm -f "$work/1/other"
+    fallocate -l "$(($(df -k --output=avail "$work/1" | tail -n 1) - $1 * 1024))KiB" "$work/1/other" || fail "cannot fill"
+}
+
+shows 3 "[.members[].metadata_size] == [209715200, null, null] and ($has_note | not)" || fail "the sizes are wrong"
+shoal 3 status | grep -q ' of 200.0 MiB for logs and names, on node 1$' || fail "the text has only one file system"
+fill_to 74
+wait_for 20 "a warning" shows 3 "$has_note and .members[0].disk == \"works\""
+wait_for 20 "a warning in the log" grep -q 'MiB are left for log/ and meta/' "$work/1.log"
+fill_to 20
+wait_for 20 "a full node has no usable space" shows 3 '.members[0].disk == "full" and .usable == 0'
+rm "$work/1/other"
+wait_for 20 "freed space ends the warning" shows 3 "($has_note | not) and .verdict.state == \"ok\" and .usable > 0"
+ok "status reports the second file system, and warns before it is full"
+
 # --- a huge volume ----------------------------------------------------------------------------------------------------
 
 # Many free pages make a node begin a second file of chunks.

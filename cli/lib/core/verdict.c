@@ -772,6 +772,20 @@ static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out)
     return low.count > 0;
 }
 
+static bool reason_metadata(const struct swarm_seen *s, struct verdict_reason *out) {
+    struct node_list low = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        const struct fact *space = facts_find(s->facts, FACT_METADATA_SPACE, s->members[i].node);
+        if (space && space->value < space->other / DISK_WARNING_PARTS) {
+            node_list_append(&low, s->members[i].node);
+        }
+    }
+    phrase_nodes(out->problem, low);
+    phrase_plural(out->problem, low.count, " is low on space for log/ and meta/",
+                  " are low on space for log/ and meta/");
+    return low.count > 0;
+}
+
 /* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
 static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *worst = NULL;
@@ -861,6 +875,7 @@ static const struct verdict_row {
     {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
     {.name = "space", .state = VERDICT_OK, .describe = reason_space, .remedy = REMEDY_ADD_SPACE},
+    {.name = "metadata", .state = VERDICT_OK, .describe = reason_metadata, .remedy = REMEDY_ADD_METADATA_SPACE},
     {.name = "replicas", .state = VERDICT_OK, .describe = reason_replicas, .remedy = REMEDY_AWAIT_REPLICA_COUNT},
     {.name = "decoding", .state = VERDICT_OK, .describe = reason_decoding, .remedy = REMEDY_AWAIT_DECODING},
     {.name = "electing", .state = VERDICT_OK, .describe = reason_electing, .remedy = REMEDY_AWAIT_ELECTION},

@@ -72,6 +72,8 @@ class Node(Structure):
         ("usable", c_uint64),
         ("role", c_char_p),
         ("is_needed", c_bool),
+        ("metadata_size", c_uint64),
+        ("metadata_free", c_uint64),
     ]
 
 
