@@ -217,7 +217,8 @@ const struct cli_command command_status = {
         "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks. The\n"
         "'free' line estimates the size of the replicated files that still fit (in JSON: usable). The\n"
         "'tolerance' line states the failures that the swarm survives now, or the nodes that it cannot lose\n"
-        "and the step that would help (in JSON: {spare_nodes, what, remedy, needed}).\n\n"
+        "and the step that would help (in JSON: {spare_nodes, what, remedy, spare_host, needed}). If hosts\n"
+        "have several nodes, a further line states whether one host may fail.\n\n"
         "In the member table, * marks the local node. The columns are:\n"
         "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
         "                  returns) or gone (permanently).\n"
@@ -232,7 +233,7 @@ const struct cli_command command_status = {
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
         "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones,\n"
-        "omitted, small, away, absences, witness, idle and metadata.\n"
+        "omitted, small, away, absences, witness, idle, metadata and machine.\n"
         "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
         "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,

@@ -97,6 +97,9 @@ struct shoal_swarm { /* as the responding node sees it */
      * `with_health`, and from a node of release 0.4.0. */
     const char *tolerance, *tolerance_remedy;
     uint32_t spare_nodes; /* any so many more may fail */
+    /* One line on the loss of a whole host. NULL without `with_health`, and from a node of release 0.5.0 or earlier. */
+    const char *host_tolerance;
+    bool has_spare_host; /* any one may fail */
 };
 /* `with_health` takes a second request, and fills in the health, its reasons, the hosts, the coded chunks and the
  * usable space. */

@@ -139,6 +139,11 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
         s->swarm.tolerance_remedy = remedy ? remedy->text : "";
         s->swarm.spare_nodes = (uint32_t)tolerance->value;
     }
+    const struct fact *of_hosts = facts_find(&status->facts, FACT_HOST_TOLERANCE, 0);
+    if (of_hosts) {
+        s->swarm.host_tolerance = of_hosts->text;
+        s->swarm.has_spare_host = of_hosts->value > 0;
+    }
 
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         const struct corruption_tally *count = &message->u.status_reply.damage[kind];

@@ -49,6 +49,23 @@ static void print_corruption(FILE *out, const struct shoal_swarm *swarm) {
     fprintf(out, "%s\n", any ? "" : "none found");
 }
 
+/* With one node on each host, or with one host, the other lines already cover the loss of a host. */
+static bool has_hosts_with_several_nodes(const struct shoal_swarm *swarm) {
+    bool some_share = false, some_differ = false;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const char *host = swarm->nodes[i]->host;
+        for (size_t k = 0; host && k < i; k++) {
+            const char *other = swarm->nodes[k]->host;
+            if (other && strcmp(host, other) == 0) {
+                some_share = true;
+            } else if (other) {
+                some_differ = true;
+            }
+        }
+    }
+    return some_share && some_differ;
+}
+
 static void print_metadata_space(FILE *out, const struct shoal_swarm *swarm) {
     const struct shoal_node *fullest = NULL;
     char free_size[FORMAT_SIZE_MAX], size[FORMAT_SIZE_MAX];
@@ -72,6 +89,9 @@ static void print_margins(FILE *out, const struct shoal_swarm *swarm) {
     }
     if (swarm->tolerance && swarm->tolerance_remedy[0] != '\0') {
         fprintf(out, "          %s\n", swarm->tolerance_remedy);
+    }
+    if (swarm->host_tolerance && has_hosts_with_several_nodes(swarm)) {
+        fprintf(out, "          %s\n", swarm->host_tolerance);
     }
     if (swarm->usable != SHOAL_USABLE_UNKNOWN) {
         format_size(swarm->usable, size);
@@ -285,7 +305,8 @@ static void put_tolerance(struct json_writer *w, const struct shoal_swarm *swarm
     }
     json_open_object(w, "tolerance");
     JSON_PUT(w, json_uint("spare_nodes", swarm->spare_nodes), json_text("what", swarm->tolerance),
-             json_text("remedy", swarm->tolerance_remedy));
+             json_text("remedy", swarm->tolerance_remedy),
+             json_or_null(swarm->host_tolerance != NULL, json_bool("spare_host", swarm->has_spare_host)));
     json_open_array(w, "needed");
     for (size_t i = 0; i < swarm->node_count; i++) {
         if (swarm->nodes[i]->is_needed) {

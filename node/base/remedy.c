@@ -119,6 +119,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_ADD_RELAY] = "add a second node that the others can reach",
     [REMEDY_ADD_HOSTS] = "add nodes on other machines; if these are separate machines with one machine id, start each "
                          "node with --host NAME",
+    [REMEDY_NAME_HOST] = "restart the nodes of that machine, one at a time, with the same --host NAME",
     [REMEDY_ADD_ZONES] = "to survive the loss of a zone, use at least three zones of similar capacity",
     [REMEDY_SET_PART_TIME] = "if that is normal for this machine, run 'shoal set NODE role=part-time'",
     [REMEDY_KEEP_ONE_WITNESS] =

@@ -141,6 +141,7 @@ struct disk_space {
     uint64_t usable_bytes;      /* of chunks that still fit */
     uint64_t file_system_bytes; /* the same without the node's limits */
     uint64_t file_system;       /* equal for nodes that share one; 0: unknown */
+    uint64_t kernel;            /* the same for the running kernel, which containers share */
     bool outgrown;              /* the capacity is higher once the disk is opened again */
     /* The fuller file system of the log and the state. Both are 0 if these share that of the chunks. */
     uint64_t metadata_size_bytes, metadata_free_bytes;

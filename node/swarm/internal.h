@@ -331,6 +331,8 @@ bool host_check_passed(const struct roster *r); /* space is no reason to withhol
 bool host_check_pending(const struct roster *r);
 void host_check_add_facts(const struct roster *r, struct facts *out);
 void host_check_run(struct roster *r); /* periodically */
+void host_facts_add_kernel(const struct roster *r, struct facts *out);
+void host_facts_add_shared_kernel(const struct roster *r, struct facts *facts); /* it replaces the members' own facts */
 
 /* replica_count.c: the progress of a change of the replica count */
 void replica_count_add_facts(const struct roster *r, struct facts *out);

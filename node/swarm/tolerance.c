@@ -1,4 +1,4 @@
-/* Determines how many more nodes may fail while all data stays readable and writable (I22).
+/* Determines how many more nodes, and whether a host, may fail while all data stays readable and writable (I22).
  *
  * Each group needs a majority of working voters, and enough copies or shards, which its leader counts. Nodes
  * that cannot dial each other also need a relay. In doubt the result is too low. */
@@ -13,6 +13,9 @@ struct tolerance {
     int spare;                   /* negative: some group already lacks a working quorum */
     bool works[MEMBERS_MAX + 1]; /* the input, by node */
     bool is_needed[MEMBERS_MAX + 1];
+    const struct members *members; /* NULL: hosts are not examined */
+    uint32_t on_needed_host;       /* the lowest node on a host that some group needs; 0: none */
+    int host_voters_max;           /* the most working voters that one group has on one host */
 };
 
 /* ---- members ----------------------------------------------------------------------------------------------------- */
@@ -79,6 +82,31 @@ static bool works(const struct tolerance *t, uint32_t node) {
     return node <= MEMBERS_MAX && t->works[node];
 }
 
+static int count_working_on_host(const struct tolerance *t, const uint32_t *nodes, unsigned count, uint32_t node) {
+    const struct member_domain host = {node, DOMAIN_HOST};
+    int working = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (works(t, nodes[i]) && members_in_domain(t->members, host, nodes[i])) {
+            working++;
+        }
+    }
+    return working;
+}
+
+/* Records that only `spare` of these nodes may fail. Returns the most that fail with one host. */
+static int require_hosts(struct tolerance *t, const uint32_t *nodes, unsigned count, int spare) {
+    int most = 0;
+    for (unsigned i = 0; t->members && i < count; i++) {
+        const int working = count_working_on_host(t, nodes, count, nodes[i]);
+        const bool is_lower = t->on_needed_host == 0 || nodes[i] < t->on_needed_host;
+        if (working > MAX(spare, 0) && is_lower) {
+            t->on_needed_host = nodes[i];
+        }
+        most = MAX(most, working);
+    }
+    return most;
+}
+
 /* Records that `required` of these nodes must work. */
 static void require(struct tolerance *t, const uint32_t *nodes, unsigned count, unsigned required) {
     int spare = -(int)required;
@@ -88,6 +116,10 @@ static void require(struct tolerance *t, const uint32_t *nodes, unsigned count, 
         }
     }
     t->spare = MIN(t->spare, spare);
+    const int on_one_host = require_hosts(t, nodes, count, spare);
+    if (required > 1) {
+        t->host_voters_max = MAX(t->host_voters_max, on_one_host);
+    }
     for (unsigned i = 0; spare <= 0 && i < count; i++) {
         if (works(t, nodes[i])) {
             t->is_needed[nodes[i]] = true;
@@ -138,6 +170,7 @@ static void require_relay(const struct roster *r, struct tolerance *t) {
 /* These relays are running, and can relay even with a full disk. */
 static void require_one_relay(struct tolerance *t, const uint32_t *relays, unsigned count) {
     t->spare = MIN(t->spare, (int)count - 1);
+    (void)require_hosts(t, relays, count, (int)count - 1);
     if (count == 1) {
         t->is_needed[relays[0]] = true;
     }
@@ -175,7 +208,7 @@ static void count_placement(const struct roster *r, bool with_part_time, struct 
 }
 
 static void count_present(const struct roster *r, const struct facts *facts, struct tolerance *out) {
-    *out = (struct tolerance){.spare = ((int)placed_voters(r) - 1) / 2};
+    *out = (struct tolerance){.spare = ((int)placed_voters(r) - 1) / 2, .members = r->members};
     for (size_t i = 0; i < members_count(r->members); i++) {
         const uint32_t node = members_at(r->members, i)->node;
         const bool is_passive = facts_find(facts, FACT_UNCONFIRMED, node) || facts_find(facts, FACT_LOST_WRITES, node);
@@ -309,6 +342,32 @@ static void add_text_fact(struct facts *facts, struct fact fact, const char *tex
     facts_add(facts, &fact);
 }
 
+static bool has_spare_copies(const struct facts *facts, int wanted) {
+    for (uint32_t i = 0; i < facts->count; i++) {
+        if (facts->items[i].kind == FACT_SPARE_COPIES && facts->items[i].value < (uint64_t)wanted) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void add_host_tolerance(const struct roster *r, const struct tolerance *t, struct facts *facts) {
+    const struct member *needed = members_find(r->members, t->on_needed_host);
+    struct fact fact = {.kind = FACT_HOST_TOLERANCE};
+    char text[PHRASE_SIZE] = "";
+    if (needed && needed->host[0] != '\0') {
+        phrase_add(text, "cannot lose host %s", needed->host);
+    } else if (needed) {
+        phrase_add(text, "cannot lose the host of node %" PRIu32, needed->node);
+    } else if (t->spare <= 0 || !has_spare_copies(facts, t->host_voters_max)) {
+        phrase_add(text, "may not survive the loss of a host");
+    } else {
+        phrase_add(text, "survives the loss of any one host");
+        fact.value = 1;
+    }
+    add_text_fact(facts, fact, text);
+}
+
 void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     char text[PHRASE_SIZE] = "", remedy[PHRASE_SIZE] = "";
     const uint32_t *nodes = NULL;
@@ -324,6 +383,7 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
     require_reported_relay(r, facts, &t);
     (void)state(r, &t, text);
     add_text_fact(facts, (struct fact){.kind = FACT_TOLERANCE, .value = (uint64_t)MAX(t.spare, 0)}, text);
+    add_host_tolerance(r, &t, facts);
     if (t.spare > 0) {
         return;
     }

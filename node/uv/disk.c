@@ -161,8 +161,10 @@ static void add_metadata_space(const struct disk *d, enum disk_env env, struct d
 
 struct disk_space disk_space(const struct disk *d) {
     const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
-    struct disk_space space = {
-        .file_system_bytes = free_space_in_file_system(&usage), .file_system = d->file_system, .outgrown = d->outgrown};
+    struct disk_space space = {.file_system_bytes = free_space_in_file_system(&usage),
+                               .file_system = d->file_system,
+                               .kernel = d->kernel,
+                               .outgrown = d->outgrown};
     if (!disk_full(d) && disk_has_space(d, DISK_CHUNKS, 0) && disk_level(d, 0) == DISK_LEVEL_NORMAL) {
         space.usable_bytes = free_space_usable(&usage);
     }
@@ -572,6 +574,7 @@ void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) 
 static int start_up(struct disk *d, const struct uv_disk_options *options, uint64_t total_bytes) {
     int rc = locate_stores(d);
     d->file_system = file_system_fingerprint(d->writers[DISK_CHUNKS].device);
+    d->kernel = kernel_fingerprint();
     if (rc != 0) {
         return rc;
     }

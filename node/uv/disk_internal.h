@@ -123,6 +123,7 @@ struct disk {
     _Atomic uint64_t capacity;
     bool outgrown;        /* the maps limit the capacity */
     uint64_t file_system; /* see struct disk_space */
+    uint64_t kernel;      /* likewise */
     struct disk_budget_maps maps;
     struct store *stores[DISK_ENVS];
     bool read_only[DISK_ENVS];

@@ -55,3 +55,7 @@ uint64_t file_system_fingerprint(uint64_t device) {
     memcpy(&fingerprint, d.bytes, sizeof(fingerprint));
     return boot[0] != '\0' ? fingerprint : 0;
 }
+
+uint64_t kernel_fingerprint(void) {
+    return file_system_fingerprint(0); /* no file system has this device number */
+}

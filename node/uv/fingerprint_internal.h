@@ -12,5 +12,6 @@
 void directory_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]);
 /* Identifies a mounted file system among those of all running machines. Returns 0 if that is impossible. */
 uint64_t file_system_fingerprint(uint64_t device);
+uint64_t kernel_fingerprint(void); /* the same for the running kernel */
 
 #endif

@@ -48,7 +48,10 @@
     X(STRANDED, "some arcs can never elect a leader, because their voters were removed")                         \
     X(NO_ROOT_QUORUM, "no majority of the root group's voters is reachable")                                     \
     X(RESCUE, "the swarm can be rescued while it runs; if `value` is 1, that is in progress")                    \
-    X(METADATA_SPACE, "the names of `node` have a file system of `other` bytes, with `value` free")
+    X(METADATA_SPACE, "the names of `node` have a file system of `other` bytes, with `value` free")              \
+    X(HOST_TOLERANCE, "if `value` is 1, the swarm survives the loss of any host; `text` states that")            \
+    X(KERNEL, "`value` identifies the running kernel of `node`")                                                 \
+    X(SHARED_KERNEL, "`node` and member `other` count as separate hosts, but run on one kernel")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

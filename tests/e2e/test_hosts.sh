@@ -39,6 +39,19 @@ wait_for 20 "status notes too few hosts" shows 1 "$has_note"
 wait_for 20 "the note leaves the exit status at 0" says 1 0 '^ok$'
 grep -q '^note: there are fewer hosts than replicas' "$work/stdout" || fail "the text has no note: $(cat "$work/stdout")"
 ok "status notes too few hosts and exits with 0"
+grep -qx " *cannot lose host $(status_json 1 '.members[1].host')" "$work/stdout" || fail "the needed host is not named"
+shows 1 '.tolerance | .spare_nodes == 1 and .spare_host == false' || fail "a node may fail, but not a host"
+grep -q '^note: nodes 1 and 2 count as separate hosts, but run on one machine' "$work/stdout" ||
+    fail "no note on the shared kernel: $(cat "$work/stdout")"
+stop_node 1
+start 1 --host "$(status_json 2 '.members[1].host')"
+wait_for 20 "one name for the machine ends the note" shows 1 \
+    'all(.members[]; .usable != null) and all(.verdict.reasons[]; .name != "machine")'
+stop_node 1
+start 1 --host north
+wait_for 20 "the old host is published" shows 1 '.members[0].host == "north"'
+await_healthy 1 3
+ok "status names a host that may not fail, and hosts that are one machine"
 
 refused 1 'without host .*no quorum.*at least three hosts' "a host with two replicas may not stop" \
     shoal 1 ok-to-stop --host "$(status_json 1 '.members[1].host')"
@@ -74,6 +87,8 @@ await_healthy 1 4
 shows 1 "$has_note | not" || fail "three hosts are enough for three replicas"
 wait_for 20 "a host with two nodes may stop" shoal 2 ok-to-stop --host north >"$work/advice"
 grep -q 'for its nodes: 1 4$' "$work/advice" || fail "the nodes of the host are not named"
+wait_for 20 "any host may fail" shows 1 .tolerance.spare_host
+shoal 1 status | grep -qx ' *survives the loss of any one host' || fail "the text does not say that a host may fail"
 random_file "$work/file" 2500000
 put 1 "$work/file" file >/dev/null || fail "a put fails"
 
@@ -84,6 +99,7 @@ for lost in '1 4' 2 3; do
     wait_for 30 "every arc has a leader and two replicas without nodes $lost" shows "$via" \
         '.arcs.leaderless == 0 and .copies[2] == 16'
     [ "$lost" = '1 4' ] || refused 1 "node $lost is unreachable" "a second host may not stop" shoal "$via" ok-to-stop --host north
+    shows "$via" '.tolerance.spare_host == false' || fail "a second host may fail without nodes $lost"
     must_be_same "$via" file "$work/file"
     put "$via" "$work/file" "without-${lost% *}" >/dev/null || fail "a put fails without nodes $lost"
     for n in $lost; do

@@ -720,6 +720,17 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
     return true;
 }
 
+static bool reason_machine(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *shared = facts_find(s->facts, FACT_SHARED_KERNEL, 0);
+    if (shared) {
+        phrase_add(out->problem,
+                   "nodes %" PRIu32 " and %" PRIu64
+                   " count as separate hosts, but run on one machine, whose failure may cost an arc several replicas",
+                   shared->node, shared->other);
+    }
+    return shared != NULL;
+}
+
 static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out) {
     const uint64_t arcs = largest_value(s, FACT_FEW_ZONES);
     const struct fact *worst = NULL;
@@ -910,6 +921,7 @@ static const struct verdict_row {
      .remedy = REMEDY_WATCH_DISK},
     {.name = "spread", .state = VERDICT_OK, .describe = reason_spread, .remedy = REMEDY_ADD_CAPACITY},
     {.name = "hosts", .state = VERDICT_OK, .describe = reason_hosts, .remedy = REMEDY_ADD_HOSTS},
+    {.name = "machine", .state = VERDICT_OK, .describe = reason_machine, .remedy = REMEDY_NAME_HOST},
     {.name = "zones", .state = VERDICT_OK, .describe = reason_zones, .remedy = REMEDY_ADD_ZONES},
     {.name = "omitted", .state = VERDICT_OK, .describe = reason_omitted, .remedy = REMEDY_LIST_PEERS},
 };

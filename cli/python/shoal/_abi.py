@@ -121,6 +121,8 @@ class Swarm(Structure):
         ("tolerance", c_char_p),
         ("tolerance_remedy", c_char_p),
         ("spare_nodes", c_uint32),
+        ("host_tolerance", c_char_p),
+        ("has_spare_host", c_bool),
     ]
 
 
