@@ -233,7 +233,7 @@ const struct cli_command command_status = {
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
         "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones,\n"
-        "omitted, small, away, absences, witness, idle, metadata and machine.\n"
+        "omitted, small, away, absences, witness, idle, metadata, machine and slow.\n"
         "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
         "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,

@@ -100,6 +100,7 @@ static const char *const templates[REMEDY_KINDS] = {
 
     [REMEDY_READ_LOG] = "read the node's log before you stop it",
     [REMEDY_CHECK_DISK] = "check the disk, and restart the node when the disk works",
+    [REMEDY_CHECK_SLOW_DISK] = "stop other programs that use the disk; if it stays slow, replace it",
     [REMEDY_WATCH_DISK] = "if it happens again, replace the disk",
     [REMEDY_REMOVE_FILES] =
         "free some space with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node",

@@ -50,6 +50,14 @@ struct chunks {
         struct version version; /* for which it is durable */
     } written[CHUNKS_WRITTEN];  /* recently durable chunks, hashed by digest */
 
+    /* slow_disk.c */
+    struct {
+        struct durations commits; /* at the last check */
+        uint64_t committed_bytes; /* likewise */
+        uint64_t commit_ms;       /* the last sample */
+        uint32_t samples;         /* slow ones in a row */
+    } slow_disk;
+
     /* fetch.c and latency.c */
     TAILQ_HEAD(, fetch) fetches;
     TAILQ_HEAD(, fetch_attempt) attempts;
@@ -72,6 +80,11 @@ struct chunks {
 
 /* copies.c */
 bool chunks_reach_route(const struct chunks *c, uint32_t group); /* whether all its known voters are reachable */
+
+/* slow_disk.c */
+bool slow_disk_at(const struct chunks *c, uint32_t node);
+/* Whether some voters are slow, but a majority is not. Otherwise full copies would only add to the work (I14). */
+bool slow_disk_delays_shards(const struct chunks *c, uint32_t group);
 
 /* sources.c */
 void sources_release(struct chunks *c);

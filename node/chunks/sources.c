@@ -74,19 +74,21 @@ static uint32_t distance_ms(const struct chunks_params *p, uint32_t node) {
     return ms != 0 && is_fit(p, node) ? ms : UINT32_MAX;
 }
 
-static enum source_rank rank_of(const struct chunks_params *p, const struct chunk_source *s, uint32_t shortest_ms) {
+static enum source_rank rank_of(const struct chunks *c, const struct chunk_source *s, uint32_t shortest_ms) {
+    const struct chunks_params *p = &c->params;
     if (!is_fit(p, s->node)) {
         return RANK_UNFIT;
     }
     if (distance_is_far(distance_ms(p, s->node), shortest_ms)) {
         return RANK_FAR;
     }
-    return clock_now_ms(p->clock) < s->avoided_until_ms ? RANK_AVOIDED : RANK_NEAR;
+    const bool is_avoided = clock_now_ms(p->clock) < s->avoided_until_ms || slow_disk_at(c, s->node);
+    return is_avoided ? RANK_AVOIDED : RANK_NEAR;
 }
 
-static bool is_better(const struct chunks_params *p, const struct chunk_source *a, const struct chunk_source *b,
+static bool is_better(const struct chunks *c, const struct chunk_source *a, const struct chunk_source *b,
                       uint32_t shortest_ms) {
-    const enum source_rank of_a = rank_of(p, a, shortest_ms), of_b = rank_of(p, b, shortest_ms);
+    const enum source_rank of_a = rank_of(c, a, shortest_ms), of_b = rank_of(c, b, shortest_ms);
     if (of_a != of_b) {
         return of_a < of_b;
     }
@@ -105,7 +107,7 @@ void sources_order(struct chunks *chunks, struct copies *c) {
     for (uint32_t i = 0; i < count; i++) {
         const struct chunk_source *s = source_for(chunks, c->all[i].node);
         uint32_t at = i;
-        for (; at > 0 && is_better(p, s, sorted[at - 1], shortest_ms); at--) {
+        for (; at > 0 && is_better(chunks, s, sorted[at - 1], shortest_ms); at--) {
             sorted[at] = sorted[at - 1];
         }
         sorted[at] = s;
@@ -114,7 +116,8 @@ void sources_order(struct chunks *chunks, struct copies *c) {
         CHECK(c->all[i].state == COPY_IDLE && !c->all[i].given);
         c->all[i].node = sorted[i]->node;
         c->all[i].is_direct = clock_now_ms(p->clock) < sorted[i]->bypassed_until_ms;
-        if (rank_of(p, sorted[0], shortest_ms) == RANK_AVOIDED && rank_of(p, sorted[i], shortest_ms) == RANK_FAR) {
+        if (rank_of(chunks, sorted[0], shortest_ms) == RANK_AVOIDED &&
+            rank_of(chunks, sorted[i], shortest_ms) == RANK_FAR) {
             c->all[i].is_direct = true; /* Neither may be the source of the other. */
         }
     }

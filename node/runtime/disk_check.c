@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "node/base/remedy.h"
+#include "node/chunks/slow_disk.h"
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/internal.h"
 
@@ -162,4 +163,5 @@ void disks_check(struct node *n) {
         note_lost(n, env);
     }
     note_slow(n);
+    slow_disk_check(n->chunks);
 }

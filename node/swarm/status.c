@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/chunks/slow_disk.h"
 #include "node/swarm/internal.h"
 
 void roster_describe(const struct roster *r, struct peer_ping *out) {
@@ -21,6 +22,8 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     const bool reports_keys =
         out->level == DISK_LEVEL_NO_DATA && groups_has_feature(r->params.groups, FEATURE_KEY_RESERVE);
     out->takes_keys = reports_keys && disk_takes_keys(r->params.disk, 0);
+    out->has_slow_disk =
+        groups_has_feature(r->params.groups, FEATURE_SLOW_DISKS) && slow_disk_commit_ms(r->params.chunks) > 0;
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = scrub.ended_ms,

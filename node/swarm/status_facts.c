@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/chunks/slow_disk.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
@@ -148,6 +149,10 @@ static void add_counts(const struct roster *r, enum fact_kind kind, uint64_t val
     }
 }
 
+static void add_slow_disk(const struct roster *r, struct facts *out) {
+    add_counts(r, FACT_SLOW_DISK, slow_disk_commit_ms(r->params.chunks), 0, out);
+}
+
 static void add_coded(const struct roster *r, struct facts *out) {
     struct coded_summary coded;
     groups_coded_summary(r->params.groups, &coded);
@@ -164,7 +169,7 @@ static void add_coded(const struct roster *r, struct facts *out) {
 static fact_source *const own_sources[] = {add_usable,           lost_quorum_add_own_facts, nat_add_facts,
                                            host_check_add_facts, incarnations_add_facts,    add_coded,
                                            unreadable_add_facts, add_lost_chunks,           add_full_stores,
-                                           add_clocks,           host_facts_add_kernel};
+                                           add_clocks,           host_facts_add_kernel,     add_slow_disk};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact,
                                             add_refused_peers,

@@ -51,7 +51,8 @@
     X(METADATA_SPACE, "the names of `node` have a file system of `other` bytes, with `value` free")              \
     X(HOST_TOLERANCE, "if `value` is 1, the swarm survives the loss of any host; `text` states that")            \
     X(KERNEL, "`value` identifies the running kernel of `node`")                                                 \
-    X(SHARED_KERNEL, "`node` and member `other` count as separate hosts, but run on one kernel")
+    X(SHARED_KERNEL, "`node` and member `other` count as separate hosts, but run on one kernel")                 \
+    X(SLOW_DISK, "a commit of chunks takes `node` about `value` ms")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

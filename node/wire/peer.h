@@ -124,6 +124,7 @@ struct peer_ping {
     bool takes_keys;       /* at DISK_LEVEL_NO_DATA: small writes of keys still fit; needs FEATURE_KEY_RESERVE */
     uint32_t majority_ms;  /* the sender's round trip to a majority; 0: unknown; needs FEATURE_DISTANCES */
     bool is_far;           /* the sender finds that much longer than another node's; needs FEATURE_DISTANCES */
+    bool has_slow_disk;    /* the sender's commits of chunks are slow; needs FEATURE_SLOW_DISKS */
 };
 struct peer_usage {
     uint32_t node;

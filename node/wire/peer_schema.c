@@ -71,8 +71,9 @@ static const struct field ping_fields[] = {
     F_BOOL(struct peer_ping, takes_keys),
     F_UINT(struct peer_ping, majority_ms),
     F_BOOL(struct peer_ping, is_far),
+    F_BOOL(struct peer_ping, has_slow_disk),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 5};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 6};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};

@@ -72,6 +72,7 @@
     X(KEY_RESERVE, 12, "writing keys while files fill the disks")          \
     X(LINEAGE, 12, "checking the restarts that a peer has missed")         \
     X(DISTANCES, 12, "keeping leaders off far nodes")                      \
+    X(SLOW_DISKS, 12, "passing over slow disks")                           \
     X(GUARDS, 12, "checking a put at its leader")                          \
     X(RESCUE, 12, "a rescue of a running swarm")
 

@@ -30,6 +30,9 @@ static const char *env_name(enum disk_env env) {
 
 /* ---- slow disks -------------------------------------------------------------------------------------------------- */
 
+#define FAILING_FACTOR 420 /* A disk that is slower still also has long syncs, so writers pass it over. */
+#define FAILING_SYNC_US (1200 * SIM_MS)
+
 /* Sets each environment's latency factor to the highest among the active faults on it. */
 void fault_set_pace(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
@@ -41,6 +44,9 @@ void fault_set_pace(struct plan *p) {
                 factor = f->active && on_it && f->slow_factor > factor ? f->slow_factor : factor;
             }
             sim_disk_slow(plan_host(p, number), (enum disk_env)env, factor);
+            if (env == DISK_CHUNKS) {
+                sim_disk_delay_syncs(plan_host(p, number), factor > FAILING_FACTOR ? FAILING_SYNC_US : 0);
+            }
         }
     }
 }

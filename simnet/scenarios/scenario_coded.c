@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/shard.h"
+#include "node/chunks/slow_disk.h"
 #include "simnet/faults/forge.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
@@ -17,6 +18,9 @@
 #define SWAP_QUEUE 132 /* Its capacity with four repair items. */
 #define MANY_FILES 150
 #define SLOW_BYTES 65536 /* Per second. */
+#define SLOW_SYNC_US (2 * SIM_SECOND)
+#define SLOW_PUTS_MAX 8
+#define SLOW_SETTLED_MS 8000
 #define RESPONSE_MS 60000
 #define NO_REUSE_BYTES ((uint64_t)48 << 20) /* So little free space that chunks may not even reuse freed pages. */
 
@@ -51,6 +55,56 @@ void scenario_coded_write(struct script *s) {
     fixture_hang_one(d, 3, DISK_CHUNKS, 2 * CODED_PASSES_MS);
     f = put_without_third(d, "while a voter's disk hangs");
     coded_await(&f, all_shards, "after the voter's disk has recovered");
+    fixture_end(d);
+}
+
+static void slow_down(struct sim_fixture *d, uint32_t node, bool slow) {
+    sim_disk_delay_syncs(fixture_host(d, node), slow ? SLOW_SYNC_US : 0);
+}
+
+static uint32_t count_slow_disks(struct sim_fixture *d) {
+    uint32_t count = 0;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        if (slow_disk_commit_ms(node_chunks(swarm_node(&d->stage.swarm, node)->node)) > 0) {
+            count++;
+        }
+    }
+    return count;
+}
+
+static void put_until_slow(struct sim_fixture *d, uint32_t count) {
+    for (uint32_t i = 0; i < SLOW_PUTS_MAX && !d->script->failed && count_slow_disks(d) != count; i++) {
+        (void)coded_put(d);
+        fixture_run_for(d, SLOW_SETTLED_MS);
+    }
+    script_expect(d->script, d->script->failed || count_slow_disks(d) == count,
+                  "the number of slow disks does not become %" PRIu32, count);
+}
+
+static bool sends_shards(struct sim_fixture *d) {
+    const uint64_t written = coded_metrics(d).chunks_coded_written;
+    (void)coded_put(d);
+    return coded_metrics(d).chunks_coded_written > written;
+}
+
+void scenario_coded_slow_disk(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
+    coded_set_class(d, STORAGE_CODED, 0);
+    slow_down(d, 3, true);
+    put_until_slow(d, 1);
+    const uint64_t began_us = sim_now_us(d->stage.swarm.sim);
+    const struct coded_file f = coded_put(d);
+    script_expect(s, sim_now_us(d->stage.swarm.sim) - began_us < SIM_SECOND, "a writer waits for a slow disk");
+    coded_await(&f, all_shards, "after a slow disk was passed over");
+
+    slow_down(d, 2, true);
+    put_until_slow(d, 2);
+    script_expect(s, sends_shards(d), "a writer sends full copies although the majority is slow");
+
+    slow_down(d, 2, false);
+    slow_down(d, 3, false);
+    put_until_slow(d, 0);
+    script_expect(s, sends_shards(d), "a disk that has recovered is still passed over");
     fixture_end(d);
 }
 

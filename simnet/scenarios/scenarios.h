@@ -540,6 +540,7 @@
     X(compressed_copies, "compressed-copies", "compression by claims, in a repair, and a peer's wrong frame")          \
     X(compressed_coded, "compressed-coded", "a coded bucket with compression: each chunk takes the smaller form")      \
     X(coded_write, "coded-write", "coded writes while one voter is down, full or slow: never k shards")                \
+    X(coded_slow_disk, "coded-slow-disk", "I14, writers pass over a slow disk, but not a majority of them")            \
     X(coded_mark, "coded-mark", "a conversion while a reachable voter lacks the chunk")                                \
     X(coded_many, "coded-many", "more chunks are marked than the swap queue holds")                                    \
     X(coded_sizes, "coded-sizes", "the stored size of copies and of shards, also while a node is down")                \

@@ -282,6 +282,9 @@ static void writer_begin(struct sim_writer *w) {
     uint64_t at = w->state == WRITER_RUNNING
                       ? completion(w->disk, w->env, SIM_RUN_US + w->owed_us, SIM_RUN_JITTER_US)
                       : completion(w->disk, w->env, SIM_COMMIT_US + w->owed_us, SIM_COMMIT_JITTER_US);
+    if (w->state == WRITER_COMMITTING && w->env == DISK_CHUNKS) {
+        at += w->disk->host->chunk_sync_us;
+    }
     w->owed_us = 0;
     events_add(&w->disk->host->sim->events, &w->step, at);
 }
@@ -975,6 +978,7 @@ void sim_disk_repair(struct sim_host *h) {
         h->fail_commit[env] = false;
         h->hung_until_us[env] = 0;
     }
+    h->chunk_sync_us = 0;
     h->others_bytes = 0;
     h->allowed_bytes = 0;
     h->address_bytes = 0;

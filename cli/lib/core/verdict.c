@@ -783,6 +783,15 @@ static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out)
     return low.count > 0;
 }
 
+static bool reason_slow(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct node_list slow = nodes_with(s, FACT_SLOW_DISK);
+    phrase_nodes(out->problem, slow);
+    phrase_plural(out->problem, slow.count, " has a slow disk: a write takes at least ",
+                  " have slow disks: a write on the slowest takes at least ");
+    phrase_span(out->problem, largest_value(s, FACT_SLOW_DISK));
+    return slow.count > 0;
+}
+
 static bool reason_metadata(const struct swarm_seen *s, struct verdict_reason *out) {
     struct node_list low = {0};
     for (size_t i = 0; i < s->count; i++) {
@@ -884,6 +893,7 @@ static const struct verdict_row {
      .remedy = REMEDY_SET_CLOCK},
     {.name = "clocks", .state = VERDICT_DEGRADED, .describe = reason_clocks, .remedy = REMEDY_SET_CLOCKS},
     {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
+    {.name = "slow", .state = VERDICT_OK, .describe = reason_slow, .remedy = REMEDY_CHECK_SLOW_DISK},
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
     {.name = "space", .state = VERDICT_OK, .describe = reason_space, .remedy = REMEDY_ADD_SPACE},
     {.name = "metadata", .state = VERDICT_OK, .describe = reason_metadata, .remedy = REMEDY_ADD_METADATA_SPACE},

@@ -86,6 +86,7 @@ TEST(test_ping) {
                            DISK_LEVEL_ONLY_PURGES,
                            true,
                            60,
+                           true,
                            true};
     struct peer_ping out;
     enum peer_kind kind;
@@ -106,6 +107,7 @@ TEST(test_ping) {
     assert_int_equal(out.disk, in.disk);
     assert_true(out.takes_keys);
     assert_true(out.majority_ms == 60 && out.is_far);
+    assert_true(out.has_slow_disk);
     assert_int_equal(out.scrub.ended_ms, 1);
     assert_int_equal(out.scrub.rows, 2);
     assert_int_equal(out.scrub.chunks, UINT64_MAX);

@@ -129,6 +129,7 @@ static inline void sample_pings(struct samples *s) {
                              DISK_LEVEL_NORMAL,
                              false,
                              0,
+                             false,
                              false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
@@ -151,6 +152,7 @@ static inline void sample_pings(struct samples *s) {
                               DISK_LEVEL_NORMAL,
                               false,
                               0,
+                              false,
                               false};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
