@@ -2,6 +2,8 @@
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/status/node_print.h"
@@ -24,6 +26,8 @@ struct drain {
     struct interrupt interrupt;
     int action;
     struct cli_member member; /* as given on the command line */
+    const char *host;         /* or NULL */
+    struct host_members on_host;
     bool wait;
     uint32_t node;  /* the draining node */
     struct eta eta; /* counts the groups that it still serves */
@@ -120,8 +124,87 @@ static int drain_print_state(const struct shoal_node *node) {
     return cli_finish_output();
 }
 
+/* A node that is out or joining has no data to move. */
+static bool holds_data(const struct shoal_node *node) {
+    return node->state == SHOAL_NODE_UP || node->state == SHOAL_NODE_DRAINING;
+}
+
+/* Cancels the drains that this command has started, among the first `count` nodes. */
+static void undo_host(struct drain *d, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        const struct shoal_node *node = d->on_host.nodes[i];
+        if (node->state == SHOAL_NODE_UP) {
+            (void)cli_finish(shoal_node_change(d->shoal, node->number, SHOAL_NODE_CANCEL_DRAIN, NULL));
+        }
+    }
+}
+
+/* The check of each drain counts those before it, so the last one checks the space for the whole host. */
+static int change_host(struct drain *d) {
+    for (size_t i = 0; i < d->on_host.count; i++) {
+        const struct shoal_node *node = d->on_host.nodes[i];
+        if (!holds_data(node)) {
+            continue;
+        }
+        const int exit_code = cli_finish(shoal_node_change(d->shoal, node->number, d->action, NULL));
+        if (exit_code != CLI_DONE && d->action == SHOAL_NODE_DRAIN) {
+            undo_host(d, i);
+        }
+        TRY(exit_code);
+    }
+    return CLI_DONE;
+}
+
+static int follow_node_of_host(struct drain *d, const struct shoal_node *node) {
+    d->node = node->number;
+    if (d->wait && holds_data(node)) {
+        d->eta = (struct eta){0};
+        d->used = 0;
+        d->seen = true;
+        return drain_wait(d);
+    }
+    if (d->action == SHOAL_NODE_DRAIN && !holds_data(node)) {
+        printf("node %u is %s, and has no data to move; run 'shoal remove %u'\n", d->node, node->state_name, d->node);
+        return cli_finish_output();
+    }
+    TRY(drain_poll(d));
+    return drain_print_state(d->reading.node);
+}
+
+static bool has_other_host(const struct drain *d) {
+    for (size_t i = 0; i < d->on_host.swarm->node_count; i++) {
+        const struct shoal_node *node = d->on_host.swarm->nodes[i];
+        if (node->state == SHOAL_NODE_UP && (!node->host || strcmp(node->host, d->host) != 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int drain_host(struct drain *d) {
+    TRY(member_read_host(d->args, d->shoal, d->host, &d->on_host));
+    if (d->action == SHOAL_NODE_DRAIN && !has_other_host(d)) {
+        cli_error("drain: no other host is up to keep the data; start or add one first");
+        return CLI_FAILED;
+    }
+    if (d->wait && d->on_host.nodes[d->on_host.count - 1]->number == d->on_host.swarm->self) {
+        cli_error("drain: this command uses a node of host %s, which may leave before the others; run it on another "
+                  "host, or add --no-wait",
+                  d->host);
+        return CLI_FAILED;
+    }
+    TRY(change_host(d));
+    for (size_t i = 0; i < d->on_host.count; i++) {
+        TRY(follow_node_of_host(d, d->on_host.nodes[i]));
+    }
+    return CLI_DONE;
+}
+
 static int drain_execute(struct drain *d) {
     TRY(cli_connect(d->args, NULL, d->interrupt.fd, &d->shoal));
+    if (d->host) {
+        return drain_host(d);
+    }
     TRY(member_change(d->args, d->shoal, &d->member, d->action, NULL, &d->node));
     if (d->wait) {
         return drain_wait(d);
@@ -141,12 +224,16 @@ static int drain_run(struct cli_args *args) {
     if (cli_parse(args, &d) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_member(args, 0, 1, &d.member) == CLI_STOP) {
+    if (member_expect_one_or_host(args, 0, d.host, &d.member) == CLI_STOP) {
         return args->exit;
+    }
+    if (d.host && cli_given(args, "dry-run")) {
+        return cli_refuse(args, "drain: --dry-run checks one node; omit it, because a refused --host drains no node");
     }
     d.wait = !cli_given(args, "no-wait cancel dry-run");
     interrupt_open(&d.interrupt);
     int exit_code = drain_execute(&d);
+    free((void *)d.on_host.nodes);
     shoal_close(d.shoal);
     interrupt_close(&d.interrupt);
     return exit_code;
@@ -158,13 +245,14 @@ static const struct cli_option options[] = {
      CLI_CONSTANT(struct drain, action, SHOAL_NODE_CANCEL_DRAIN)},
     {"dry-run", 0, NULL, "Only report whether the node can drain, and how much data would move.",
      CLI_CONSTANT(struct drain, action, SHOAL_NODE_CHECK_DRAIN)},
+    {"host", 0, "HOST", "Drain all nodes of a host together, or none if one is refused.", CLI_TEXT(struct drain, host)},
     {0}};
 
 const struct cli_command command_drain = {
     .name = "drain",
     .summary = "move a node's data to other nodes, then remove it",
-    .synopsis = "  shoal drain [-d DIR] [--no-wait] [NODE]\n"
-                "  shoal drain [-d DIR] --cancel [NODE]\n"
+    .synopsis = "  shoal drain [-d DIR] [--no-wait] [NODE | --host HOST]\n"
+                "  shoal drain [-d DIR] --cancel [NODE | --host HOST]\n"
                 "  shoal drain [-d DIR] --dry-run [NODE]\n",
     .options = options,
     .description =

@@ -39,8 +39,8 @@ static int check_selected(struct shoal *shoal, const struct stop_options *o, con
     }
 
     printf("%s %s may be stopped: every arc keeps a quorum\n"
-           "if it will be down for more than a few minutes, first run 'shoal maintain NODE --for 1h' for its nodes:",
-           kind, name);
+           "if it will be down for more than a few minutes, first run 'shoal maintain %s%s --for 1h' for its nodes:",
+           kind, name, o->zone ? "NODE" : "--host ", o->zone ? "" : name);
     for (size_t i = first; i < swarm->node_count; i++) {
         if (is_selected(o, swarm->nodes[i])) {
             printf(" %u", swarm->nodes[i]->number);

@@ -1,11 +1,17 @@
 /* shoal remove: removes a member that will not return. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "cli/lib/shoal_gateway.h"
 #include "cli/status/node_print.h"
 #include "cli/term/member_args.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
+
+struct remove_options {
+    struct shoal_node_options how;
+    const char *host; /* or NULL */
+};
 
 static int forecast_removal(const struct cli_args *args, const struct cli_member *member, bool force) {
     struct shoal *shoal;
@@ -54,23 +60,65 @@ static int force_removal(const struct cli_args *args, const struct cli_member *m
     return exit_code;
 }
 
+/* The forecast for a single node misses the arcs that need several nodes of the host together. */
+static void warn_of_needed_host(const struct shoal_swarm *swarm, const struct remove_options *r) {
+    if (r->how.force && swarm->host_tolerance && !swarm->has_spare_host) {
+        cli_error("host %s: the swarm may not survive its loss; keep its disks, and follow 'shoal status'", r->host);
+    }
+}
+
+/* Without --force all nodes must be unreachable, so the check of each already counts the others as lost. */
+static int remove_members(const struct cli_args *args, struct shoal *shoal, const struct remove_options *r,
+                          const struct host_members *host) {
+    for (size_t i = 0; i < host->count; i++) {
+        TRY(cli_finish(shoal_node_check_remove(shoal, host->nodes[i]->number, r->how.force)));
+    }
+    warn_of_needed_host(host->swarm, r);
+    for (size_t i = 0; i < host->count; i++) {
+        const uint32_t node = host->nodes[i]->number;
+        if (cli_given(args, "dry-run")) {
+            printf("node %u would be removed permanently\n", node);
+        } else {
+            TRY(cli_finish(shoal_node_change(shoal, node, SHOAL_NODE_REMOVE, &r->how)));
+            printf("node %u is no longer a member\n", node);
+        }
+    }
+    return cli_finish_output();
+}
+
+static int remove_host(const struct cli_args *args, const struct remove_options *r) {
+    struct shoal *shoal;
+    struct host_members host;
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    int exit_code = member_read_host(args, shoal, r->host, &host);
+    if (exit_code == CLI_DONE) {
+        exit_code = remove_members(args, shoal, r, &host);
+    }
+    free((void *)host.nodes);
+    shoal_close(shoal);
+    return exit_code;
+}
+
 static int remove_run(struct cli_args *args) {
-    struct shoal_node_options how = {.size = sizeof(how)};
+    struct remove_options r = {.how.size = sizeof(r.how)};
     struct cli_member member;
     uint32_t node;
-    if (cli_parse(args, &how) == CLI_STOP) {
+    if (cli_parse(args, &r) == CLI_STOP) {
         return args->exit;
     }
-    if (cli_expect_member(args, 1, 1, &member) == CLI_STOP) {
+    if (member_expect_one_or_host(args, 1, r.host, &member) == CLI_STOP) {
         return args->exit;
+    }
+    if (r.host) {
+        return remove_host(args, &r);
     }
     if (cli_given(args, "dry-run")) {
-        return forecast_removal(args, &member, how.force);
+        return forecast_removal(args, &member, r.how.force);
     }
-    if (how.force) {
-        TRY(force_removal(args, &member, &how, &node));
+    if (r.how.force) {
+        TRY(force_removal(args, &member, &r.how, &node));
     } else {
-        TRY(member_change_once(args, &member, SHOAL_NODE_REMOVE, &how, &node));
+        TRY(member_change_once(args, &member, SHOAL_NODE_REMOVE, &r.how, &node));
     }
     printf("node %u is no longer a member\n", node);
     return cli_finish_output();
@@ -82,15 +130,17 @@ static const struct cli_option options[] = {
      "Remove the node even if it is running, or if an arc would be left without a quorum or with too few shards. It "
      "restores no quorum: such an arc stays unavailable, and may need 'shoal rescue'. The root group, which holds the "
      "member table, still needs a quorum.",
-     CLI_FLAG(struct shoal_node_options, force)},
+     CLI_FLAG(struct remove_options, how.force)},
     {"keep-tickets", 0, NULL, "Keep the tickets that the node created; by default they are revoked.",
-     CLI_FLAG(struct shoal_node_options, keep_tickets)},
+     CLI_FLAG(struct remove_options, how.keep_tickets)},
+    {"host", 0, "HOST", "Remove all nodes of a host, after checking all of them.",
+     CLI_TEXT(struct remove_options, host)},
     {0}};
 
 const struct cli_command command_remove = {
     .name = "remove",
     .summary = "remove a node that will not come back",
-    .synopsis = "  shoal remove [-d DIR] [--dry-run] [--force] [--keep-tickets] NODE\n",
+    .synopsis = "  shoal remove [-d DIR] [--dry-run] [--force] [--keep-tickets] NODE | --host HOST\n",
     .options = options,
     .description =
         "NODE is a number or name from 'shoal status'.\n\n"

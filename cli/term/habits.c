@@ -122,6 +122,7 @@ static const struct {
     {"du", "human-readable"},
     {"rm", "force verbose"},
     {"backup restore", "space bucket-settings"},
+    {"drain maintain remove", "host"},
 };
 
 static bool has_word(const char *list, const char *word, size_t word_size) {

@@ -1,8 +1,10 @@
 /* Finds the member that a command names, by its number or name, and sends changes to it. */
 #include "cli/term/member_args.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
 #include "crypto/errors.h"
 
 static bool is_member(const struct shoal_node *node, const struct cli_member *member, uint32_t self) {
@@ -68,4 +70,46 @@ int member_change_once(const struct cli_args *args, const struct cli_member *mem
     const int exit_code = member_change(args, s, member, action, options, ret_number);
     shoal_close(s);
     return exit_code;
+}
+
+int member_expect_one_or_host(struct cli_args *args, int least, const char *host, struct cli_member *ret_member) {
+    if (host && args->operand_count > 0) {
+        return cli_refuse(args, "%s: give only one of NODE and --host", args->command->name);
+    }
+    return cli_expect_member(args, host ? 0 : least, 1, ret_member);
+}
+
+int member_read_host(const struct cli_args *args, struct shoal *s, const char *host, struct host_members *out) {
+    const struct shoal_node *self = NULL;
+    *out = (struct host_members){0};
+    struct shoal_op *op = shoal_status_get(s, true);
+    const int rc = shoal_status_result(op, &out->swarm);
+    if (rc == SHOAL_ERR_ABORTED) {
+        return CLI_FAILED;
+    }
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+
+    out->nodes = (const struct shoal_node **)calloc(out->swarm->node_count + 1, sizeof(struct shoal_node *));
+    CHECK(out->nodes);
+    for (size_t i = 0; i < out->swarm->node_count; i++) {
+        const struct shoal_node *node = out->swarm->nodes[i];
+        if (node->state == SHOAL_NODE_GONE || !node->host || strcmp(node->host, host) != 0) {
+            continue;
+        }
+        if (node->number == out->swarm->self) {
+            self = node;
+        } else {
+            out->nodes[out->count++] = node;
+        }
+    }
+    if (self) {
+        out->nodes[out->count++] = self;
+    }
+    if (out->count == 0) {
+        cli_error("%s: no node has the host '%s'; see 'shoal status'", args->command->name, host);
+        return CLI_NOT_FOUND;
+    }
+    return CLI_DONE;
 }
