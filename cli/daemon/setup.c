@@ -1,7 +1,8 @@
 /* shoal setup: makes this machine a member of a swarm, with the node as a system service.
  *
  * Every step first checks whether it is done, so the command can be repeated after a failure at any point. A join runs
- * in a child process that gets the ticket through a pipe; the service starts afterwards and never sees the ticket. */
+ * in a child process that gets the ticket through a pipe; the service starts afterwards and never sees the ticket.
+ * With --disk, the steps are repeated for each disk, and a node that already runs here invites the next. */
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,14 +13,17 @@
 #include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
+#include "node/daemon/machine_id.h"
 #include "node/system/power.h"
 #include "cli/daemon/node_options.h"
+#include "cli/daemon/setup_disk.h"
 #include "cli/daemon/setup_system.h"
+#include "cli/lib/shoal_access.h"
 #include "cli/local/system_node.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define INSTANCE_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+#define DISKS_MAX 128
 #define DISCOVERY_PORT "7440"
 #define SWARM_SHOWN 6 /* bytes of the swarm's id, as in the node's `ready:` line */
 
@@ -32,21 +36,42 @@ struct setup {
     char dir[PATH_MAX];
     bool had_node; /* an earlier setup of this service got as far as a complete node */
     bool changed;  /* the configuration file needs to be written */
+
+    /* With --disk: */
+    const char *mount_points[DISKS_MAX];
+    const char *ssd; /* or NULL */
+    bool replaces;
+    size_t disk_count;
+    struct setup_disk disks[DISKS_MAX];
+    unsigned ports[DISKS_MAX];
+    const struct setup_disk *disk; /* the one that is being set up; NULL without --disk */
+    char sponsor[PATH_MAX];        /* the directory of the node that invites it; "": none */
 };
 
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
-static bool is_instance_name(const char *name) {
-    return name[0] != '\0' && strlen(name) <= SETUP_INSTANCE_MAX && name[strspn(name, INSTANCE_CHARACTERS)] == '\0';
+static int read_disk(const struct cli_value *value) {
+    struct setup *s = value->state;
+    if (s->disk_count == DISKS_MAX) {
+        return cli_refuse(value->args, "--disk: give at most %d at once", DISKS_MAX);
+    }
+    s->mount_points[s->disk_count++] = value->text;
+    return CLI_END;
 }
 
 static int check_options(struct setup *s) {
     const char *name = s->instance;
-    if (name && !is_instance_name(name)) {
+    if (name && !setup_system_is_instance_name(name)) {
         return cli_refuse(s->args, "--instance: expected at most %d letters, digits, '-' and '_'", SETUP_INSTANCE_MAX);
     }
     if (s->given.joining && (s->replicas || s->arcs)) {
         return cli_refuse(s->args, "--replicas and --arcs apply only to a new swarm: omit them with --join");
+    }
+    if (s->disk_count > 0 && (name || s->args->dir_given)) {
+        return cli_refuse(s->args, "--disk chooses the instance and its directory: omit --instance and -d");
+    }
+    if (s->disk_count == 0 && (s->ssd || s->replaces)) {
+        return cli_refuse(s->args, "--ssd and --replace need --disk");
     }
     return node_options_expect_end(s->args);
 }
@@ -117,6 +142,13 @@ static bool choose_dir(struct setup *s) {
     const struct node_config_entry *data = node_config_find(&s->node.config, "data");
     const char *current = data ? data->value : s->system.data;
     const char *wanted = s->args->dir_given ? s->args->dir : current;
+    char on_ssd[PATH_MAX + SETUP_NAME_SIZE];
+    if (s->ssd) {
+        (void)snprintf(on_ssd, sizeof(on_ssd), "%s/shoal-%s", s->ssd, s->disk->name);
+        wanted = on_ssd;
+    } else if (s->disk && !data) {
+        wanted = s->disk->data;
+    }
     if ((!s->args->dir_given && wanted[0] != '/') || !resolve(wanted, s->dir)) {
         cli_error("cannot use %s as the data directory: give a short absolute path with -d", wanted);
         return false;
@@ -130,10 +162,78 @@ static bool choose_dir(struct setup *s) {
     return setup_system_check_dir(s->dir);
 }
 
+static unsigned port_of(const char *address) {
+    const char *colon = strrchr(address, ':');
+    return colon ? (unsigned)strtoul(colon + 1, NULL, 10) : 0;
+}
+
+static bool set_address(struct setup *s, const char *name, const char *address, unsigned port) {
+    char text[MEMBER_ADDR_SIZE];
+    const char *colon = strrchr(address, ':');
+    CHECK(colon);
+    (void)snprintf(text, sizeof(text), "%.*s:%u", (int)(colon - address), address, port);
+    return config_set(s, name, &(const char *){text}, 1);
+}
+
+/* A disk keeps its port. The advertised port is as far from the given one as the listening port is. */
+static bool merge_addresses_of_disk(struct setup *s) {
+    const struct node_config_entry *listen = node_config_find(&s->node.config, "listen");
+    const unsigned first = port_of(s->given.listen);
+    unsigned port = listen ? port_of(listen->value) : 0;
+    if (!listen && !setup_disk_choose_port(first, &port)) {
+        return false;
+    }
+    const bool sets_listen = !listen || cli_given(s->args, "listen");
+    if (sets_listen && !set_address(s, "listen", s->given.listen, port)) {
+        return false;
+    }
+
+    const char *advertise = s->given.advertise;
+    if (strchr(advertise, ':')) {
+        return set_address(s, "advertise", advertise, port_of(advertise) + port - first);
+    }
+    return advertise[0] == '\0' || config_set(s, "advertise", &advertise, 1);
+}
+
+/* The name shows in the status which disk of which machine a node has. */
+static bool merge_name_of_disk(struct setup *s) {
+    char machine[MEMBER_NAME_SIZE] = "", name[MEMBER_NAME_SIZE];
+    const char *prefix = cli_given_value(s->args, "name");
+    if (!prefix && node_config_find(&s->node.config, "name")) {
+        return true;
+    }
+    if (!prefix) {
+        (void)gethostname(machine, sizeof(machine) - 1);
+        machine[strcspn(machine, ".")] = '\0';
+        prefix = machine;
+    }
+    (void)snprintf(name, sizeof(name), "%.*s-%s", MEMBER_NAME_SIZE - SETUP_INSTANCE_MAX - 2, prefix, s->disk->name);
+    return config_set(s, "name", &(const char *){name}, 1);
+}
+
+static bool merge_given(struct setup *s, const char *const *names) {
+    for (; *names; names++) {
+        const char *value = cli_given_value(s->args, *names);
+        if (value && !config_set(s, *names, &value, 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* These settings differ between the nodes of one machine. */
+static bool merge_own(struct setup *s) {
+    if (!s->disk) {
+        return merge_given(s, SETUP_ARGV("listen", "advertise", "name"));
+    }
+    if (!merge_addresses_of_disk(s)) {
+        return false;
+    }
+    return merge_name_of_disk(s);
+}
+
 /* Merges the command line into the configuration in memory, and checks the result as the node will. */
 static bool merge_config(struct setup *s) {
-    static const char *const saved[] = {"listen", "advertise", "name",      "zone",  "role",
-                                        "host",   "capacity",  "out-after", "reads", "log"};
     const char *dir = s->dir;
     if (!config_set(s, "data", &dir, 1)) {
         return false;
@@ -142,11 +242,11 @@ static bool merge_config(struct setup *s) {
         return false;
     }
 
-    for (size_t i = 0; i < sizeof(saved) / sizeof(saved[0]); i++) {
-        const char *value = cli_given_value(s->args, saved[i]);
-        if (value && !config_set(s, saved[i], &value, 1)) {
-            return false;
-        }
+    if (!merge_own(s)) {
+        return false;
+    }
+    if (!merge_given(s, SETUP_ARGV("zone", "role", "host", "capacity", "out-after", "reads", "log"))) {
+        return false;
     }
     if (s->system.instance && !node_config_find(&s->node.config, "listen")) {
         cli_error("instance %s needs a port of its own: add an option such as --listen '[::]:7441'",
@@ -175,6 +275,64 @@ static bool may_found(const struct setup *s) {
         return false;
     }
     return true;
+}
+
+static bool connect_to(const char *dir, struct cli_args *args, struct shoal **ret_shoal) {
+    *args = (struct cli_args){.command = &command_setup};
+    (void)snprintf(args->dir, sizeof(args->dir), "%s", dir);
+    return cli_connect(args, NULL, -1, ret_shoal) == CLI_DONE;
+}
+
+static bool inherit(struct setup *s, const char *name, const char *value) {
+    if (value[0] == '\0' || node_config_find(&s->node.config, name)) {
+        return true;
+    }
+    return config_set(s, name, &value, 1);
+}
+
+/* A disk that is added later must count as part of the same machine. */
+static bool inherit_location(struct setup *s, const struct shoal_node *sponsor) {
+    char usual[MEMBER_HOST_SIZE] = "";
+    (void)machine_id_host(usual);
+    const bool has_chosen_host = sponsor->host && strcmp(sponsor->host, usual) != 0;
+    if (has_chosen_host && !inherit(s, "host", sponsor->host)) {
+        return false;
+    }
+    return inherit(s, "zone", sponsor->zone);
+}
+
+static bool take_ticket(struct setup *s, struct shoal *shoal) {
+    const char *ticket;
+    struct shoal_op *op = shoal_invite(shoal, NULL);
+    if (cli_report(op, shoal_invite_result(op, &ticket)) != CLI_DONE) {
+        return false;
+    }
+    node_options_release(&s->given);
+    s->given.joining = ticket_decode(ticket, strlen(ticket), &s->given.ticket) == 0;
+    if (!s->given.joining) {
+        cli_error("the node in %s has created an unreadable ticket: retry with --join TICKET", s->sponsor);
+    }
+    return s->given.joining;
+}
+
+static bool get_invitation(struct setup *s) {
+    struct cli_args args;
+    struct member_reading reading = {.with_health = true};
+    struct shoal *shoal;
+    if (!connect_to(s->sponsor, &args, &shoal)) {
+        return false;
+    }
+    bool ok = false;
+    if (member_read(&args, shoal, &(const struct cli_member){0}, &reading) != CLI_DONE) {
+        goto done;
+    }
+    if (!inherit_location(s, reading.node)) {
+        goto done;
+    }
+    ok = take_ticket(s, shoal);
+done:
+    shoal_close(shoal);
+    return ok;
 }
 
 static bool found_swarm(const struct setup *s) {
@@ -207,21 +365,35 @@ static bool join_swarm(const struct setup *s) {
 
 /* ---- the service ------------------------------------------------------------------------------------------------ */
 
+static void print_ports(const struct setup *s) {
+    if (s->disk_count <= 1) {
+        printf("port %u", port_of(s->node.listen));
+        return;
+    }
+    fputs("ports", stdout);
+    for (size_t i = 0; i < s->disk_count; i++) {
+        printf("%s %u", i > 0 ? "," : "", s->ports[i]);
+    }
+}
+
 static void print_next_steps(const struct setup *s) {
-    const char *port = strrchr(s->node.listen, ':');
-    CHECK(port);
     if (strcmp(s->node.advertise, MEMBER_ADDR_NONE) == 0) {
         puts("\nNo port needs to be open: this node connects to the others.");
     } else {
-        printf("\nOpen TCP port %s to the other nodes.\n", port + 1);
+        fputs("\nOpen TCP ", stdout);
+        print_ports(s);
+        puts(" to the other nodes.");
         puts("Open UDP port " DISCOVERY_PORT " on the LAN, so that nodes find each other if their addresses change.");
     }
 
-    printf("\n  Configuration:       %s\n", s->system.config);
+    printf("\n  Configuration:       %s\n",
+           s->disk_count > 1 ? SYSTEM_NODE_CONFIG_DIR "/node-*.conf" : s->system.config);
     if (s->system.has_systemd) {
-        printf("  Log:                 sudo journalctl -u %s\n", s->system.unit);
+        printf("  Log:                 sudo journalctl -u %s\n", s->disk_count > 1 ? "'shoal@*'" : s->system.unit);
     }
-    if (s->system.instance) {
+    if (s->disk) {
+        puts("  Add a machine:       sudo shoal invite (then, there: sudo shoal setup --join TICKET --disk DIR...)");
+    } else if (s->system.instance) {
         printf("  Use this node:       sudo shoal status -d \"%s\"\n", s->dir);
     } else {
         puts("  Add a machine:       sudo shoal invite (then, there: sudo shoal setup --join TICKET)");
@@ -231,12 +403,11 @@ static void print_next_steps(const struct setup *s) {
 
 /* The node's own response shows that it serves, and to which swarm it belongs. */
 static bool confirm(const struct setup *s) {
-    struct cli_args args = {.command = &command_setup};
+    struct cli_args args;
     struct member_reading reading = {.with_health = true};
     struct shoal *shoal;
     char swarm[HEX_SIZE(SWARM_SHOWN)];
-    (void)snprintf(args.dir, sizeof(args.dir), "%s", s->dir);
-    if (cli_connect(&args, NULL, -1, &shoal) != CLI_DONE) {
+    if (!connect_to(s->dir, &args, &shoal)) {
         return false;
     }
 
@@ -253,11 +424,12 @@ static bool confirm(const struct setup *s) {
     hex_encode(reading.swarm->id, SWARM_SHOWN, swarm);
     printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", reading.swarm->self, swarm,
            s->system.unit);
-    if (reading.swarm->tolerance) {
+    const bool is_last = !s->disk || s->disk == &s->disks[s->disk_count - 1];
+    if (is_last && reading.swarm->tolerance) {
         const char *remedy = reading.swarm->tolerance_remedy;
         printf("For now, the swarm %s%s%s.\n", reading.swarm->tolerance, remedy[0] != '\0' ? "; " : "", remedy);
     }
-    if (s->given.joining && strcmp(reading.node->role, "steady") == 0 && sys_has_battery()) {
+    if (is_last && s->given.joining && strcmp(reading.node->role, "steady") == 0 && sys_has_battery()) {
         puts("Note: " BATTERY_ADVICE ".");
     }
     ok = true;
@@ -289,11 +461,12 @@ static bool start(const struct setup *s) {
 }
 
 static bool make_node(const struct setup *s) {
-    if (datadir_is_node(s->dir)) {
+    const bool exists = datadir_is_node(s->dir);
+    if ((exists || s->given.joining) && (s->replicas || s->arcs)) {
+        puts("Ignoring --replicas and --arcs: they were fixed when the swarm was founded.");
+    }
+    if (exists) {
         printf("Keeping the existing node in %s.\n", s->dir);
-        if (s->replicas || s->arcs) {
-            puts("Ignoring --replicas and --arcs: they were fixed when the swarm was founded.");
-        }
         return true;
     }
     if (s->given.joining) {
@@ -302,7 +475,23 @@ static bool make_node(const struct setup *s) {
     return found_swarm(s);
 }
 
-static bool set_up(struct setup *s) {
+static bool check_disk(struct setup *s) {
+    if (!s->system.has_systemd) {
+        cli_error("--disk needs a running systemd: set up each disk with --instance, --listen and -d instead");
+        return false;
+    }
+    if (!setup_disk_check(s->disk, &s->system, s->dir, s->replaces)) {
+        return false;
+    }
+    const bool has_sponsor = s->sponsor[0] != '\0' && strcmp(s->sponsor, s->dir) != 0;
+    if (has_sponsor && !datadir_is_node(s->dir)) {
+        return get_invitation(s);
+    }
+    return true;
+}
+
+/* Chooses the directory, and decides between keeping, joining and founding. */
+static bool plan(struct setup *s) {
     if (!setup_system_open(&s->system, s->instance)) {
         return false;
     }
@@ -313,9 +502,15 @@ static bool set_up(struct setup *s) {
     if (!choose_dir(s)) {
         return false;
     }
-
+    if (s->disk && !check_disk(s)) {
+        return false;
+    }
     const bool founds = !s->given.joining && !datadir_is_node(s->dir);
-    if (founds && !may_found(s)) {
+    return !founds || may_found(s);
+}
+
+static bool set_up(struct setup *s) {
+    if (!plan(s)) {
         return false;
     }
     if (!setup_system_add_user(&s->system)) {
@@ -327,6 +522,9 @@ static bool set_up(struct setup *s) {
     if (!setup_system_prepare_dir(&s->system, s->dir)) {
         return false;
     }
+    if (s->disk && !setup_disk_prepare(s->disk, &s->system, s->dir)) {
+        return false;
+    }
     if (s->changed && !setup_system_write(s->system.config, s->node.config.text)) {
         return false;
     }
@@ -336,7 +534,55 @@ static bool set_up(struct setup *s) {
     if (!setup_system_install_unit(&s->system, s->dir)) {
         return false;
     }
+    if (s->disk && !setup_disk_publish(s->disk, s->dir)) {
+        return false;
+    }
     return start(s);
+}
+
+/* ---- several disks ---------------------------------------------------------------------------------------------- */
+
+static bool examine_disks(struct setup *s) {
+    if (s->ssd && (s->ssd[0] != '/' || access(s->ssd, F_OK) != 0)) {
+        cli_error("--ssd %s: expected the absolute path of an existing directory", s->ssd);
+        return false;
+    }
+    for (size_t i = 0; i < s->disk_count; i++) {
+        if (!setup_disk_examine(s->disks, i, s->mount_points[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool set_up_disks(struct setup *s) {
+    if (!examine_disks(s)) {
+        return false;
+    }
+    if (!s->given.joining) {
+        (void)system_node_find(s->sponsor, sizeof(s->sponsor));
+    }
+    for (size_t i = 0; i < s->disk_count; i++) {
+        s->disk = &s->disks[i];
+        s->instance = s->disk->name;
+        s->changed = false;
+        node_options_init(&s->node);
+        if (!set_up(s)) {
+            return false;
+        }
+        setup_system_close(&s->system);
+        s->ports[i] = port_of(s->node.listen);
+        s->replicas = s->arcs = NULL;
+        memcpy(s->sponsor, s->dir, sizeof(s->sponsor));
+    }
+    return true;
+}
+
+static bool set_up_all(struct setup *s) {
+    if (s->disk_count > 0) {
+        return set_up_disks(s);
+    }
+    return set_up(s);
 }
 
 static int setup_main(struct cli_args *args) {
@@ -351,7 +597,7 @@ static int setup_main(struct cli_args *args) {
         exit_code = s->args->exit;
     } else if (geteuid() != 0) {
         cli_error("setup needs root: run it with sudo, or run a node of your own with 'shoal init' and 'shoal node'");
-    } else if (set_up(s)) {
+    } else if (set_up_all(s)) {
         print_next_steps(s);
         exit_code = cli_finish_output();
     }
@@ -374,6 +620,11 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct setup, replicas)},
     {"arcs", 0, "N", "Divide a new swarm's data into N arcs, a power of two (default: 1024).",
      CLI_TEXT(struct setup, arcs)},
+    {"disk", 0, "DIR",
+     "Run a node on the disk that is mounted at DIR, with a port of its own. Repeat it for each disk.",
+     .read = read_disk, .repeats = true},
+    {"ssd", 0, "DIR", "Keep the logs and names of these disks in DIR, on a faster disk.", CLI_TEXT(struct setup, ssd)},
+    {"replace", 0, NULL, "Accept an empty disk in place of one that has failed.", CLI_FLAG(struct setup, replaces)},
     {"instance", 0, "NAME",
      "Set up a further node on this machine: service shoal@NAME, configured in /etc/shoal/node-NAME.conf, with data "
      "in /var/lib/shoal-NAME. Needs --listen with a port of its own.",
@@ -395,7 +646,8 @@ const struct cli_command command_setup = {
     .name = "setup",
     .summary = "run a node as a system service, in a new or an existing swarm",
     .synopsis = "  shoal setup [--replicas N] [--arcs N] [OPTION...]\n"
-                "  shoal setup --join TICKET [OPTION...]\n",
+                "  shoal setup --join TICKET [OPTION...]\n"
+                "  shoal setup --disk DIR... [--ssd DIR] [--replace] [OPTION...]\n",
     .options = options,
     .location_help = "Keep the node's data in DIR (default: /var/lib/shoal).",
     .description =
@@ -404,6 +656,9 @@ const struct cli_command command_setup = {
         "ports to open. 'shoal help node' explains the node's options. The ticket is never written to disk.\n\n"
         "It is safe to run again, also to retry a failed join: it keeps an existing node and never restarts\n"
         "a running one. Without systemd, it prepares the node and prints the command that starts it.\n\n"
+        "With --disk /mnt/NAME, the service is shoal@NAME, and NAME is appended to the node's name. The ports\n"
+        "count up from that of --listen. One use of a ticket admits all disks, and a disk that is added to a\n"
+        "machine with a running node needs none.\n\n"
         "Root and members of group 'shoal' can then run every command without -d.\n",
     .run = setup_main,
     .local_only = true,

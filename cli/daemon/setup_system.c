@@ -26,6 +26,7 @@
 #define PACKAGE_UNITS "/lib/systemd/system"
 #define PACKAGE_PROGRAM "/usr/bin/shoal"
 #define GENERATED "# Written by 'shoal setup', which may replace this file. Make changes with 'systemctl edit'.\n"
+#define INSTANCE_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define UNIT_SIZE_MAX 8192
 #define PATH_AND_NAME (PATH_MAX + SETUP_NAME_SIZE)
 
@@ -78,6 +79,35 @@ bool setup_system_write(const char *path, const char *text) {
     return true;
 }
 
+static bool replace_link(const char *path, const char *target) {
+    struct stat st;
+    if (lstat(path, &st) == 0 && S_ISLNK(st.st_mode) && unlink(path) != 0) {
+        return false;
+    }
+    if (symlink(target, path) != 0) {
+        return false;
+    }
+    return sys_sync_parent(AT_FDCWD, path);
+}
+
+bool setup_system_link(const char *path, const char *target) {
+    if (!make_parents(path)) {
+        return false;
+    }
+    if (!replace_link(path, target)) {
+        cli_error("cannot link %s to %s: %s", path, target, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+bool setup_system_read_chunks_link(const char *dir, char out[PATH_MAX]) {
+    char path[PATH_AND_NAME];
+    (void)snprintf(path, sizeof(path), "%s/chunks", dir);
+    memset(out, 0, PATH_MAX);
+    return readlink(path, out, PATH_MAX - 1) > 0;
+}
+
 /* ---- the installation ------------------------------------------------------------------------------------------- */
 
 static bool find_program(struct setup_system *s) {
@@ -113,6 +143,10 @@ static bool take_lock(struct setup_system *s) {
     cli_error("cannot lock " SYSTEM_NODE_CONFIG_DIR ": %s",
               errno == EWOULDBLOCK ? "another 'shoal setup' is running; wait for it to finish" : strerror(errno));
     return false;
+}
+
+bool setup_system_is_instance_name(const char *name) {
+    return name[0] != '\0' && strlen(name) <= SETUP_INSTANCE_MAX && name[strspn(name, INSTANCE_CHARACTERS)] == '\0';
 }
 
 bool setup_system_open(struct setup_system *s, const char *instance) {
@@ -302,11 +336,20 @@ static bool install_unit_file(const struct setup_system *s, const char *name) {
     return setup_system_write(path, text);
 }
 
-bool setup_system_install_unit(const struct setup_system *s, const char *dir) {
-    char text[UNIT_SIZE_MAX];
-    (void)snprintf(text, sizeof(text),
-                   GENERATED "[Unit]\nRequiresMountsFor=\"%s\"\n\n[Service]\nReadWritePaths=\"-%s\"\n%s", dir, dir,
+static void add_access(char text[UNIT_SIZE_MAX], const char *dir) {
+    const size_t used = strlen(text);
+    (void)snprintf(text + used, UNIT_SIZE_MAX - used,
+                   "\n[Unit]\nRequiresMountsFor=\"%s\"\n\n[Service]\nReadWritePaths=\"-%s\"\n%s", dir, dir,
                    is_in_home(dir) ? "ProtectHome=read-only\n" : "");
+}
+
+bool setup_system_install_unit(const struct setup_system *s, const char *dir) {
+    char text[UNIT_SIZE_MAX] = GENERATED, chunks[PATH_MAX];
+    add_access(text, dir);
+    const bool is_linked = setup_system_read_chunks_link(dir, chunks);
+    if (is_linked && chunks[0] == '/' && strlen(chunks) < NODE_SOCKET_PATH_SIZE && is_quotable(chunks)) {
+        add_access(text, chunks);
+    }
     if (!install_unit_file(s, s->instance ? "shoal@.service" : "shoal.service")) {
         return false;
     }

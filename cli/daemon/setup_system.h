@@ -24,6 +24,7 @@ struct setup_system {
     int lock_fd;
 };
 
+bool setup_system_is_instance_name(const char *name); /* it prints no error */
 /* Finds the installed files and locks out a second setup. Call setup_system_close() in either case. */
 bool setup_system_open(struct setup_system *s, const char *instance);
 void setup_system_close(struct setup_system *s);
@@ -35,7 +36,11 @@ bool setup_system_check_dir(const char *dir);
 bool setup_system_prepare_dir(const struct setup_system *s, const char *dir);
 /* Replaces a world-readable file atomically and durably. */
 bool setup_system_write(const char *path, const char *text);
-/* Installs the unit unless a package has done so, and gives it access to `dir`. */
+/* Makes `path` a symbolic link to `target`, durably. It replaces an earlier link. */
+bool setup_system_link(const char *path, const char *target);
+/* Reads the target of the link chunks/ in `dir`. Returns false without an error if there is none. */
+bool setup_system_read_chunks_link(const char *dir, char out[PATH_MAX]);
+/* Installs the unit unless a package has done so, and gives it access to `dir` and to a linked chunks/. */
 bool setup_system_install_unit(const struct setup_system *s, const char *dir);
 bool setup_system_is_active(const struct setup_system *s);
 /* Starts the service, waits until it is ready, and enables it. */

@@ -7,6 +7,7 @@
 
 #define SYSTEM_NODE_CONFIG_DIR "/etc/shoal"
 #define SYSTEM_NODE_CONFIG SYSTEM_NODE_CONFIG_DIR "/node.conf"
+#define SYSTEM_NODE_DISKS SYSTEM_NODE_CONFIG_DIR "/disks" /* links to the data directories of `setup --disk` */
 #define SYSTEM_NODE_DATA "/var/lib/shoal"
 
 /* A node's Unix socket, in its data directory. */
@@ -14,7 +15,10 @@
 #define NODE_SOCKET_PATH_SIZE 108 /* with the terminator, unix(7) */
 
 /* Writes the data directory of the system node to `out`. Returns false, and leaves `out` alone, if there is no system
- * node. Only root can write the two paths that decide this, so no other user can redirect a client. */
+ * node. Without the default one, it is the node of a disk, preferably a running one. Only root can write the paths that
+ * decide this, so no other user can redirect a client. */
 bool system_node_find(char *out, size_t size);
+/* The same for the node of shoal.service alone. */
+bool system_node_find_default(char *out, size_t size);
 
 #endif

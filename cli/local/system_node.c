@@ -48,7 +48,7 @@ static bool owned_by_service(const char *dir) {
 
 bool system_node_explain(const char *dir, int error, char *out, size_t size) {
     char system_dir[PATH_MAX];
-    bool found = system_node_find(system_dir, sizeof(system_dir));
+    bool found = system_node_find_default(system_dir, sizeof(system_dir));
     bool is_default = found && strcmp(dir, system_dir) == 0;
     if (!is_default && !owned_by_service(dir)) {
         return false;

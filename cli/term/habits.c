@@ -123,6 +123,7 @@ static const struct {
     {"rm", "force verbose"},
     {"backup restore", "space bucket-settings"},
     {"drain maintain remove", "host"},
+    {"setup", "disk ssd replace"},
 };
 
 static bool has_word(const char *list, const char *word, size_t word_size) {

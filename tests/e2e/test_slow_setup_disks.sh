@@ -1,0 +1,155 @@
+#!/bin/sh
+# setup --disk on a machine of its own namespaces, with a stand-in for systemctl. test_slow_package.sh has real systemd.
+# shellcheck shell=dash
+# shellcheck source=tests/e2e/isolated.sh
+. "$(dirname "$0")/isolated.sh"
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+# --- the machine ------------------------------------------------------------------------------------------------------
+
+mount_new() { # DIRECTORY
+    mkdir -p "$1"
+    mount -t tmpfs -o size=1g,mode=755 tmpfs "$1" || skip 'no file system can be mounted'
+}
+
+for dir in /mnt /run /usr/local /var/log; do mount_new "$dir"; done
+cp -a /etc /run/etc || skip 'cannot copy /etc'
+mount --bind /run/etc /etc || skip 'cannot replace /etc'
+rm -rf /etc/shoal /etc/systemd/system/shoal*
+mkdir -p /run/systemd/system /run/units /usr/local/bin /usr/local/share/shoal
+cp "$SHOAL" /usr/local/bin/shoal
+cp "$TOOLS/packaging/shoal@.service" "$e2e/../../cli/packaging/node.conf" /usr/local/share/shoal
+export HOME="$work"
+PATH=/usr/local/bin:$PATH
+unset -f shoal
+
+cat >/usr/local/bin/systemctl <<'END'
+#!/bin/sh
+unit=/run/units/${2:-}
+is_active() { [ -s "$unit.pid" ] && grep -qs '^State:.[^Z]' "/proc/$(cat "$unit.pid")/status"; }
+case $1 in
+is-active) is_active ;;
+stop)
+    ! is_active || kill "$(cat "$unit.pid")"
+    while is_active; do sleep 0.05; done
+    rm -f "$unit.pid"
+    ;;
+start)
+    ! is_active || exit 0
+    : >"$unit.out"
+    setpriv --reuid shoal --regid shoal --init-groups /usr/local/bin/shoal node --service \
+        --config "/etc/shoal/node-${2#shoal@}.conf" >>"$unit.out" 2>>"$unit.log" &
+    echo $! >"$unit.pid"
+    until grep -q '^ready:' "$unit.out"; do
+        is_active || exit 1
+        sleep 0.05
+    done
+    ;;
+esac
+END
+chmod +x /usr/local/bin/systemctl
+
+at_end() {
+    local file
+    for file in /run/units/*.pid; do
+        systemctl stop "$(basename "$file" .pid)"
+    done
+    [ "$status" -eq 0 ] || tail -n 20 /run/units/*.log
+}
+
+shows() { # FILTER
+    [ "$(shoal status --json 2>/dev/null | jq "$1")" = true ]
+}
+
+is_ok_with() { # MEMBERS
+    shows ".verdict.state == \"ok\" and ([.members[] | select(.alive and .replicas > 0)] | length) == $1"
+}
+
+swap_disk() { # NAME
+    systemctl stop "shoal@$1"
+    umount "/mnt/$1" || fail "cannot unmount $1"
+    ! systemctl start "shoal@$1" || fail "$1 starts without its disk"
+    refused 1 'no disk is mounted there' "$1: the bare mount point" shoal setup --disk "/mnt/$1" --replace
+    [ -z "$(ls -A "/mnt/$1")" ] || fail "the mount point of $1 was written to"
+    mount_new "/mnt/$1"
+}
+
+for name in ssd d1 d2 d3 e1 other/d1; do mount_new "/mnt/$name"; done
+mkdir /mnt/bare
+
+# --- refusals ---------------------------------------------------------------------------------------------------------
+
+refused 1 '/mnt/bare: no disk is mounted' "an unmounted disk" shoal setup --disk /mnt/d1 --disk /mnt/bare
+refused 1 'same file system' "one disk twice" shoal setup --disk /mnt/d1 --disk /mnt/d1/
+refused 1 'same name' "two disks of one name" shoal setup --disk /mnt/d1 --disk /mnt/other/d1
+refused 1 'existing directory' "a missing SSD" shoal setup --disk /mnt/d1 --ssd /mnt/none
+refused 2 'need --disk' "an SSD alone" shoal setup --ssd /mnt/ssd
+refused 2 'omit --instance' "a disk and an instance" shoal setup --disk /mnt/d1 --instance x
+[ ! -e /etc/shoal ] || fail "a refused setup has written a configuration"
+[ -z "$(ls -A /mnt/d1)" ] || fail "a refused setup has written to a disk"
+
+# --- three disks and an SSD -------------------------------------------------------------------------------------------
+
+found 1 --arcs 1 --listen 127.0.0.1:7441
+set -- --arcs 8 --listen 127.0.0.1:7440 --name a --host rack1 --zone attic --ssd /mnt/ssd \
+    --disk /mnt/d1 --disk /mnt/d2 --disk /mnt/d3
+expect 0 "one command sets up three disks" shoal setup "$@"
+grep -q 'Open TCP ports 7440, 7442, 7443 ' "$work/stdout" || fail "not the free ports: $(cat "$work/stdout")"
+wait_for 60 "the swarm is ok" is_ok_with 3
+shows '[.members[] | .name] == ["a-d1", "a-d2", "a-d3"] and all(.members[]; .metadata_size != null)' ||
+    fail "the nodes lack their names or their SSD"
+random_file "$work/file" 2500000
+shoal put "$work/file" file >/dev/null || fail "a put without -d fails"
+
+has_file() { # DIRECTORY
+    [ "$(du -sk "$1" | cut -f 1)" -gt 2400 ]
+}
+for name in d1 d2 d3; do
+    wait_for 20 "the chunks are on $name" has_file "/mnt/$name/shoal-chunks"
+done
+
+before=$(cat /run/units/*.pid /etc/shoal/node-*.conf)
+expect 0 "it can be repeated" shoal setup "$@"
+expect 0 "also for one instance" shoal setup --instance d2
+[ "$before" = "$(cat /run/units/*.pid /etc/shoal/node-*.conf)" ] || fail "a repetition has changed a node"
+for line in 'RequiresMountsFor="/mnt/d2/shoal-chunks"' 'ReadWritePaths="-/mnt/d2/shoal-chunks"' \
+    'ReadWritePaths="-/mnt/ssd/shoal-d2"'; do
+    grep -qxF "$line" /etc/systemd/system/shoal@d2.service.d/setup.conf || fail "the unit lacks $line"
+done
+
+# --- a replaced disk beside an SSD ------------------------------------------------------------------------------------
+
+swap_disk d1
+shoal get file - | cmp -s - "$work/file" || fail "commands do not use another disk's node"
+refused 1 'lacks the chunks .*add --replace' "an empty disk" shoal setup --disk /mnt/d1
+expect 0 "--replace accepts it" shoal setup --disk /mnt/d1 --replace
+wait_for 60 "the new disk is filled" has_file /mnt/d1/shoal-chunks
+wait_for 60 "the swarm is ok again" is_ok_with 3
+shows '[.members[].node] == [1, 2, 3]' || fail "the node has not kept its identity"
+
+# --- a further disk without an SSD, and its replacement ---------------------------------------------------------------
+
+expect 0 "a further disk needs no ticket" shoal setup --disk /mnt/e1 --listen 127.0.0.1:7440 --name a
+wait_for 60 "it gets data" is_ok_with 4
+shows '.members[3] | .host == "rack1" and .zone == "attic" and .addr == "127.0.0.1:7444" and .metadata_size == null' ||
+    fail "the new node is not like its neighbours"
+swap_disk e1
+refused 1 "'shoal remove', and add --replace" "a disk without its node" shoal setup --disk /mnt/e1
+wait_for 60 "the old node is removed" shoal remove a-e1 2>/dev/null
+expect 0 "a new node takes its place" shoal setup --disk /mnt/e1 --replace
+wait_for 60 "and gets data" is_ok_with 4
+shows '.members[3] | .node == 5 and .name == "a-e1"' || fail "the new node lacks the old name"
+
+# --- a lost SSD -------------------------------------------------------------------------------------------------------
+
+systemctl stop shoal@d3
+rm -r /mnt/ssd/shoal-d3
+set -- --disk /mnt/d3 --ssd /mnt/ssd --replace
+refused 1 'data of an earlier node' "chunks without their node" shoal setup "$@"
+[ -s /mnt/d3/shoal-chunks/data.mdb ] || fail "the chunks were deleted"
+wait_for 60 "the lost node is removed" shoal remove a-d3 2>/dev/null
+rm -r /mnt/d3/shoal-chunks
+expect 0 "the disk joins again with a ticket" shoal setup "$@" --join "$(shoal invite)"
+wait_for 60 "and gets data" is_ok_with 4
+shoal get file - | cmp -s - "$work/file" || fail "the file is lost"
