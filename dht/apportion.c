@@ -418,6 +418,13 @@ static void report(const struct auction *a, uint32_t *ret_picks) {
     }
 }
 
+/* One arc too many is a large part of a small disk, which would then be full long before the others. */
+static bool is_capped(const struct auction *a, uint32_t node) {
+    const struct share_node *own = &a->shares->nodes[node];
+    const uint64_t mean_share = a->replicas * SHARE_ONE / a->count;
+    return own->row->strict_bound && own->share < mean_share / 2;
+}
+
 static int auction_init(struct auction *a) {
     a->bounds = calloc(a->count, sizeof(a->bounds[0]));
     a->arc_first = calloc((size_t)a->arcs + 1, sizeof(a->arc_first[0]));
@@ -430,6 +437,9 @@ static int auction_init(struct auction *a) {
     }
     for (uint32_t i = 0; i < a->count; i++) {
         a->bounds[i] = bounds_of(a->shares->nodes[i].share, a->bits, a->seeds[i], a->shares->tight_bounds);
+        if (is_capped(a, i)) {
+            bounds_cap(&a->bounds[i], a->shares->nodes[i].share, a->bits);
+        }
     }
     return 0;
 }

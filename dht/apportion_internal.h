@@ -11,7 +11,7 @@
 
 /*
  * Picks `replicas` distinct nodes for each of the 2^bits arcs: ret_picks[arc * replicas + k] is an index into s->nodes.
- * seeds[i] is a hash of node i's id, and determines the arcs that it prefers. The result is deterministic. Errors:
+ * seeds[i] is member_seed() of node i, and determines the arcs that it prefers. The result is deterministic. Errors:
  * ERR_NOMEM, ERR_TOO_LARGE.
  */
 int apportion(const struct shares *s, const uint64_t *seeds, unsigned bits, unsigned replicas, uint32_t *ret_picks);

@@ -74,3 +74,9 @@ struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed, bool tight
     CHECK(b.low <= b.fair && b.fair <= b.high);
     return b;
 }
+
+void bounds_cap(struct bounds *b, uint64_t share, unsigned bits) {
+    b->high = (uint32_t)(share << bits >> 32);
+    b->fair = MIN(b->fair, b->high);
+    b->low = MIN(b->low, b->high);
+}

@@ -14,5 +14,7 @@ struct bounds {
 
 /* Returns the bounds of a node that should hold `share` (see shares_internal.h) of 2^bits arcs. */
 struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed, bool tight);
+/* Lowers the bounds to the whole arcs within the share. */
+void bounds_cap(struct bounds *b, uint64_t share, unsigned bits);
 
 #endif

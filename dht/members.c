@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "dht/ring.h"
 #include "crypto/minmax.h"
 
 #define STATES (MEMBER_GONE + 1)
@@ -212,6 +213,16 @@ bool member_serves(const struct member *row) {
     return row->state == MEMBER_UP;
 }
 
+/* It depends only on an id, so the member's arcs survive a change of its address, zone or number. */
+uint64_t member_seed(const struct member *row) {
+    struct digest digest;
+    if (row->seed != 0) {
+        return row->seed;
+    }
+    digest_of(row->id, sizeof(row->id), &digest);
+    return ring_position(&digest);
+}
+
 bool members_share_host(const struct member *a, const struct member *b) {
     return a->host[0] != '\0' && strcmp(a->host, b->host) == 0;
 }
@@ -334,8 +345,10 @@ bool member_fields_equal(const struct member *a, const struct member *b) {
     const bool same_replicas = a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
     const bool same_rescue =
         a->rescue.begun == b->rescue.begun && a->rescue.ended == b->rescue.ended && a->rescue.epoch == b->rescue.epoch;
-    return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed && same_maintenance &&
-           same_texts && same_replicas && same_rescue && a->tight_bounds == b->tight_bounds && a->role == b->role;
+    const bool same_place = a->seed == b->seed && a->strict_bound == b->strict_bound;
+    return same_place && a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
+           same_maintenance && same_texts && same_replicas && same_rescue && a->tight_bounds == b->tight_bounds &&
+           a->role == b->role;
 }
 
 static bool row_equal(const struct member *a, const struct member *b) {
@@ -364,6 +377,8 @@ static void row_copy(struct member *to, const struct member *from) {
     to->tight_bounds = from->tight_bounds;
     to->role = from->role;
     to->rescue = from->rescue;
+    to->seed = from->seed;
+    to->strict_bound = from->strict_bound;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

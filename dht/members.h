@@ -76,6 +76,8 @@ struct member {
     bool tight_bounds; /* selects the tighter bounds of placement for the whole table; see members_tight_bounds */
     enum member_role role;
     struct rescue_setting rescue;
+    uint64_t seed;     /* of a place that it took over from another member; 0: its own. See member_seed. */
+    bool strict_bound; /* if it is small, placement gives it no more than its share */
 };
 
 /* A change of a member's settings. */
@@ -132,6 +134,8 @@ bool members_tight_bounds(const struct members *m); /* some row has `tight_bound
  */
 bool member_transition_allowed(enum member_state from, enum member_state to);
 bool member_serves(const struct member *row); /* placement uses only members that are UP */
+/* The number from which placement derives the arcs that the member prefers. */
+uint64_t member_seed(const struct member *row);
 bool members_share_host(const struct member *a, const struct member *b);
 /* A failure domain: the member `node` alone, or with all others of its host or its zone. With node 0 it is empty. */
 enum domain_kind { DOMAIN_NODE, DOMAIN_HOST, DOMAIN_ZONE, DOMAIN_KINDS };

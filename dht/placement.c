@@ -9,6 +9,7 @@
 #include "crypto/minmax.h"
 #include "dht/apportion_internal.h"
 #include "dht/leaders_internal.h"
+#include "dht/mix_internal.h"
 #include "dht/shares_internal.h"
 
 struct placement {
@@ -21,16 +22,28 @@ struct placement {
     uint32_t nodes[];
 };
 
-/* A node's preferred arcs depend only on its id, so they survive a change of its address, zone or number. */
-static uint64_t *seeds_of(const struct shares *s) {
+/* A member that returns after another has taken over its place gets a new one. */
+static void displace_predecessors(const struct shares *s, const struct member *heir, uint64_t *seeds) {
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        if (seeds[i] == heir->seed && s->nodes[i].row->node < heir->node) {
+            seeds[i] = mix64(seeds[i] + s->nodes[i].row->node);
+        }
+    }
+}
+
+static uint64_t *seeds_of(const struct shares *s, const struct members *members) {
     uint64_t *seeds = calloc(s->node_count, sizeof(*seeds));
     if (!seeds) {
         return NULL;
     }
     for (uint32_t i = 0; i < s->node_count; i++) {
-        struct digest digest;
-        digest_of(s->nodes[i].row->id, sizeof(s->nodes[i].row->id), &digest);
-        seeds[i] = ring_position(&digest);
+        seeds[i] = member_seed(s->nodes[i].row);
+    }
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        if (row->seed != 0 && row->state != MEMBER_GONE) {
+            displace_predecessors(s, row, seeds);
+        }
     }
     return seeds;
 }
@@ -76,7 +89,7 @@ static int fill_lists(struct placement *p, const struct members *members) {
 
     p->host_limit = shares.host_limit;
     shares.tight_bounds = members_tight_bounds(members);
-    uint64_t *seeds = seeds_of(&shares);
+    uint64_t *seeds = seeds_of(&shares, members);
     uint32_t *picks = calloc((size_t)arcs * seats->data, sizeof(*picks));
     if (!seeds || !picks) {
         rc = ERR_NOMEM;

@@ -62,6 +62,9 @@ int machine_name_taken(struct apply_context *context, const char *name, uint32_t
  * the name and the space allowance come from `row` if they are not set yet. */
 int machine_settings_keep(struct apply_context *context, const struct member *now, struct member *row);
 
+/* root_place.c: sets the seed and the bound in the row of a member that comes up for the first time. */
+int machine_place_assign(struct apply_context *context, const struct root_value *root, struct member *row);
+
 /* tickets.c: these delete the tickets that a member or a remote client created. */
 int machine_tickets_revoke(struct apply_context *context, uint32_t by);
 int machine_tickets_revoke_of_client(struct apply_context *context, const uint8_t creator[ACCESS_KEY_SIZE]);

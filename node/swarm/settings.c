@@ -54,6 +54,8 @@ struct member settings_wanted(const struct roster *r) {
     want.replicas = row->replicas;
     want.rescue = row->rescue;
     want.role = row->role;
+    want.seed = row->seed;
+    want.strict_bound = row->strict_bound;
     want.state = row->state == MEMBER_DRAINING ? MEMBER_DRAINING : MEMBER_UP;
     return want;
 }

@@ -63,14 +63,16 @@ bool machines_spread(const struct swarm *w, const struct raft_config *c) {
 }
 
 void machines_check_gate(struct swarm *w) {
-    if (!programs_has_older(w, feature_version(FEATURE_HOSTS))) {
+    const bool lacks_hosts = programs_has_older(w, feature_version(FEATURE_HOSTS));
+    if (!programs_has_older(w, feature_version(FEATURE_PLACES))) {
         return;
     }
     for (uint32_t i = 0; i < w->count; i++) {
         const struct members *table = w->nodes[i].ready ? node_members(w->nodes[i].node) : NULL;
         for (size_t k = 0; table && k < members_count(table); k++) {
             const struct member *row = members_at(table, k);
-            if (row->host[0] != '\0' || row->replicas.count != 0) {
+            const bool needs_hosts = row->host[0] != '\0' || row->replicas.count != 0;
+            if (row->seed != 0 || row->strict_bound || (needs_hosts && lacks_hosts)) {
                 swarm_fail(w, "the row of member %" PRIu32 " has a field that an older member cannot read", row->node);
             }
         }

@@ -130,6 +130,7 @@ static int root_init(struct apply_context *context, const struct command *comman
     }
 
     root = (struct root_value){.settings = command->u.init.settings, .next_node = FOUNDER + 1};
+    TRY(machine_place_assign(context, &root, &founder));
     TRY(machine_member_put(context, &root, &founder));
     result->node = founder.node;
     result->epoch = root.epoch;

@@ -49,6 +49,8 @@ static int admit(struct apply_context *context, const struct command *command, s
     row.node = root->next_node;
     row.state = MEMBER_JOINING;
     row.replicas = (struct replica_setting){0};
+    row.seed = 0;
+    row.strict_bound = false;
     if (member_check(&row) != 0) {
         result->status = ERR_INVALID;
         return 0;
@@ -154,6 +156,9 @@ static int set_known(struct apply_context *context, const struct command *comman
     }
     row.state = state_after_report(current.state, row.state);
     TRY(machine_settings_keep(context, &current, &row));
+    if (current.state == MEMBER_JOINING && row.state == MEMBER_UP) {
+        TRY(machine_place_assign(context, root, &row));
+    }
     if (member_fields_equal(&current, &row)) {
         return 0;
     }

@@ -71,6 +71,8 @@ int machine_settings_keep(struct apply_context *context, const struct member *no
     row->replicas = now->replicas;
     row->rescue = now->rescue;
     row->role = now->role;
+    row->seed = now->seed;
+    row->strict_bound = now->strict_bound;
     row->tight_bounds = row->tight_bounds || now->tight_bounds;
     if (is_first_report && row->name[0] != '\0') {
         return make_name_unique(context, row);

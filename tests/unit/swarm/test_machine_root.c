@@ -557,6 +557,44 @@ TEST(the_last_one_up_stays, setup, teardown) {
     assert_int_equal(go(w, 3, MEMBER_GONE), ERR_PRECONDITION);
 }
 
+static struct member come_up(struct world *w, uint32_t node, const char *host) {
+    struct member row = member_numbered(node, MEMBER_UP);
+    struct command joining = join(1, node, 1);
+    joining.u.join.protocol_newest = PROTOCOL_NEWEST;
+    snprintf(row.host, sizeof(row.host), "%s", host);
+    assert_int_equal(apply(w, joining).node, node);
+    assert_int_equal(apply(w, set(row)).status, 0);
+    assert_int_equal(apply(w, set(row)).status, 0); /* a later report keeps the place */
+    return row_of(w, node);
+}
+
+TEST(each_lost_place_is_taken_over_once_and_first_on_its_own_host, setup_empty, teardown) {
+    struct world *w = *state;
+    struct command init = root_init();
+    init.u.init.settings.protocol = feature_version(FEATURE_PLACES);
+    assert_int_equal(apply(w, init).status, 0);
+    assert_int_equal(apply(w, ticket_add(1, 20, EXPIRES_MS)).status, 0);
+    const struct member out = come_up(w, 2, "a"), gone = come_up(w, 3, "a"), gone_elsewhere = come_up(w, 4, "b");
+    assert_true(out.seed == 0 && out.strict_bound && row_of(w, 1).strict_bound);
+    bring(w, 2, MEMBER_OUT);
+    bring(w, 3, MEMBER_GONE);
+    bring(w, 4, MEMBER_GONE);
+
+    assert_int_equal(come_up(w, 5, "a").seed, member_seed(&gone));
+    assert_int_equal(come_up(w, 6, "c").seed, member_seed(&gone_elsewhere));
+    assert_int_equal(come_up(w, 7, "c").seed, 0);
+    assert_int_equal(come_up(w, 8, "a").seed, member_seed(&out));
+}
+
+TEST(no_place_is_taken_over_before_the_upgrade, setup, teardown) {
+    struct world *w = *state;
+    uint64_t epoch = 0;
+    swarm_of(w, 3, &epoch);
+    bring(w, 3, MEMBER_GONE);
+    const struct member heir = come_up(w, 4, "a");
+    assert_true(heir.seed == 0 && !heir.strict_bound);
+}
+
 TEST(a_majority_is_never_out, setup, teardown) {
     struct world *w = *state;
     uint64_t epoch = 0;

@@ -16,6 +16,9 @@ struct layout {
     unsigned bits, replicas, seed;
     uint32_t host[NODES_MAX], zone[NODES_MAX];
     uint64_t capacity[NODES_MAX];
+    uint32_t predecessor[NODES_MAX]; /* the node whose place it has; 0: none */
+    uint32_t gone;                   /* a node; 0: none */
+    bool strict_bounds;
 };
 
 /* SplitMix64, reduced to a number below `bound`. */
@@ -69,6 +72,14 @@ static struct placement *place(const struct layout *l) {
         if (l->host[i] != 0) {
             snprintf(row.host, sizeof(row.host), "host-%u", l->host[i]);
         }
+        if (l->predecessor[i] != 0) {
+            row.seed = member_seed(members_find(table, l->predecessor[i]));
+        }
+        if (row.node == l->gone) {
+            row.state = MEMBER_GONE;
+        }
+        row.strict_bound = l->strict_bounds;
+        row.tight_bounds = l->strict_bounds;
         assert_int_equal(members_apply(table, &row, 1), 0);
     }
     assert_int_equal(placement_new(table, l->bits, l->replicas, &p), 0);
@@ -261,4 +272,72 @@ TEST(the_placement_by_host_is_pinned) {
         placement_free(p);
     }
     assert_int_equal(hash, UINT64_C(0xd26d77fc7d2e0c4e));
+}
+
+/* Four hosts with twelve disks of 20 TiB each. */
+static struct layout servers(unsigned seed) {
+    struct layout l = {.bits = 10, .replicas = 3, .seed = seed, .strict_bounds = true};
+    for (; l.nodes < 48; l.nodes++) {
+        l.host[l.nodes] = 1 + l.nodes % 4;
+        l.capacity[l.nodes] = 20 * TIB;
+    }
+    return l;
+}
+
+static struct layout with_heir(struct layout l, uint32_t predecessor) {
+    l.host[l.nodes] = l.host[predecessor - 1];
+    l.capacity[l.nodes] = l.capacity[predecessor - 1];
+    l.predecessor[l.nodes++] = predecessor;
+    return l;
+}
+
+TEST(a_replacement_moves_little_more_than_the_arcs_of_its_predecessor) {
+    uint32_t moves = 0, least = 0;
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        const struct layout before = servers(seed);
+        struct layout after = with_heir(before, seed);
+        uint32_t load[NODES_MAX];
+        after.gone = seed;
+        count_loads(&before, load);
+        least += load[seed - 1];
+        moves += count_moves(&before, &after);
+    }
+    assert_in_range(moves, least, least * 11 / 10);
+}
+
+TEST(a_predecessor_that_returns_is_placed_like_a_new_node) {
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        const struct layout after = with_heir(servers(seed), seed);
+        struct layout before = after;
+        uint32_t load[NODES_MAX];
+        before.gone = seed;
+        count_loads(&after, load);
+        assert_in_range(load[seed - 1], 53, 69);
+        assert_in_range(count_moves(&before, &after), load[seed - 1], load[seed - 1] * 3 / 2);
+    }
+}
+
+/* The size of an arc at which the first node is full. */
+static uint64_t arc_bytes_max(const struct layout *l) {
+    uint32_t load[NODES_MAX];
+    uint64_t least = UINT64_MAX;
+    count_loads(l, load);
+    for (uint32_t i = 0; i < l->nodes; i++) {
+        if (load[i] > 0 && l->capacity[i] / load[i] < least) {
+            least = l->capacity[i] / load[i];
+        }
+    }
+    return least;
+}
+
+TEST(small_disks_do_not_lower_the_usable_space) {
+    for (unsigned seed = 1; seed <= 18; seed++) {
+        const struct layout before = servers(seed);
+        struct layout after = before;
+        for (; after.nodes < before.nodes + 4; after.nodes++) {
+            after.host[after.nodes] = 1 + after.nodes % 4;
+            after.capacity[after.nodes] = seed * TIB / 2;
+        }
+        assert_in_range(arc_bytes_max(&after), arc_bytes_max(&before), UINT64_MAX);
+    }
 }
