@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/eta.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/connect.h"
 #include "cli/term/options.h"
@@ -24,8 +23,7 @@ struct status_run {
     struct shoal_op *op; /* the latest reading */
     struct interrupt interrupt;
     struct screen screen;
-    struct eta eta; /* of the under-replicated arcs */
-    char *printed;  /* the summary of the page that was printed last */
+    char *printed; /* the summary of the page that was printed last */
 };
 
 static int status_read(struct status_run *s, struct status_page *page) {
@@ -79,6 +77,7 @@ static char *status_summarize(const struct shoal_swarm *swarm) {
     stable.reason_count = 0;
     stable.clocks_differ_ms = swarm->clocks_differ_ms > 0;
     stable.coded_chunks = stable.coded_bytes = stable.usable = 0;
+    stable.repair_left_bytes = 0;
     stable.node_count = 1;
     for (size_t i = 0; i < swarm->node_count; i++) {
         struct shoal_node node = *swarm->nodes[i];
@@ -136,7 +135,6 @@ static int status_watch(struct status_run *s) {
         if (rc != 0) {
             break;
         }
-        page.repair_ms = eta_update(&s->eta, sys_monotonic_ms(), page.swarm->arcs_under_replicated);
         if (in_place) {
             exit_code = status_replace(s, &page);
         } else {
@@ -218,7 +216,9 @@ const struct cli_command command_status = {
         "'free' line estimates the size of the replicated files that still fit (in JSON: usable). The\n"
         "'tolerance' line states the failures that the swarm survives now, or the nodes that it cannot lose\n"
         "and the step that would help (in JSON: {spare_nodes, what, remedy, spare_host, needed}). If hosts\n"
-        "have several nodes, a further line states whether one host may fail.\n\n"
+        "have several nodes, a further line states whether one host may fail. The 'repair' line estimates\n"
+        "the data that repair and rebalancing have yet to copy, and the time that this takes (in JSON:\n"
+        "{bytes_left, bytes_per_second, eta_ms}, or null).\n\n"
         "In the member table, * marks the local node. The columns are:\n"
         "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
         "                  returns) or gone (permanently).\n"
@@ -233,7 +233,7 @@ const struct cli_command command_status = {
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
         "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones,\n"
-        "omitted, small, away, absences, witness, idle, metadata, machine and slow.\n"
+        "omitted, small, rebuild, away, absences, witness, idle, metadata, machine and slow.\n"
         "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
         "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,

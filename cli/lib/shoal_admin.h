@@ -100,6 +100,8 @@ struct shoal_swarm { /* as the responding node sees it */
     /* One line on the loss of a whole host. NULL without `with_health`, and from a node of release 0.5.0 or earlier. */
     const char *host_tolerance;
     bool has_spare_host; /* any one may fail */
+    /* Estimates for repair and rebalancing. The rate and the time are 0 while they are unknown. */
+    uint64_t repair_left_bytes, repair_bytes_per_second, repair_left_ms;
 };
 /* `with_health` takes a second request, and fills in the health, its reasons, the hosts, the coded chunks and the
  * usable space. */

@@ -4,6 +4,7 @@
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "cli/lib/core/admin.h"
 
 #define PEER_ADDRESSES (sizeof(((struct client_peer *)0)->known) / CLIENT_ADDR_SIZE)
@@ -94,6 +95,24 @@ static void describe_node(const struct client_member *member, const struct facts
     memcpy(out->id, member->id, sizeof(out->id));
 }
 
+/* The nodes work in parallel, so the slowest decides. A paused rebuild has no end. */
+static void describe_repair(const struct facts *facts, struct shoal_swarm *out) {
+    const struct fact sum = facts_sum(facts, FACT_REPAIR);
+    out->repair_left_bytes = sum.value;
+    out->repair_bytes_per_second = sum.other;
+    if (sum.other == 0 || facts_find(facts, FACT_REBUILD_PAUSED, 0)) {
+        return;
+    }
+    uint64_t seconds = sum.value / sum.other;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *fact = &facts->items[i];
+        if (fact->kind == FACT_REPAIR && fact->other > 0) {
+            seconds = MAX(seconds, fact->value / fact->other);
+        }
+    }
+    out->repair_left_ms = (MIN(seconds, UINT32_MAX) + 1) * 1000;
+}
+
 static void describe_swarm(struct lib_status_op *s, const struct client_status *status) {
     const struct client_message *message = &status->reply;
     s->swarm = (struct shoal_swarm){.health = SHOAL_HEALTHY,
@@ -124,6 +143,7 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
         const struct verdict_reason *reason = &status->verdict->reasons[i];
         s->reasons[i] = (struct shoal_reason){reason->name, (int)reason->state, reason->problem, reason->remedy};
     }
+    describe_repair(&status->facts, &s->swarm);
     const struct fact coded = facts_sum(&status->facts, FACT_CODED);
     s->swarm.coded_chunks = coded.value;
     s->swarm.coded_bytes = coded.other;

@@ -100,12 +100,22 @@ static void print_margins(FILE *out, const struct shoal_swarm *swarm) {
     }
 }
 
-static void print_repair(FILE *out, const struct status_page *page) {
-    if (page->repair_ms > 0) {
-        char span[TIME_SPAN_SIZE];
-        time_span_format((int64_t)page->repair_ms, span);
-        fprintf(out, "repair    about %s to go\n", span);
+static void print_repair(FILE *out, const struct shoal_swarm *swarm) {
+    char size[FORMAT_SIZE_MAX], span[TIME_SPAN_SIZE];
+    if (swarm->repair_left_bytes == 0) {
+        return;
     }
+    format_size(swarm->repair_left_bytes, size);
+    fprintf(out, "repair    %s left", size);
+    if (swarm->repair_bytes_per_second > 0) {
+        format_size(swarm->repair_bytes_per_second, size);
+        fprintf(out, " at %s/s", size);
+    }
+    if (swarm->repair_left_ms > 0) {
+        time_span_format((int64_t)swarm->repair_left_ms, span);
+        fprintf(out, ", about %s to go", span);
+    }
+    fputc('\n', out);
 }
 
 static void print_head(FILE *out, const struct status_page *page) {
@@ -124,7 +134,7 @@ static void print_head(FILE *out, const struct status_page *page) {
         fprintf(out, "coded     %llu %s, %s\n", (unsigned long long)swarm->coded_chunks,
                 swarm->coded_chunks == 1 ? "chunk" : "chunks", size);
     }
-    print_repair(out, page);
+    print_repair(out, swarm);
     print_corruption(out, swarm);
     fprintf(out, "\n  node  name          id            address                 zone      state      seen         used "
                  "of capacity    "
@@ -269,7 +279,7 @@ static void print_brief_members(FILE *out, const struct shoal_swarm *swarm, bool
 void status_print_brief(FILE *out, const struct status_page *page, bool all) {
     print_verdict(out, page->swarm);
     print_margins(out, page->swarm);
-    print_repair(out, page);
+    print_repair(out, page->swarm);
     print_brief_members(out, page->swarm, all);
 }
 
@@ -296,6 +306,16 @@ static void put_corruption(struct json_writer *w, const char *key, uint64_t foun
 
 static void put_usable(struct json_writer *w, uint64_t bytes) {
     JSON_PUT(w, json_or_null(bytes != SHOAL_USABLE_UNKNOWN, json_uint("usable", bytes)));
+}
+
+static void put_repair(struct json_writer *w, const struct shoal_swarm *swarm) {
+    if (swarm->repair_left_bytes == 0) {
+        JSON_PUT(w, json_text("repair", NULL));
+        return;
+    }
+    JSON_PUT_OBJECT(w, "repair", json_uint("bytes_left", swarm->repair_left_bytes),
+                    json_uint("bytes_per_second", swarm->repair_bytes_per_second),
+                    json_or_null(swarm->repair_left_ms > 0, json_uint("eta_ms", swarm->repair_left_ms)));
 }
 
 static void put_tolerance(struct json_writer *w, const struct shoal_swarm *swarm) {
@@ -339,6 +359,7 @@ static void put_swarm(struct json_writer *w, const struct status_page *page) {
     JSON_PUT_OBJECT(w, "coded", json_uint("chunks", swarm->coded_chunks), json_uint("bytes", swarm->coded_bytes));
     put_usable(w, swarm->usable);
     put_tolerance(w, swarm);
+    put_repair(w, swarm);
 }
 
 static void put_member(struct json_writer *w, const struct shoal_node *node) {

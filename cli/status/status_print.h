@@ -8,9 +8,8 @@
 
 struct status_page {
     const struct shoal_swarm *swarm;
-    uint64_t time_ms;   /* since 1970 */
-    uint64_t repair_ms; /* an estimate of the time until all arcs have their replicas; 0: unknown */
-    bool hides_files;   /* JSON: the reader may not see the names of files */
+    uint64_t time_ms; /* since 1970 */
+    bool hides_files; /* JSON: the reader may not see the names of files */
 };
 
 /* `all` includes the members that have left. */

@@ -69,6 +69,9 @@
     X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunk reads sent to a second node because the first was slow.")      \
     X(COUNTER, chunks_decoded, NONE, NONE, "Chunks rebuilt from erasure-coded shards.")                              \
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
+    X(GAUGE, repair_left_bytes, NONE, NONE, "Estimated bytes left to fetch for repair and rebalancing.")             \
+    X(GAUGE, repair_left_seconds, NONE, NONE, "Time that those bytes take at the recent rate; 0 if unknown.")        \
+    X(GAUGE, repair_paused_arcs, NONE, NONE, "Arcs whose rebuild on this node waits for free space.")                \
     X(GAUGE, chunks_lost, NONE, NONE, "Chunks that this node needs and that no replica can supply.")                 \
     X(GAUGE, witness_chunks, NONE, NONE, "Chunks that this witness holds until all other voters have them.")         \
     X(COUNTER, chunks_coded_written, NONE, NONE, "Chunks that this node wrote as shards.")                           \

@@ -29,17 +29,12 @@ void repair_work(struct repair *r) {
         return;
     }
     repair_lost_refill(r);
-    for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
-        struct chunk_audit *a = &r->audits[i];
-        repair_audit_work(a);
-        if (!a->group && !a->reading && !TAILQ_EMPTY(&r->queued)) {
-            repair_audit_begin(a, TAILQ_FIRST(&r->queued));
-        }
-    }
+    repair_order_audits(r);
     if (!r->check.busy && !TAILQ_EMPTY(&r->ready)) {
         repair_check_begin(r);
     }
     repair_pull_some(r);
+    repair_order_watch(r);
 }
 
 static void pause_fire(struct timer *t) {
@@ -66,7 +61,7 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
     struct repair_item *it = repair_item_find(r, digest);
     CHECK(index > 0);
     sweep_spare(c, digest);
-    if (!it && g->is_exempt) {
+    if (!it && (g->is_exempt || g->is_paused)) {
         return;
     }
     if (it) {
@@ -236,6 +231,9 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
     if (r->groups[group].is_exempt) {
         return repair_exempt_complete(r, group, index);
     }
+    if (r->groups[group].is_paused) {
+        return false;
+    }
     repair_lost_review(r, group);
     if (r->groups[group].audit != AUDIT_NONE) {
         return false;
@@ -251,24 +249,19 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
     return true;
 }
 
-void chunks_measure(struct chunks *c) {
-    const struct repair *r = c->repair;
-    uint64_t missing = 0;
-    for (uint32_t group = 0; group < r->group_count; group++) {
-        missing += r->groups[group].missing;
-    }
-    c->params.metrics->chunk_repairs_waiting = missing;
-    c->params.metrics->chunks_lost = r->lost_count;
-}
-
 /* A chunk that no replica could supply is lost, or belongs to a failed put. */
 static bool awaits_pull(const struct repair_item *it) {
     return it->state == ITEM_MISSING && it->supply != SUPPLY_NOWHERE && it->presence != PRESENCE_LOST;
 }
 
 static bool queue_has_waited(const struct repair *r, uint64_t ms) {
-    const struct repair_item *first = TAILQ_FIRST(&r->missing);
-    return first && awaits_pull(first) && clock_now_ms(r->chunks->params.clock) >= first->queued_ms + ms;
+    for (uint8_t rank = 0; rank < REPAIR_RANKS; rank++) {
+        const struct repair_item *first = TAILQ_FIRST(&r->missing[rank]);
+        if (first && awaits_pull(first) && clock_now_ms(r->chunks->params.clock) >= first->queued_ms + ms) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool has_queued_chunk(const struct repair_group *g) {
@@ -306,7 +299,9 @@ int repair_new(struct chunks *c) {
     r->magic = REPAIR_MAGIC;
     r->chunks = c;
     TAILQ_INIT(&r->ready);
-    TAILQ_INIT(&r->missing);
+    for (uint8_t rank = 0; rank < REPAIR_RANKS; rank++) {
+        TAILQ_INIT(&r->missing[rank]);
+    }
     TAILQ_INIT(&r->queued);
     for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
         r->pulls[i] = (struct pull){.magic = PULL_MAGIC, .repair = r};
@@ -317,6 +312,7 @@ int repair_new(struct chunks *c) {
         r->audits[i].timer.fire = repair_audit_fire;
     }
     r->pause.fire = pause_fire;
+    r->review.fire = repair_order_fire;
     c->repair = r;
     return 0;
 }
@@ -346,6 +342,7 @@ void repair_free(struct chunks *c) {
         timer_stop(c->params.timers, &r->audits[i].timer);
     }
     timer_stop(c->params.timers, &r->pause);
+    timer_stop(c->params.timers, &r->review);
 
     while (r->items) {
         struct repair_item *it = r->items;
@@ -382,4 +379,5 @@ void repair_stop(struct chunks *c) {
         timer_stop(c->params.timers, &c->repair->audits[i].timer);
     }
     timer_stop(c->params.timers, &c->repair->pause);
+    timer_stop(c->params.timers, &c->repair->review);
 }

@@ -118,6 +118,15 @@ static void audit_cancel(struct chunk_audit *a) {
     timer_stop(a->repair->chunks->params.timers, &a->timer);
 }
 
+void repair_audit_yield(struct chunk_audit *a) {
+    struct repair_group *g = repair_group_of(a->repair, a->group);
+    CHECK(g->audit == AUDIT_RUNNING && !a->reading);
+    audit_cancel(a);
+    g->audit = AUDIT_NONE;
+    g->again = false;
+    repair_audit_request(a->repair, g);
+}
+
 void repair_audit_withdraw(struct repair *r, uint32_t group) {
     struct repair_group *g = repair_group_of(r, group);
     for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {

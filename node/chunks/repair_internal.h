@@ -12,6 +12,7 @@
 #define REPAIR_CHECKS 64
 #define REPAIR_PULLS 8
 #define REPAIR_AUDITS 8
+#define REPAIR_RANKS (ROUTE_NODES_MAX + 1)
 #define REPAIR_BACKOFF_MIN_MS 500
 #define REPAIR_BACKOFF_MAX_MS 16000
 #define REPAIR_REFS 16   /* references of one chunk that are read at once */
@@ -86,6 +87,8 @@ enum audit_state { AUDIT_NONE, AUDIT_QUEUED, AUDIT_RUNNING };
 struct repair_group {
     bool here;
     bool is_exempt;       /* see repair_role.c */
+    bool is_paused;       /* for lack of space; see repair_order.c */
+    uint8_t rank;         /* the copies on other reachable voters; the lowest rank is repaired first */
     uint64_t needed_in;   /* the index of the last joint configuration that needed a witness's copies */
     bool again;           /* audit once more */
     bool unverified;      /* no audit has ended since its state or the chunk store was replaced */
@@ -157,6 +160,14 @@ struct lost_example {
     char name[NAME_SHOWN_SIZE];
 };
 
+/* Readings of the count of repaired bytes, from which repair_progress.c derives the recent rate. */
+struct repair_rate {
+    struct rate_reading {
+        uint64_t ms, bytes;
+    } older, newer;
+    uint64_t last_ms; /* of the last repaired chunk */
+};
+
 struct repair {
     uint32_t magic;
     struct chunks *chunks;
@@ -169,8 +180,12 @@ struct repair {
     struct lost_example examples[CHUNKS_LOST_NAMES];
     uint32_t missing_count; /* items that count as missing, and unverified groups */
     struct timer pause;     /* until the next pull may begin */
-    struct item_list ready, missing;
-    struct repair_group *groups; /* NULL until the first replica is known */
+    struct timer review;    /* of the ranks and the paused groups */
+    uint32_t paused_count;
+    struct repair_rate rate;
+    struct item_list ready;
+    struct item_list missing[REPAIR_RANKS]; /* by the rank of the item's group */
+    struct repair_group *groups;            /* NULL until the first replica is known */
     uint32_t group_count;
     TAILQ_HEAD(, repair_group) queued;
     struct check check;
@@ -211,6 +226,22 @@ void repair_item_renew(struct repair_item *it, uint64_t index);
 /* Ends a check or a pull after which the chunk is not missing. */
 void repair_item_settled(struct repair_item *it);
 void repair_item_failed(struct repair_item *it);
+/* Stops the group's audit, and forgets all its items but the corrupt ones. */
+void repair_group_suspend(struct repair *r, uint32_t group);
+
+/* repair_order.c */
+/* Updates the group's rank, and moves its items to the queue of that rank. */
+void repair_order_rank(struct repair *r, struct repair_group *g);
+/* Continues and starts audits, the lowest rank first. */
+void repair_order_audits(struct repair *r);
+/* Returns the item to pull next beside `pulling` others, or NULL. Pauses the groups that are out of space. */
+struct repair_item *repair_order_next(struct repair *r, uint32_t pulling);
+/* Keeps the reviews running while any work waits. */
+void repair_order_watch(struct repair *r);
+void repair_order_fire(struct timer *t);
+
+/* repair_progress.c */
+void repair_progress_count(struct repair *r, size_t size); /* a chunk was fetched and stored */
 
 /* repair_check.c */
 /* Returns the bytes received on the bulk lanes. */
@@ -249,6 +280,8 @@ void repair_audit_fire(struct timer *t);
 void repair_audit_begin(struct chunk_audit *a, struct repair_group *g);
 /* Ends all auditing of a replica that needs no chunks any more. */
 void repair_audit_withdraw(struct repair *r, uint32_t group);
+/* Frees the audit for another group, and queues its own group again. */
+void repair_audit_yield(struct chunk_audit *a);
 void repair_audit_work(struct chunk_audit *a);
 
 #endif

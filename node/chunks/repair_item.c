@@ -19,13 +19,14 @@ struct repair_group *repair_group_of(struct repair *r, uint32_t group) {
 }
 
 void repair_audit_request(struct repair *r, struct repair_group *g) {
-    if (g->is_exempt) {
+    if (g->is_exempt || g->is_paused) {
         return;
     }
     if (g->audit == AUDIT_RUNNING) {
         g->again = true;
     } else if (g->audit == AUDIT_NONE) {
         g->audit = AUDIT_QUEUED;
+        repair_order_rank(r, g);
         TAILQ_INSERT_TAIL(&r->queued, g, link);
     }
 }
@@ -58,7 +59,7 @@ void repair_item_detach(struct repair_item *it) {
     } else if (it->state == ITEM_READY) {
         TAILQ_REMOVE(&r->ready, it, link);
     } else if (it->state == ITEM_MISSING) {
-        TAILQ_REMOVE(&r->missing, it, link);
+        TAILQ_REMOVE(&r->missing[r->groups[it->group].rank], it, link);
     }
 }
 
@@ -164,13 +165,15 @@ void repair_item_ready(struct repair_item *it) {
 }
 
 void repair_item_missing(struct repair_item *it) {
+    struct repair_group *g = repair_group_of(it->repair, it->group);
+    repair_order_rank(it->repair, g);
     if (it->presence != PRESENCE_LOST) {
         repair_item_set_presence(it, PRESENCE_MISSING);
     }
     repair_item_recount(it); /* A failed pull may have found that the chunk was acknowledged. */
     repair_item_enter(it, ITEM_MISSING);
     it->queued_ms = clock_now_ms(it->repair->chunks->params.clock);
-    TAILQ_INSERT_TAIL(&it->repair->missing, it, link);
+    TAILQ_INSERT_TAIL(&it->repair->missing[g->rank], it, link);
 }
 
 void repair_item_wait(struct repair_item *it, uint64_t ms) {
@@ -238,4 +241,14 @@ void repair_item_failed(struct repair_item *it) {
         it->backoff_ms *= 2;
     }
     it->pending = PENDING_NONE; /* the retry checks it anyway */
+}
+
+void repair_group_suspend(struct repair *r, uint32_t group) {
+    struct repair_item *it, *next;
+    TAILQ_FOREACH_SAFE(it, &r->groups[group].items, group_link, next) {
+        if (!it->corrupt) {
+            repair_item_forget(it);
+        }
+    }
+    repair_audit_withdraw(r, group);
 }

@@ -51,8 +51,7 @@ static void pull_over(struct pull *p, int status) {
         repair_lost_declare(it, p->config_index, &p->name);
     } else if (status == 0 || status == ERR_NOT_FOUND) {
         if (status == 0) {
-            params->metrics->chunks_repaired++;
-            params->metrics->chunks_repaired_bytes += p->size;
+            repair_progress_count(p->repair, p->size);
             /* The mark may have changed meanwhile, and a full copy of a marked chunk must be converted. */
             if (groups_has_feature(params->groups, FEATURE_CODED_CHUNKS)) {
                 it->pending = PENDING_RECHECK;
@@ -367,18 +366,32 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     read_references(p);
 }
 
+static uint32_t count_pulls(const struct repair *r) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
+        if (r->pulls[i].item) {
+            count++;
+        }
+    }
+    return count;
+}
+
 void repair_pull_some(struct repair *r) {
     const struct chunks *c = r->chunks;
     uint64_t now = clock_now_ms(c->params.clock);
-    for (uint32_t i = 0; i < REPAIR_PULLS && !TAILQ_EMPTY(&r->missing); i++) {
+    for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
         if (r->pulls[i].item) {
             continue;
+        }
+        struct repair_item *it = repair_order_next(r, count_pulls(r));
+        if (!it) {
+            return;
         }
         uint64_t wait_ms = pace_wait_ms(groups_pace(c->params.groups), now, PACE_CHUNKS);
         if (wait_ms > 0) {
             timer_start(c->params.timers, &r->pause, now + wait_ms);
             return;
         }
-        pull_begin(&r->pulls[i], TAILQ_FIRST(&r->missing));
+        pull_begin(&r->pulls[i], it);
     }
 }

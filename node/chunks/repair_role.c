@@ -10,13 +10,7 @@ static bool is_needed_by_move(const struct repair *r, uint32_t group) {
 }
 
 static void exempt(struct repair *r, uint32_t group) {
-    struct repair_item *it, *next;
-    TAILQ_FOREACH_SAFE(it, &r->groups[group].items, group_link, next) {
-        if (!it->corrupt) {
-            repair_item_forget(it);
-        }
-    }
-    repair_audit_withdraw(r, group);
+    repair_group_suspend(r, group);
     witness_wake(r->chunks);
 }
 

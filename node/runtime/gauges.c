@@ -10,6 +10,7 @@ void measure(void *node) {
     peers_measure(n->peers);
     groups_measure(n->groups);
     chunks_measure(n->chunks);
+    roster_measure_repair(n->roster, &n->metrics);
     disk_measure(n->params.disk, &n->metrics);
     n->metrics.disk_usable_bytes = disk_space(n->params.disk).usable_bytes;
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {

@@ -1,5 +1,5 @@
 /* Predictions from a placement: whether the stored data would fit after a change, how much more fits, and the effect of
- * a lost zone. Keys are hashed, so all arcs are taken to be equally large. */
+ * a lost host or zone. Keys are hashed, so all arcs are taken to be equally large. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 
 #include "crypto/minmax.h"
 #include "node/groups/health/coded.h"
+#include "node/groups/placement/rebuild_space.h"
 #include "node/swarm/internal.h"
 
 #define FORECAST_SPARE_PARTS 10 /* a tenth of each disk is reserved for metadata and uneven arcs */
@@ -91,26 +92,42 @@ static void count_after(const struct roster *r, const struct placement *placemen
     loads[load_index(witness_of(r, placement, changes))].after = 0;
 }
 
+/* Returns false if the node is unreachable. */
+static bool find_used_bytes(const struct roster *r, uint32_t node, uint64_t *ret_bytes) {
+    if (node == r->swarm.self) {
+        *ret_bytes = disk_used_bytes(r->params.disk);
+        return true;
+    }
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
+    if (ping) {
+        *ret_bytes = ping->used;
+    }
+    return ping != NULL;
+}
+
 /* The mean size of a replica on the reachable nodes. */
 static uint64_t replica_bytes(const struct roster *r, const struct node_load *loads) {
     uint64_t used = 0, replicas = 0;
     for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
-        if (loads[node].before == 0) {
-            continue;
-        }
-        const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
         uint64_t bytes;
-        if (node == r->swarm.self) {
-            bytes = disk_used_bytes(r->params.disk);
-        } else if (ping) {
-            bytes = ping->used;
-        } else {
+        if (loads[node].before == 0 || !find_used_bytes(r, node, &bytes)) {
             continue;
         }
         used += MIN(bytes, UINT64_MAX - used);
         replicas += loads[node].before;
     }
     return replicas > 0 ? used / replicas : 0;
+}
+
+uint64_t forecast_replica_bytes(const struct roster *r) {
+    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
+    if (!loads) {
+        return 0;
+    }
+    count_before(r, loads);
+    const uint64_t bytes = replica_bytes(r, loads);
+    free(loads);
+    return bytes;
 }
 
 /* A disk can be full below the node's capacity, if it holds other files too. */
@@ -166,8 +183,8 @@ static void compare_loads(const struct roster *r, const struct facts *changes, c
     out->bytes_after = multiply_saturating(uncoded + coded->bytes_after, after);
 }
 
-static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
-                         struct placement **ret_placement) {
+static int place_changed(const struct roster *r, struct member_domain leaving, uint32_t replicas,
+                         const struct facts *changes, struct placement **ret_placement) {
     struct members *table = NULL;
     int rc = members_new(&table);
     if (rc != 0) {
@@ -181,7 +198,7 @@ static int place_changed(const struct roster *r, uint32_t leaving, uint32_t repl
         }
         row.capacity = capacity_after(changes, &row);
         row.role = role_after(r, changes, row.node);
-        if (row.node == leaving) {
+        if (member_serves(&row) && members_in_domain(r->members, leaving, row.node)) {
             row.state = MEMBER_DRAINING;
         }
         rc = members_apply(table, &row, members_epoch(r->members));
@@ -202,7 +219,7 @@ static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas,
     if (!loads) {
         return ERR_NOMEM;
     }
-    int rc = place_changed(r, leaving, replicas, changes, &placement);
+    int rc = place_changed(r, (struct member_domain){.node = leaving}, replicas, changes, &placement);
     if (rc != 0) {
         goto done;
     }
@@ -334,6 +351,95 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
     if (fit.other != 0) {
         facts_add(facts, &fit);
     }
+}
+
+/* Returns the host with the most replicas, other than `except`. */
+static struct member_domain largest_host(const struct roster *r, const struct node_load *loads,
+                                         struct member_domain except) {
+    struct member_domain largest = {.kind = DOMAIN_HOST};
+    uint64_t most = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (!member_serves(row) || members_in_domain(r->members, except, row->node)) {
+            continue;
+        }
+        uint64_t replicas = loads[load_index(row->node)].before;
+        for (size_t k = i + 1; row->host[0] != '\0' && k < members_count(r->members); k++) {
+            const struct member *other = members_at(r->members, k);
+            if (member_serves(other) && members_share_host(row, other)) {
+                replicas += loads[load_index(other->node)].before;
+            }
+        }
+        if (replicas > most) {
+            most = replicas;
+            largest.node = row->node;
+        }
+    }
+    return largest;
+}
+
+/* Finds the node that lacks the most space for its further arcs. `out->value` is 0 if none lacks any. */
+static void find_shortage(const struct roster *r, const struct facts *facts, const struct node_load *loads,
+                          struct fact *out) {
+    const uint64_t bytes = replica_bytes(r, loads);
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *usable = &facts->items[i];
+        const struct node_load *load = &loads[load_index(usable->node)];
+        const uint32_t held = load->before + load->learned;
+        uint64_t used_bytes;
+        if (usable->kind != FACT_USABLE || load->after <= held || !find_used_bytes(r, usable->node, &used_bytes)) {
+            continue;
+        }
+        const uint64_t needed = multiply_saturating(bytes, load->after - held);
+        const uint64_t lacking = needed - MIN(needed, rebuild_space_of(used_bytes, usable->value));
+        if (lacking > out->value) {
+            out->node = usable->node;
+            out->value = lacking;
+        }
+    }
+}
+
+/* Returns whether it has added a warning. */
+static bool add_loss_of(const struct roster *r, struct member_domain host, struct node_load *loads,
+                        struct facts *facts) {
+    struct fact fact = {.kind = FACT_NO_REBUILD, .other = host.node};
+    struct placement *placement = NULL;
+    if (host.node == 0 || place_changed(r, host, table_replicas(r).count, &no_changes, &placement) != 0) {
+        return false;
+    }
+    for (uint32_t node = 0; node <= MEMBERS_MAX; node++) {
+        loads[node].after = loads[node].votes = 0;
+    }
+    count_after(r, placement, &no_changes, loads);
+    placement_free(placement);
+    find_shortage(r, facts, loads, &fact);
+    if (fact.value == 0) {
+        return false;
+    }
+
+    (void)snprintf(fact.text, sizeof(fact.text),
+                   "if the host of node %" PRIu32 " fails, its replicas cannot all be rebuilt: node %" PRIu32
+                   " would lack about %" PRIu64 " MiB",
+                   host.node, fact.node, (fact.value >> 20) + 1);
+    facts_add(facts, &fact);
+    return true;
+}
+
+/* A placement for every host would cost too much. The largest two suffice, because each node is outside one of them. */
+void forecast_add_host_loss(const struct roster *r, struct facts *facts) {
+    if (!r->placement || facts_find(facts, FACT_REBUILD_PAUSED, 0) || facts_find(facts, FACT_TOO_SMALL, 0)) {
+        return;
+    }
+    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
+    if (!loads) {
+        return;
+    }
+    count_before(r, loads);
+    const struct member_domain largest = largest_host(r, loads, (struct member_domain){0});
+    if (!add_loss_of(r, largest, loads, facts)) {
+        (void)add_loss_of(r, largest_host(r, loads, largest), loads, facts);
+    }
+    free(loads);
 }
 
 static const char *zone_of(const struct roster *r, uint32_t node) {

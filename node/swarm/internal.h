@@ -309,6 +309,11 @@ int forecast_hosts(const struct roster *r, const struct facts *hosts, struct for
 void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */
 void forecast_add_small_disks(const struct roster *r, struct facts *out);
 void forecast_add_zone_loss(const struct roster *r, struct facts *out);
+void forecast_add_host_loss(const struct roster *r, struct facts *facts); /* from its USABLE facts */
+uint64_t forecast_replica_bytes(const struct roster *r);                  /* the mean size of a replica; 0: unknown */
+
+/* repair_status.c */
+void repair_status_add_facts(const struct roster *r, struct facts *out);
 
 /* tolerance.c: the failures that the swarm survives (I22) */
 void tolerance_add_facts(const struct roster *r, struct facts *facts); /* it uses the members' own facts */

@@ -129,6 +129,7 @@ void roster_root_changed(struct roster *r);
 
 /* Fills in this node's part of a ping, except for the number of arcs that it leads. */
 void roster_describe(const struct roster *r, struct peer_ping *out);
+void roster_measure_repair(const struct roster *r, struct metrics *out); /* sets the gauges of its progress */
 
 /* ---- client requests to a running roster; each `done` is called exactly once, later unless noted ----------------- */
 

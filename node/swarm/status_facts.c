@@ -166,10 +166,19 @@ static void add_coded(const struct roster *r, struct facts *out) {
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {add_usable,           lost_quorum_add_own_facts, nat_add_facts,
-                                           host_check_add_facts, incarnations_add_facts,    add_coded,
-                                           unreadable_add_facts, add_lost_chunks,           add_full_stores,
-                                           add_clocks,           host_facts_add_kernel,     add_slow_disk};
+static fact_source *const own_sources[] = {add_usable,
+                                           lost_quorum_add_own_facts,
+                                           nat_add_facts,
+                                           host_check_add_facts,
+                                           incarnations_add_facts,
+                                           add_coded,
+                                           unreadable_add_facts,
+                                           add_lost_chunks,
+                                           add_full_stores,
+                                           add_clocks,
+                                           host_facts_add_kernel,
+                                           add_slow_disk,
+                                           repair_status_add_facts};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact,
                                             add_refused_peers,
@@ -228,6 +237,7 @@ static void poll_complete(struct timer *timer) {
     struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     host_facts_add_shared_kernel(p->roster, &p->facts);
     forecast_add_files_fit(p->roster, &p->facts);
+    forecast_add_host_loss(p->roster, &p->facts);
     add_roles(p->roster, &p->facts);
     lost_quorum_add_facts(p->roster, &p->facts);
     tolerance_add_facts(p->roster, &p->facts);

@@ -142,6 +142,10 @@
     X(loss_while_moving, "loss-while-moving", "a member is lost while groups move to a new node")                      \
     X(repair_beside_users, "repair-beside-users",                                                                      \
       "repair under load is paced, and starts with the groups that have lost most")                                    \
+    X(rebuild_space, "rebuild-space", "the rebuild of a lost host leaves space for writes, and status warns first")    \
+    X(rebuild_order, "rebuild-order", "arcs that have lost a copy overtake those that only move")                      \
+    X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
+    X(rebuild_replacement, "rebuild-replacement", "a new disk gets the arcs of the old one, in the time shown")        \
     X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \
     X(learner_dropped, "learner-dropped", "a learner is removed before its log includes it")                           \
     X(removed_replica, "removed-replica", "I4, replicas that were removed in isolation restart and return")            \

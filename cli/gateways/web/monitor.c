@@ -128,6 +128,9 @@ static void confirm(struct web_monitor *m) {
     m->reading.confirmed_at_ms = now_ms;
     m->reading.error = NULL;
     m->reading.repair_eta_ms = eta_update(&m->eta, now_ms, m->reading.swarm->arcs_under_replicated);
+    if (m->reading.swarm->repair_left_bytes > 0) { /* Nodes of release 0.5.0 report only arcs. */
+        m->reading.repair_eta_ms = m->reading.swarm->repair_left_ms;
+    }
     m->reading.repair_total = m->eta.most;
     if (is_due(m, m->activity_at_ms, MAX(TICK_MS, member_count(m) * ACTIVITY_PER_NODE_MS))) {
         m->activity_at_ms = now_ms;

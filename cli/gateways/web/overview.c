@@ -58,6 +58,7 @@ static void put_repair(struct json_writer *writer, const struct web_reading *rea
     }
     JSON_PUT_OBJECT(writer, "repair", json_uint("arcs_left", reading->swarm->arcs_under_replicated),
                     json_uint("arcs_total", reading->repair_total), json_uint("chunks_waiting", sample.repairs_waiting),
+                    json_uint("bytes_left", reading->swarm->repair_left_bytes),
                     json_fixed("bytes_per_second", sample.repair_bytes, 0),
                     json_or_null(reading->repair_eta_ms > 0, json_big_uint("eta_ms", reading->repair_eta_ms)));
 }

@@ -502,6 +502,16 @@ static void add_short_arcs(const struct swarm_seen *s, struct verdict_reason *ou
     }
 }
 
+static bool explain_paused(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct node_list paused = nodes_with(s, FACT_REBUILD_PAUSED);
+    if (paused.count > 0) {
+        phrase_add(out->problem, ", and the rebuild is paused to leave space for writes on ");
+        phrase_nodes(out->problem, paused);
+        out->advice.kind = REMEDY_ADD_CAPACITY;
+    }
+    return paused.count > 0;
+}
+
 static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
     if (count_short(s) == 0 || absence_explains(s)) {
         return false;
@@ -514,7 +524,7 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     if (count_members(s, is_unreachable) > 0) {
         add_unreachable(s, is_unreachable, out);
         add_recovery_remedy(s, out);
-    } else if (count_members(s, disk_is_unfit) == 0) {
+    } else if (!explain_paused(s, out) && count_members(s, disk_is_unfit) == 0) {
         out->advice.kind = REMEDY_AWAIT_REPLICAS;
     }
     return true;
@@ -654,6 +664,10 @@ static bool quote_fact(const struct swarm_seen *s, enum fact_kind kind, struct v
 
 static bool reason_small(const struct swarm_seen *s, struct verdict_reason *out) {
     return quote_fact(s, FACT_TOO_SMALL, out);
+}
+
+static bool reason_rebuild(const struct swarm_seen *s, struct verdict_reason *out) {
+    return quote_fact(s, FACT_NO_REBUILD, out);
 }
 
 static bool reason_absences(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -897,6 +911,7 @@ static const struct verdict_row {
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
     {.name = "space", .state = VERDICT_OK, .describe = reason_space, .remedy = REMEDY_ADD_SPACE},
     {.name = "metadata", .state = VERDICT_OK, .describe = reason_metadata, .remedy = REMEDY_ADD_METADATA_SPACE},
+    {.name = "rebuild", .state = VERDICT_OK, .describe = reason_rebuild, .remedy = REMEDY_ADD_CAPACITY},
     {.name = "replicas", .state = VERDICT_OK, .describe = reason_replicas, .remedy = REMEDY_AWAIT_REPLICA_COUNT},
     {.name = "decoding", .state = VERDICT_OK, .describe = reason_decoding, .remedy = REMEDY_AWAIT_DECODING},
     {.name = "electing", .state = VERDICT_OK, .describe = reason_electing, .remedy = REMEDY_AWAIT_ELECTION},

@@ -123,6 +123,9 @@ class Swarm(Structure):
         ("spare_nodes", c_uint32),
         ("host_tolerance", c_char_p),
         ("has_spare_host", c_bool),
+        ("repair_left_bytes", c_uint64),
+        ("repair_bytes_per_second", c_uint64),
+        ("repair_left_ms", c_uint64),
     ]
 
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "crypto/minmax.h"
+#include "node/groups/placement/rebuild_space.h"
 #include "node/groups/recovery/snapshot_in_internal.h"
 
 #define INSTALL_STEP_BYTES ((uint64_t)GROUPS_STEP_PIECES * MACHINE_PIECE_MAX)
@@ -204,6 +205,11 @@ static bool must_await_commits(const struct groups *g, const struct snapshot_pie
     return g->snapshots.staging_bytes > 0 && level >= DISK_LEVEL_NO_REPLICATION;
 }
 
+static bool takes_space_of_clients(const struct replica *r, const struct snapshot_piece *piece) {
+    const struct groups *g = r->groups;
+    return replica_is_blank(r) && !rebuild_space_allows(g, r->group, g->snapshots.staging_bytes + piece->size);
+}
+
 /* Returns the space for a piece, and for a step of the installation of `staged_bytes`. */
 static uint64_t install_space(uint64_t piece_bytes, uint64_t staged_bytes) {
     return 2 * (piece_bytes + MIN(staged_bytes, INSTALL_STEP_BYTES));
@@ -317,6 +323,12 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
     }
     if (r->install != INSTALL_NONE || (r->in && r->in->staging) || r->groups->disks[r->group].job) {
         return ERR_BUSY;
+    }
+    if (takes_space_of_clients(r, piece)) {
+        if (r->in) {
+            abandon(r);
+        }
+        return ERR_NO_SPACE;
     }
     const int sequence = check_sequence(r->in, piece);
     if (sequence != ERR_STALE && r->in->only_measures) {

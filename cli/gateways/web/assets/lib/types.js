@@ -60,6 +60,7 @@
  * @property {number} arcs_left
  * @property {number} arcs_total
  * @property {number} chunks_waiting
+ * @property {number} bytes_left
  * @property {number} bytes_per_second
  * @property {number | null} eta_ms
  */

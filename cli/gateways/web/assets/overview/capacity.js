@@ -51,6 +51,7 @@ export function repairProgress({ repair, status }) {
         awaited.slice(0, AWAITED_MAX).map(waitingFor),
         facts([
             ['Time left', eta !== null ? `about ${duration(eta)}` : awaited.length === 0 && 'not known yet'],
+            ['Data left', repair.bytes_left > 0 && size(repair.bytes_left)],
             ['Speed', speed > 0 && rate(speed)],
             ['Waiting', chunks > 0 && count(chunks, 'chunk')],
         ]),

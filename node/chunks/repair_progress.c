@@ -1,0 +1,113 @@
+/* Measures the rate of repair, and estimates the work that is left. */
+#include "node/chunks/repair_progress.h"
+
+#include "node/chunks/repair_internal.h"
+#include "node/groups/placement/rebuild_space.h"
+
+#define RATE_WINDOW_MS 30000
+#define RATE_MIN_MS 1000 /* The first chunks arrive together, so a shorter time gives no rate. */
+
+void repair_progress_count(struct repair *r, size_t size) {
+    struct metrics *metrics = r->chunks->params.metrics;
+    struct repair_rate *rate = &r->rate;
+    const struct rate_reading now = {clock_now_ms(r->chunks->params.clock), metrics->chunks_repaired_bytes};
+    if (rate->last_ms == 0 || now.ms > rate->last_ms + RATE_WINDOW_MS) {
+        rate->older = rate->newer = now;
+    } else if (now.ms >= rate->newer.ms + RATE_WINDOW_MS) {
+        rate->older = rate->newer;
+        rate->newer = now;
+    }
+    rate->last_ms = now.ms;
+    metrics->chunks_repaired++;
+    metrics->chunks_repaired_bytes += size;
+}
+
+static uint64_t recent_rate(const struct repair *r) {
+    const struct repair_rate *rate = &r->rate;
+    const uint64_t now_ms = clock_now_ms(r->chunks->params.clock);
+    if (now_ms > rate->last_ms + RATE_WINDOW_MS || now_ms < rate->older.ms + RATE_MIN_MS) {
+        return 0;
+    }
+    return (r->chunks->params.metrics->chunks_repaired_bytes - rate->older.bytes) * 1000 / (now_ms - rate->older.ms);
+}
+
+/* References stay pending long after their put, so the chunks that count as missing are only a part of the work. */
+static bool is_waiting(const struct repair_item *it) {
+    const bool is_absent = it->presence == PRESENCE_MISSING || it->presence == PRESENCE_UNVERIFIED;
+    return it->counted || (is_absent && it->supply != SUPPLY_NOWHERE);
+}
+
+static uint64_t count_waiting(const struct repair *r) {
+    uint64_t count = 0;
+    for (const struct repair_item *it = r->items; it; it = it->hh.next) {
+        if (is_waiting(it)) {
+            count++;
+        }
+    }
+    return count;
+}
+
+void chunks_measure(struct chunks *c) {
+    c->params.metrics->chunk_repairs_waiting = count_waiting(c->repair);
+    c->params.metrics->chunks_lost = c->repair->lost_count;
+}
+
+static uint64_t mean_chunk_bytes(const struct metrics *metrics) {
+    if (metrics->chunks_repaired == 0) {
+        return CHUNK_PLAIN_MAX;
+    }
+    return metrics->chunks_repaired_bytes / metrics->chunks_repaired;
+}
+
+/* The part of its arc that an audit has not listed yet. Digests are uniform, and it lists them in order. */
+static double unlisted_part(const struct repair *r, const struct chunk_audit *a) {
+    if (!a->begun) {
+        return 1;
+    }
+    if (a->next == a->count && !a->more) {
+        return 0;
+    }
+    const struct digest *next = a->next < a->count ? &a->page[a->next] : &a->after_digest;
+    const uint64_t position_in_arc = ring_position(next) * (r->group_count - 1); /* drops the bits of the arc */
+    return 1 - (double)position_in_arc / (double)UINT64_MAX;
+}
+
+static void add_present(const struct repair *r, uint32_t group, struct repair_progress *out) {
+    if (r->groups[group].is_paused) {
+        out->paused_arcs++;
+    }
+    if (!r->groups[group].unverified) {
+        return;
+    }
+    for (const struct chunk_audit *a = r->audits; a < r->audits + REPAIR_AUDITS; a++) {
+        if (a->group == group) {
+            out->unlisted_arcs += unlisted_part(r, a);
+            return;
+        }
+    }
+    out->unlisted_arcs += 1;
+}
+
+static void add_absent(const struct groups *groups, uint32_t group, struct repair_progress *out) {
+    const uint32_t self = groups_self(groups);
+    if (!groups_places(groups, group, self) || groups_is_witness(groups, self)) {
+        return;
+    }
+    out->unlisted_arcs += 1;
+    if (!rebuild_space_is_ample(groups, group)) {
+        out->paused_arcs++;
+    }
+}
+
+void chunks_repair_progress(const struct chunks *c, struct repair_progress *out) {
+    const struct repair *r = c->repair;
+    *out = (struct repair_progress){.listed_bytes = count_waiting(r) * mean_chunk_bytes(c->params.metrics),
+                                    .bytes_per_second = recent_rate(r)};
+    for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(c->params.groups); group++) {
+        if (group < r->group_count && r->groups[group].here) {
+            add_present(r, group, out);
+        } else {
+            add_absent(c->params.groups, group, out);
+        }
+    }
+}
