@@ -40,7 +40,7 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
     X(DISK, ERROR, LOG_LINES, "disk")                  /* the disk is full, hung, lost, or has recovered */        \
     X(SLOW, WARNING, 4, "slow")                        /* the disk became slow, or has recovered */                \
     X(CORRUPTION, WARNING, LOG_LINES, "damage")        /* corruption was found or repaired */                      \
-    X(SCRUB, INFO, LOG_LINES, "scrub")                 /* a scrub has finished */                                  \
+    X(SCRUB, INFO, LOG_LINES, "scrub")                 /* a scrub has finished, or a comparison timed out */       \
     X(CLOCK, WARNING, LOG_LINES, "clock")              /* a clock is wrong */                                      \
     X(IDENTITY, WARNING, LOG_LINES, "identity")        /* a copied directory, or lost votes and writes */          \
     X(LIMIT, WARNING, LOG_LINES, "limit")              /* a system resource limit may be too low */                \

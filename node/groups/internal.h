@@ -349,7 +349,7 @@ struct poll_row {
 struct poll {
     uint32_t group;
     uint64_t replica, term, index; /* Index 0 means that no comparison is running. */
-    uint64_t until_ms;
+    uint64_t began_ms;
     bool idle;        /* It uses the last index instead of a new entry. */
     bool needs_entry; /* A replica could not be compared that way. */
     uint32_t count;

@@ -11,6 +11,7 @@
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/rot.h"
+#include "simnet/world/stores.h"
 
 #define CHUNKY 300000        /* Bytes. Large enough to be stored in chunks. */
 #define SMALL 4600           /* Bytes. Stored inline, in the name's row. */
@@ -19,6 +20,9 @@
 #define SOON_MS 10000
 #define REPAIRED_MS 30000
 #define COMPARED_MS 90000 /* Every group has compared its replicas after this time. */
+#define LARGE_FILES 160   /* Twenty slices of a digest. */
+#define ROUNDS 6
+#define SLICE_US (4 * SIM_SECOND)
 
 static const struct fixture_options three = {.nodes = 3, .bits = 1};
 
@@ -345,19 +349,68 @@ void scenario_state_leader_differs(struct script *s) {
     fixture_end(d);
 }
 
+static uint64_t count_compared(struct sim_fixture *d) {
+    uint64_t count = 0;
+    for (uint32_t node = 1; node <= 3; node++) {
+        const struct swarm_node *n = swarm_node(swarm_of(d), node);
+        count += n->node ? groups_compared(node_groups(n->node)) : 0;
+    }
+    return count;
+}
+
 /* Concurrent writes must cause no false alarm, because each comparison is made at one log index. */
 void scenario_state_compared(struct script *s) {
     struct sim_fixture *d = with_names(s, &three);
     fixture_start_workload(d);
     fixture_run_for(d, 2 * COMPARED_MS);
-    uint64_t compared = 0, found = 0;
+    uint64_t found = 0;
     for (uint32_t node = 1; node <= 3; node++) {
         const struct swarm_node *n = swarm_node(swarm_of(d), node);
-        compared += n->node ? groups_compared(node_groups(n->node)) : 0;
         found += n->node ? node_corruption(n->node).found : 0;
     }
-    script_require(s, compared >= 3, "every group is compared");
+    script_require(s, count_compared(d) >= 3, "every group is compared");
     script_expect(s, found == 0, "corruption is reported where there is none");
+    fixture_end(d);
+}
+
+/* Each digest takes longer than a minute. */
+void scenario_state_large(struct script *s) {
+    struct sim_fixture *d = with_names(s, &(const struct fixture_options){.nodes = 3, .bits = 0});
+    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
+    const struct state_wait w = {d, fixture_other(d, leader, 0), group};
+    for (uint32_t i = 0; i < LARGE_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), "large %" PRIu32, i);
+        script_expect(s, fixture_put(d, leader, name, LARGE) == 0, "a put fails without faults");
+    }
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_slow_views(fixture_host(d, node), SLICE_US);
+    }
+    forge(s, d, w.node, "a");
+    script_expect(s, fixture_run_until(d, 4 * COMPARED_MS, is_missing, &w), "a large state is never compared");
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_slow_views(fixture_host(d, node), 0);
+    }
+    expect_rebuilt(s, d, w.node, group);
+    fixture_end(d);
+}
+
+/* One node is down and the arc's other replicas differ, so only the comparisons of the root group decide anything. */
+void scenario_state_undecided(struct script *s) {
+    struct sim_fixture *d =
+        with_names(s, &(const struct fixture_options){.nodes = 3, .bits = 0, .compare_ms = SOON_MS});
+    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
+    const struct state_wait w = {d, fixture_other(d, leader, 0), group};
+    const uint32_t down = fixture_other(d, leader, w.node);
+    fixture_crash(d, down, SIM_CRASH_POWER);
+    forge(s, d, w.node, "a");
+    const uint64_t before = count_compared(d);
+    fixture_run_for(d, ROUNDS * SOON_MS);
+    script_require(s, is_whole(&w), "no digest has a majority");
+    script_expect(s, count_compared(d) - before <= ROUNDS + 1, "a comparison that decides nothing counts as completed");
+    fixture_start(d, down);
+    script_expect(s, fixture_run_until(d, COMPARED_MS, is_missing, &w), "the third digest does not decide");
+    expect_rebuilt(s, d, w.node, group);
     fixture_end(d);
 }
 

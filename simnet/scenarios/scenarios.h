@@ -415,6 +415,8 @@
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \
     X(install_crash, "install-crash", "I1, a power cut between the steps of an installation")                          \
     X(state_compared, "state-compared", "the comparison of replicas raises no false alarm under load")                 \
+    X(state_large, "state-large", "replicas are compared although each digest takes over a minute")                    \
+    X(state_undecided, "state-undecided", "a comparison without a majority does not count as completed")               \
     X(state_table, "state-table", "I8, rows of a node's copy of the member table that rot")                            \
     X(state_own, "state-own", "I8, a node's local rows rot")                                                           \
     X(terms_lost, "terms-lost", "I8, I11, rows of terms and votes that are missing on the only node")                  \

@@ -562,7 +562,7 @@ static void worker_begin(struct sim_worker *w) {
     w->job = j;
     uint64_t at = j->kind == JOB_WORK ? completion(d, j->env, SIM_WORK_US, SIM_WORK_JITTER_US)
                                       : completion(d, j->env, SIM_READ_US, SIM_READ_JITTER_US);
-    events_add(&d->host->sim->events, &w->finish, at);
+    events_add(&d->host->sim->events, &w->finish, at + (j->kind == JOB_VIEW ? d->host->view_read_us : 0));
 }
 
 static void pool_begin(struct disk *d) {

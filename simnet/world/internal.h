@@ -110,6 +110,7 @@ struct sim_host {
     bool made[DISK_ENVS];              /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t chunk_sync_us; /* Added to each commit of chunks. */
+    uint64_t view_read_us; /* See sim_disk_slow_views. */
     uint64_t hung_until_us[DISK_ENVS];
     uint64_t txn_bytes;               /* See sim_disk_limit_txns. */
     uint64_t file_bytes[DISK_ENVS];   /* Allocated in the file system, excluding holes. */

@@ -177,6 +177,11 @@ uint32_t sim_deleted_chunk_files(const struct sim *s) {
     return count;
 }
 
+void sim_disk_slow_views(struct sim_host *h, uint64_t latency_us) {
+    sim_record_event(h->sim, SIM_FAULT, h->number, latency_us, "slow views", 10);
+    h->view_read_us = latency_us;
+}
+
 /* ---- losses ------------------------------------------------------------------------------------------------------ */
 
 void sim_disk_wipe(struct sim_host *h) {

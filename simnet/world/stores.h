@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 struct sim;
+struct sim_host;
 
 /* Keeps the state and the chunks in real LMDB files, with the heap and hole punching, instead of in memory. */
 void sim_use_lmdb(struct sim *s);
@@ -12,5 +13,7 @@ void sim_use_lmdb(struct sim *s);
 void sim_use_segments(struct sim *s, uint32_t bytes);
 /* The chunk files that compaction has deleted in the present stores. */
 uint32_t sim_deleted_chunk_files(const struct sim *s);
+/* Adds this latency to each read of a view, so that a small state takes as long to read as a large one. */
+void sim_disk_slow_views(struct sim_host *h, uint64_t latency_us);
 
 #endif

@@ -9,7 +9,7 @@
  *   a majority is equal             the others are rebuilt; a leader among them transfers leadership first
  *   no majority, all responded      the leader's state wins, because clients have seen it; keeping both would let the
  *                                   next failover silently change the data
- *   no majority, some are missing   nothing is decided in this round
+ *   no majority, some are missing   nothing is decided in this round, and it does not count as completed
  *
  * An idle group gets no entry, so that an idle swarm writes nothing. All its replicas rest at the last index, and each
  * begins its digest when the leader requests it. If one has moved on, or runs a release that cannot do this, the leader
@@ -27,7 +27,8 @@
 #define SLICE_BYTES (256 * 1024) /* Bytes of rows that one disk operation reads. */
 #define SLICE_PAUSE_MS 10        /* Pause between slices. */
 #define POLL_MS 200              /* Interval between requests to replicas that have not finished. */
-#define POLL_LIMIT_MS 60000      /* Timeout for collecting all digests. */
+#define POLL_BEHIND_MS 60000     /* Timeout for a replica that has not received the index. */
+#define POLL_LIMIT_MS 3600000    /* Timeout for one that is computing its digest. */
 #define IDLE_MS 10000            /* A group without a command for this long counts as idle. */
 #define EVERY_MS_MIN 20          /* Minimum interval between two groups. */
 
@@ -354,12 +355,35 @@ static void log_difference(const struct replica *r, uint32_t node, uint64_t inde
     }
 }
 
+static bool is_open(const struct poll_row *row) {
+    return row->state == POLL_WAITING || row->state == POLL_SENT;
+}
+
+/* Returns whether any replica has timed out. */
+static bool log_timeouts(const struct replica *r, const struct poll *poll) {
+    char name[GROUP_NAME_SIZE];
+    bool has_timeout = false;
+    for (const struct poll_row *row = poll->rows; row < poll->rows + poll->count; row++) {
+        if (is_open(row)) {
+            has_timeout = true;
+            log_event(r->groups->params.log, LOG_SCRUB, LOG_FIELDS({"node", row->node}),
+                      "%s: the state on node %" PRIu32 " was not compared, because its digest timed out; the next "
+                      "round tries again",
+                      groups_name(r->group, name), row->node);
+        }
+    }
+    return has_timeout;
+}
+
 /* Ends the poll, and has each replica with a wrong digest rebuilt. */
 static void poll_finish(struct replica *r, struct poll *poll) {
     struct groups *g = r->groups;
     bool sure, own_differs = false;
     const struct digest *correct = choose_digest(r, poll, &sure);
-    g->compare.led_count++;
+    const bool has_timeout = log_timeouts(r, poll);
+    if (correct && !has_timeout) {
+        g->compare.led_count++;
+    }
     for (uint32_t i = 0; i < poll->count && correct; i++) {
         const struct poll_row *row = &poll->rows[i];
         if (row->state != POLL_RESPONDED || digest_equal(&row->digest, correct)) {
@@ -393,6 +417,17 @@ static void collect_digest(struct replica *r, struct poll_row *row, uint64_t ind
     }
 }
 
+static uint64_t timeout_ms(const struct replica *r, const struct poll *poll, const struct poll_row *row) {
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    for (uint32_t i = 0; i < status.progress_count; i++) {
+        if (status.progress[i].id == row->id && status.progress[i].match >= poll->index) {
+            return POLL_LIMIT_MS;
+        }
+    }
+    return row->id == r->id ? POLL_LIMIT_MS : POLL_BEHIND_MS;
+}
+
 /* Advances the comparison. Returns true if it is still running. */
 static bool poll_step(struct groups *g) {
     struct poll *poll = &g->compare.poll;
@@ -403,18 +438,18 @@ static bool poll_step(struct groups *g) {
         return false;
     }
 
-    bool open = false;
-    bool late = clock_now_ms(g->params.clock) >= poll->until_ms;
+    const uint64_t waited_ms = clock_now_ms(g->params.clock) - poll->began_ms;
+    bool waits = false;
     for (uint32_t i = 0; i < poll->count; i++) {
         struct poll_row *row = &poll->rows[i];
         if (row->state == POLL_WAITING) {
             collect_digest(r, row, poll->index);
         }
-        if (row->state == POLL_WAITING || row->state == POLL_SENT) {
-            open = true;
+        if (is_open(row) && waited_ms < timeout_ms(r, poll, row)) {
+            waits = true;
         }
     }
-    if (open && !late) {
+    if (waits) {
         return true;
     }
     poll_finish(r, poll);
@@ -426,11 +461,8 @@ static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
     struct groups *g = r->groups;
     struct poll *poll = &g->compare.poll;
     const struct raft_config *config = raft_config(r->raft);
-    *poll = (struct poll){.group = r->group,
-                          .replica = r->id,
-                          .index = index,
-                          .term = term,
-                          .until_ms = clock_now_ms(g->params.clock) + POLL_LIMIT_MS};
+    *poll = (struct poll){
+        .group = r->group, .replica = r->id, .index = index, .term = term, .began_ms = clock_now_ms(g->params.clock)};
     for (uint32_t i = 0; i < config->count; i++) {
         poll->rows[poll->count++] = (struct poll_row){.id = config->replicas[i].id, .node = config->replicas[i].node};
     }
