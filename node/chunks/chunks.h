@@ -78,6 +78,7 @@ bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, 
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest);
 /* Whether the chunk is missing here, and pulling it has failed until the backoff reached its maximum. */
 bool chunks_pull_stalled(const struct chunks *c, const struct digest *digest);
+bool chunks_has_stalled_pull(const struct chunks *c, uint32_t group); /* The same for any chunk of an arc. */
 
 /* Lost chunks: this node needs them, and no replica can supply them (README.md). */
 #define CHUNKS_LOST_NAMES 4

@@ -219,6 +219,16 @@ bool chunks_pull_stalled(const struct chunks *c, const struct digest *digest) {
     return it && repair_item_is_missing(it) && it->backoff_ms >= REPAIR_BACKOFF_MAX_MS;
 }
 
+bool chunks_has_stalled_pull(const struct chunks *c, uint32_t group) {
+    const struct repair_item *it;
+    TAILQ_FOREACH(it, &repair_group_of(c->repair, group)->items, group_link) {
+        if (chunks_pull_stalled(c, &it->digest)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
     struct repair *r = c->repair;
     const struct repair_item *it;

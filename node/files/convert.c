@@ -1,18 +1,18 @@
 /* Brings the references of an arc in line with the storage class of their buckets, and marks the chunks that may become
  * shards (node/chunks/CODING.md). It is a leader task of the leader of the chunks' group, because a reference names its
- * bucket. The leader walks the references only if its arc has marks, or after a notice (convert_notice.c). */
+ * bucket. The leader walks the references only if its arc has marks, or after a notice (convert_notice.c). Even
+ * then it walks only if a reference was added or has come of age, a policy has changed, or an obstacle is gone. */
 #include <stdlib.h>
-#include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
-#include "node/files/internal.h"
+#include "node/files/convert_policies_internal.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/placement/slots.h"
 
-#define CONVERT_GROUPS_MAX 4 /* at once */
-#define CONVERT_WINDOW 8     /* unanswered commands and queries */
-#define CONVERT_PAUSE_MS 20  /* between pages of a group */
-#define CONVERT_BUCKETS_MAX 16384
+#define CONVERT_GROUPS_MAX 4     /* at once */
+#define CONVERT_WINDOW 8         /* unanswered commands and queries */
+#define CONVERT_PAUSE_MS 20      /* between pages of a group */
 #define CONVERT_SOON_MS 1000     /* after a change of a policy, when policy.c has forgotten the old one */
 #define CONVERT_NOTICE_PERIODS 3 /* for which a notice keeps the walks going */
 
@@ -34,56 +34,44 @@ struct conversion {
     struct chunk_ref chunk; /* of the command */
 };
 
-/* These entries only let a walk skip references, so they may be older than those of policy.c. */
-struct seen_policy {
-    char bucket[NAME_BUCKET_MAX + 1];
-    struct storage_policy policy;
-    UT_hash_handle hh;
+/* The obstacles that the last walk of an arc has met. */
+struct convert_arc {
+    uint8_t placed_k;    /* when it began */
+    uint8_t undecoded_k; /* of chunks that lack the space for decoding; 0 for none */
+    bool cannot_mark;    /* the voters were not ready for a mark */
+    bool is_shared;      /* another reference needed whole copies of a chunk */
+    bool has_changed;    /* an entry was applied since it began, which may have removed that reference */
 };
 
 struct convert {
     struct files *files;
     struct leader_task *task;
     struct timer soon;
-    struct seen_policy *seen; /* by bucket */
-    uint64_t seen_until_ms;
+    struct seen_policies seen;
+    struct convert_arc *arcs; /* by group */
     uint64_t noticed_until_ms;
 };
 
-static void seen_clear(struct convert *v) {
-    struct seen_policy *seen, *next;
-    HASH_ITER(hh, v->seen, seen, next) {
-        HASH_DEL(v->seen, seen);
-        free(seen);
+/* Allocates the table on first use, because the number of groups is unknown until they load. */
+static struct convert_arc *arc_of(struct convert *v, uint32_t group) {
+    const uint32_t count = groups_count(v->files->params.groups);
+    if (!v->arcs) {
+        v->arcs = calloc(count, sizeof(*v->arcs));
     }
+    CHECK(v->arcs && group < count);
+    return &v->arcs[group];
 }
 
-/* All entries expire together, so the policy of a bucket is read at most twice in the time between two walks. */
-static struct seen_policy *seen_find(struct convert *v, const struct name *name) {
-    const struct files_params *p = &v->files->params;
-    struct seen_policy *seen;
-    if (clock_now_ms(p->clock) >= v->seen_until_ms) {
-        seen_clear(v);
-        v->seen_until_ms = clock_now_ms(p->clock) + p->tuning.convert_every_ms / 2;
-    }
-    HASH_FIND(hh, v->seen, name->bucket, name->bucket_size, seen);
-    return seen;
+static void walk_again(const struct conversion *c) {
+    leader_task_advance(c->convert->task, c->group, 0);
 }
 
-static void seen_note(struct convert *v, const struct name *name, const struct storage_policy *policy) {
-    struct seen_policy *seen = seen_find(v, name);
-    if (!seen) {
-        if (HASH_COUNT(v->seen) >= CONVERT_BUCKETS_MAX) {
-            return;
-        }
-        seen = calloc(1, sizeof(*seen));
-        if (!seen) {
-            return;
-        }
-        memcpy(seen->bucket, name->bucket, name->bucket_size);
-        HASH_ADD(hh, v->seen, bucket, name->bucket_size, seen);
+static bool can_mark(const struct conversion *c) {
+    if (chunks_can_mark(c->convert->files->params.chunks, c->group)) {
+        return true;
     }
-    seen->policy = *policy;
+    arc_of(c->convert, c->group)->cannot_mark = true;
+    return false;
 }
 
 /* A code that is too wide for the placed replicas is decoded at once, because the group cannot shrink before that. One
@@ -92,27 +80,29 @@ static bool has_wrong_k(const struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
     const uint32_t *nodes = NULL;
     const uint8_t k = groups_placed_k(p->groups, c->group);
+    if (k != arc_of(c->convert, c->group)->placed_k) {
+        walk_again(c);
+    }
     if (c->ref.k == 0 || c->ref.k == k) {
         return false;
     }
     if (groups_placed(p->groups, c->group, &nodes) == 0) {
         return false;
     }
-    return c->ref.k > k || chunks_can_mark(p->chunks, c->group);
+    return c->ref.k > k || can_mark(c);
 }
 
 /* A group that has lost its parity decodes only if the full copies fit, because only an operator's request
  * checks the space in advance. If decoding filled the disks, the replacement of the lost node would need full copies
  * too, and no chunk could be coded again before it has them all. */
-static bool may_decode(const struct conversion *c) {
-    const struct groups *g = c->convert->files->params.groups;
+static bool may_decode(const struct groups *g, uint32_t group, uint8_t k) {
     const uint32_t *nodes = NULL;
-    for (unsigned i = groups_placed(g, c->group, &nodes); i-- > 0;) {
+    for (unsigned i = groups_placed(g, group, &nodes); i-- > 0;) {
         if (groups_member_role(g, nodes[i]) == MEMBER_WITNESS) {
-            return groups_decoding_fits(g, c->group); /* The join of a witness checks no space either. */
+            return groups_decoding_fits(g, group); /* The join of a witness checks no space either. */
         }
     }
-    return groups_has_parity(g, c->group, c->ref.k) || groups_decoding_fits(g, c->group);
+    return groups_has_parity(g, group, k) || groups_decoding_fits(g, group);
 }
 
 static enum conversion_step step_for(const struct conversion *c, const struct storage_policy *policy) {
@@ -122,7 +112,12 @@ static enum conversion_step step_for(const struct conversion *c, const struct st
     if (c->ref.k != 0) {
         return CONVERSION_NONE; /* it is coded already */
     }
-    if (c->age_ms < policy->after_ms || !chunks_can_mark(c->convert->files->params.chunks, c->group)) {
+    if (c->age_ms < policy->after_ms) {
+        const uint64_t after_ms = MIN(policy->after_ms, LEADER_TASK_NEVER - c->ref.stamp_ms);
+        leader_task_advance(c->convert->task, c->group, c->ref.stamp_ms + after_ms);
+        return CONVERSION_NONE;
+    }
+    if (!can_mark(c)) {
         return CONVERSION_NONE;
     }
     return c->ref.coded ? CONVERSION_MARK : CONVERSION_ALLOW;
@@ -135,12 +130,36 @@ static bool has_notice(const struct convert *v) {
 }
 
 static bool is_walk_wanted(void *ctx, uint32_t group) {
-    const struct convert *v = ctx;
-    return has_notice(v) || groups_has_marks(v->files->params.groups, group);
+    struct convert *v = ctx;
+    if (!has_notice(v) && !groups_has_marks(v->files->params.groups, group)) {
+        return false;
+    }
+    seen_policies_reread(&v->seen);
+    return true;
+}
+
+static bool is_walk_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    struct convert *v = ctx;
+    const struct files_params *p = &v->files->params;
+    const struct convert_arc *arc = arc_of(v, group);
+    if (groups_stamp_ms(p->groups, group) >= deadline_ms || groups_placed_k(p->groups, group) != arc->placed_k) {
+        return true;
+    }
+    if (arc->is_shared && arc->has_changed) {
+        return true;
+    }
+    if (arc->cannot_mark && chunks_can_mark(p->chunks, group)) {
+        return true;
+    }
+    return arc->undecoded_k != 0 && may_decode(p->groups, group, arc->undecoded_k);
 }
 
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
-    const struct convert *v = ctx;
+    struct convert *v = ctx;
+    if (out->from_start) {
+        *arc_of(v, page->group) =
+            (struct convert_arc){.placed_k = groups_placed_k(v->files->params.groups, page->group)};
+    }
     out->kind = QUERY_REFS;
     out->limit = chunks_page_rows(v->files->params.chunks, CHUNKS_PAGE_MAX);
     out->after_digest = page->digest;
@@ -149,14 +168,17 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
 
 static enum conversion_step first_step(struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
-    if (has_wrong_k(c) && may_decode(c)) {
-        return CONVERSION_DECODE;
+    if (has_wrong_k(c)) {
+        if (may_decode(p->groups, c->group, c->ref.k)) {
+            return CONVERSION_DECODE;
+        }
+        arc_of(c->convert, c->group)->undecoded_k = c->ref.k;
     }
     if (c->ref.k == 0 && !chunks_codes_size(p->chunks, c->ref.size)) {
         return CONVERSION_NONE;
     }
-    const struct seen_policy *seen = seen_find(c->convert, &c->ref.name);
-    if (seen && step_for(c, &seen->policy) == CONVERSION_NONE) {
+    const struct storage_policy *seen = seen_policies_find(&c->convert->seen, &c->ref.name);
+    if (seen && step_for(c, seen) == CONVERSION_NONE) {
         return CONVERSION_NONE;
     }
     return CONVERSION_POLICY;
@@ -184,7 +206,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
 /* ---- one reference ---- */
 
 static void decide(struct conversion *c, const struct storage_policy *policy) {
-    seen_note(c->convert, &c->ref.name, policy);
+    seen_policies_note(&c->convert->seen, &c->ref.name, policy);
     c->step = step_for(c, policy);
 }
 
@@ -194,14 +216,19 @@ static void policy_read(void *ctx, int status, const struct storage_policy *poli
     c->step = CONVERSION_NONE;
     if (status == 0) {
         decide(c, policy);
+    } else {
+        walk_again(c);
     }
     leader_task_resume(&c->item);
 }
 
-/* After a failure, the next walk tries again. */
 static void chunk_marked(void *ctx, int status) {
     struct conversion *c = ctx;
-    (void)status;
+    if (status == ERR_IN_USE) {
+        arc_of(c->convert, c->group)->is_shared = true;
+    } else if (status != 0) {
+        walk_again(c);
+    }
     leader_task_resume(&c->item);
 }
 
@@ -239,10 +266,12 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
 
 /* ---- notices ---- */
 
+static void policies_cleared(struct seen_policies *seen) {
+    leader_task_expedite(CONTAINER(seen, struct convert, seen)->task, GROUPS_ROOT);
+}
+
 static void soon_fire(struct timer *t) {
-    struct convert *v = CONTAINER(t, struct convert, soon);
-    seen_clear(v);
-    leader_task_expedite(v->task, GROUPS_ROOT);
+    seen_policies_clear(&CONTAINER(t, struct convert, soon)->seen);
 }
 
 void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op op) {
@@ -266,6 +295,16 @@ void convert_due(struct convert *v, uint32_t group) {
     leader_task_due(v->task, group);
 }
 
+void convert_applied(struct convert *v, uint32_t group, const struct machine_effect *effects, size_t count) {
+    arc_of(v, group)->has_changed = true;
+    for (size_t i = 0; i < count; i++) {
+        if (effects[i].kind == EFFECT_REF_ADDED || effects[i].kind == EFFECT_CHUNK_UNMARKED) {
+            leader_task_advance(v->task, group, 0);
+            return;
+        }
+    }
+}
+
 int convert_new(struct files *f) {
     struct convert *v = calloc(1, sizeof(*v));
     if (!v) {
@@ -273,6 +312,7 @@ int convert_new(struct files *f) {
     }
     v->files = f;
     v->soon.fire = soon_fire;
+    seen_policies_init(&v->seen, f, policies_cleared);
     f->convert = v;
 
     const struct leader_task_params params = {.groups = f->params.groups,
@@ -282,6 +322,7 @@ int convert_new(struct files *f) {
                                               .retry_ms = f->params.tuning.convert_every_ms,
                                               .every_ms = f->params.tuning.convert_every_ms,
                                               .wanted = is_walk_wanted,
+                                              .is_due = is_walk_due,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
@@ -293,7 +334,8 @@ void convert_free(struct convert *v) {
     if (v) {
         timer_stop(v->files->params.timers, &v->soon);
         leader_task_free(v->task);
-        seen_clear(v);
+        seen_policies_release(&v->seen);
+        free(v->arcs);
         free(v);
     }
 }

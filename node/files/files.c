@@ -80,11 +80,20 @@ void files_stop(struct files *f) {
 }
 
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count) {
+    bool is_referenced = false;
     for (size_t i = 0; i < count; i++) {
         if (effects[i].kind == EFFECT_OUTBOX) {
             leader_task_due(f->outbox, group);
+        } else if (effects[i].kind == EFFECT_EXPIRY) {
+            leader_task_advance(f->old_versions, group, get_u64(effects[i].version.bytes));
+        } else if (effects[i].kind == EFFECT_REF_ADDED) {
+            is_referenced = true;
         }
     }
+    if (is_referenced) {
+        settle_referenced(f->settle, group);
+    }
+    convert_applied(f->convert, group, effects, count);
 }
 
 void files_leader(struct files *f, uint32_t group, bool leading) {

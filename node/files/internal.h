@@ -247,10 +247,12 @@ int upload_sweep_new(struct files *f);
 int settle_new(struct files *f);
 void settle_free(struct settle *s); /* NULL is fine */
 void settle_due(struct settle *s, uint32_t group);
+void settle_referenced(struct settle *s, uint32_t group); /* a reference was just applied */
 
 /* convert.c: codes and decodes the chunks of existing files */
 int convert_new(struct files *f);
 void convert_due(struct convert *v, uint32_t group);
+void convert_applied(struct convert *v, uint32_t group, const struct machine_effect *effects, size_t count);
 void convert_free(struct convert *v);
 
 /* convert_notice.c */

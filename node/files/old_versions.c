@@ -21,6 +21,14 @@ struct expiry {
     bool given;
 };
 
+static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    const struct groups *g = ((const struct files *)ctx)->params.groups;
+    if (deadline_ms == LEADER_TASK_NEVER) {
+        return false; /* The default settings give every version a deadline. */
+    }
+    return groups_stamp_ms(g, group) >= deadline_ms || groups_free_space_low(g);
+}
+
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct files *f = ctx;
     out->kind = QUERY_EXPIRED;
@@ -31,9 +39,13 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
 }
 
 static int read_row(void *ctx, struct leader_task_page *page) {
+    const struct files *f = ctx;
     struct old_version_row row;
-    (void)ctx;
     TRY(page_old_version_next(&page->rows, &row));
+    /* The command is bounded, so another walk must confirm that it has expired all versions. */
+    if (row.over || row.expires_ms != 0) {
+        leader_task_advance(f->old_versions, page->group, row.over ? 0 : row.expires_ms);
+    }
     struct expiry *e = (struct expiry *)TAILQ_FIRST(&page->items);
     if (row.over && !e) {
         e = calloc(1, sizeof(*e));
@@ -82,6 +94,7 @@ int old_versions_new(struct files *f) {
                                               .pause_ms = OLD_VERSIONS_PAUSE_MS,
                                               .retry_ms = t->old_versions_every_ms,
                                               .every_ms = t->old_versions_every_ms,
+                                              .is_due = is_due,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,

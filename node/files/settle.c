@@ -84,11 +84,26 @@ static uint64_t stamp_before(const struct files *f, uint32_t group, bool lost) {
     return now > after_ms ? now - after_ms : 0;
 }
 
+/* The deadline is the time at which the oldest pending reference is settled if no node has its chunk. */
+static void note_pending(struct settle *s, uint32_t group, uint64_t stamp_ms) {
+    leader_task_advance(s->task, group, stamp_ms + settled_after_ms(s->files, true));
+}
+
+static bool is_walk_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    const struct files *f = ((const struct settle *)ctx)->files;
+    const uint64_t now_ms = groups_stamp_ms(f->params.groups, group);
+    if (now_ms <= deadline_ms) {
+        return false;
+    }
+    const uint64_t age_ms = now_ms - deadline_ms + settled_after_ms(f, true);
+    return age_ms > settled_after_ms(f, false) || chunks_has_stalled_pull(f->params.chunks, group);
+}
+
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct settle *s = ctx;
     out->kind = QUERY_PENDING;
     out->limit = chunks_page_rows(s->files->params.chunks, SETTLE_PAGE);
-    out->before_ms = stamp_before(s->files, page->group, true);
+    out->before_ms = UINT64_MAX; /* The younger references give the deadline. */
     out->after_digest = page->digest;
     out->after_version = page->version;
 }
@@ -117,10 +132,13 @@ static bool is_due(const struct files *f, uint32_t group, const struct ref_row *
 }
 
 static int read_row(void *ctx, struct leader_task_page *page) {
-    const struct files *f = ((const struct settle *)ctx)->files;
+    struct settle *s = ctx;
     struct ref_row row;
     TRY(page_ref_next(&page->rows, &row));
-    if (is_due(f, page->group, &row)) {
+    if (row.pending) {
+        note_pending(s, page->group, row.stamp_ms);
+    }
+    if (is_due(s->files, page->group, &row)) {
         add_reference(page, &row);
     }
     page->digest = row.digest;
@@ -212,6 +230,10 @@ void settle_due(struct settle *s, uint32_t group) {
     leader_task_due(s->task, group);
 }
 
+void settle_referenced(struct settle *s, uint32_t group) {
+    note_pending(s, group, groups_stamp_ms(s->files->params.groups, group));
+}
+
 int settle_new(struct files *f) {
     const struct files_tuning *t = &f->params.tuning;
     struct settle *s = calloc(1, sizeof(*s));
@@ -227,6 +249,7 @@ int settle_new(struct files *f) {
                                               .pause_ms = SETTLE_PAUSE_MS,
                                               .retry_ms = t->settle_every_ms,
                                               .every_ms = t->settle_every_ms,
+                                              .is_due = is_walk_due,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,

@@ -3,10 +3,13 @@
 
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
 #define LEADER_TASK_TIMEOUT_MS 20000 /* Timeout of one command. */
+/* No deadline postpones a walk for longer, so that a row that the last one could not read does not stay for ever. */
+#define LEADER_TASK_REST_MAX_MS (UINT64_C(7) * 24 * 3600 * 1000)
 
 /* WAITING ──timer──▶ QUEUED ──▶ READING ──▶ WORKING ──▶ WAITING. A walk is freed when no work is left, or when another
  * node leads the group. */
@@ -27,6 +30,8 @@ struct leader_task_walk {
     UT_hash_handle hh;
     TAILQ_ENTRY(leader_task_walk) link; /* In task->queue, unless WAITING. */
     struct timer timer;                 /* Runs while WAITING. */
+    uint64_t deadline_ms;               /* In the group's time; 0 if it is unknown. */
+    uint64_t began_ms;                  /* Of the last walk that was not skipped. */
     enum walk_state state;
     bool more;   /* More pages follow. */
     bool again;  /* The group became due again since the first page. */
@@ -190,6 +195,23 @@ static void page_received(void *ctx, int status, const struct raft_config *confi
     leader_task_work(walk->task);
 }
 
+/* Returns false if the walk is skipped. Otherwise its rows, and the entries that are applied from now on, set the next
+ * deadline. */
+static bool walk_begin(struct leader_task_walk *walk) {
+    const struct leader_task_params *params = &walk->task->params;
+    const uint64_t now_ms = clock_now_ms(params->groups->params.clock);
+    if (params->wanted && !params->wanted(params->ctx, walk->group)) {
+        return false;
+    }
+    const bool has_deadline = walk->deadline_ms != 0 && now_ms < walk->began_ms + LEADER_TASK_REST_MAX_MS;
+    if (params->is_due && has_deadline && !params->is_due(params->ctx, walk->group, walk->deadline_ms)) {
+        return false;
+    }
+    walk->deadline_ms = LEADER_TASK_NEVER;
+    walk->began_ms = now_ms;
+    return true;
+}
+
 /* Reads from the local tables, which may lag. A row that they do not show yet makes the group due when it is applied. A
  * row that is already obsolete only causes an idempotent command to be repeated. */
 static void read_page(struct leader_task_walk *walk) {
@@ -202,7 +224,7 @@ static void read_page(struct leader_task_walk *walk) {
     CHECK(task->page_count < task->params.pages_max && TAILQ_EMPTY(&walk->page->items));
     walk->state = WALK_READING;
     task->page_count++;
-    if (!walk->more && task->params.wanted && !task->params.wanted(task->params.ctx, walk->group)) {
+    if (!walk->more && !walk_begin(walk)) {
         read_rows(walk, ERR_NOT_FOUND, false);
         return;
     }
@@ -225,6 +247,7 @@ static void page_finish(struct leader_task_walk *walk) {
     free(walk->page);
     walk->page = NULL;
     if (walk->failed || is_urgent) {
+        walk->deadline_ms = 0;
         walk_after(walk, params->retry_ms);
     } else if (walk->again) {
         walk_after(walk, params->delay_ms);
@@ -278,6 +301,7 @@ void leader_task_due(struct leader_task *task, uint32_t group) {
     HASH_FIND(hh, task->walks, &group, sizeof(group), walk);
     if (walk) {
         walk->again = true;
+        walk->deadline_ms = 0; /* Another node may have led, and a snapshot may have replaced the rows. */
         return;
     }
     if (!is_led(task, group)) {
@@ -292,8 +316,17 @@ void leader_task_due(struct leader_task *task, uint32_t group) {
     walk_after(walk, task->params.every_ms + task->params.delay_ms);
 }
 
+void leader_task_advance(struct leader_task *task, uint32_t group, uint64_t stamp_ms) {
+    struct leader_task_walk *walk;
+    HASH_FIND(hh, task->walks, &group, sizeof(group), walk);
+    if (walk) {
+        walk->deadline_ms = MIN(walk->deadline_ms, stamp_ms);
+    }
+}
+
 static void walk_expedite(struct leader_task_walk *walk) {
     walk->again = true;
+    walk->deadline_ms = 0;
     if (walk->state == WALK_WAITING && !walk->more) {
         walk_after(walk, walk->task->params.delay_ms);
     }

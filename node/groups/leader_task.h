@@ -5,13 +5,19 @@
  *   due ──▶ read a page of rows ──▶ items ──▶ each item's commands ──▶ next page ... ──▶ last page
  *
  * One pass over a group's rows is a walk. A failed item does not delay the others; the walk is repeated after a
- * pause. */
+ * pause.
+ *
+ * A periodic task with many rows keeps a deadline for each group, in the group's time, and skips its walks until then
+ * (I19). Each walk computes it anew from the rows, and applied entries advance it. It is kept only in memory: a new
+ * leader walks regardless, as does one whose last walk has failed or is a week old. */
 #ifndef SHOAL_LEADER_TASK_H
 #define SHOAL_LEADER_TASK_H
 
 #include <bsd/sys/queue.h>
 
 #include "node/groups/groups.h"
+
+#define LEADER_TASK_NEVER UINT64_MAX /* The deadline of a group without work. */
 
 struct leader_task;
 struct leader_task_page;
@@ -50,6 +56,8 @@ struct leader_task_params {
     uint64_t delay_ms;     /* Delay between a group becoming due and its walk, in addition to every_ms. */
     /* Called before each walk; returning false skips that walk. May be NULL. */
     bool (*wanted)(void *ctx, uint32_t group);
+    /* Returns whether a wanted walk can find work, given the deadline. NULL means that the task keeps no deadlines. */
+    bool (*is_due)(void *ctx, uint32_t group, uint64_t deadline_ms);
     /* Builds the query for the next page; from_start is already set. NULL means that the rows are in memory, and a page
      * then ends at the first row that yields an item. */
     void (*build_query)(void *ctx, const struct leader_task_page *p, struct query *out);
@@ -76,7 +84,10 @@ void leader_task_resume(struct leader_task_item *item); /* Ends that wait. */
 /* Schedules a walk, because the group may have work. Does nothing if another node leads the group. No callback runs
  * from inside this call. */
 void leader_task_due(struct leader_task *task, uint32_t group);
-/* Starts the group's scheduled walk, if any, after only delay_ms. GROUPS_ROOT means all groups. */
+/* Moves the group's deadline to `stamp_ms`, if that is earlier. With 0, the next periodic walk is not skipped. */
+void leader_task_advance(struct leader_task *task, uint32_t group, uint64_t stamp_ms);
+/* Starts the group's scheduled walk, if any, after only delay_ms, whatever its deadline. GROUPS_ROOT means all groups.
+ */
 void leader_task_expedite(struct leader_task *task, uint32_t group);
 bool leader_task_busy(const struct leader_task *task); /* Whether any response is outstanding. */
 

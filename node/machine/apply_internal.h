@@ -133,6 +133,8 @@ int machine_layout_get(struct txn *txn, const struct row_key *partition, struct 
 /* undo.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
 int machine_old_versions_add(struct apply_context *context, const struct name *name, struct slice row,
                              const struct name_head *head, struct bucket_partition *partition);
+/* Emits EFFECT_EXPIRY. Every command that can make a version expire earlier must call this. */
+int machine_old_versions_announce(struct apply_context *context, uint64_t expires_ms);
 /* Checks whether the name has an undo version that has not expired. */
 int machine_old_versions_holds(struct apply_context *context, const struct name *file,
                                const struct bucket_partition *partition, bool *ret_holds);

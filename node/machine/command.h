@@ -608,6 +608,7 @@ int page_outbox_next(struct page_reader *page, struct chunk_ref *space, struct o
 struct old_version_row {
     struct name name;
     bool over;
+    uint64_t expires_ms; /* QUERY_EXPIRED: the stamp at which the name's next version expires by age; 0 for none. */
 };
 int page_old_version_next(struct page_reader *page, struct old_version_row *out);
 

@@ -55,7 +55,8 @@ enum machine_effect_kind {
      * read leases that has made the change, or 0 (8). */
     EFFECT_INODE_CHANGED,
     EFFECT_INODE_CREATED,
-    EFFECT_TXN /* an intent or a decision was stored */
+    EFFECT_TXN,   /* an intent or a decision was stored */
+    EFFECT_EXPIRY /* `version` begins with the stamp (8) at which an old version may expire */
 };
 #define EFFECT_DOUBTED (UINT64_C(1) << 63)
 struct machine_effect {

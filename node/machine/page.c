@@ -16,7 +16,6 @@
 #define OUTBOX_FIELDS 3
 #define MEMBER_ROW_MAX 512
 #define TICKET_ROW_FIELDS 2
-#define OLD_VERSIONS_ROW_FIELDS (FIELDS_NAME + 1)
 #define BUCKET_ROW_FIELDS 2
 #define LEASE_ROW_FIELDS 3
 
@@ -48,8 +47,9 @@ static const struct field list_fields[] = {F_WHOLE(key_codec),
 static const struct schema list_schema = {SCHEMA(struct list_entry, list_fields), .later = 2};
 
 static const struct field old_versions_fields[] = {F_OWN(struct old_version_row, name, field_any_name),
-                                                   F_BOOL(struct old_version_row, over)};
-static const struct schema old_versions_schema = {SCHEMA(struct old_version_row, old_versions_fields)};
+                                                   F_BOOL(struct old_version_row, over),
+                                                   F_UINT(struct old_version_row, expires_ms)};
+static const struct schema old_versions_schema = {SCHEMA(struct old_version_row, old_versions_fields), .later = 1};
 
 static const struct field settings_fields[] = {F_PART(struct root_value, settings, swarm_settings_schema),
                                                F_UINT(struct root_value, epoch),
@@ -147,7 +147,7 @@ void page_put_entry(struct page *page, const struct list_entry *entry) {
     }
 }
 
-void page_put_upload(struct page *page, const struct old_version_row *row) {
+void page_put_old_version(struct page *page, const struct old_version_row *row) {
     schema_encode(&old_versions_schema, row, begin_row(page, 0));
 }
 
@@ -202,13 +202,6 @@ void page_put_ticket(struct page *page, const uint8_t id[TICKET_ID_SIZE], struct
     struct buf *out = begin_row(page, TICKET_ROW_FIELDS);
     cbor_put_bytes(out, id, TICKET_ID_SIZE);
     buf_append(out, value.bytes, value.size);
-}
-
-void page_put_old_version(struct page *page, struct slice bucket, const struct name_head *head, bool over) {
-    struct buf *out = begin_row(page, OLD_VERSIONS_ROW_FIELDS);
-    cbor_put_text(out, (const char *)bucket.bytes, bucket.size);
-    cbor_put_text(out, head->key, head->key_size);
-    cbor_put_bool(out, over);
 }
 
 void page_put_bucket(struct page *page, struct slice bucket, struct slice value) {

@@ -27,7 +27,6 @@ int page_finish(struct page *page, int status, struct buf *out);
 /* Each of these adds a row. Call page_has_space first. */
 void page_put_list(struct page *page, const struct list_entry *entry);
 void page_put_entry(struct page *page, const struct list_entry *entry);
-void page_put_upload(struct page *page, const struct old_version_row *row);
 void page_put_ref(struct page *page, const struct digest *digest, const struct version *version,
                   const struct ref_value *value, uint8_t k);
 /* `value` is the stored row; its name and chunks are copied in encoded form. */
@@ -38,7 +37,7 @@ void page_put_member(struct page *page, struct slice value);
 void page_put_number(struct page *page, uint64_t number);
 void page_put_encoded(struct page *page, struct slice value); /* One CBOR item. */
 void page_put_ticket(struct page *page, const uint8_t id[TICKET_ID_SIZE], struct slice value);
-void page_put_old_version(struct page *page, struct slice bucket, const struct name_head *head, bool over);
+void page_put_old_version(struct page *page, const struct old_version_row *row); /* also for an upload */
 void page_put_bucket(struct page *page, struct slice bucket, struct slice value);
 void page_put_fs_bucket(struct page *page, struct slice bucket, struct slice value); /* with its layout */
 void page_put_space(struct page *page, struct slice value);

@@ -33,6 +33,7 @@ struct txn {
     bool prefers_heads;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
+    uint64_t read_bytes;        /* of the keys and values that reads have returned */
     uint64_t page_bytes;        /* estimate of the pages that the commit writes; 0 if the implementation has none */
     uint64_t space_bytes;       /* see store_limit_txn(); 0: no limit */
     uint64_t ignored_positions; /* how many of the highest ones lie beyond the bound of txn_bound_scans() */

@@ -167,6 +167,7 @@ int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct t
         return rc;
     }
 
+    t->read_bytes += key.size + value.size;
     t->lent_value = value;
     *ret_value = value;
     return 0;
@@ -256,9 +257,11 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
         note_corrupt(t, table, found);
     }
 
+    t->read_bytes += found.size;
     t->lent_key = found;
     *ret_key = found;
     if (rc == 0 && ret_value) {
+        t->read_bytes += value.size;
         t->lent_value = value;
         *ret_value = value;
     }

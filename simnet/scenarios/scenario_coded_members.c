@@ -223,9 +223,10 @@ void scenario_coded_reversal(struct script *s) {
     fixture_end(d);
 }
 
-/* Returns just after a periodic walk, so that the next one is a whole period away. */
+/* Causes a walk and returns just after it, so that the next one is at least a whole period away. */
 static void await_walk(struct sim_fixture *d) {
     const uint64_t before = coded_metrics(d).conversion_references;
+    coded_set_class(d, STORAGE_CODED, 0);
     for (uint64_t ms = 0; ms < CODED_PASSES_MS && coded_metrics(d).conversion_references == before; ms += 100) {
         fixture_run_for(d, 100);
     }

@@ -554,6 +554,11 @@
     X(coded_shared, "coded-shared", "a put and a copy of coded content into a replicated bucket")                      \
     X(coded_copy, "coded-copy", "cp, mv and compose of shards into a replicated bucket, with and without free space")  \
     X(coded_idle, "coded-idle", "leaders walk their references only while something is coded")                         \
+    X(idle_reads, "idle-reads", "I19, the reads of an idle node do not grow with its data")                            \
+    X(idle_expiry, "idle-expiry", "I19, a resting leader expires versions, and so does a new one")                     \
+    X(idle_settle, "idle-settle", "I19, a resting leader settles references, and so does a new one")                   \
+    X(idle_policy, "idle-policy", "I19, a resting leader detects a new policy without a notice")                       \
+    X(idle_voter, "idle-voter", "I19, a resting leader codes a chunk when a voter returns")                            \
     X(coded_late_swap, "coded-late-swap", "a copy that could become a shard after another voter has lost its disk")    \
     X(coded_wrong_shard, "coded-wrong-shard", "a peer's shard with a valid checksum, for a node with an intact one")   \
     X(joint_batch, "joint-batch", "I6, a reference that a voter applies in one batch with a joint configuration")      \

@@ -125,8 +125,12 @@ static int guard_seek(struct txn *t, enum txn_table table, struct slice key, str
 
 int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     static const struct txn_ops ops = {.get = guard_get, .put = guard_put, .del = guard_del, .seek = guard_seek};
+    h->work[op->env].operations++;
     if (op->env != DISK_CHUNKS || !h->page.broken) {
-        return op->run(txn, op);
+        const uint64_t before = txn->read_bytes;
+        const int rc = op->run(txn, op);
+        h->work[op->env].read_bytes += txn->read_bytes - before;
+        return rc;
     }
     struct page_guard g = {.base = {.ops = &ops, .write = txn->write}, .inner = txn, .chunk = &h->page.chunk};
     int rc = op->run(&g.base, op);

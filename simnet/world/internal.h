@@ -11,6 +11,7 @@
 #include "node/port/random.h"
 #include "node/store/store_report.h"
 #include "simnet/world/sim.h"
+#include "simnet/world/stores.h"
 
 /* The shortest delay between an event and its effect in the same process. It ensures that virtual time advances. */
 #define SIM_TURN_US 20
@@ -110,6 +111,7 @@ struct sim_host {
     bool made[DISK_ENVS];              /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t chunk_sync_us; /* Added to each commit of chunks. */
+    struct sim_disk_work work[DISK_ENVS];
     uint64_t view_read_us; /* See sim_disk_slow_views. */
     uint64_t hung_until_us[DISK_ENVS];
     uint64_t txn_bytes;               /* See sim_disk_limit_txns. */

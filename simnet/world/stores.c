@@ -182,6 +182,11 @@ void sim_disk_slow_views(struct sim_host *h, uint64_t latency_us) {
     h->view_read_us = latency_us;
 }
 
+struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env) {
+    CHECK(env < DISK_ENVS);
+    return h->work[env];
+}
+
 /* ---- losses ------------------------------------------------------------------------------------------------------ */
 
 void sim_disk_wipe(struct sim_host *h) {

@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include "node/port/disk.h"
+
 struct sim;
 struct sim_host;
 
@@ -15,5 +17,12 @@ void sim_use_segments(struct sim *s, uint32_t bytes);
 uint32_t sim_deleted_chunk_files(const struct sim *s);
 /* Adds this latency to each read of a view, so that a small state takes as long to read as a large one. */
 void sim_disk_slow_views(struct sim_host *h, uint64_t latency_us);
+
+/* The totals of an environment over all boots. The reads of views are not included. */
+struct sim_disk_work {
+    uint64_t operations;
+    uint64_t read_bytes; /* Of keys and values. */
+};
+struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env);
 
 #endif

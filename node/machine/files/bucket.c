@@ -133,6 +133,7 @@ static int bucket_set(struct apply_context *context, const struct command *comma
     } else {
         partition.value.settings = *to;
     }
+    TRY(machine_old_versions_announce(context, 0));
     return machine_partition_put(context, &partition);
 }
 

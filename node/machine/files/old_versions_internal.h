@@ -16,6 +16,8 @@ struct expiry_rules {
 };
 /* Returns whether an undo version has expired. `nth` is the number of newer undo versions of its name. */
 bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint64_t ended_ms);
+/* Returns the stamp at which an undo version expires by age, or 0 if it never does. */
+uint64_t old_version_expires_ms(const struct bucket_settings *settings, uint64_t ended_ms);
 
 /* thinning.c. Takes the end times of a name's undo versions, newest first, and returns the index of the one to delete.
  */
@@ -45,7 +47,8 @@ int old_versions_walk_from(struct old_versions_walk *walk, const struct name *na
 int old_versions_walk_behind(struct old_versions_walk *walk, const struct name *name);
 int old_versions_walk_next(struct old_versions_walk *walk);
 
-/* QUERY_OLD_VERSIONS, QUERY_EXPIRED */
+/* QUERY_OLD_VERSIONS, QUERY_EXPIRED. The latter lists the names with expired versions, and each name whose next expiry
+ * is the earliest in the page so far. */
 int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, struct machine_time applied,
                               const struct query *query, struct page *page);
 int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,

@@ -108,23 +108,35 @@ int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, st
 /* ---- expired versions, for the leader's cleanup ---- */
 
 /* Returns false for a corrupt row, which is skipped: detecting corruption is not this query's job. */
-static bool put_name(const struct old_versions_walk *walk, const struct row_key *key, bool has_expired,
-                     struct page *page) {
+static bool put_name(struct txn *txn, const struct row_key *key, struct old_version_row *row, struct page *page) {
     struct slice value;
-    struct name_head head;
-    if (name_head_get(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value, &head) != 0) {
+    if (txn_get(txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value) != 0) {
         return false;
     }
-    page_put_old_version(page, (struct slice){key->bytes + sizeof(uint64_t) + 1, key->bytes[sizeof(uint64_t)]}, &head,
-                         has_expired);
-    txn_forget(walk->txn);
+    if (old_version_name_of(row_key_slice(key), value, &row->name) != 0) {
+        return false;
+    }
+    page_put_old_version(page, row);
+    txn_forget(txn);
     return true;
+}
+
+/* A name's versions come newest first, so the last one that has not expired is the next to do so. */
+static void note_version(const struct old_versions_walk *walk, struct old_version_row *row) {
+    const struct slice key = row_key_slice(&walk->key);
+    if (walk->over) {
+        row->over = true;
+    } else if (!old_version_key_is_retained(key)) {
+        row->expires_ms = old_version_expires_ms(&walk->settings, old_version_key_ended(key));
+    }
 }
 
 int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
                                  struct page *page) {
     struct old_versions_walk walk = {
         .txn = txn, .arc = arc, .now_ms = query->before_ms, .no_room = query->no_room, .lenient = true};
+    struct old_version_row row;
+    uint64_t earliest_ms = UINT64_MAX;
     uint32_t seen = 0;
     int rc;
     if (query->from_start) {
@@ -135,19 +147,24 @@ int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc,
 
     while (rc == 0 && page_has_space(page)) {
         const struct row_key first = walk.key;
-        bool has_expired = false;
+        row.over = false;
+        row.expires_ms = 0;
         do {
-            has_expired = has_expired || walk.over;
+            note_version(&walk, &row);
             seen++;
             rc = old_versions_walk_next(&walk);
         } while (rc == 0 && walk.nth > 0);
 
         /* At the scan limit, list the name even if nothing has expired, so that the next query can resume after it. */
         bool last = seen >= OLD_VERSIONS_SCAN_MAX;
-        if (!has_expired && !last) {
+        const bool is_earliest = row.expires_ms != 0 && row.expires_ms < earliest_ms;
+        if (!row.over && !is_earliest && !last) {
             continue;
         }
-        const bool is_listed = put_name(&walk, &first, has_expired, page);
+        const bool is_listed = put_name(txn, &first, &row, page);
+        if (is_listed && is_earliest) {
+            earliest_ms = row.expires_ms;
+        }
         if (is_listed && last) {
             page->more = rc == 0;
             break;

@@ -19,6 +19,13 @@ bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint
     return late || nth >= settings->versions || (rules->no_room && !undo_is_configured(settings));
 }
 
+uint64_t old_version_expires_ms(const struct bucket_settings *settings, uint64_t ended_ms) {
+    if (settings->lasts_ms == 0 || settings->lasts_ms > UINT64_MAX - ended_ms) {
+        return 0;
+    }
+    return ended_ms + settings->lasts_ms;
+}
+
 static size_t partition_prefix_size(struct slice key) {
     return sizeof(uint64_t) + 1 + (key.size > sizeof(uint64_t) ? key.bytes[sizeof(uint64_t)] : 0);
 }

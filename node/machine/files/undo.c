@@ -197,6 +197,12 @@ static int thin(struct apply_context *context, const struct name *name, const st
     return machine_old_versions_forget(context, name, &thinning->removed, partition);
 }
 
+int machine_old_versions_announce(struct apply_context *context, uint64_t expires_ms) {
+    struct version stamp = {0};
+    put_u64(stamp.bytes, expires_ms);
+    return apply_add_effect(context, EFFECT_EXPIRY, NULL, &stamp);
+}
+
 int machine_old_versions_add(struct apply_context *context, const struct name *name, struct slice row,
                              const struct name_head *head, struct bucket_partition *partition) {
     struct row_key key;
@@ -220,7 +226,13 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
     if (thinning.is_due) {
         TRY(thin(context, name, &thinning, partition));
     }
-    return prune(context, name, &(const struct pruning){0}, partition);
+    TRY(prune(context, name, &(const struct pruning){0}, partition));
+
+    const uint64_t expires_ms = old_version_expires_ms(&partition->value.settings, ended);
+    if (expires_ms != 0) {
+        return machine_old_versions_announce(context, expires_ms);
+    }
+    return 0;
 }
 
 /* ---- commands ---- */

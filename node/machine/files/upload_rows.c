@@ -185,7 +185,7 @@ static bool read_upload(struct txn *txn, const struct row_key *key, uint64_t now
 int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
                             struct page *page) {
     struct row_key at, last;
-    struct old_version_row row;
+    struct old_version_row row = {0};
     machine_range(arc, &at, &last);
     if (!query->from_start) {
         row_key_part(&query->name, UINT32_MAX, &at);
@@ -203,7 +203,7 @@ int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, cons
             continue;
         }
         if (row.over || seen >= UPLOADS_SCAN_MAX) {
-            page_put_upload(page, &row);
+            page_put_old_version(page, &row);
             page->more = seen >= UPLOADS_SCAN_MAX;
         }
         row_key_part(&row.name, UINT32_MAX, &at);

@@ -265,7 +265,10 @@ static size_t over(struct world *w, bool no_room, struct command *ret_expire) {
     struct page_reader p = world_page(w, &q);
     *ret_expire = (struct command){.kind = COMMAND_OLD_VERSIONS_EXPIRE, .u.old_versions.no_room = no_room};
     while (page_old_version_next(&p, &row) == 0) {
-        assert_true(row.over);
+        if (!row.over) {
+            assert_true(row.expires_ms > w->stamp_ms);
+            continue;
+        }
         ret_expire->u.old_versions.first = count == 0 ? row.name : ret_expire->u.old_versions.first;
         ret_expire->u.old_versions.last = row.name;
         count++;
@@ -298,6 +301,33 @@ TEST(test_expired_versions_are_removed, world_setup, world_teardown) {
     assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
     assert_int_equal(apply_status(w, expire_of("c/b", "c/b")), 0);
     assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
+}
+
+TEST(test_the_next_expiry_is_reported, world_setup, world_teardown) {
+    struct world *w = *state;
+    struct old_version_row row;
+    const char *const names[] = {"b", "c", "a", "d"};
+    uint64_t first_ms = 0, earliest_ms = UINT64_MAX;
+    for (uint8_t i = 0; i < 4; i++) {
+        put(w, names[i], i + 1);
+        assert_int_equal(apply_status(w, rm(names[i])), 0);
+        assert_int_equal(effects_of(w, EFFECT_EXPIRY), 1);
+        first_ms = i == 0 ? get_u64(w->effects.items[0].version.bytes) : first_ms;
+        w->stamp_ms += HOUR_MS / 10;
+    }
+    struct page_reader p =
+        world_page(w, &(const struct query){.kind = QUERY_EXPIRED, .from_start = true, .before_ms = w->stamp_ms});
+    while (page_old_version_next(&p, &row) == 0) {
+        assert_true(row.expires_ms < earliest_ms);
+        earliest_ms = row.expires_ms;
+    }
+    assert_int_equal(earliest_ms, first_ms);
+
+    struct command expire;
+    w->stamp_ms = first_ms - 1;
+    assert_int_equal(over(w, false, &expire), 0);
+    w->stamp_ms = first_ms;
+    assert_int_equal(over(w, false, &expire), 1);
 }
 
 TEST(test_lowering_the_version_limit, world_setup, world_teardown) {

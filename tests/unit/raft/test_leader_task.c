@@ -97,6 +97,12 @@ struct task_world {
     uint32_t on_result;
 };
 
+static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    (void)ctx;
+    (void)group;
+    return now_ms >= deadline_ms;
+}
+
 static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     (void)ctx;
     (void)p;
@@ -130,7 +136,7 @@ static void on_result(void *ctx, struct leader_task_item *i, const struct comman
     w->on_result++;
 }
 
-static void begin(struct task_world *w, uint64_t every_ms) {
+static void begin_with(struct task_world *w, uint64_t every_ms, bool has_deadlines) {
     *w = (struct task_world){.leader.role = REPLICA_LEADER};
     now_ms = 1;
     page_count = command_count = 0;
@@ -145,12 +151,17 @@ static void begin(struct task_world *w, uint64_t every_ms) {
                                               .pause_ms = PAUSE_MS,
                                               .retry_ms = RETRY_MS,
                                               .every_ms = every_ms,
+                                              .is_due = has_deadlines ? is_due : NULL,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
                                               .on_result = on_result,
                                               .ctx = w};
     assert_int_equal(leader_task_new(&params, &w->task), 0);
+}
+
+static void begin(struct task_world *w, uint64_t every_ms) {
+    begin_with(w, every_ms, false);
 }
 
 static void end(struct task_world *w) {
@@ -274,5 +285,77 @@ TEST(some_are_walked_through_again_and_again) {
         response_page(1, false);
         response_commands(STEPS);
     }
+    end(&w);
+}
+
+static void expect_walk(struct task_world *w, uint64_t after_ms) {
+    pass(w, after_ms);
+    assert_int_equal(page_count, 1);
+    response_page(0, false);
+}
+
+static void expect_rest(struct task_world *w) {
+    pass(w, EVERY_MS);
+    assert_int_equal(page_count, 0);
+}
+
+static void begin_resting(struct task_world *w) {
+    begin_with(w, EVERY_MS, true);
+    leader_task_due(w->task, 1);
+    expect_walk(w, EVERY_MS);
+    expect_rest(w);
+}
+
+TEST(the_earliest_deadline_ends_the_rest) {
+    struct task_world w;
+    (void)state;
+    begin_resting(&w);
+    leader_task_advance(w.task, 1, now_ms + 2 * (uint64_t)EVERY_MS);
+    leader_task_advance(w.task, 1, now_ms + 9 * (uint64_t)EVERY_MS);
+    expect_rest(&w);
+    expect_walk(&w, EVERY_MS);
+    expect_rest(&w);
+    end(&w);
+}
+
+TEST(a_deadline_that_arrives_during_a_walk_stays) {
+    struct task_world w;
+    (void)state;
+    begin_resting(&w);
+    leader_task_expedite(w.task, 1);
+    pass(&w, 0);
+    leader_task_advance(w.task, 1, now_ms);
+    response_page(0, false);
+    expect_walk(&w, EVERY_MS);
+    end(&w);
+}
+
+TEST(a_leader_that_returns_forgets_its_deadline) {
+    struct task_world w;
+    (void)state;
+    begin_resting(&w);
+    leader_task_due(w.task, 1);
+    expect_walk(&w, EVERY_MS);
+    end(&w);
+}
+
+TEST(a_failed_walk_is_repeated_without_a_deadline) {
+    struct task_world w;
+    (void)state;
+    begin_resting(&w);
+    leader_task_expedite(w.task, 1);
+    pass(&w, 0);
+    response_page(1, false);
+    response_command(ERR_UNAVAILABLE);
+    expect_walk(&w, RETRY_MS);
+    end(&w);
+}
+
+TEST(no_rest_lasts_longer_than_a_week) {
+    struct task_world w;
+    (void)state;
+    begin_resting(&w);
+    expect_walk(&w, UINT64_C(7) * 24 * 3600 * 1000);
+    expect_rest(&w);
     end(&w);
 }

@@ -548,14 +548,16 @@ static void golden_more_rows(struct golden *g) {
 static void golden_old_versions_rows(struct golden *g) {
     struct page page;
     struct buf value;
-    struct name_head head = {.key = "a.jpg", .key_size = 5};
+    struct old_version_row row = {.name = {.bucket = "photos", .bucket_size = 6, .key = "a.jpg", .key_size = 5},
+                                  .over = true};
     const struct slice bucket = {(const uint8_t *)"photos", 6};
     const struct bucket_value v = {.partition = 3,
                                    .settings = BUCKET_SETTINGS_DEFAULT,
                                    .count = {.names = 1, .bytes = 2, .old_versions = 3, .old_bytes = 4}};
     page_init(&page, 2, PAGE_BYTES_MAX);
-    page_put_old_version(&page, bucket, &head, true);
-    page_put_old_version(&page, bucket, &head, false);
+    page_put_old_version(&page, &row);
+    row.over = false;
+    page_put_old_version(&page, &row);
     golden_page(g, &page, "past-page");
     buf_init(&value, 4096);
     bucket_value_encode(&v, &value);

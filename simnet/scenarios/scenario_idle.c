@@ -1,0 +1,178 @@
+/* Scenarios about work that follows change (I19): an idle node rests, and yet misses no deadline. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "simnet/scenarios/coded_fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/storage.h"
+#include "simnet/world/stores.h"
+
+#define NODES 3
+#define MINUTE_MS UINT64_C(60000)
+#define RARELY_MS (100000 * MINUTE_MS) /* For scrubs and comparisons, which read everything. */
+#define QUIET_MS (4 * MINUTE_MS)       /* The walks that follow a change have ended after this time. */
+#define KEPT_MS (5 * MINUTE_MS)
+#define ONE_CHUNK 33000 /* Bytes. Just too large to be inline. */
+#define FEW 10
+#define MANY 100
+
+static struct sim_fixture *idle_fixture_new(struct script *s) {
+    return sim_fixture_new(s, &(const struct fixture_options){
+                                  .nodes = NODES, .unique = true, .scrub_ms = RARELY_MS, .compare_ms = RARELY_MS});
+}
+
+static void keep(struct sim_fixture *d, uint64_t lasts_ms) {
+    const struct bucket_settings settings = {.changed_ms = 1, .versions = 2, .lasts_ms = lasts_ms};
+    script_expect(d->script, fixture_bucket(d, 1, "a", &settings) == 0, "a bucket's settings cannot be changed");
+}
+
+/* Each file leaves a reference and an old version. */
+static void put_and_remove(struct sim_fixture *d, uint32_t first, uint32_t end) {
+    for (uint32_t i = first; i < end; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), "idle %" PRIu32, i);
+        script_expect(d->script, fixture_put(d, 1, name, ONE_CHUNK) == 0, "a put fails without faults");
+        script_expect(d->script, fixture_remove_kept(d, 1, name) == 0, "a removal fails without faults");
+    }
+}
+
+static struct sim_disk_work total_work(struct sim_fixture *d, enum disk_env env) {
+    struct sim_disk_work total = {0};
+    for (uint32_t node = 1; node <= NODES; node++) {
+        const struct sim_disk_work work = sim_disk_work(fixture_host(d, node), env);
+        total.operations += work.operations;
+        total.read_bytes += work.read_bytes;
+    }
+    return total;
+}
+
+/* Returns the bytes of metadata that all nodes read in an idle minute. */
+static uint64_t measure_rest(struct sim_fixture *d) {
+    fixture_run_for(d, QUIET_MS);
+    const struct sim_disk_work meta = total_work(d, DISK_META);
+    fixture_run_for(d, MINUTE_MS);
+    const uint64_t read_bytes = total_work(d, DISK_META).read_bytes - meta.read_bytes;
+    script_log(d->script, "an idle minute reads %" PRIu64 " bytes of metadata", read_bytes);
+    return read_bytes;
+}
+
+/* An empty coded bucket makes conversion consider every arc. */
+void scenario_idle_reads(struct script *s) {
+    struct sim_fixture *d = idle_fixture_new(s);
+    keep(d, 0);
+    coded_set_class(d, STORAGE_CODED, 0);
+    put_and_remove(d, 0, MANY);
+    const uint64_t small_bytes = measure_rest(d);
+    put_and_remove(d, MANY, 2 * MANY);
+    const uint64_t large_bytes = measure_rest(d);
+    script_require(s, fixture_rows(d, 1, DISK_META, TABLE_OLD_VERSIONS) == 2 * (size_t)MANY, "all versions are kept");
+    script_expect(s, large_bytes < small_bytes + MANY, "an idle swarm reads %" PRIu64 " bytes instead of %" PRIu64,
+                  large_bytes, small_bytes);
+    fixture_end(d);
+}
+
+static void expect_versions(struct sim_fixture *d, size_t count, const char *when) {
+    const size_t found = fixture_rows(d, 1, DISK_META, TABLE_OLD_VERSIONS);
+    script_expect(d->script, found == count, "%zu old versions are left %s, not %zu", found, when, count);
+}
+
+static void restart_leader(struct sim_fixture *d) {
+    const uint32_t leader = fixture_leader(d, CODED_GROUP);
+    fixture_crash(d, leader, SIM_CRASH_POWER);
+    (void)fixture_other_leader(d, CODED_GROUP, leader, MINUTE_MS);
+    fixture_start(d, leader);
+}
+
+/* Each change reaches a leader that rests. The final audit checks that the chunks are gone too. */
+void scenario_idle_expiry(struct script *s) {
+    struct sim_fixture *d = idle_fixture_new(s);
+    keep(d, 0);
+    put_and_remove(d, 0, FEW);
+    fixture_run_for(d, KEPT_MS);
+    expect_versions(d, FEW, "without a time limit");
+    keep(d, KEPT_MS);
+    fixture_run_for(d, QUIET_MS);
+    expect_versions(d, 0, "after a time limit was set");
+
+    put_and_remove(d, 0, FEW);
+    fixture_run_for(d, KEPT_MS + QUIET_MS);
+    expect_versions(d, 0, "after their deadline");
+
+    put_and_remove(d, 0, FEW);
+    restart_leader(d);
+    fixture_run_for(d, KEPT_MS - MINUTE_MS);
+    expect_versions(d, FEW, "before their deadline");
+    fixture_run_for(d, QUIET_MS);
+    expect_versions(d, 0, "under a new leader");
+    fixture_end(d);
+}
+
+static void pending_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct page_reader page;
+    (void)config;
+    const bool is_settled = status == 0 && page_open(result, size, &page) == 0 && page.left == 0;
+    script_expect(ctx, is_settled, "a reference stays pending");
+}
+
+static void expect_settled(struct sim_fixture *d) {
+    const struct query query = {.kind = QUERY_PENDING, .from_start = true, .before_ms = UINT64_MAX};
+    fixture_run_for(d, QUIET_MS);
+    if (!d->script->failed) {
+        groups_query_local(node_groups(swarm_node(&d->stage.swarm, 1)->node), CODED_GROUP, &query, pending_read,
+                           d->script);
+    }
+    fixture_run_for(d, CODED_PASSES_MS);
+}
+
+/* The first reference reaches a leader that rests. A new leader finds the second before it is old enough. */
+void scenario_idle_settle(struct script *s) {
+    struct sim_fixture *d = idle_fixture_new(s);
+    fixture_run_for(d, MINUTE_MS);
+    script_expect(s, fixture_put(d, 1, "a", ONE_CHUNK) == 0, "a put fails without faults");
+    expect_settled(d);
+    script_expect(s, fixture_put(d, 1, "b", ONE_CHUNK) == 0, "a put fails without faults");
+    restart_leader(d);
+    expect_settled(d);
+    fixture_end(d);
+}
+
+static void policy_committed(void *ctx, int status, const struct raft_config *config,
+                             const struct command_result *result) {
+    (void)config;
+    (void)result;
+    script_expect(ctx, status == 0, "a policy cannot be changed");
+}
+
+/* A policy changes without a notice, as if its node had died at once, while the arc has marks and rests. */
+void scenario_idle_policy(struct script *s) {
+    struct sim_fixture *d = idle_fixture_new(s);
+    struct coded_file f = coded_put_shards(d, NODES);
+    fixture_run_for(d, QUIET_MS);
+    for (uint32_t partition = 0; partition < NAME_PARTITIONS && !s->failed; partition++) {
+        struct command command = {.kind = COMMAND_BUCKET_STORAGE,
+                                  .u.bucket = {.partition = partition, .storage.changed_ms = INT64_MAX}};
+        CHECK(name_set_bucket(&command.u.bucket.bucket, CODED_BUCKET, strlen(CODED_BUCKET)) == 0);
+        groups_command(node_groups(swarm_node(&d->stage.swarm, 1)->node), CODED_GROUP, &command, MINUTE_MS,
+                       policy_committed, s);
+    }
+    storage_record(&d->stage.swarm, &(const struct user_request){.kind = USER_STORAGE, .name = CODED_BUCKET "/"}, 0);
+    coded_await(&f, (struct coded_count){.copies = NODES}, "after a change without a notice");
+    fixture_end(d);
+}
+
+/* A chunk comes of age while a voter is down, and nothing else happens when the voter returns. */
+void scenario_idle_voter(struct script *s) {
+    struct sim_fixture *d = idle_fixture_new(s);
+    fixture_run_for(d, MINUTE_MS); /* Until the leader is on its preferred node. */
+    const uint32_t down = fixture_other(d, fixture_leader(d, CODED_GROUP), 1);
+    coded_set_class(d, STORAGE_CODED, MINUTE_MS);
+    struct coded_file f = coded_put(d);
+    fixture_run_for(d, CODED_PASSES_MS);
+    fixture_crash(d, down, SIM_CRASH_POWER);
+    fixture_run_for(d, QUIET_MS);
+    script_require(s, coded_count(&f).shards == 0, "the chunk stays whole while a voter is down");
+    fixture_start(d, down);
+    coded_await(&f, (struct coded_count){.shards = NODES}, "after the voter has returned");
+    fixture_end(d);
+}
