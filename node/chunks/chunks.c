@@ -108,7 +108,8 @@ void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effec
             store_chunk_dropped(c, &effects[i].digest);
             repair_retry_if_lost(c, &effects[i].digest);
             if (groups_lacks_references(c->params.groups, group)) {
-                continue; /* A sweep deletes it after the rescue. */
+                sweep_later(c); /* It deletes the chunk after the rescue. */
+                continue;
             }
             if (!drops_add(c, &effects[i].digest)) {
                 sweep_soon(c);

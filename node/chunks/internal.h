@@ -196,6 +196,7 @@ void sweep_free(struct chunks *c);
 void sweep_start(struct chunks *c);
 void sweep_stop(struct chunks *c);
 void sweep_soon(struct chunks *c);
+void sweep_later(struct chunks *c); /* after the usual rest */
 /* Protects a chunk that got a reference, or whose write is being queued. Returns true if its deletion was waiting. */
 bool sweep_spare(struct chunks *c, const struct digest *digest);
 

@@ -1,5 +1,6 @@
 /* An audit walks all references of a group: at the start, after a snapshot, and after the table of items has
- * overflowed. Repair tracks later references as they are applied. */
+ * overflowed. Repair tracks later references as they are applied. At the start it relies on the store's index, and
+ * only the later audits look into the files. */
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
 
@@ -152,6 +153,7 @@ static void audit_add(struct repair *r, uint32_t group, const struct digest *dig
         repair_item_renew(it, FOUND_BY_AUDIT);
     } else {
         it = repair_item_new(r, group, FOUND_BY_AUDIT, digest);
+        it->trusts_index = repair_group_of(r, group)->trusts_index;
         repair_item_ready(it);
     }
     if (acknowledged) {

@@ -9,6 +9,7 @@
 #include "node/chunks/swap_internal.h"
 #include "node/groups/placement/slots.h"
 #include "node/machine/files/marks.h"
+#include "node/store/chunk_places.h"
 
 #define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes per grace period that show a transfer in progress */
 #define GRACE_STEPS 8
@@ -28,6 +29,15 @@ static int find_chunk(struct txn *t, const struct digest *digest, struct finding
     return held_shard_info(t, digest, &out->shard);
 }
 
+static bool find_in_index(struct txn *t, const struct digest *digest, struct finding *out) {
+    struct chunk_summary summary;
+    if (!chunk_is_indexed(t, digest, &summary)) {
+        return false;
+    }
+    *out = (struct finding){.holding = summary.form == CHUNK_SHARD ? HOLDS_SHARD : HOLDS_COPY};
+    return out->holding == HOLDS_COPY || shard_parse(summary.shard_head, summary.shard_size, &out->shard) == 0;
+}
+
 /* A chunk behind a broken page of the store counts as missing. Writing it stops the node, and the next start repairs
  * the store. */
 static int check_run(struct txn *t, struct disk_op *op) {
@@ -35,7 +45,11 @@ static int check_run(struct txn *t, struct disk_op *op) {
     c->checked_count = 0;
     while (c->checked_count < c->count) {
         struct finding *f = &c->findings[c->checked_count];
-        int rc = find_chunk(t, &c->digests[c->checked_count], f);
+        const struct digest *digest = &c->digests[c->checked_count];
+        int rc = 0;
+        if (!c->trusts_index[c->checked_count] || !find_in_index(t, digest, f)) {
+            rc = find_chunk(t, digest, f);
+        }
         c->checked_count++;
         if (rc == ERR_NOT_FOUND) {
             f->holding = HOLDS_NOTHING;
@@ -180,6 +194,8 @@ void repair_check_begin(struct repair *r) {
         repair_item_enter(it, ITEM_CHECKING);
         c->items[c->count] = it;
         c->digests[c->count] = it->digest;
+        c->trusts_index[c->count] = it->trusts_index;
+        it->trusts_index = false;
         c->count++;
     }
     c->busy = true;

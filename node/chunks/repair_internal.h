@@ -72,6 +72,7 @@ struct repair_item {
     uint32_t graces;                               /* remaining grace periods */
     uint64_t received_at_first, received_at_check; /* see repair_bulk_received */
     bool corrupt;                                  /* the local copy is corrupt, and counts as missing */
+    bool trusts_index;                             /* its next check need not look into its file */
     bool occupied; /* the disk holds something else of the chunk, which only a full copy may replace */
 
     /* repair_pull.c and repair_lost.c */
@@ -91,6 +92,7 @@ struct repair_group {
     uint8_t rank;         /* the copies on other reachable voters; the lowest rank is repaired first */
     uint64_t needed_in;   /* the index of the last joint configuration that needed a witness's copies */
     bool again;           /* audit once more */
+    bool trusts_index;    /* only the start has requested its audit */
     bool unverified;      /* no audit has ended since its state or the chunk store was replaced */
     uint32_t missing;     /* items that count as missing */
     uint32_t lost;        /* lost items */
@@ -151,6 +153,7 @@ struct check {
     uint32_t checked_count; /* fewer when a broken page has ended the transaction */
     struct repair_item *items[REPAIR_CHECKS];
     struct digest digests[REPAIR_CHECKS];
+    bool trusts_index[REPAIR_CHECKS];
     struct finding findings[REPAIR_CHECKS];
 };
 

@@ -19,6 +19,7 @@ struct repair_group *repair_group_of(struct repair *r, uint32_t group) {
 }
 
 void repair_audit_request(struct repair *r, struct repair_group *g) {
+    g->trusts_index = false;
     if (g->is_exempt || g->is_paused) {
         return;
     }
@@ -217,6 +218,7 @@ struct repair_item *repair_item_new(struct repair *r, uint32_t group, uint64_t i
 
 void repair_item_renew(struct repair_item *it, uint64_t index) {
     it->index = MIN(index, it->index);
+    it->trusts_index = false;
     if (repair_item_held(it)) {
         it->pending = PENDING_RECHECK;
     }

@@ -300,6 +300,7 @@ static void pass_begin(struct scrub *s) {
     s->tries = 0;
     s->undecoded = 0;
     repair_audit(s->chunks);
+    sweep_later(s->chunks);
     save(s);
 }
 

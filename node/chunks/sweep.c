@@ -10,6 +10,9 @@
  * The digests of a page become candidates before the references are read. From then on, a reported reference or a
  * queued write spares its digest. So a deletion is queued only if neither the tables nor any later report needs the
  * chunk. drops.c covers the references that arrive after that.
+ *
+ * An idle node does not sweep (I19). A pass follows the start, any write or audit, each scrub, and a pass that could
+ * not decide about a chunk.
  */
 #include <stdlib.h>
 
@@ -17,6 +20,7 @@
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
 #include "node/groups/recovery/heir.h"
+#include "node/store/chunk_places.h"
 
 #define SWEEP_MAGIC 0x53574550u
 #define SWEEP_PAGE 64
@@ -32,7 +36,7 @@ struct candidate {
     struct machine_arc arc;
     bool spared;
     bool queried; /* a replica of its group is here, so its tables decide */
-    bool used;
+    int status;   /* of find_reference() */
 };
 
 struct sweep {
@@ -43,6 +47,8 @@ struct sweep {
     enum sweep_state state;
     bool started;
     bool again;         /* requested during a sweep */
+    bool is_needed;     /* another pass must follow after the rest */
+    uint64_t rest_ms;   /* between passes */
     bool begun;         /* `last` is set */
     struct digest last; /* the last digest that was scanned */
     struct candidate page[SWEEP_PAGE];
@@ -71,11 +77,12 @@ static void schedule_next_scan(struct sweep *s, bool more) {
         s->state = SWEEP_PAUSE;
         sweep_after(s, SWEEP_PAUSE_MS);
     } else {
-        uint64_t rest_ms = s->pass_ms * SWEEP_REST_FACTOR;
-        rest_ms = MAX(rest_ms, p->tuning.sweep_every_ms);
+        s->rest_ms = MAX(s->pass_ms * SWEEP_REST_FACTOR, p->tuning.sweep_every_ms);
         s->state = SWEEP_IDLE;
-        sweep_after(s, s->again ? SWEEP_SOON_MS : rest_ms);
-        s->begun = s->again = false;
+        if (s->again || s->is_needed) {
+            sweep_after(s, s->again ? SWEEP_SOON_MS : s->rest_ms);
+        }
+        s->begun = s->again = s->is_needed = false;
         s->pass_ms = 0;
     }
     s->count = 0;
@@ -83,8 +90,8 @@ static void schedule_next_scan(struct sweep *s, bool more) {
 
 /* ---- checking the references ------------------------------------------------------------------------------------- */
 
-/* A chunk counts as used if the query fails. */
-static bool used(struct txn *t, const struct candidate *candidate) {
+/* Returns 0 if the chunk has a reference, ERR_NOT_FOUND if it has none, or another error. */
+static int find_reference(struct txn *t, const struct candidate *candidate) {
     struct query q = {.kind = QUERY_USED, .digest = candidate->digest};
     struct buf query, response;
     buf_init(&query, PEER_BODY_MAX);
@@ -102,24 +109,24 @@ static bool used(struct txn *t, const struct candidate *candidate) {
 done:
     buf_release(&query);
     buf_release(&response);
-    return rc != ERR_NOT_FOUND;
+    return rc;
 }
 
 static int query_run(struct txn *t, struct disk_op *op) {
     struct sweep *s = sweep_of(op);
     for (uint32_t i = 0; i < s->count; i++) {
         struct candidate *candidate = &s->page[i];
-        candidate->used = candidate->queried && used(t, candidate);
+        candidate->status = candidate->queried ? find_reference(t, candidate) : ERR_NOT_FOUND;
     }
     return 0;
 }
 
 static void drop_unused(struct sweep *s) {
     for (uint32_t i = 0; i < s->count; i++) {
-        if (s->page[i].used || s->page[i].spared) {
-            continue;
-        }
-        if (!drops_add(s->chunks, &s->page[i].digest)) {
+        const struct candidate *candidate = &s->page[i];
+        if (candidate->spared || (candidate->status != 0 && candidate->status != ERR_NOT_FOUND)) {
+            s->is_needed = true; /* A replay may also remove a reference without reporting it. */
+        } else if (candidate->status == ERR_NOT_FOUND && !drops_add(s->chunks, &candidate->digest)) {
             s->again = true;
         }
     }
@@ -133,6 +140,8 @@ static void query_done(struct disk_op *op, int status) {
     }
     if (status == 0) {
         drop_unused(s);
+    } else {
+        s->is_needed = true;
     }
     schedule_next_scan(s, true);
 }
@@ -190,7 +199,7 @@ static int scan_run(struct txn *t, struct disk_op *op) {
     CHECK(s->count == 0);
     while (s->count < chunks_page_rows(s->chunks, SWEEP_PAGE)) {
         struct digest found;
-        int rc = chunk_next(t, s->begun ? &s->last : NULL, &found);
+        int rc = chunk_next_listed(t, s->begun ? &s->last : NULL, &found);
         if (rc == ERR_NOT_FOUND) {
             break;
         }
@@ -209,6 +218,9 @@ static void scan_done(struct disk_op *op, int status) {
     CHECK(s->state == SWEEP_SCANNING && s->count <= SWEEP_PAGE);
     if (s->chunks->stopped) {
         return;
+    }
+    if (status) {
+        s->is_needed = true;
     }
     if (status || s->count == 0) {
         schedule_next_scan(s, false);
@@ -241,9 +253,22 @@ static void sweep_fire(struct timer *t) {
 
 /* ---- interface --------------------------------------------------------------------------------------------------- */
 
+void sweep_later(struct chunks *c) {
+    struct sweep *s = c->sweep;
+    if (!s->started || c->stopped) {
+        return;
+    }
+    if (s->state != SWEEP_IDLE) {
+        s->is_needed = true;
+    } else if (s->timer.slot == 0) {
+        sweep_after(s, s->rest_ms);
+    }
+}
+
 bool sweep_spare(struct chunks *c, const struct digest *digest) {
     struct sweep *s = c->sweep;
     CHECK(s && s->magic == SWEEP_MAGIC);
+    sweep_later(c);
     if (s->state == SWEEP_CHECKING) {
         for (uint32_t i = 0; i < s->count; i++) {
             if (digest_equal(&s->page[i].digest, digest)) {
@@ -295,7 +320,8 @@ void sweep_free(struct chunks *c) {
 void sweep_start(struct chunks *c) {
     CHECK(!c->sweep->started);
     c->sweep->started = true;
-    sweep_after(c->sweep, c->params.tuning.sweep_every_ms);
+    c->sweep->rest_ms = c->params.tuning.sweep_every_ms;
+    sweep_later(c);
 }
 
 void sweep_stop(struct chunks *c) {

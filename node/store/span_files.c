@@ -11,6 +11,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/store/inspect.h"
 #include "node/store/span_internal.h"
 
 #define STAT_BLOCK 512
@@ -141,6 +142,7 @@ static int open_file(struct span_store *s, struct span_file *f, enum span_access
     f->access = SPAN_OPENING;
 
     unlock(s);
+    atomic_fetch_add(&s->opens, 1);
     int rc = attach(s, f->number, access, &store);
     if (rc == ERR_NOMEM || rc == ERR_NO_FILES) {
         close_idle_files(s);
@@ -152,6 +154,10 @@ static int open_file(struct span_store *s, struct span_file *f, enum span_access
     f->access = rc == 0 ? access : SPAN_CLOSED;
     CHECK(pthread_cond_broadcast(&s->changed) == 0);
     return span_blame(s, f->number, rc);
+}
+
+uint64_t store_span_opens(const struct store *base) {
+    return atomic_load(&((const struct span_store *)base)->opens);
 }
 
 /* The file may be removed during a wait. */
@@ -323,6 +329,38 @@ int span_file_remeasure(struct span_store *s, struct span_file *f) {
     return 0;
 }
 
+/* A count is not kept if the writer has committed meanwhile. */
+static int count_rows(struct span_store *s, uint32_t number, uint64_t commits, uint64_t *ret_rows) {
+    struct span_visit visit;
+    TRY(span_visit_begin(s, number, false, &visit));
+    const int rc = store_lmdb_count_rows(visit.txn, TABLE_CHUNKS, ret_rows);
+    lock(s);
+    if (rc == 0 && visit.file->commits == commits) {
+        visit.file->rows = *ret_rows;
+        visit.file->has_rows = true;
+    }
+    unlock(s);
+    span_visit_end(s, &visit);
+    return rc;
+}
+
+int span_file_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows) {
+    lock(s);
+    const struct span_file *f = span_file_find(s, number);
+    if (!f || !f->indexed) {
+        unlock(s);
+        return ERR_NOT_FOUND;
+    }
+    const bool has_rows = f->has_rows;
+    const uint64_t commits = f->commits;
+    *ret_rows = f->rows;
+    unlock(s);
+    if (has_rows) {
+        return 0;
+    }
+    return count_rows(s, number, commits, ret_rows);
+}
+
 /* ---- transactions on one file ---- */
 
 int span_visit_begin(struct span_store *s, uint32_t number, bool write, struct span_visit *out) {
@@ -342,6 +380,10 @@ int span_visit_commit(struct span_store *s, struct span_visit *visit) {
     }
     int rc = store_commit(visit->txn);
     visit->txn = NULL;
+    lock(s);
+    f->commits++;
+    f->has_rows = false;
+    unlock(s);
     f->unpinned = false;
     span_file_measure(s, f);
     span_visit_end(s, visit);

@@ -2,11 +2,16 @@
  * The index of a span: an LMDB environment that can always be rebuilt from the files. Numbers are big-endian.
  *
  *   table    key                     value
- *   CHUNKS   digest (32), file (4)   none
+ *   CHUNKS   digest (32), file (4)   the chunk's rows (2) [, its form (1) [, a shard's size (4) and header]]
  *   LOCAL    file (4)                used bytes (8), whether it is indexed (1)
  *   ROOT     "epoch"                 the epoch (8); the home file has this row too
+ *            file (4)                the sum of the rows in its entries (8)
  *
- * Every chunk of an indexed file has an entry. An entry may outlive its chunk, so a lookup checks the file.
+ * Every chunk of an indexed file has an entry. An entry may outlive its chunk, so a lookup checks the file. If the sum
+ * equals the number of rows in the file, no entry has outlived its chunk, and the summaries are true.
+ *
+ * Releases before protocol 12 ignore the values of entries and the sums, and write neither. The sum of a file that they
+ * change then differs from its rows.
  */
 #include <string.h>
 
@@ -18,6 +23,10 @@
 #define ENTRY_SIZE (DIGEST_SIZE + NUMBER_SIZE)
 #define RECORD_INDEXED_AT sizeof(uint64_t)
 #define RECORD_SIZE (RECORD_INDEXED_AT + 1)
+#define SUMMARY_FORM_AT sizeof(uint16_t)
+#define SUMMARY_COPY_SIZE (SUMMARY_FORM_AT + 1)
+#define SUMMARY_HEAD_AT (SUMMARY_COPY_SIZE + sizeof(uint32_t))
+#define SUMMARY_SHARD_SIZE (SUMMARY_HEAD_AT + CHUNK_SHARD_HEAD)
 #define EPOCH_KEY ((struct slice){(const uint8_t *)"epoch", sizeof("epoch") - 1})
 
 static struct slice entry_key(const struct span_entry *entry, uint8_t out[ENTRY_SIZE]) {
@@ -72,6 +81,91 @@ int span_index_seek(struct span_store *s, const struct span_entry *from, struct 
     return span_blame(s, SPAN_INDEX, rc);
 }
 
+/* ---- summaries ---- */
+
+static int count_chunk_rows(struct txn *file, const struct digest *digest, uint16_t *ret_rows) {
+    struct slice key = {digest->bytes, DIGEST_SIZE};
+    for (*ret_rows = 0; *ret_rows < UINT16_MAX; (*ret_rows)++) {
+        const int rc = txn_next(file, TABLE_CHUNKS, key, &key, NULL);
+        if (rc != 0) {
+            return rc == ERR_NOT_FOUND ? 0 : rc;
+        }
+        if (key.size < DIGEST_SIZE || memcmp(key.bytes, digest->bytes, DIGEST_SIZE) != 0) {
+            break;
+        }
+    }
+    return 0;
+}
+
+/* A chunk without a readable first piece gets only its number of rows. */
+static int summarize(struct txn *file, const struct digest *digest, uint8_t out[SUMMARY_SHARD_SIZE], size_t *ret_size) {
+    enum chunk_form form;
+    uint16_t rows;
+    size_t size;
+    TRY(count_chunk_rows(file, digest, &rows));
+    put_u16(out, rows);
+    *ret_size = SUMMARY_FORM_AT;
+    if (chunk_form_of(file, digest, &form) != 0) {
+        return 0;
+    }
+    out[SUMMARY_FORM_AT] = (uint8_t)form;
+    if (form != CHUNK_SHARD) {
+        *ret_size = SUMMARY_COPY_SIZE;
+    } else if (chunk_shard_head(file, digest, out + SUMMARY_HEAD_AT, &size) == 0) {
+        put_u32(out + SUMMARY_COPY_SIZE, (uint32_t)size);
+        *ret_size = SUMMARY_SHARD_SIZE;
+    }
+    return 0;
+}
+
+static int get_summary(struct txn *txn, const struct span_entry *entry, struct chunk_summary *out) {
+    uint8_t key[ENTRY_SIZE];
+    struct slice value;
+    TRY(txn_get(txn, TABLE_CHUNKS, entry_key(entry, key), &value));
+    if (value.size == SUMMARY_COPY_SIZE && value.bytes[SUMMARY_FORM_AT] < CHUNK_SHARD) {
+        *out = (struct chunk_summary){.form = (enum chunk_form)value.bytes[SUMMARY_FORM_AT]};
+        return 0;
+    }
+    if (value.size != SUMMARY_SHARD_SIZE) {
+        return ERR_NOT_FOUND;
+    }
+    *out = (struct chunk_summary){.form = CHUNK_SHARD, .shard_size = get_u32(value.bytes + SUMMARY_COPY_SIZE)};
+    memcpy(out->shard_head, value.bytes + SUMMARY_HEAD_AT, CHUNK_SHARD_HEAD);
+    return 0;
+}
+
+int span_index_summary(struct span_store *s, const struct span_entry *entry, struct chunk_summary *out) {
+    struct txn *txn;
+    TRY(span_blame(s, SPAN_INDEX, store_begin(atomic_load(&s->index), false, &txn)));
+    const int rc = get_summary(txn, entry, out);
+    store_abort(txn);
+    return span_blame(s, SPAN_INDEX, rc);
+}
+
+static int get_sum(struct txn *txn, uint32_t number, uint64_t *ret_rows) {
+    uint8_t key[NUMBER_SIZE];
+    struct slice value;
+    put_u32(key, number);
+    *ret_rows = 0;
+    const int rc = txn_get(txn, TABLE_ROOT, (struct slice){key, sizeof(key)}, &value);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    }
+    if (value.size != sizeof(*ret_rows)) {
+        return ERR_DAMAGED;
+    }
+    *ret_rows = get_u64(value.bytes);
+    return 0;
+}
+
+int span_index_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows) {
+    struct txn *txn;
+    TRY(span_blame(s, SPAN_INDEX, store_begin(atomic_load(&s->index), false, &txn)));
+    const int rc = get_sum(txn, number, ret_rows);
+    store_abort(txn);
+    return span_blame(s, SPAN_INDEX, rc);
+}
+
 /* ---- writes; the commit returns the error of any write before it ---- */
 
 static int begin(struct span_store *s, struct txn **ret_txn) {
@@ -96,8 +190,34 @@ static void put_epoch(struct txn *txn, uint64_t epoch) {
     (void)txn_put(txn, TABLE_ROOT, EPOCH_KEY, (struct slice){value, sizeof(value)});
 }
 
+static uint16_t rows_of(struct slice summary) {
+    return summary.size >= sizeof(uint16_t) ? get_u16(summary.bytes) : 0;
+}
+
+/* Call this before an entry is replaced or deleted. A corrupt sum stays corrupt, so that it never matches. */
+static void update_sum(struct txn *txn, const struct span_entry *entry, uint16_t new_rows) {
+    uint8_t key[ENTRY_SIZE], value[sizeof(uint64_t)];
+    struct slice summary;
+    uint64_t sum;
+    if (get_sum(txn, entry->number, &sum) != 0) {
+        return;
+    }
+    if (txn_get(txn, TABLE_CHUNKS, entry_key(entry, key), &summary) == 0) {
+        sum -= rows_of(summary);
+    }
+    sum += new_rows;
+
+    const struct slice number = {key + DIGEST_SIZE, NUMBER_SIZE};
+    put_u64(value, sum);
+    if (sum == 0) {
+        (void)txn_del(txn, TABLE_ROOT, number);
+    } else {
+        (void)txn_put(txn, TABLE_ROOT, number, (struct slice){value, sizeof(value)});
+    }
+}
+
 /* A new entry beside a corrupt one would hide that from seek_verified(), so its position is checked first. */
-static int put_entry(struct txn *txn, const struct span_entry *entry) {
+static int put_entry(struct txn *txn, const struct span_entry *entry, struct slice summary) {
     uint8_t bytes[ENTRY_SIZE];
     const struct slice key = entry_key(entry, bytes);
     struct span_entry next;
@@ -105,23 +225,35 @@ static int put_entry(struct txn *txn, const struct span_entry *entry) {
     if (rc != 0 && rc != ERR_NOT_FOUND) {
         return rc;
     }
-    if (rc == 0 && next.number == entry->number && digest_equal(&next.digest, &entry->digest)) {
-        return 0;
+    update_sum(txn, entry, rows_of(summary));
+    return txn_put(txn, TABLE_CHUNKS, key, summary);
+}
+
+static int put_entries(struct span_store *s, struct txn *txn, const struct span_visit *visit,
+                       const struct span_entry *entries, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        uint8_t summary[SUMMARY_SHARD_SIZE];
+        size_t size;
+        TRY(summarize(visit->txn, &entries[i].digest, summary, &size));
+        TRY(span_blame(s, SPAN_INDEX, put_entry(txn, &entries[i], (struct slice){summary, size})));
     }
-    return txn_put(txn, TABLE_CHUNKS, key, (struct slice){0});
+    return 0;
 }
 
 int span_index_add(struct span_store *s, struct span_file *f, const struct span_entry *entries, size_t count,
                    bool is_last) {
+    struct span_visit visit;
     struct txn *txn;
     CHECK(f != s->target && f != s->home);
     TRY(begin(s, &txn));
-    for (size_t i = 0; i < count; i++) {
-        int rc = put_entry(txn, &entries[i]);
-        if (rc != 0) {
-            store_abort(txn);
-            return span_blame(s, SPAN_INDEX, rc);
-        }
+    int rc = span_visit_begin(s, f->number, false, &visit);
+    if (rc == 0) {
+        rc = put_entries(s, txn, &visit, entries, count);
+    }
+    span_visit_end(s, &visit);
+    if (rc != 0) {
+        store_abort(txn);
+        return rc;
     }
     if (!is_last) {
         return commit(s, txn);
@@ -129,6 +261,7 @@ int span_index_add(struct span_store *s, struct span_file *f, const struct span_
     put_record(txn, f, true);
     TRY(commit(s, txn));
     span_file_set_indexed(s, f, true);
+    f->is_summarized = true;
     return 0;
 }
 
@@ -141,6 +274,7 @@ int span_index_remove(struct span_store *s, const struct span_entry *entries, si
     TRY(begin(s, &txn));
     for (size_t i = 0; i < count; i++) {
         const struct span_file *f = span_file_find(s, entries[i].number);
+        update_sum(txn, &entries[i], 0);
         (void)txn_del(txn, TABLE_CHUNKS, entry_key(&entries[i], key));
         if (f->indexed) {
             put_record(txn, f, true);

@@ -2,6 +2,7 @@
  * A span is the store of chunks: many bounded LMDB files and an index. CHUNK_FILES.md has the design.
  *
  *   store_span.c    opens, checks and closes the store
+ *   chunk_places.c  finds chunks for background work
  *   span_refill.c   takes chunks back from the originals of corrupt files
  *   span_upkeep.c   the writer's work between transactions: holes, indexing and compaction
  *   span_txn.c      transactions across the files
@@ -18,17 +19,20 @@
 #include <bsd/sys/queue.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <string.h>
 #include "crypto/check.h"
 #define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
 #include <uthash.h>
 
 #include "crypto/digest.h"
 #include "node/base/buf.h"
+#include "node/store/chunk_places.h"
 #include "node/store/store_lmdb_internal.h"
 
 #define SPAN_HOME 0           /* the number of the file in the store's own directory */
 #define SPAN_INDEX UINT32_MAX /* stands for the index in span_path() and span_blame() */
 #define SPAN_NUMBER_MAX (SPAN_INDEX - 1)
+#define SPAN_LIST_BYTES_MAX ((size_t)64 << 20)
 #define SPAN_SPARE_MIN ((uint64_t)256 << 10) /* less spare space in a file is not worth any work */
 
 /*
@@ -50,7 +54,9 @@ struct span_file {
     enum span_access access;
     struct store *store;
     unsigned users;
-    bool indexed; /* the index lists all its chunks */
+    bool indexed;  /* the index lists all its chunks */
+    bool has_rows; /* `rows` is current */
+    uint64_t rows, commits;
     UT_hash_handle hh;
     TAILQ_ENTRY(span_file) idle_link, unindexed_link;
 
@@ -58,6 +64,7 @@ struct span_file {
     uint64_t kept_bytes;       /* the part of spare_bytes that holes did not return */
     uint64_t refused_at_bytes; /* its used bytes when it refused a write; 0: it has not */
     bool measured;             /* used_bytes is from the file, and not from the index */
+    bool is_summarized;        /* its entries need no further summaries */
     bool unpinned;             /* the pages of its last deletion can be punched */
     bool punching;             /* a pass over its free list is unfinished */
     struct holes holes;
@@ -81,6 +88,7 @@ struct span_store {
     _Atomic uint64_t moves;  /* commits that put chunks into one file and deleted some in another */
     _Atomic uint64_t used_bytes, spare_bytes, unusable_bytes; /* sums over the files */
     atomic_uint count;
+    _Atomic uint64_t opens;
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;       /* a file has been opened, or has lost its last user */
@@ -122,6 +130,14 @@ void span_file_forget(struct span_store *s, struct span_file *f);
 void span_file_set_indexed(struct span_store *s, struct span_file *f, bool indexed);
 /* Any thread. Appends the numbers (uint32_t) of all files, or of the unindexed ones. */
 int span_list_files(struct span_store *s, bool all, struct buf *out);
+static inline size_t span_list_count(const struct buf *numbers) {
+    return numbers->size / sizeof(uint32_t);
+}
+static inline uint32_t span_list_at(const struct buf *numbers, size_t index) {
+    uint32_t number;
+    memcpy(&number, numbers->bytes + index * sizeof(number), sizeof(number));
+    return number;
+}
 
 /*
  * Keeps a file open until span_file_release(). Any thread may ask for SPAN_READABLE. A thread must not acquire a file
@@ -134,6 +150,8 @@ void span_file_release(struct span_store *s, struct span_file *f);
 void span_file_set_used(struct span_store *s, struct span_file *f, uint64_t used_bytes);
 void span_file_measure(struct span_store *s, struct span_file *f);
 int span_file_remeasure(struct span_store *s, struct span_file *f); /* acquires it */
+/* Any thread. The number of CHUNKS rows in an indexed file, which this may acquire. ERR_NOT_FOUND. */
+int span_file_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows);
 
 /* A transaction on one file, which it keeps acquired. The same rules apply. Ending an empty one is fine. */
 struct span_visit {
@@ -161,6 +179,10 @@ int span_index_remove(struct span_store *s, const struct span_entry *entries, si
 int span_index_forget_file(struct span_store *s, uint32_t number);
 /* Any thread. Finds the first entry from `from` on. ERR_NOT_FOUND; ERR_CORRUPT after setting index_failed. */
 int span_index_seek(struct span_store *s, const struct span_entry *from, struct span_entry *out);
+/* Any thread. ERR_NOT_FOUND: the entry is gone, or has no summary. */
+int span_index_summary(struct span_store *s, const struct span_entry *entry, struct chunk_summary *out);
+/* Any thread. The sum of the rows in the entries of a file. */
+int span_index_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows);
 
 /* ---- span_target.c ---- */
 
@@ -185,6 +207,10 @@ int span_target_result(struct span_store *s, int rc);
 
 /* Implements store_begin(). */
 int span_begin(struct store *base, bool write, struct txn **ret_txn);
+/* Any thread. Releases the file that a reader holds, so that its thread may acquire any file. */
+struct span_store *span_txn_leave(struct txn *base);
+/* Any thread. The first digest from `from` on in the index or an unindexed file. ERR_NOT_FOUND. */
+int span_txn_next_listed(struct txn *base, const struct digest *from, struct digest *out);
 /* Moves a chunk out of its file into the target. ERR_DAMAGED: it is corrupt, and stays. */
 int span_txn_move(struct txn *base, const struct span_entry *entry);
 /* Any thread. The first chunk of a file from `from` on. ERR_NOT_FOUND. */

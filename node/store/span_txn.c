@@ -16,7 +16,6 @@
 #include "crypto/minmax.h"
 #include "node/store/span_internal.h"
 
-#define LIST_BYTES_MAX ((size_t)64 << 20)
 #define SEARCHES_MAX 64                /* each further one needs another move, with its syncs, during a cached search */
 #define CHUNK_ROWS_MAX (UINT8_MAX + 1) /* their keys differ in one byte */
 
@@ -116,16 +115,6 @@ static int delete_rows(struct txn *txn, const struct digest *digest) {
 
 /* ---- locating a chunk ---- */
 
-static size_t count_of(const struct buf *numbers) {
-    return numbers->size / sizeof(uint32_t);
-}
-
-static uint32_t number_at(const struct buf *numbers, size_t index) {
-    uint32_t number;
-    memcpy(&number, numbers->bytes + index * sizeof(number), sizeof(number));
-    return number;
-}
-
 static struct span_entry *deletions_of(const struct span_txn *t, size_t *ret_count) {
     *ret_count = t->deletions.size / sizeof(struct span_entry);
     return (void *)t->deletions.bytes;
@@ -136,8 +125,8 @@ static bool is_target(const struct span_txn *t, uint32_t number) {
 }
 
 static bool is_holder(const struct span_txn *t, uint32_t number) {
-    for (size_t i = 0; i < count_of(&t->holders); i++) {
-        if (number_at(&t->holders, i) == number) {
+    for (size_t i = 0; i < span_list_count(&t->holders); i++) {
+        if (span_list_at(&t->holders, i) == number) {
             return true;
         }
     }
@@ -219,8 +208,8 @@ typedef int search_fn(struct span_txn *t, const struct digest *from, const struc
 
 static int find_holders(struct span_txn *t, const struct digest *from, const struct buf *files, bool uses_index) {
     t->digest = *from;
-    for (size_t i = 0; i < count_of(files); i++) {
-        TRY(try_file(t, number_at(files, i)));
+    for (size_t i = 0; i < span_list_count(files); i++) {
+        TRY(try_file(t, span_list_at(files, i)));
     }
     if (!uses_index) {
         return 0;
@@ -254,9 +243,9 @@ static int find_next(struct span_txn *t, const struct digest *from, const struct
         result = span_index_seek(t->store, &first, &first);
         TRY(allow_absent(result));
     }
-    for (size_t i = 0; i < count_of(files); i++) {
+    for (size_t i = 0; i < span_list_count(files); i++) {
         struct digest digest;
-        int rc = first_chunk_in(t, number_at(files, i), from, &digest);
+        int rc = first_chunk_in(t, span_list_at(files, i), from, &digest);
         TRY(allow_absent(rc));
         if (rc == 0 && (result != 0 || compare_digests(&digest, &first.digest) < 0)) {
             first.digest = digest;
@@ -276,7 +265,7 @@ static int search(struct span_txn *t, search_fn *attempt, struct digest from) {
         struct buf files;
         leave_chunk(t);
 
-        buf_init(&files, LIST_BYTES_MAX);
+        buf_init(&files, SPAN_LIST_BYTES_MAX);
         int rc = span_list_files(s, index_failed, &files);
         if (rc == 0) {
             rc = attempt(t, &from, &files, !index_failed);
@@ -311,6 +300,20 @@ static int locate_key(struct span_txn *t, struct slice *key, uint8_t buffer[TXN_
 
 static struct span_txn *span_txn_of(struct txn *base) {
     return (struct span_txn *)base;
+}
+
+struct span_store *span_txn_leave(struct txn *base) {
+    struct span_txn *t = span_txn_of(base);
+    CHECK(!base->write);
+    leave_chunk(t);
+    return t->store;
+}
+
+int span_txn_next_listed(struct txn *base, const struct digest *from, struct digest *out) {
+    struct span_txn *t = span_txn_of(base);
+    TRY(search(t, find_next, *from));
+    *out = t->digest;
+    return 0;
 }
 
 static int home_txn(struct span_txn *t, struct txn **ret_txn) {
@@ -403,8 +406,8 @@ static void span_txn_forget(struct txn *base) {
 
 /* Makes the target the only file of the located chunk. It keeps its rows only if they are the copy that counts. */
 static int claim_for_target(struct span_txn *t) {
-    for (size_t i = 0; i < count_of(&t->holders); i++) {
-        const struct span_entry entry = {t->digest, number_at(&t->holders, i)};
+    for (size_t i = 0; i < span_list_count(&t->holders); i++) {
+        const struct span_entry entry = {t->digest, span_list_at(&t->holders, i)};
         if (!is_target(t, entry.number)) {
             buf_append(&t->deletions, &entry, sizeof(entry));
         } else if (t->copy.txn != t->target.txn) {
@@ -622,9 +625,10 @@ int span_begin(struct store *base, bool write, struct txn **ret_txn) {
         span_visit_end(s, &target);
         return ERR_NOMEM;
     }
-    *t = (struct span_txn){.base = {.ops = &span_txn_ops, .write = write}, .store = s, .target = target};
-    buf_init(&t->holders, LIST_BYTES_MAX);
-    buf_init(&t->deletions, LIST_BYTES_MAX);
+    *t = (struct span_txn){
+        .base = {.ops = &span_txn_ops, .span = &t->base, .write = write}, .store = s, .target = target};
+    buf_init(&t->holders, SPAN_LIST_BYTES_MAX);
+    buf_init(&t->deletions, SPAN_LIST_BYTES_MAX);
     *ret_txn = &t->base;
     return 0;
 }

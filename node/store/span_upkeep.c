@@ -215,12 +215,35 @@ static int index_chunks(struct span_store *s, struct span_file *f, size_t count_
     return 0;
 }
 
+static size_t index_step_count(uint64_t step_bytes) {
+    return MIN(step_bytes / ENTRY_BYTES + 1, INDEX_STEP_MAX);
+}
+
 static int index_step(struct span_store *s, uint64_t step_bytes) {
     struct span_file *f = find_unindexed(s, 0);
     if (!f || atomic_load(&s->allowed) != SPAN_INDEXED) {
         return 0;
     }
-    TRY(index_chunks(s, f, MIN(step_bytes / ENTRY_BYTES + 1, INDEX_STEP_MAX)));
+    TRY(index_chunks(s, f, index_step_count(step_bytes)));
+    return 1;
+}
+
+/* Indexes a file again if an earlier release has written its entries, which then lack their summaries. */
+static int summary_step(struct span_store *s, uint64_t step_bytes) {
+    struct span_file *f = s->files;
+    uint64_t listed_rows, rows;
+    while (f && (!f->indexed || f->is_summarized)) {
+        f = f->hh.next;
+    }
+    if (!f) {
+        return 0;
+    }
+    if (span_index_rows(s, f->number, &listed_rows) != 0 || span_file_rows(s, f->number, &rows) != 0 ||
+        listed_rows >= rows) {
+        f->is_summarized = true;
+        return 0;
+    }
+    TRY(index_chunks(s, f, index_step_count(step_bytes)));
     return 1;
 }
 
@@ -363,7 +386,8 @@ static int drain_step(struct span_store *s, uint64_t step_bytes) {
 }
 
 int store_span_maintain(struct store *base, uint64_t step_bytes) {
-    static int (*const steps[])(struct span_store *, uint64_t) = {drain_step, unpin_step, index_step, measure_step};
+    static int (*const steps[])(struct span_store *, uint64_t) = {drain_step, unpin_step, index_step, measure_step,
+                                                                  summary_step};
     struct span_store *s = (struct span_store *)base;
     int result = 0;
     CHECK(step_bytes > 0);

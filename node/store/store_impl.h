@@ -29,6 +29,7 @@ struct txn_ops {
 
 struct txn {
     const struct txn_ops *ops;
+    struct txn *span; /* the transaction of a span that this one is or wraps, or NULL */
     bool write;
     bool prefers_heads;
     int error; /* the first error after which the transaction can only be aborted */

@@ -81,6 +81,7 @@ bool store_lmdb_return_space(struct store *base, struct holes *holes, bool all);
 int store_lmdb_unpin(struct store *base);
 /* The key of the row before the position that a seek finds, after verifying that row. ERR_NOT_FOUND, ERR_DAMAGED. */
 int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key);
+int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_rows); /* reads none of them */
 
 /* ---- writes that return LMDB's error codes ---- */
 

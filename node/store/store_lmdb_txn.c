@@ -272,6 +272,14 @@ int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice k
     return 0;
 }
 
+int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_rows) {
+    const struct lmdb_txn *t = lmdb_txn_of(base);
+    MDB_stat stat;
+    TRY(lmdb_env_error(mdb_stat(t->txn, t->store->tables[table], &stat)));
+    *ret_rows = stat.ms_entries;
+    return 0;
+}
+
 /* Cursors of a write transaction must be closed before it ends, those of a read transaction by their owner. */
 static void close_cursors(struct lmdb_txn *t) {
     for (size_t i = 0; i < TABLE_COUNT; i++) {

@@ -6,7 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/store/chunks.h"
+#include "node/store/chunk_places.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/lmdb_file.h"
 #include "simnet/world/sim.h"
@@ -25,7 +25,7 @@ struct chunk_files {
     struct sim_scratch directory;
     struct store *store;
     enum chunk_form forms[CHUNKS]; /* the model */
-    uint32_t failed_writes, failed_steps;
+    uint32_t failed_writes, failed_steps, summaries;
 };
 
 struct sample_chunk {
@@ -58,9 +58,29 @@ static enum chunk_form read_form(struct chunk_files *f, uint32_t number) {
     return form;
 }
 
+static void expect_true_summary(struct chunk_files *f, uint32_t number) {
+    struct sample_chunk chunk;
+    struct chunk_summary summary;
+    struct txn *t;
+    make_chunk(f, number, &chunk);
+    CHECK(store_begin(f->store, false, &t) == 0);
+    const bool is_indexed = chunk_is_indexed(t, &chunk.digest, &summary);
+    store_abort(t);
+    if (!is_indexed) {
+        return;
+    }
+    f->summaries++;
+    script_expect(f->script, summary.form == f->forms[number], "the index is wrong about chunk %u", number);
+    if (summary.form == CHUNK_SHARD) {
+        const bool is_equal = memcmp(summary.shard_head, chunk.bytes, CHUNK_SHARD_HEAD) == 0;
+        script_expect(f->script, is_equal && summary.shard_size == chunk.size, "the index has a wrong header");
+    }
+}
+
 static void expect_model(struct chunk_files *f) {
     for (uint32_t number = 0; number < CHUNKS; number++) {
         script_expect(f->script, read_form(f, number) == f->forms[number], "chunk %u has changed by itself", number);
+        expect_true_summary(f, number);
     }
 }
 
@@ -154,6 +174,7 @@ void scenario_chunk_files(struct script *s) {
 
     store_close(f.store);
     script_require(s, f.failed_writes > 0 && f.failed_steps > 0, "writes and compactions are interrupted");
+    script_require(s, f.summaries > 0, "the index vouches for chunks");
     script_expect(s, !sim_scratch_remove(&f.directory, "1"), "the oldest file is never deleted");
     sim_scratch_close(&f.directory);
 }

@@ -16,6 +16,7 @@
 #define ONE_CHUNK 33000 /* Bytes. Just too large to be inline. */
 #define FEW 10
 #define MANY 100
+#define SPREAD_FILES 400
 
 static struct sim_fixture *idle_fixture_new(struct script *s) {
     return sim_fixture_new(s, &(const struct fixture_options){
@@ -51,7 +52,10 @@ static struct sim_disk_work total_work(struct sim_fixture *d, enum disk_env env)
 static uint64_t measure_rest(struct sim_fixture *d) {
     fixture_run_for(d, QUIET_MS);
     const struct sim_disk_work meta = total_work(d, DISK_META);
+    const struct sim_disk_work chunks = total_work(d, DISK_CHUNKS);
     fixture_run_for(d, MINUTE_MS);
+    script_expect(d->script, total_work(d, DISK_CHUNKS).operations == chunks.operations,
+                  "an idle node uses its chunk disk");
     const uint64_t read_bytes = total_work(d, DISK_META).read_bytes - meta.read_bytes;
     script_log(d->script, "an idle minute reads %" PRIu64 " bytes of metadata", read_bytes);
     return read_bytes;
@@ -174,5 +178,49 @@ void scenario_idle_voter(struct script *s) {
     script_require(s, coded_count(&f).shards == 0, "the chunk stays whole while a voter is down");
     fixture_start(d, down);
     coded_await(&f, (struct coded_count){.shards = NODES}, "after the voter has returned");
+    fixture_end(d);
+}
+
+/* ---- many files of chunks ---- */
+
+/* The files of a node have 256 KiB to 2 MiB, and eight stay open. The node with the smallest has about a hundred. */
+static struct sim_fixture *with_chunk_files(struct script *s, uint32_t *ret_node) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = NODES, .lmdb = true, .unique = true, .scrub_ms = RARELY_MS, .compare_ms = RARELY_MS});
+    for (uint32_t i = 0; i < SPREAD_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), "spread %" PRIu32, i);
+        script_expect(s, fixture_put(d, 1, name, ONE_CHUNK) == 0, "a put fails without faults");
+    }
+    fixture_run_for(d, MINUTE_MS);
+    *ret_node = 1;
+    for (uint32_t node = 2; node <= NODES && !s->failed; node++) {
+        if (sim_chunk_file_opens(fixture_host(d, node)) > sim_chunk_file_opens(fixture_host(d, *ret_node))) {
+            *ret_node = node;
+        }
+    }
+    return d;
+}
+
+static uint64_t count_opens(struct sim_fixture *d, uint32_t node) {
+    return d->script->failed ? 0 : sim_chunk_file_opens(fixture_host(d, node));
+}
+
+static void expect_few_opens(struct sim_fixture *d, uint32_t node, uint64_t before, const char *work) {
+    const uint64_t opens = count_opens(d, node) - before;
+    script_log(d->script, "%s opens %" PRIu64 " files for %d chunks", work, opens, SPREAD_FILES);
+    script_expect(d->script, opens < SPREAD_FILES / 2, "%s opens a file for most chunks", work);
+}
+
+/* The time includes the audit and the first sweep. */
+void scenario_idle_start(struct script *s) {
+    uint32_t node;
+    struct sim_fixture *d = with_chunk_files(s, &node);
+    fixture_crash(d, node, SIM_CRASH_POWER);
+    fixture_start(d, node);
+    const uint64_t before = count_opens(d, node);
+    fixture_run_for(d, CODED_PASSES_MS);
+    expect_few_opens(d, node, before, "a start");
     fixture_end(d);
 }

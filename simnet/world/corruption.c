@@ -73,8 +73,9 @@ static int misread_seek(struct txn *t, enum txn_table table, struct slice key, s
 
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     static const struct txn_ops ops = {.get = misread_get, .seek = misread_seek}; /* Read operations only. */
-    struct misread m = {
-        .base = {.ops = &ops}, .inner = txn, .sealed = prng_chance(&h->corruption_prng, PRNG_MILLION / 2)};
+    struct misread m = {.base = {.ops = &ops, .span = txn->span},
+                        .inner = txn,
+                        .sealed = prng_chance(&h->corruption_prng, PRNG_MILLION / 2)};
     int rc = op->run(&m.base, op);
     if (m.drawn) {
         sim_record_event(h->sim, SIM_FAULT, h->number, 0, &m.requested, sizeof(m.requested));
@@ -132,7 +133,8 @@ int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op) {
         h->work[op->env].read_bytes += txn->read_bytes - before;
         return rc;
     }
-    struct page_guard g = {.base = {.ops = &ops, .write = txn->write}, .inner = txn, .chunk = &h->page.chunk};
+    struct page_guard g = {
+        .base = {.ops = &ops, .span = txn->span, .write = txn->write}, .inner = txn, .chunk = &h->page.chunk};
     int rc = op->run(&g.base, op);
     h->page.suspected = h->page.suspected || (txn->write && rc == ERR_CORRUPT);
     return rc;

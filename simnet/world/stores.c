@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/store/disk_budget.h"
+#include "node/store/inspect.h"
 #include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
 #include "simnet/world/lmdb_file.h"
@@ -185,6 +186,11 @@ void sim_disk_slow_views(struct sim_host *h, uint64_t latency_us) {
 struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     return h->work[env];
+}
+
+uint64_t sim_chunk_file_opens(const struct sim_host *h) {
+    CHECK(sim_stores_has_span(h, DISK_CHUNKS));
+    return store_span_opens(h->stores[DISK_CHUNKS]);
 }
 
 /* ---- losses ------------------------------------------------------------------------------------------------------ */

@@ -13,8 +13,9 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/store/chunks.h"
 #include "node/store/format.h"
+#include "node/store/inspect.h"
+#include "node/store/span_internal.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
 
@@ -324,6 +325,68 @@ TEST(a_missing_or_outdated_index_is_rebuilt, setup, teardown) {
         move(f, "older", "index");
         move(f, "newer", "older");
     }
+}
+
+static size_t count_indexed(struct files *f) {
+    size_t count = 0;
+    struct txn *t = begin(f->store, false);
+    for (uint32_t number = 0; number < CHUNKS_MAX; number++) {
+        const struct digest name = name_of(number);
+        struct chunk_summary summary;
+        if (chunk_is_indexed(t, &name, &summary)) {
+            assert_true(f->present[number] && summary.form == CHUNK_WHOLE);
+            count++;
+        }
+    }
+    store_abort(t);
+    return count;
+}
+
+/* The home file and the target are not indexed. */
+TEST(the_index_vouches_for_chunks_with_one_open_for_each_file, setup, teardown) {
+    struct files *f = *state;
+    fill_files(f, 12);
+    set_chunks(f, PER_FILE, 1, false);
+    reopen(f);
+    const uint64_t before = store_span_opens(f->store);
+    assert_int_equal(count_indexed(f), 10 * PER_FILE - 1);
+    assert_true(store_span_opens(f->store) - before <= 10);
+}
+
+/* This is the state after a crash between a deletion's two commits. */
+TEST(the_index_does_not_vouch_for_a_file_with_an_outdated_entry, setup, teardown) {
+    struct files *f = *state;
+    struct span_visit visit;
+    const struct digest name = name_of(PER_FILE);
+    fill_files(f, 12);
+    assert_int_equal(count_indexed(f), 10 * PER_FILE);
+    assert_int_equal(span_visit_begin((struct span_store *)f->store, 1, true, &visit), 0);
+    assert_int_equal(chunk_del(visit.txn, &name), 0);
+    assert_int_equal(span_visit_commit((struct span_store *)f->store, &visit), 0);
+    f->present[PER_FILE] = false;
+    assert_int_equal(count_indexed(f), 9 * PER_FILE);
+    reopen(f);
+    assert_int_equal(settle(f), 0);
+    assert_int_equal(count_indexed(f), 9 * PER_FILE);
+}
+
+TEST(entries_of_an_earlier_release_get_their_summaries, setup, teardown) {
+    struct files *f = *state;
+    fill_files(f, 4);
+    struct txn *t = begin(atomic_load(&((struct span_store *)f->store)->index), true);
+    for (uint32_t number = PER_FILE; number < 3 * PER_FILE; number++) {
+        uint8_t key[DIGEST_SIZE + sizeof(uint32_t)];
+        memcpy(key, name_of(number).bytes, DIGEST_SIZE);
+        put_u32(key + DIGEST_SIZE, number / PER_FILE);
+        assert_int_equal(txn_put(t, TABLE_CHUNKS, (struct slice){key, sizeof(key)}, (struct slice){0}), 0);
+        (void)txn_del(t, TABLE_ROOT, (struct slice){key + DIGEST_SIZE, sizeof(uint32_t)});
+    }
+    assert_int_equal(store_commit(t), 0);
+    reopen(f);
+    assert_int_equal(count_indexed(f), 0);
+    assert_int_equal(settle(f), 0);
+    assert_int_equal(count_indexed(f), 2 * PER_FILE);
+    expect_chunks(f);
 }
 
 TEST(a_corrupt_key_in_the_index_hides_no_chunk, setup, teardown) {

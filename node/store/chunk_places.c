@@ -1,0 +1,72 @@
+/* Finds chunks through the index and the files of a span; see chunk_places.h. */
+#include "node/store/chunk_places.h"
+
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/store/span_internal.h"
+
+int chunk_next_listed(struct txn *txn, const struct digest *after, struct digest *ret_digest) {
+    struct digest from = {{0}};
+    if (!txn->span) {
+        return chunk_next(txn, after, ret_digest);
+    }
+    if (after) {
+        from = *after;
+    }
+    if (after && !span_digest_advance(&from)) {
+        return ERR_NOT_FOUND;
+    }
+    return span_txn_next_listed(txn->span, &from, ret_digest);
+}
+
+/* ---- summaries ---- */
+
+static bool file_lacks(struct span_store *s, uint32_t number, const struct digest *digest) {
+    struct span_visit visit;
+    struct digest found;
+    if (span_visit_begin(s, number, false, &visit) != 0) {
+        return false;
+    }
+    const int rc = span_first_chunk(s, &visit, digest, &found);
+    span_visit_end(s, &visit);
+    return rc == ERR_NOT_FOUND || (rc == 0 && !digest_equal(&found, digest));
+}
+
+/* A second copy may be the one that counts (span_txn.c). */
+static bool is_only_copy(struct span_store *s, const struct span_entry *entry) {
+    struct span_entry next = {entry->digest, entry->number + 1};
+    struct buf files;
+    const int rc = span_index_seek(s, &next, &next);
+    if (rc != ERR_NOT_FOUND && (rc != 0 || digest_equal(&next.digest, &entry->digest))) {
+        return false;
+    }
+
+    buf_init(&files, SPAN_LIST_BYTES_MAX);
+    bool is_only = span_list_files(s, false, &files) == 0;
+    for (size_t i = 0; is_only && i < span_list_count(&files); i++) {
+        is_only = file_lacks(s, span_list_at(&files, i), &entry->digest);
+    }
+    buf_release(&files);
+    return is_only;
+}
+
+bool chunk_is_indexed(struct txn *txn, const struct digest *digest, struct chunk_summary *out) {
+    struct span_entry entry = {.digest = *digest};
+    uint64_t listed_rows, rows;
+    if (!txn->span) {
+        return false;
+    }
+    struct span_store *s = span_txn_leave(txn->span);
+    if (atomic_load(&s->index_failed) || span_index_seek(s, &entry, &entry) != 0) {
+        return false;
+    }
+    if (!digest_equal(&entry.digest, digest) || span_index_summary(s, &entry, out) != 0) {
+        return false;
+    }
+    /* A deletion changes the file first, so the index must be read first. */
+    if (span_index_rows(s, entry.number, &listed_rows) != 0 || span_file_rows(s, entry.number, &rows) != 0) {
+        return false;
+    }
+    return listed_rows == rows && is_only_copy(s, &entry);
+}
