@@ -205,7 +205,7 @@ int drops_new(struct chunks *c);
 void drops_free(struct chunks *c);
 bool drops_add(struct chunks *c, const struct digest *digest); /* false: the queue is full, so a sweep must find it */
 bool drops_spare(struct chunks *c, const struct digest *digest);
-bool drops_wait(const struct chunks *c); /* whether any deletion is waiting */
+bool drops_are_crowded(const struct chunks *c); /* whether the queue is half full */
 
 /* scrub.c: periodic verification */
 int scrub_new(struct chunks *c);

@@ -243,8 +243,8 @@ static void sweep_fire(struct timer *t) {
     CHECK(s->state == SWEEP_IDLE || s->state == SWEEP_PAUSE);
     if (disk_checking(s->chunks->params.disk)) {
         sweep_after(s, SWEEP_SOON_MS); /* a corrupt page could hide references */
-    } else if (drops_wait(s->chunks)) {
-        s->state = SWEEP_PAUSE; /* do not scan faster than the disk deletes */
+    } else if (drops_are_crowded(s->chunks)) {
+        s->state = SWEEP_PAUSE; /* a long queue lets the deletions in each file share their syncs, but is bounded */
         sweep_after(s, SWEEP_PAUSE_MS);
     } else {
         scan(s);

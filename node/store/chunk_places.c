@@ -20,6 +20,14 @@ int chunk_next_listed(struct txn *txn, const struct digest *after, struct digest
     return span_txn_next_listed(txn->span, &from, ret_digest);
 }
 
+uint32_t chunk_file_of(struct txn *txn, const struct digest *digest) {
+    struct span_entry entry = {.digest = *digest};
+    if (!txn->span || span_index_seek(span_txn_leave(txn->span), &entry, &entry) != 0) {
+        return 0;
+    }
+    return digest_equal(&entry.digest, digest) ? entry.number : 0;
+}
+
 /* ---- summaries ---- */
 
 static bool file_lacks(struct span_store *s, uint32_t number, const struct digest *digest) {

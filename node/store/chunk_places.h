@@ -8,6 +8,9 @@
 /* As chunk_next(), without opening an indexed file. After a crash, it may also return chunks that were deleted. */
 int chunk_next_listed(struct txn *txn, const struct digest *after, struct digest *ret_digest);
 
+/* Returns the file that the index names for a chunk, or else 0. */
+uint32_t chunk_file_of(struct txn *txn, const struct digest *digest);
+
 struct chunk_summary {
     enum chunk_form form;
     uint32_t shard_size; /* these two as from chunk_shard_head(), only for CHUNK_SHARD */

@@ -4,7 +4,11 @@
 
 #include "node/store/store.h"
 
-/* How often a store of store_open_span() has opened one of its files since then. */
-uint64_t store_span_opens(const struct store *base);
+/* Since store_open_span(). */
+struct span_counts {
+    uint64_t opens;            /* of files with chunks */
+    uint64_t deletion_commits; /* of such files other than the target */
+};
+struct span_counts store_span_counts(const struct store *base);
 
 #endif

@@ -156,8 +156,9 @@ static int open_file(struct span_store *s, struct span_file *f, enum span_access
     return span_blame(s, f->number, rc);
 }
 
-uint64_t store_span_opens(const struct store *base) {
-    return atomic_load(&((const struct span_store *)base)->opens);
+struct span_counts store_span_counts(const struct store *base) {
+    const struct span_store *s = (const struct span_store *)base;
+    return (struct span_counts){atomic_load(&s->opens), atomic_load(&s->deletion_commits)};
 }
 
 /* The file may be removed during a wait. */

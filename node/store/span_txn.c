@@ -367,6 +367,9 @@ static int span_txn_seek(struct txn *base, enum txn_table table, struct slice ke
 
     TRY(locate_key(t, &key, buffer));
     int rc = seek_in_copy(t, key, ret_key, ret_stored);
+    if (base->range_end.size >= DIGEST_SIZE && belongs_to(base->range_end, &t->digest)) {
+        return rc; /* the next chunk would cost another file */
+    }
     while (rc == ERR_NOT_FOUND) {
         struct digest from = t->digest;
         if (!span_digest_advance(&from)) {
@@ -539,6 +542,7 @@ static int delete_in_file(struct span_store *s, const struct span_entry *entries
     if (visit.file->drain == SPAN_DRAIN_BLOCKED) {
         visit.file->drain = SPAN_DRAIN_NONE;
     }
+    atomic_fetch_add(&s->deletion_commits, 1);
     return span_visit_commit(s, &visit);
 }
 

@@ -41,6 +41,7 @@ struct txn {
     /* The slices last returned to the caller, while they are valid. A put must not take its input from them. */
     struct slice lent_key;
     struct slice lent_value;
+    struct slice range_end;             /* of the txn_del_range() in progress: its seeks need no later row */
     struct txn_destination destination; /* of the `get` in progress */
     struct {
         enum txn_table table;

@@ -307,7 +307,9 @@ int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struc
 
     while (deleted < max) {
         struct slice key;
+        t->range_end = last;
         int rc = txn_seek(t, table, first, &key, NULL);
+        t->range_end = (struct slice){0};
         if (rc == ERR_NOT_FOUND) {
             break;
         }

@@ -16,7 +16,9 @@
 #define ONE_CHUNK 33000 /* Bytes. Just too large to be inline. */
 #define FEW 10
 #define MANY 100
-#define SPREAD_FILES 400
+#define SPREAD_FILES 250
+#define STRIDE 97 /* Has no common factor with SPREAD_FILES. */
+#define REMOVALS_MS 8000
 
 static struct sim_fixture *idle_fixture_new(struct script *s) {
     return sim_fixture_new(s, &(const struct fixture_options){
@@ -183,7 +185,11 @@ void scenario_idle_voter(struct script *s) {
 
 /* ---- many files of chunks ---- */
 
-/* The files of a node have 256 KiB to 2 MiB, and eight stay open. The node with the smallest has about a hundred. */
+static uint64_t count_opens(struct sim_fixture *d, uint32_t node) {
+    return d->script->failed ? 0 : sim_chunk_file_counts(fixture_host(d, node)).opens;
+}
+
+/* The files of a node have 256 KiB to 2 MiB, and eight stay open. The node with the smallest has twenty or more. */
 static struct sim_fixture *with_chunk_files(struct script *s, uint32_t *ret_node) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){
@@ -196,15 +202,11 @@ static struct sim_fixture *with_chunk_files(struct script *s, uint32_t *ret_node
     fixture_run_for(d, MINUTE_MS);
     *ret_node = 1;
     for (uint32_t node = 2; node <= NODES && !s->failed; node++) {
-        if (sim_chunk_file_opens(fixture_host(d, node)) > sim_chunk_file_opens(fixture_host(d, *ret_node))) {
+        if (count_opens(d, node) > count_opens(d, *ret_node)) {
             *ret_node = node;
         }
     }
     return d;
-}
-
-static uint64_t count_opens(struct sim_fixture *d, uint32_t node) {
-    return d->script->failed ? 0 : sim_chunk_file_opens(fixture_host(d, node));
 }
 
 static void expect_few_opens(struct sim_fixture *d, uint32_t node, uint64_t before, const char *work) {
@@ -222,5 +224,24 @@ void scenario_idle_start(struct script *s) {
     const uint64_t before = count_opens(d, node);
     fixture_run_for(d, CODED_PASSES_MS);
     expect_few_opens(d, node, before, "a start");
+    fixture_end(d);
+}
+
+/* The removals are scattered over the files, and queue up behind a slow disk. */
+void scenario_idle_deletions(struct script *s) {
+    uint32_t node;
+    struct sim_fixture *d = with_chunk_files(s, &node);
+    fixture_hang_one(d, node, DISK_CHUNKS, REMOVALS_MS);
+    for (uint32_t i = 0; i < SPREAD_FILES; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), "spread %" PRIu32, i * STRIDE % SPREAD_FILES);
+        const struct fixture_call *call = fixture_send(d, 1, USER_REMOVE, name, 0, CLIENT_ANY);
+        script_expect(s, fixture_wait_response(d, call, MINUTE_MS), "a removal fails without faults");
+    }
+    fixture_run_for(d, REMOVALS_MS);
+    script_expect(s, fixture_rows(d, node, DISK_CHUNKS, TABLE_CHUNKS) == 0, "chunks outlive their files");
+    const uint64_t commits = s->failed ? 0 : sim_chunk_file_counts(fixture_host(d, node)).deletion_commits;
+    script_log(s, "%d deletions commit %" PRIu64 " files", SPREAD_FILES, commits);
+    script_expect(s, commits < SPREAD_FILES / 3, "most deletions sync a file of their own");
     fixture_end(d);
 }

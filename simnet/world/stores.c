@@ -7,7 +7,6 @@
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/store/disk_budget.h"
-#include "node/store/inspect.h"
 #include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
 #include "simnet/world/lmdb_file.h"
@@ -188,9 +187,9 @@ struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env) 
     return h->work[env];
 }
 
-uint64_t sim_chunk_file_opens(const struct sim_host *h) {
+struct span_counts sim_chunk_file_counts(const struct sim_host *h) {
     CHECK(sim_stores_has_span(h, DISK_CHUNKS));
-    return store_span_opens(h->stores[DISK_CHUNKS]);
+    return store_span_counts(h->stores[DISK_CHUNKS]);
 }
 
 /* ---- losses ------------------------------------------------------------------------------------------------------ */

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "node/port/disk.h"
+#include "node/store/inspect.h"
 
 struct sim;
 struct sim_host;
@@ -24,7 +25,7 @@ struct sim_disk_work {
     uint64_t read_bytes; /* Of keys and values. */
 };
 struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env);
-/* How often the host has opened a file of chunks since its last crash. It needs sim_use_lmdb. */
-uint64_t sim_chunk_file_opens(const struct sim_host *h);
+/* The work on the host's files of chunks since its last crash. It needs sim_use_lmdb. */
+struct span_counts sim_chunk_file_counts(const struct sim_host *h);
 
 #endif

@@ -348,9 +348,18 @@ TEST(the_index_vouches_for_chunks_with_one_open_for_each_file, setup, teardown) 
     fill_files(f, 12);
     set_chunks(f, PER_FILE, 1, false);
     reopen(f);
-    const uint64_t before = store_span_opens(f->store);
+    const uint64_t before = store_span_counts(f->store).opens;
     assert_int_equal(count_indexed(f), 10 * PER_FILE - 1);
-    assert_true(store_span_opens(f->store) - before <= 10);
+    assert_true(store_span_counts(f->store).opens - before <= 10);
+}
+
+TEST(a_deletion_opens_only_the_file_of_its_chunks, setup, teardown) {
+    struct files *f = *state;
+    fill_files(f, 12);
+    set_chunks(f, 0, 1, false); /* replaces the full target */
+    const uint64_t before = store_span_counts(f->store).opens;
+    set_chunks(f, PER_FILE, PER_FILE, false);
+    assert_int_equal(store_span_counts(f->store).opens - before, 2); /* to read it, and to write it */
 }
 
 /* This is the state after a crash between a deletion's two commits. */
