@@ -45,7 +45,7 @@
 #define SCRUB_SHORT_ID 8
 #define ROWS_PERMILLE 100   /* of a pass; rows are usually the smaller part */
 #define CHUNKS_PERMILLE 899 /* a running pass never shows as complete */
-#define DIGEST_PREFIXES 65536
+#define PERMILLE 1000
 
 static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"scrub", .size = 5};
 
@@ -67,6 +67,7 @@ struct scrub {
     uint64_t last_began_ms;   /* wall clock */
     uint64_t started_ms, saved_ms, submitted_ms;
     uint32_t tries, reported; /* reported: finds of the page that have been reported */
+    uint32_t chunks_permille; /* a copy, because a disk thread may be changing the page */
     uint64_t undecoded;       /* shards of this pass that could not be compared with their chunk */
     struct buf row;
     /* Every pass finds the corruption again that only an operator can repair. To count each case once, `standing`
@@ -179,6 +180,7 @@ static void pause_after_page(struct scrub *s) {
     uint64_t per_second = rate(s);
     /* This is bytes * 1000 / per_second: the time that the page may take at the scrub's rate. */
     uint64_t ms = s->page.bytes / per_second * 1000 + s->page.bytes % per_second * 1000 / per_second;
+    ms -= MIN(took, ms);
     bool late = s->submitted_ms > s->timer.at_ms + SCRUB_LATE_MS;
     uint64_t least = SCRUB_STEP_MS;
     if (clients_wait(s->chunks) || late) {
@@ -328,9 +330,12 @@ static void pass_end(struct scrub *s) {
 static void next_table(struct scrub *s) {
     s->place = (struct scrub_position){.stage = s->place.stage + 1};
     s->tries = 0;
+    s->chunks_permille = 0;
+    scrub_order_release(&s->page.order);
 }
 
-/* The table's structure is corrupt, or the disk has failed. After SCRUB_TRIES, skips the rest of the table. */
+/* The table's structure is corrupt, or the disk has failed. After SCRUB_TRIES, skips the rest of the table, or
+ * of one file of chunks. */
 static void page_failed(struct scrub *s, int status) {
     if (++s->tries < SCRUB_TRIES) {
         s->state = SCRUB_PAUSE;
@@ -343,7 +348,12 @@ static void page_failed(struct scrub *s, int status) {
         "cannot read the rest of table '%s', so it was not scrubbed: %s; while the other nodes are healthy, "
         "replace this node by joining with an empty directory",
         scrub_table_name(s->place.stage), err_text(status));
-    next_table(s);
+    if (s->place.stage == SCRUB_CHUNKS && scrub_order_next_file(&s->page.order)) {
+        scrub_order_position(&s->page.order, &s->place);
+        s->tries = 0;
+    } else {
+        next_table(s);
+    }
     pause_after_page(s);
 }
 
@@ -372,6 +382,9 @@ static void report_page_and_advance(struct scrub *s) {
     s->chunks->params.metrics->scrubbed_chunks += p->chunks;
     s->info.found += p->find_count;
     s->place = p->to;
+    if (s->place.stage == SCRUB_CHUNKS) {
+        s->chunks_permille = scrub_order_permille(&p->order);
+    }
     if (p->end) {
         next_table(s);
     }
@@ -540,6 +553,7 @@ int scrub_new(struct chunks *c) {
     s->timer.fire = scrub_fire;
     s->state = SCRUB_LOADING;
     buf_init(&s->row, SCRUB_ROW_MAX);
+    scrub_order_release(&s->page.order);
     c->scrub = s;
     return 0;
 }
@@ -549,6 +563,7 @@ void scrub_free(struct chunks *c) {
     if (s) {
         timer_stop(c->params.timers, &s->timer);
         buf_release(&s->row);
+        scrub_order_release(&s->page.order);
         s->magic = 0;
         free(s);
         c->scrub = NULL;
@@ -557,7 +572,6 @@ void scrub_free(struct chunks *c) {
 
 /* ---- interface --------------------------------------------------------------------------------------------------- */
 
-/* Estimates the progress. Chunks are read in the order of their digests, which are evenly distributed. */
 static uint32_t permille(const struct scrub *s) {
     const struct scrub_position *p = &s->place;
     if (!s->info.running) {
@@ -566,13 +580,10 @@ static uint32_t permille(const struct scrub *s) {
     if (p->stage < SCRUB_CHUNKS) {
         return ROWS_PERMILLE * p->stage / SCRUB_CHUNKS;
     }
-    uint32_t first = 0; /* the first two bytes of the digest */
     if (p->stage == SCRUB_STAGES) {
-        first = DIGEST_PREFIXES;
-    } else if (p->key_size >= 2) {
-        first = (uint32_t)p->key[0] << 8 | p->key[1];
+        return ROWS_PERMILLE + CHUNKS_PERMILLE;
     }
-    return ROWS_PERMILLE + CHUNKS_PERMILLE * first / DIGEST_PREFIXES;
+    return ROWS_PERMILLE + CHUNKS_PERMILLE * s->chunks_permille / PERMILLE;
 }
 
 void chunks_scrub_info(const struct chunks *c, struct chunks_scrub *out) {

@@ -1,9 +1,10 @@
-/* One page of a scrub, read in a transaction; shared by scrub.c and scrub_page.c. */
+/* One page of a scrub, read in a transaction; shared by the files of the scrub. */
 #ifndef SHOAL_SCRUB_H
 #define SHOAL_SCRUB_H
 
 #include "node/chunks/internal.h"
 #include "node/machine/tables.h"
+#include "node/store/chunk_places.h"
 
 #define SCRUB_ROWS 256           /* per page */
 #define SCRUB_BYTES (256 * 1024) /* a page of rows ends with the row that reaches this size */
@@ -24,7 +25,7 @@ enum scrub_stage {
     SCRUB_STAGES /* the pass is complete */
 };
 
-/* The position of a pass: after this key of this table. */
+/* The position of a pass: after this key of this table. For the chunks, the key encodes a scrub_cursor. */
 struct scrub_position {
     enum scrub_stage stage;
     uint8_t key[TXN_KEY_MAX];
@@ -48,6 +49,34 @@ struct scrub_find {
     int status;
 };
 
+/* A position among the chunks: a window of one file, and the last place that was read in it. */
+struct scrub_cursor {
+    uint32_t file;
+    struct digest after, last; /* the window has the digests between these, including `last` */
+    struct chunk_place read;
+};
+
+/* The order in which a pass reads the chunks (scrub_order.c). */
+struct scrub_order {
+    struct scrub_cursor cursor;
+    struct chunk_file file;
+    struct buf places; /* struct chunk_place: the window, as far as it is listed */
+    bool is_listed;    /* the window is complete, and sorted by offset */
+    size_t next;       /* the first place after the cursor */
+};
+
+void scrub_order_resume(struct scrub_order *o, const struct scrub_position *from);
+int scrub_order_list(struct scrub_order *o, struct txn *t, uint32_t rows); /* up to `rows` more chunks of the window */
+/* Returns the next chunk of a listed window, or NULL. */
+const struct digest *scrub_order_peek(const struct scrub_order *o);
+void scrub_order_advance(struct scrub_order *o); /* past that chunk */
+/* These return false if the pass has no further chunks. */
+bool scrub_order_next_window(struct scrub_order *o);
+bool scrub_order_next_file(struct scrub_order *o);
+void scrub_order_position(const struct scrub_order *o, struct scrub_position *out);
+uint32_t scrub_order_permille(const struct scrub_order *o); /* an estimate of the progress, up to 1000 */
+void scrub_order_release(struct scrub_order *o);            /* also initializes a zeroed one */
+
 struct scrub_page {
     struct disk_op op;
     int (*judge)(enum txn_table table, struct slice value); /* see struct chunks_hooks */
@@ -60,6 +89,7 @@ struct scrub_page {
     struct scrub_find finds[SCRUB_FINDS];
     struct digest shards[DIGEST_BATCH]; /* chunks whose shard has a valid checksum, and must still be decoded */
     uint32_t shard_count;
+    struct scrub_order order; /* kept from page to page */
 };
 
 enum disk_env scrub_env(enum scrub_stage stage);

@@ -137,43 +137,47 @@ static void verify_and_free(struct scrub_page *p, struct copy_batch *batch) {
     }
 }
 
-static int next_chunk(struct txn *t, const struct scrub_page *p, struct digest *out) {
-    struct digest after;
-    if (p->to.key_size != sizeof(after)) {
-        return chunk_next(t, NULL, out);
-    }
-    memcpy(&after, p->to.key, sizeof(after));
-    return chunk_next(t, &after, out);
-}
-
-/* A failed read ends the page, because a broken page of the store may have ended the transaction. An error after the
- * first chunk is left for the next page to report. */
+/* A failed read ends the page, because a broken page of the store may have ended the transaction. Only ERR_NOMEM at the
+ * first chunk is an error. */
 static int read_chunks(struct txn *t, struct scrub_page *p) {
     struct copy_batch batch = {0};
-    int rc;
-    do {
-        struct digest d;
-        rc = next_chunk(t, p, &d);
-        p->end = rc == ERR_NOT_FOUND;
-        if (rc) {
-            break;
-        }
-        rc = read_chunk(t, p, &d, &batch);
+    const struct digest *d;
+    int rc = 0;
+    for (uint32_t i = 0; i < DIGEST_BATCH && (d = scrub_order_peek(&p->order)) != NULL; i++) {
+        rc = read_chunk(t, p, d, &batch);
         if (rc == ERR_NOMEM) {
             break;
         }
-        set_position(&p->to, (struct slice){d.bytes, sizeof(d.bytes)});
+        scrub_order_advance(&p->order);
+        if (rc == ERR_NOT_FOUND && chunk_has_pieces(t, d) == ERR_NOT_FOUND) {
+            continue; /* it was deleted after the listing */
+        }
         p->chunks++;
         if (rc) {
-            add_chunk_find(p, &d, rc);
+            add_chunk_find(p, d, rc);
+        }
+        if (rc || p->bytes >= p->chunk_bytes) {
             break;
         }
-    } while (p->chunks < DIGEST_BATCH && p->bytes < p->chunk_bytes);
-    verify_and_free(p, &batch);
-    if (p->end || p->chunks > 0) {
-        return 0;
     }
-    return rc;
+    verify_and_free(p, &batch);
+    return rc == ERR_NOMEM && p->chunks == 0 ? rc : 0;
+}
+
+/* A page either lists chunks or reads them, because an error that ends a window may also end the transaction. */
+static int run_chunks(struct txn *t, struct scrub_page *p) {
+    struct scrub_order *order = &p->order;
+    scrub_order_resume(order, &p->from);
+    if (order->is_listed) {
+        TRY(read_chunks(t, p));
+    } else {
+        TRY(scrub_order_list(order, t, p->capacity));
+    }
+    if (order->is_listed && !scrub_order_peek(order)) {
+        p->end = !scrub_order_next_window(order);
+    }
+    scrub_order_position(order, &p->to);
+    return 0;
 }
 
 int scrub_page_run(struct txn *t, struct disk_op *op) {
@@ -184,7 +188,7 @@ int scrub_page_run(struct txn *t, struct disk_op *op) {
     p->rows = p->chunks = p->find_count = p->shard_count = 0;
     p->bytes = 0;
     if (p->from.stage == SCRUB_CHUNKS) {
-        return read_chunks(t, p);
+        return run_chunks(t, p);
     }
     return read_rows(t, p);
 }

@@ -1,9 +1,8 @@
 /* Finds chunks through the index and the files of a span; see chunk_places.h. */
 #include "node/store/chunk_places.h"
 
-#include <string.h>
-
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/store/span_internal.h"
 
 int chunk_next_listed(struct txn *txn, const struct digest *after, struct digest *ret_digest) {
@@ -77,4 +76,48 @@ bool chunk_is_indexed(struct txn *txn, const struct digest *digest, struct chunk
         return false;
     }
     return listed_rows == rows && is_only_copy(s, &entry);
+}
+
+/* ---- the order of the files ---- */
+
+int chunk_file_find(struct txn *txn, uint32_t number_max, struct chunk_file *out) {
+    struct buf files;
+    *out = (struct chunk_file){.number = SPAN_HOME, .count = 1};
+    if (!txn->span) {
+        return 0;
+    }
+    buf_init(&files, SPAN_LIST_BYTES_MAX);
+    const int rc = span_list_files(span_txn_leave(txn->span), true, &files);
+    for (size_t i = 0; i < span_list_count(&files); i++) {
+        const uint32_t number = span_list_at(&files, i);
+        if (number != SPAN_HOME) {
+            out->count++;
+        }
+        if (number != SPAN_HOME && number <= number_max) {
+            out->number = MAX(out->number, number);
+            out->rank++;
+        }
+    }
+    buf_release(&files);
+    return rc;
+}
+
+int chunk_next_in_file(struct txn *txn, uint32_t file, const struct digest *after, struct chunk_place *out) {
+    struct digest from = *after;
+    struct span_visit visit;
+    out->offset = 0;
+    if (!txn->span) {
+        return chunk_next(txn, after, &out->digest);
+    }
+    if (!span_digest_advance(&from)) {
+        return ERR_NOT_FOUND;
+    }
+    struct span_store *s = span_txn_leave(txn->span);
+    TRY(span_visit_begin(s, file, false, &visit));
+    const int rc = span_first_chunk(s, &visit, &from, &out->digest);
+    if (rc == 0) {
+        out->offset = store_lmdb_offset(visit.txn, TABLE_CHUNKS, (struct slice){out->digest.bytes, DIGEST_SIZE});
+    }
+    span_visit_end(s, &visit);
+    return rc;
 }

@@ -20,4 +20,18 @@ struct chunk_summary {
  * each file once, and cannot detect corruption inside it. */
 bool chunk_is_indexed(struct txn *txn, const struct digest *digest, struct chunk_summary *out);
 
+struct chunk_file {
+    uint32_t number;
+    uint32_t rank, count; /* how many files have a lower number, and how many there are */
+};
+/* Finds the file with the highest number up to `number_max`. File 0 always exists. ERR_NOMEM. */
+int chunk_file_find(struct txn *txn, uint32_t number_max, struct chunk_file *out);
+
+struct chunk_place {
+    uint64_t offset; /* in its file; it stays while the chunk does, and is 0 for a very small one */
+    struct digest digest;
+};
+/* Finds the file's first chunk after a digest. ERR_NOT_FOUND, also if the file is gone. */
+int chunk_next_in_file(struct txn *txn, uint32_t file, const struct digest *after, struct chunk_place *out);
+
 #endif

@@ -86,6 +86,15 @@ int chunk_has(struct txn *txn, const struct digest *digest) {
     return 0;
 }
 
+int chunk_has_pieces(struct txn *txn, const struct digest *digest) {
+    struct slice key;
+    TRY(txn_seek(txn, TABLE_CHUNKS, (struct slice){digest->bytes, DIGEST_SIZE}, &key, NULL));
+    if (key.size < DIGEST_SIZE || memcmp(key.bytes, digest->bytes, DIGEST_SIZE) != 0) {
+        return ERR_NOT_FOUND;
+    }
+    return 0;
+}
+
 static int read_size(struct held_copy *c, struct slice first) {
     if (first.size < CHUNK_LENGTH_SIZE) {
         return ERR_CORRUPT;

@@ -48,6 +48,8 @@ int chunk_read_range(struct txn *txn, const struct digest *digest, struct chunk_
 
 /* Reads only keys, so the copy may be corrupt. ERR_NOT_FOUND. */
 int chunk_form_of(struct txn *txn, const struct digest *digest, enum chunk_form *ret_form);
+/* Whether any piece is stored, even without the first. ERR_NOT_FOUND. */
+int chunk_has_pieces(struct txn *txn, const struct digest *digest);
 /* Reads the first piece. ERR_NOT_FOUND, ERR_CORRUPT. */
 int chunk_held_size(struct txn *txn, const struct digest *digest, enum chunk_form *ret_form, size_t *ret_size);
 /* Reads only the header of a shard, and the size of the whole shard. ERR_NOT_FOUND also for a full copy; ERR_CORRUPT.

@@ -82,6 +82,8 @@ int store_lmdb_unpin(struct store *base);
 /* The key of the row before the position that a seek finds, after verifying that row. ERR_NOT_FOUND, ERR_DAMAGED. */
 int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key);
 int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_rows); /* reads none of them */
+/* The file offset of the first large value among the rows that start with `prefix`, or 0. It reads no value. */
+uint64_t store_lmdb_offset(struct txn *base, enum txn_table table, struct slice prefix);
 
 /* ---- writes that return LMDB's error codes ---- */
 

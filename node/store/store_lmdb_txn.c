@@ -280,6 +280,28 @@ int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_
     return 0;
 }
 
+uint64_t store_lmdb_offset(struct txn *base, enum txn_table table, struct slice prefix) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    MDB_val key = to_val(prefix), value;
+    MDB_cursor *cursor;
+    CHECK(!base->write);
+    if (cursor_of(t, table, &cursor) != 0) {
+        return 0;
+    }
+    for (int i = 0; i < READ_AHEAD_ROWS; i++) {
+        if (mdb_cursor_get(cursor, &key, &value, i == 0 ? MDB_SET_RANGE : MDB_NEXT) != 0) {
+            break;
+        }
+        if (key.mv_size < prefix.size || memcmp(key.mv_data, prefix.bytes, prefix.size) != 0) {
+            break;
+        }
+        if (value.mv_size >= LARGE_MIN) {
+            return (uintptr_t)value.mv_data - (uintptr_t)t->store->map;
+        }
+    }
+    return 0;
+}
+
 /* Cursors of a write transaction must be closed before it ends, those of a read transaction by their owner. */
 static void close_cursors(struct lmdb_txn *t) {
     for (size_t i = 0; i < TABLE_COUNT; i++) {

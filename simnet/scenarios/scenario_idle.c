@@ -17,7 +17,9 @@
 #define FEW 10
 #define MANY 100
 #define SPREAD_FILES 250
-#define STRIDE 97 /* Has no common factor with SPREAD_FILES. */
+#define STRIDE 97                  /* Has no common factor with SPREAD_FILES. */
+#define SCRUB_RATE (2 * ONE_CHUNK) /* Bytes per second. */
+#define AUDIT_MS 2000
 #define REMOVALS_MS 8000
 
 static struct sim_fixture *idle_fixture_new(struct script *s) {
@@ -243,5 +245,41 @@ void scenario_idle_deletions(struct script *s) {
     const uint64_t commits = s->failed ? 0 : sim_chunk_file_counts(fixture_host(d, node)).deletion_commits;
     script_log(s, "%d deletions commit %" PRIu64 " files", SPREAD_FILES, commits);
     script_expect(s, commits < SPREAD_FILES / 3, "most deletions sync a file of their own");
+    fixture_end(d);
+}
+
+static struct chunks_scrub scrub_of(struct sim_fixture *d, uint32_t node) {
+    struct chunks_scrub scrub = {0};
+    if (!d->script->failed) {
+        chunks_scrub_info(node_chunks(swarm_node(&d->stage.swarm, node)->node), &scrub);
+    }
+    return scrub;
+}
+
+/* The count begins after the pass's audit, which looks into the files. A crash in the middle must skip no chunk. */
+void scenario_idle_scrub(struct script *s) {
+    uint32_t node;
+    struct sim_fixture *d = with_chunk_files(s, &node);
+    const struct client_message now = {.kind = CLIENT_SCRUB, .u.scrub = {.now = true, .rate_bytes = SCRUB_RATE}};
+    (void)fixture_exchange(d, node, &now);
+    fixture_run_for(d, AUDIT_MS);
+    const uint64_t before = count_opens(d, node);
+    script_require(s, scrub_of(d, node).chunks < SPREAD_FILES / 10, "the pass has hardly begun");
+    for (uint32_t permille = 0, ms = 0; scrub_of(d, node).running && ms < QUIET_MS; ms += AUDIT_MS) {
+        script_expect(s, scrub_of(d, node).done_permille >= permille, "the progress of a scrub falls");
+        permille = scrub_of(d, node).done_permille;
+        fixture_run_for(d, AUDIT_MS);
+    }
+    script_expect(s, scrub_of(d, node).last_chunks == SPREAD_FILES, "a pass does not read each chunk once");
+    expect_few_opens(d, node, before, "a scrub");
+
+    (void)fixture_exchange(d, node, &now);
+    fixture_run_for(d, MINUTE_MS * 3 / 2); /* The position is saved after a minute. */
+    script_require(s, scrub_of(d, node).running, "a node crashes during a pass");
+    fixture_crash(d, node, SIM_CRASH_POWER);
+    fixture_start(d, node);
+    fixture_run_for(d, 2 * MINUTE_MS);
+    const struct chunks_scrub resumed = scrub_of(d, node);
+    script_expect(s, !resumed.running && resumed.last_chunks == SPREAD_FILES, "a resumed pass skips or repeats chunks");
     fixture_end(d);
 }

@@ -15,6 +15,7 @@
 #define PERIOD_MS 30000
 #define ROTS 4
 #define SLOW_RATE (CHUNKY / 3) /* Bytes per second. */
+#define CRAWL_RATE 2000        /* Keeps a pass in its first table for a moment. */
 #define PASS_MS 3000           /* Enough for a pass at full speed. */
 
 static const struct fixture_options three = {.nodes = 3, .bits = 1, .scrub_ms = PERIOD_MS};
@@ -191,13 +192,14 @@ void scenario_scrub_local(struct script *s) {
     fixture_end(d);
 }
 
-/* The page breaks after the audit that begins a pass, so only the scan hits it. Later it is readable again. */
+/* The page breaks after the audit that begins a pass, and before the listing of the chunks, so only that hits it.
+ * Later it is readable again. */
 void scenario_scrub_unreadable(struct script *s) {
     struct sim_fixture *d = with_files_in(s, &rarely, CHUNKY);
     struct digest chunk;
     struct chunks_scrub scrub;
-    start_pass(d, 1, SLOW_RATE);
-    fixture_run_for(d, 1000);
+    start_pass(d, 1, CRAWL_RATE);
+    fixture_run_for(d, 200);
     script_require(s, s->failed || copies_find_expendable(swarm_of(d), 1, &(const struct digest){{0x80}}, &chunk),
                    "a page of the tree of chunks breaks");
     if (s->failed) {
@@ -205,6 +207,7 @@ void scenario_scrub_unreadable(struct script *s) {
         return;
     }
     sim_disk_break_page(fixture_host(d, 1), &chunk);
+    (void)fixture_exchange(d, 1, &(const struct client_message){.kind = CLIENT_SCRUB, .u.scrub.rate_bytes = SLOW_RATE});
     fixture_run_for(d, 2 * PERIOD_MS);
     script_require(s, sim_host_up(fixture_host(d, 1)), "no writer hits the page");
     if (!s->failed) {

@@ -561,6 +561,7 @@
     X(idle_voter, "idle-voter", "I19, a resting leader codes a chunk when a voter returns")                            \
     X(idle_start, "idle-start", "I19, a start opens no file for each chunk")                                           \
     X(idle_deletions, "idle-deletions", "I19, the deletions in one file of chunks share its syncs")                    \
+    X(idle_scrub, "idle-scrub", "I19, a scrub reads the chunks file by file, also after a crash")                      \
     X(coded_late_swap, "coded-late-swap", "a copy that could become a shard after another voter has lost its disk")    \
     X(coded_wrong_shard, "coded-wrong-shard", "a peer's shard with a valid checksum, for a node with an intact one")   \
     X(joint_batch, "joint-batch", "I6, a reference that a voter applies in one batch with a joint configuration")      \
