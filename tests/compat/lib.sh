@@ -10,12 +10,21 @@ unpack() {
     nodes=$(cd "$work" && echo [123])
 }
 
+# Prints a free port. A closed connection stays in TIME_WAIT there, so for a minute the kernel gives the port only to a
+# server that names it.
+reserve_port() {
+    /usr/bin/python3 -c 'import socket
+server = socket.create_server(("127.0.0.1", 0))
+client = socket.create_connection(server.getsockname())
+server.accept()[0].close()
+print(server.getsockname()[1])'
+}
+
 # Starts the unpacked nodes on free ports, with $unpacked_options. They remember other ports, so each is given the new ones.
 start_unpacked() {
     local node peers=
     for node in $nodes; do
-        /usr/bin/python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])' \
-            >"$work/$node.port"
+        reserve_port >"$work/$node.port"
         peers="$peers --peer 127.0.0.1:$(cat "$work/$node.port")"
     done
     for node in $nodes; do
