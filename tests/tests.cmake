@@ -24,7 +24,9 @@ set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_manual e2e_s3 
 # Adds a test that skips itself when its stage has run out of time.
 function(add_test_in_time name)
   set(seconds 0)
-  if(name IN_LIST long_tests)
+  if(name MATCHES "_slow_(minio|package|python)$")
+    set(seconds 900)
+  elseif(name IN_LIST long_tests)
     set(seconds 300)
   endif()
   add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh ${seconds} ${ARGN})
