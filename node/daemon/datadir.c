@@ -154,12 +154,10 @@ static bool is_of_a_node(const struct datadir *d) {
     return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || has_node_lock_file(d);
 }
 
-/* The disk of a store may be mounted or linked before the node exists. */
+/* The disk of the chunks may be mounted or linked before the node exists. */
 static bool is_unrelated(const struct datadir *d, const char *name) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        if (strcmp(name, parts_env_name((enum disk_env)env)) == 0) {
-            return !is_empty_directory(d, name);
-        }
+    if (strcmp(name, parts_env_name(DISK_CHUNKS)) == 0) {
+        return !is_empty_directory(d, name);
     }
     return counts_as_content(name);
 }

@@ -495,7 +495,7 @@ TEST(status_prints_json, set_up, tear_down) {
         "\"used\":0,\"disk\":\"full\",\"clock_ms\":-86400000,\"damage\":{\"found\":4,\"mended\":1},\"silent_ms\":null,"
         "\"out_ms\":null,\"maintenance_ms\":null,\"scrub\":{\"running\":true,"
         "\"done\":0.425,\"rows\":12,\"chunks\":3,\"damaged\":0,\"last\":\"1970-01-01T00:00:01Z\"},\"host\":null,"
-        "\"role\":\"steady\",\"usable\":null}"));
+        "\"role\":\"steady\",\"usable\":null,\"metadata_size\":null,\"metadata_free\":null}"));
     assert_non_null(strstr(f->out, "\"clocks_differ_ms\":0,"));
     assert_non_null(
         strstr(f->out, ",\"damage\":{\"state\":{\"found\":0,\"mended\":0},\"chunks\":{\"found\":3,\"mended\":2},"));
