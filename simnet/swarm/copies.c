@@ -54,7 +54,7 @@ static uint32_t holders_needed(const struct swarm *w, uint32_t voters) {
 
 /* Without this host, a majority of the voters has a good copy or shard. The chunk must also survive if each of those
  * copies becomes a shard. A voter that has lost writes is a failure already: the group drops it without waiting for its
- * shard. A witness may be about to release its copy. */
+ * shard. A witness may be about to release its copy, and a node that refuses to start may be about to be replaced. */
 static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     const uint32_t group = 1 + ring_arc(ring_position(d), w->bits);
     const struct raft_config *c = checker_config(w->raft_checker, group);
@@ -68,6 +68,7 @@ static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
         uint32_t other = copies_host(w, c->replicas[i].node);
         bool votes = (c->replicas[i].flags & RAFT_VOTER) != 0;
         bool counts = votes && other != 0 && other != host && !copies_is_witness(w, other) &&
+                      !w->nodes[other - 1].unfit &&
                       !(w->coded && checker_lost_writes(w->raft_checker, other, group, c->replicas[i].id));
         struct disk_holding h = counts ? holdings_read(w, other, d) : (struct disk_holding){0};
         voters += votes;
