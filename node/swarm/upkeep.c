@@ -218,13 +218,27 @@ static bool note_moved_away(struct member_action *action, const struct census_su
     return false;
 }
 
+static bool host_is_down(const struct roster *r, const struct member *member) {
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        const bool is_reachable = row->node == r->swarm.self || peers_alive(r->params.peers, row->node);
+        if (is_reachable && members_share_host(row, member)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /*
- * Returns true if the members are in different failure domains. With enough domains, no arc has two replicas in one.
- * The members of one domain, such as a rack that lost power, can therefore be marked out without waiting for each
- * other.
+ * Returns true if the members are in different failure domains. The members of one domain, such as a rack that lost
+ * power, are marked out without waiting for each other. A host that holds several replicas of an arc is one domain only
+ * if it fails as a whole.
  */
 static bool in_different_domains(const struct upkeep *u, const struct member *x, const struct member *y) {
     if (members_share_host(x, y) && placement_host_limit(u->roster->placement) == 1) {
+        return false;
+    }
+    if (members_share_host(x, y) && host_is_down(u->roster, x)) {
         return false;
     }
     return x->zone[0] == '\0' || strcmp(x->zone, y->zone) != 0;

@@ -150,14 +150,23 @@ void scenario_host_moves(struct script *s) {
 }
 
 /* Hosts 1 and 5 share a machine. The second is marked out without the pause that separates two failure domains. */
-void scenario_host_out(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 5, .bits = 3, .machines = 4, .out_after_ms = 6 * GRACE_MS});
+static void lose_machine(struct script *s, uint32_t nodes, uint32_t replicas) {
+    const struct fixture_options options = {
+        .nodes = nodes, .replicas = replicas, .bits = 3, .machines = 4, .out_after_ms = 6 * GRACE_MS};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
     set_machine(d, 1, false);
     script_require(s, becomes(d, 1, MEMBER_OUT, 12 * GRACE_MS), "the first node of a lost machine is out");
     script_expect(s, becomes(d, 5, MEMBER_OUT, SOON_MS / 2), "the nodes of one machine wait for each other");
     set_machine(d, 1, true);
     fixture_end(d);
+}
+
+void scenario_host_out(struct script *s) {
+    lose_machine(s, 5, 3);
+}
+
+void scenario_host_out_wide(struct script *s) {
+    lose_machine(s, 8, 6);
 }
 
 static void upgrade_with_space(struct script *s) {

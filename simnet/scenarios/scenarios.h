@@ -448,6 +448,7 @@
     X(host_lost, "host-lost", "four nodes on three machines, each of which fails in turn")                             \
     X(host_moves, "host-moves", "replicas that move between nodes of shared machines")                                 \
     X(host_out, "host-out", "a machine with two nodes that stays away")                                                \
+    X(host_out_wide, "host-out-wide", "the same if it holds two of an arc's six replicas")                             \
     X(host_upgrade, "host-upgrade", "I16, nodes that share a machine, before and after an upgrade")                    \
     X(replica_count, "replica-count", "3, 5, 3, 1 and 3 replicas under load")                                          \
     X(replica_count_kept, "replica-count-kept", "a changed count, a drain, a join and a power cut")                    \
