@@ -19,6 +19,7 @@
 
 #define OPERANDS_MAX 13
 #define CODED_REPLICAS_MIN 3
+#define TWO_PARITIES_REPLICAS 5
 #define FIRST_SETTING 2 /* the operand after the verb and the bucket */
 
 struct bucket_command {
@@ -449,7 +450,7 @@ static void print_coded_note(struct bucket_command *c) {
                   c->bucket, CODED_REPLICAS_MIN, replicas_placed(swarm),
                   swarm->replicas < CODED_REPLICAS_MIN ? "run 'shoal set swarm replicas=3' once it has 3 nodes"
                                                        : "add nodes with 'shoal invite'");
-    } else {
+    } else if (!has_status || replicas_placed(swarm) < TWO_PARITIES_REPLICAS) {
         cli_error("note: bucket %s is coded. With 3 replicas, 'shoal rescue' needs 2 of the 3 disks for its files, and "
                   "one lost disk plus one bad sector loses a chunk; see 'shoal bucket --help'",
                   c->bucket);

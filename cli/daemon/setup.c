@@ -651,9 +651,10 @@ const struct cli_command command_setup = {
     .options = options,
     .location_help = "Keep the node's data in DIR (default: /var/lib/shoal).",
     .description =
-        "Run it as root. It creates the user 'shoal' and the data directory, saves the node's options in\n"
-        "/etc/shoal/node.conf, starts and enables the service, waits until the node serves, and names the\n"
-        "ports to open. 'shoal help node' explains the node's options. The ticket is never written to disk.\n\n"
+        "Install Shoal first, and run this as root. It creates the user 'shoal' and the data directory, saves\n"
+        "the node's options in /etc/shoal/node.conf, starts and enables the service, waits until the node\n"
+        "serves, and names the ports to open. 'shoal help node' explains the node's options. The ticket is\n"
+        "never written to disk.\n\n"
         "It is safe to run again, also to retry a failed join: it keeps an existing node and never restarts\n"
         "a running one. Without systemd, it prepares the node and prints the command that starts it.\n\n"
         "With --disk /mnt/NAME, the service is shoal@NAME, and NAME is appended to the node's name. The ports\n"

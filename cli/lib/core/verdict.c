@@ -453,7 +453,7 @@ static bool reason_root(const struct swarm_seen *s, struct verdict_reason *out) 
 
 /*
  * Chooses the remedy for unreachable nodes. Others take over from a node that is marked out only if enough nodes remain
- * for all replicas.
+ * for all replicas, and they have the space.
  */
 static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t out_ms = CLIENT_NEVER;
@@ -465,7 +465,8 @@ static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reaso
     }
 
     const struct node_list down = list_members(s, is_unreachable);
-    if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
+    const bool is_paused = facts_find(s->facts, FACT_REBUILD_PAUSED, 0) != NULL;
+    if (out_ms != CLIENT_NEVER && !is_paused && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
         out->advice = (struct remedy){.kind = REMEDY_START_OR_AWAIT_OUT, .nodes = down, .span_ms = out_ms};
     } else {
         out->advice = (struct remedy){.kind = REMEDY_START_OR_REPLACE, .nodes = down};
@@ -541,7 +542,7 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
         phrase_add(out->problem, " too few shards within reach, so some coded files may be unreadable");
-        out->advice.kind = REMEDY_START_SHARD_HOLDERS;
+        out->advice.kind = count_members(s, is_absent) > 0 ? REMEDY_START_SHARD_HOLDERS : REMEDY_AWAIT_SHARDS;
     } else if (few.value > 0 && !absence_explains(s)) {
         add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
         phrase_add(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
@@ -722,14 +723,16 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
     }
 
     uint32_t replicas = copies_expected(s);
+    if (2 * few->value < replicas) {
+        return false; /* A host may fail, as with 4+2 on three hosts. */
+    }
     if (few->value >= replicas) {
         phrase_add(out->problem, "all nodes are on one host, so its failure affects every replica");
     } else {
         phrase_add(out->problem,
                    "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
-                   " replicas, and its failure %s",
-                   few->value, replicas,
-                   2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
+                   " replicas, and its failure leaves these arcs without a quorum",
+                   few->value, replicas);
     }
     return true;
 }

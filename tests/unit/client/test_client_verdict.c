@@ -248,6 +248,31 @@ TEST(shards_are_counted_over_all_leaders) {
                         "9 coded chunks wait to be decoded, because the number of replicas has changed");
 }
 
+static enum remedy_kind first_remedy(struct client_member members[4], uint32_t short_arcs, struct fact *fact) {
+    const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
+                                          .u.status_reply = {ARCS(64 - short_arcs, short_arcs, 0),
+                                                             COPIES = {0, 0, short_arcs, 64 - short_arcs}, .self = 2}};
+    struct swarm_verdict verdict;
+    for (uint32_t i = 0; i < 4; i++) {
+        members[i].node = i + 1;
+    }
+    verdict_reach(&status, members, 4, &(struct facts){fact, 1, 1, 0}, &verdict);
+    assert_true(verdict.count > 0);
+    return verdict.reasons[0].advice.kind;
+}
+
+TEST(a_remedy_needs_no_node_that_is_not_there_and_no_space_that_is_missing) {
+    struct client_member all_up[] = {{UP}, {UP}, {UP}, {UP}};
+    struct client_member one_down[] = {{UP}, {UP}, {UP}, {MUTE(9000, 1000)}};
+    struct fact below_k = {FACT_FEW_SHARDS, 3, .other = 1}, paused = {FACT_REBUILD_PAUSED, 3, .value = 1};
+    struct fact coded = {FACT_CODED, 1, .value = 5};
+    (void)state;
+    assert_int_equal(first_remedy(all_up, 0, &below_k), REMEDY_AWAIT_SHARDS);
+    assert_int_equal(first_remedy(one_down, 0, &below_k), REMEDY_START_SHARD_HOLDERS);
+    assert_int_equal(first_remedy(one_down, 8, &coded), REMEDY_START_OR_AWAIT_OUT);
+    assert_int_equal(first_remedy(one_down, 8, &paused), REMEDY_START_OR_REPLACE);
+}
+
 TEST(a_lost_quorum_is_explained) {
     struct client_member out[] = {{UP}, {UP}, {.state = MEMBER_OUT}};
     struct client_member removed[] = {{UP}, {UP}, {.state = MEMBER_GONE}};
