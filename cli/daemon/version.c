@@ -13,7 +13,7 @@ static int version_run(struct cli_args *args) {
     printf("peer protocol %d-%d\nsocket protocol %d-%d\n", PROTOCOL_BASE, PROTOCOL_NEWEST, SOCKET_PROTOCOL_BASE,
            SOCKET_PROTOCOL_NEWEST);
     /* Scripts read the lines above, so "store format" stays one number: that of a new store. */
-    printf("supported stores %d-%d\n", STORE_FORMAT, STORE_FORMAT_HEADS);
+    printf("supported stores %d-%d\n", STORE_FORMAT, STORE_FORMAT_SUMMARIES);
     return cli_finish_output();
 }
 

@@ -190,7 +190,7 @@ void chunks_installed(struct chunks *c, uint32_t group) {
     }
     repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);
-    g->trusts_index = !r->started;
+    g->trusts_index = !r->started && !r->distrusted;
     repair_work(r);
 }
 

@@ -121,11 +121,13 @@ static void audit_cancel(struct chunk_audit *a) {
 
 void repair_audit_yield(struct chunk_audit *a) {
     struct repair_group *g = repair_group_of(a->repair, a->group);
+    const bool trusts_index = g->trusts_index;
     CHECK(g->audit == AUDIT_RUNNING && !a->reading);
     audit_cancel(a);
     g->audit = AUDIT_NONE;
     g->again = false;
     repair_audit_request(a->repair, g);
+    g->trusts_index = trusts_index;
 }
 
 void repair_audit_withdraw(struct repair *r, uint32_t group) {

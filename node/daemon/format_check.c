@@ -9,7 +9,6 @@
 
 #include "crypto/errors.h"
 #include "crypto/identity.h"
-#include "crypto/minmax.h"
 #include "node/runtime/parts.h"
 #include "node/store/format.h"
 #include "node/system/system.h"
@@ -58,7 +57,7 @@ static unsigned expected_store_format(enum disk_env env, unsigned found) {
     if (env == DISK_META) {
         return STORE_FORMAT_HEADS;
     }
-    return MIN(found, STORE_FORMAT_INDEXED);
+    return found <= STORE_FORMAT_INDEXED ? found : STORE_FORMAT_SUMMARIES;
 }
 
 static void find_formats(const char *dir, struct format_findings *out) {

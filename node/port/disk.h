@@ -135,6 +135,8 @@ uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes);
 void disk_allow_chunk_files(struct disk *d);
 /* Lets it use many bounded files and an index, which needs FEATURE_CHUNK_INDEX. */
 void disk_allow_chunk_index(struct disk *d);
+/* Lets that index hold a summary of each chunk, which needs FEATURE_CHUNK_SUMMARIES. */
+void disk_allow_chunk_summaries(struct disk *d);
 /* Lets DISK_META keep names apart from their content, in a layout that needs FEATURE_HEADS. */
 void disk_allow_heads(struct disk *d);
 struct disk_space {

@@ -150,6 +150,9 @@ void disks_check(struct node *n) {
     if (groups_has_feature(n->groups, FEATURE_CHUNK_INDEX)) {
         disk_allow_chunk_index(n->params.disk);
     }
+    if (groups_has_feature(n->groups, FEATURE_CHUNK_SUMMARIES)) {
+        disk_allow_chunk_summaries(n->params.disk);
+    }
     if (groups_has_feature(n->groups, FEATURE_HEADS)) {
         disk_allow_heads(n->params.disk);
     }

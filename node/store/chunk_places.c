@@ -58,9 +58,28 @@ static bool is_only_copy(struct span_store *s, const struct span_entry *entry) {
     return is_only;
 }
 
+/* A deletion changes the file first, so the index must be read first. */
+static bool matches_summaries(struct span_store *s, uint32_t number) {
+    struct span_tally tally;
+    struct span_outline file;
+    struct chunk_summary first;
+    if (span_index_tally(s, number, &tally) != 0 || tally.commit_id == 0) {
+        return false;
+    }
+    if (span_file_outline(s, number, &file) != 0) {
+        return false;
+    }
+    if (file.commit_id < tally.commit_id) {
+        return false; /* an older copy has replaced it */
+    }
+    if (span_index_summary(s, &(const struct span_entry){file.first, number}, &first) != 0) {
+        return false; /* another file has replaced it; full files tend to have equally many rows */
+    }
+    return file.rows == tally.rows;
+}
+
 bool chunk_is_indexed(struct txn *txn, const struct digest *digest, struct chunk_summary *out) {
     struct span_entry entry = {.digest = *digest};
-    uint64_t listed_rows, rows;
     if (!txn->span) {
         return false;
     }
@@ -71,11 +90,7 @@ bool chunk_is_indexed(struct txn *txn, const struct digest *digest, struct chunk
     if (!digest_equal(&entry.digest, digest) || span_index_summary(s, &entry, out) != 0) {
         return false;
     }
-    /* A deletion changes the file first, so the index must be read first. */
-    if (span_index_rows(s, entry.number, &listed_rows) != 0 || span_file_rows(s, entry.number, &rows) != 0) {
-        return false;
-    }
-    return listed_rows == rows && is_only_copy(s, &entry);
+    return matches_summaries(s, entry.number) && is_only_copy(s, &entry);
 }
 
 /* ---- the order of the files ---- */

@@ -5,12 +5,13 @@
 
 #include <stdbool.h>
 
-#define STORE_FORMAT 3         /* the tables and row layouts of an LMDB environment */
-#define STORE_FORMAT_SPAN 4    /* the same, in the first file of a chunk store that spans several */
-#define STORE_FORMAT_FORMS 5   /* a chunk store, of one file or several, that may hold compressed chunks and shards */
-#define STORE_FORMAT_INDEXED 6 /* the same in any number of files, with an index */
-#define STORE_FORMAT_HEADS 7   /* a state whose rows may hold the heads of their values */
-#define JOURNAL_FORMAT 3       /* the write-ahead log files */
+#define STORE_FORMAT 3           /* the tables and row layouts of an LMDB environment */
+#define STORE_FORMAT_SPAN 4      /* the same, in the first file of a chunk store that spans several */
+#define STORE_FORMAT_FORMS 5     /* a chunk store, of one file or several, that may hold compressed chunks and shards */
+#define STORE_FORMAT_INDEXED 6   /* the same in any number of files, with an index */
+#define STORE_FORMAT_HEADS 7     /* a state whose rows may hold the heads of their values */
+#define STORE_FORMAT_SUMMARIES 8 /* a chunk store whose index may hold a summary of each chunk */
+#define JOURNAL_FORMAT 3         /* the write-ahead log files */
 
 #define STORE_FORMAT_QUOTE(number) #number
 #define STORE_FORMAT_TEXT(number) STORE_FORMAT_QUOTE(number)

@@ -330,36 +330,53 @@ int span_file_remeasure(struct span_store *s, struct span_file *f) {
     return 0;
 }
 
-/* A count is not kept if the writer has committed meanwhile. */
-static int count_rows(struct span_store *s, uint32_t number, uint64_t commits, uint64_t *ret_rows) {
+/* LMDB opens a truncated file, and reports its former rows. */
+static int read_outline(const struct span_store *s, const struct span_visit *visit, struct span_outline *out) {
+    struct slice key;
+    struct stat st;
+    TRY(stat_file(s, visit->file->number, &st));
+    if ((uint64_t)st.st_size < lmdb_file_bytes((const struct lmdb_store *)visit->file->store)) {
+        return ERR_DAMAGED;
+    }
+    TRY(txn_seek(visit->txn, TABLE_CHUNKS, (struct slice){0}, &key, NULL));
+    if (key.size < DIGEST_SIZE) {
+        return ERR_DAMAGED;
+    }
+    memcpy(out->first.bytes, key.bytes, DIGEST_SIZE);
+    out->commit_id = store_lmdb_commit_id(visit->txn);
+    return store_lmdb_count_rows(visit->txn, TABLE_CHUNKS, &out->rows);
+}
+
+/* An outline is not kept if the writer has committed meanwhile. */
+static int renew_outline(struct span_store *s, uint32_t number, uint64_t commits, struct span_outline *out) {
     struct span_visit visit;
     TRY(span_visit_begin(s, number, false, &visit));
-    const int rc = store_lmdb_count_rows(visit.txn, TABLE_CHUNKS, ret_rows);
+    const int rc = read_outline(s, &visit, out);
     lock(s);
     if (rc == 0 && visit.file->commits == commits) {
-        visit.file->rows = *ret_rows;
-        visit.file->has_rows = true;
+        visit.file->outline = *out;
+        visit.file->has_outline = true;
     }
     unlock(s);
     span_visit_end(s, &visit);
     return rc;
 }
 
-int span_file_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows) {
+int span_file_outline(struct span_store *s, uint32_t number, struct span_outline *out) {
     lock(s);
     const struct span_file *f = span_file_find(s, number);
     if (!f || !f->indexed) {
         unlock(s);
         return ERR_NOT_FOUND;
     }
-    const bool has_rows = f->has_rows;
+    const bool has_outline = f->has_outline;
     const uint64_t commits = f->commits;
-    *ret_rows = f->rows;
+    *out = f->outline;
     unlock(s);
-    if (has_rows) {
+    if (has_outline) {
         return 0;
     }
-    return count_rows(s, number, commits, ret_rows);
+    return renew_outline(s, number, commits, out);
 }
 
 /* ---- transactions on one file ---- */
@@ -383,7 +400,7 @@ int span_visit_commit(struct span_store *s, struct span_visit *visit) {
     visit->txn = NULL;
     lock(s);
     f->commits++;
-    f->has_rows = false;
+    f->has_outline = false;
     unlock(s);
     f->unpinned = false;
     span_file_measure(s, f);

@@ -5,13 +5,13 @@
  *   CHUNKS   digest (32), file (4)   the chunk's rows (2) [, its form (1) [, a shard's size (4) and header]]
  *   LOCAL    file (4)                used bytes (8), whether it is indexed (1)
  *   ROOT     "epoch"                 the epoch (8); the home file has this row too
- *            file (4)                the sum of the rows in its entries (8)
+ *            file (4)                its tally: the sum of the rows in its entries (8), and a commit id (8)
  *
- * Every chunk of an indexed file has an entry. An entry may outlive its chunk, so a lookup checks the file. If the sum
- * equals the number of rows in the file, no entry has outlived its chunk, and the summaries are true.
+ * Every chunk of an indexed file has an entry. An entry may outlive its chunk, so a lookup checks the file. Once a
+ * tally has a commit id, every chunk of the file has a summary. If the sum then equals the number of rows in the file,
+ * no summary has outlived its chunk.
  *
- * Releases before protocol 12 ignore the values of entries and the sums, and write neither. The sum of a file that they
- * change then differs from its rows.
+ * In STORE_FORMAT_INDEXED the entries have no values, and there are no tallies.
  */
 #include <string.h>
 
@@ -27,6 +27,8 @@
 #define SUMMARY_COPY_SIZE (SUMMARY_FORM_AT + 1)
 #define SUMMARY_HEAD_AT (SUMMARY_COPY_SIZE + sizeof(uint32_t))
 #define SUMMARY_SHARD_SIZE (SUMMARY_HEAD_AT + CHUNK_SHARD_HEAD)
+#define TALLY_COMMIT_AT sizeof(uint64_t)
+#define TALLY_SIZE (TALLY_COMMIT_AT + sizeof(uint64_t))
 #define EPOCH_KEY ((struct slice){(const uint8_t *)"epoch", sizeof("epoch") - 1})
 
 static struct slice entry_key(const struct span_entry *entry, uint8_t out[ENTRY_SIZE]) {
@@ -142,26 +144,26 @@ int span_index_summary(struct span_store *s, const struct span_entry *entry, str
     return span_blame(s, SPAN_INDEX, rc);
 }
 
-static int get_sum(struct txn *txn, uint32_t number, uint64_t *ret_rows) {
+static int get_tally(struct txn *txn, uint32_t number, struct span_tally *out) {
     uint8_t key[NUMBER_SIZE];
     struct slice value;
     put_u32(key, number);
-    *ret_rows = 0;
+    *out = (struct span_tally){0};
     const int rc = txn_get(txn, TABLE_ROOT, (struct slice){key, sizeof(key)}, &value);
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
-    if (value.size != sizeof(*ret_rows)) {
+    if (value.size != TALLY_SIZE) {
         return ERR_DAMAGED;
     }
-    *ret_rows = get_u64(value.bytes);
+    *out = (struct span_tally){get_u64(value.bytes), get_u64(value.bytes + TALLY_COMMIT_AT)};
     return 0;
 }
 
-int span_index_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows) {
+int span_index_tally(struct span_store *s, uint32_t number, struct span_tally *out) {
     struct txn *txn;
     TRY(span_blame(s, SPAN_INDEX, store_begin(atomic_load(&s->index), false, &txn)));
-    const int rc = get_sum(txn, number, ret_rows);
+    const int rc = get_tally(txn, number, out);
     store_abort(txn);
     return span_blame(s, SPAN_INDEX, rc);
 }
@@ -194,25 +196,37 @@ static uint16_t rows_of(struct slice summary) {
     return summary.size >= sizeof(uint16_t) ? get_u16(summary.bytes) : 0;
 }
 
-/* Call this before an entry is replaced or deleted. A corrupt sum stays corrupt, so that it never matches. */
+static void put_tally(struct txn *txn, uint32_t number, struct span_tally tally) {
+    uint8_t key[NUMBER_SIZE], value[TALLY_SIZE];
+    put_u32(key, number);
+    if (tally.rows == 0) {
+        (void)txn_del(txn, TABLE_ROOT, (struct slice){key, sizeof(key)});
+        return;
+    }
+    put_u64(value, tally.rows);
+    put_u64(value + TALLY_COMMIT_AT, tally.commit_id);
+    (void)txn_put(txn, TABLE_ROOT, (struct slice){key, sizeof(key)}, (struct slice){value, sizeof(value)});
+}
+
+/* Call this before an entry is replaced or deleted. A corrupt tally stays corrupt, so that it never matches. */
 static void update_sum(struct txn *txn, const struct span_entry *entry, uint16_t new_rows) {
-    uint8_t key[ENTRY_SIZE], value[sizeof(uint64_t)];
+    uint8_t key[ENTRY_SIZE];
+    struct span_tally tally;
     struct slice summary;
-    uint64_t sum;
-    if (get_sum(txn, entry->number, &sum) != 0) {
+    if (get_tally(txn, entry->number, &tally) != 0) {
         return;
     }
     if (txn_get(txn, TABLE_CHUNKS, entry_key(entry, key), &summary) == 0) {
-        sum -= rows_of(summary);
+        tally.rows -= rows_of(summary);
     }
-    sum += new_rows;
+    tally.rows += new_rows;
+    put_tally(txn, entry->number, tally);
+}
 
-    const struct slice number = {key + DIGEST_SIZE, NUMBER_SIZE};
-    put_u64(value, sum);
-    if (sum == 0) {
-        (void)txn_del(txn, TABLE_ROOT, number);
-    } else {
-        (void)txn_put(txn, TABLE_ROOT, number, (struct slice){value, sizeof(value)});
+static void set_commit_id(struct txn *txn, uint32_t number, uint64_t commit_id) {
+    struct span_tally tally;
+    if (get_tally(txn, number, &tally) == 0) {
+        put_tally(txn, number, (struct span_tally){tally.rows, commit_id});
     }
 }
 
@@ -233,8 +247,10 @@ static int put_entries(struct span_store *s, struct txn *txn, const struct span_
                        const struct span_entry *entries, size_t count) {
     for (size_t i = 0; i < count; i++) {
         uint8_t summary[SUMMARY_SHARD_SIZE];
-        size_t size;
-        TRY(summarize(visit->txn, &entries[i].digest, summary, &size));
+        size_t size = 0;
+        if (s->has_summaries) {
+            TRY(summarize(visit->txn, &entries[i].digest, summary, &size));
+        }
         TRY(span_blame(s, SPAN_INDEX, put_entry(txn, &entries[i], (struct slice){summary, size})));
     }
     return 0;
@@ -249,6 +265,7 @@ int span_index_add(struct span_store *s, struct span_file *f, const struct span_
     int rc = span_visit_begin(s, f->number, false, &visit);
     if (rc == 0) {
         rc = put_entries(s, txn, &visit, entries, count);
+        set_commit_id(txn, f->number, is_last && s->has_summaries ? store_lmdb_commit_id(visit.txn) : 0);
     }
     span_visit_end(s, &visit);
     if (rc != 0) {
@@ -261,7 +278,7 @@ int span_index_add(struct span_store *s, struct span_file *f, const struct span_
     put_record(txn, f, true);
     TRY(commit(s, txn));
     span_file_set_indexed(s, f, true);
-    f->is_summarized = true;
+    f->is_summarized = s->has_summaries;
     return 0;
 }
 

@@ -47,6 +47,13 @@ enum span_drain {
     SPAN_DRAIN_BLOCKED /* only corrupt chunks are left */
 };
 
+/* What a file shows of itself without a walk. */
+struct span_outline {
+    uint64_t rows; /* in CHUNKS */
+    uint64_t commit_id;
+    struct digest first; /* its first chunk */
+};
+
 struct span_file {
     uint32_t number;
 
@@ -54,9 +61,10 @@ struct span_file {
     enum span_access access;
     struct store *store;
     unsigned users;
-    bool indexed;  /* the index lists all its chunks */
-    bool has_rows; /* `rows` is current */
-    uint64_t rows, commits;
+    bool indexed;     /* the index lists all its chunks */
+    bool has_outline; /* `outline` is current */
+    struct span_outline outline;
+    uint64_t commits; /* since the store was opened */
     UT_hash_handle hh;
     TAILQ_ENTRY(span_file) idle_link, unindexed_link;
 
@@ -98,7 +106,8 @@ struct span_store {
     TAILQ_HEAD(, span_file) unindexed; /* only the writer changes it */
 
     struct span_file *target; /* takes all new chunks, and stays open */
-    bool is_indexed;          /* the store has STORE_FORMAT_INDEXED */
+    bool is_indexed;          /* the store has STORE_FORMAT_INDEXED, or a later one */
+    bool has_summaries;       /* it has STORE_FORMAT_SUMMARIES */
     uint64_t epoch;           /* see span_index_begin_epoch() */
 
     /* While the target only appends (span_target.c): */
@@ -150,8 +159,9 @@ void span_file_release(struct span_store *s, struct span_file *f);
 void span_file_set_used(struct span_store *s, struct span_file *f, uint64_t used_bytes);
 void span_file_measure(struct span_store *s, struct span_file *f);
 int span_file_remeasure(struct span_store *s, struct span_file *f); /* acquires it */
-/* Any thread. The number of CHUNKS rows in an indexed file, which this may acquire. ERR_NOT_FOUND. */
-int span_file_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows);
+/* Any thread. It may acquire the file. ERR_NOT_FOUND: that is unindexed, empty or gone. ERR_DAMAGED: it is truncated.
+ */
+int span_file_outline(struct span_store *s, uint32_t number, struct span_outline *out);
 
 /* A transaction on one file, which it keeps acquired. The same rules apply. Ending an empty one is fine. */
 struct span_visit {
@@ -181,12 +191,17 @@ int span_index_forget_file(struct span_store *s, uint32_t number);
 int span_index_seek(struct span_store *s, const struct span_entry *from, struct span_entry *out);
 /* Any thread. ERR_NOT_FOUND: the entry is gone, or has no summary. */
 int span_index_summary(struct span_store *s, const struct span_entry *entry, struct chunk_summary *out);
-/* Any thread. The sum of the rows in the entries of a file. */
-int span_index_rows(struct span_store *s, uint32_t number, uint64_t *ret_rows);
+
+/* What the summaries of a file claim together. */
+struct span_tally {
+    uint64_t rows;
+    uint64_t commit_id; /* of the file, when all its chunks had summaries; 0: some may have none */
+};
+int span_index_tally(struct span_store *s, uint32_t number, struct span_tally *out); /* any thread */
 
 /* ---- span_target.c ---- */
 
-/* Raises the store's format to STORE_FORMAT_INDEXED, and creates the index, unless that is done. */
+/* Raises the store's format to that of the allowed layout, and creates the index, unless that is done. */
 int span_upgrade(struct span_store *s);
 /* The free space of the file system above the reserve. */
 uint64_t span_free_bytes(const struct span_store *s);

@@ -26,10 +26,23 @@ bool span_may_skip(int rc) {
     return rc == ERR_NO_SPACE || rc == ERR_NOMEM || rc == ERR_NO_FILES || rc == ERR_NOT_FOUND;
 }
 
+/* A file that is partly indexed starts again, because its first entries have no summaries. */
+static void begin_summaries(struct span_store *s) {
+    s->has_summaries = true;
+    for (struct span_file *f = s->files; f; f = f->hh.next) {
+        f->index_from = (struct digest){{0}};
+    }
+}
+
 int span_upgrade(struct span_store *s) {
-    CHECK(atomic_load(&s->allowed) == SPAN_INDEXED);
-    TRY(span_blame(s, SPAN_HOME, store_lmdb_record_indexed(s->home->store)));
+    const enum span_layout layout = atomic_load(&s->allowed);
+    const char *format = layout == SPAN_SUMMARIZED ? FORMAT_VALUE_SUMMARIES : FORMAT_VALUE_INDEXED;
+    CHECK(layout >= SPAN_INDEXED);
+    TRY(span_blame(s, SPAN_HOME, store_lmdb_record_format(s->home->store, format)));
     s->is_indexed = true;
+    if (layout == SPAN_SUMMARIZED && !s->has_summaries) {
+        begin_summaries(s);
+    }
     if (atomic_load(&s->index)) {
         return 0;
     }
@@ -40,7 +53,7 @@ int span_upgrade(struct span_store *s) {
 
 /* Without an index, no other file could replace a target whose free list has grown long. */
 bool span_may_append(const struct span_store *s) {
-    return atomic_load(&s->allowed) == SPAN_INDEXED && span_free_bytes(s) > AMPLE_BYTES;
+    return atomic_load(&s->allowed) >= SPAN_INDEXED && span_free_bytes(s) > AMPLE_BYTES;
 }
 
 void span_stop_appending(struct span_store *s) {
@@ -104,7 +117,7 @@ static bool has_space(const struct span_store *s, const struct span_file *f) {
 
 /* The size from which a file should not grow. */
 static uint64_t full_bytes(const struct span_store *s) {
-    if (atomic_load(&s->allowed) == SPAN_INDEXED) {
+    if (atomic_load(&s->allowed) >= SPAN_INDEXED) {
         return MIN(s->options.file_bytes, usable_bytes(s));
     }
     return usable_bytes(s);
@@ -131,7 +144,7 @@ static unsigned files_allowed(const struct span_store *s) {
 
 uint64_t store_span_limit_bytes(const struct store *base) {
     const struct span_store *s = (const struct span_store *)base;
-    if (atomic_load(&s->allowed) == SPAN_INDEXED) {
+    if (atomic_load(&s->allowed) >= SPAN_INDEXED) {
         return 0;
     }
     if (s->options.file_limit >= s->options.map_size) {
@@ -252,7 +265,7 @@ static bool is_space_short(const struct span_store *s) {
 /* If no better file can be had, the present target may still take the write, or refuses it. */
 int span_choose_target(struct span_store *s) {
     int rc;
-    if (atomic_load(&s->allowed) != SPAN_INDEXED) {
+    if (atomic_load(&s->allowed) < SPAN_INDEXED) {
         rc = choose_first_with_space(s);
     } else if (is_space_short(s)) {
         rc = choose_for_reuse(s);

@@ -221,30 +221,35 @@ static size_t index_step_count(uint64_t step_bytes) {
 
 static int index_step(struct span_store *s, uint64_t step_bytes) {
     struct span_file *f = find_unindexed(s, 0);
-    if (!f || atomic_load(&s->allowed) != SPAN_INDEXED) {
+    if (!f || atomic_load(&s->allowed) < SPAN_INDEXED) {
         return 0;
     }
     TRY(index_chunks(s, f, index_step_count(step_bytes)));
     return 1;
 }
 
-/* Indexes a file again if an earlier release has written its entries, which then lack their summaries. */
+/* A file whose tally is corrupt gains nothing from summaries. */
+static bool needs_summaries(struct span_store *s, struct span_file *f) {
+    struct span_tally tally;
+    if (!f->indexed || f->is_summarized) {
+        return false;
+    }
+    f->is_summarized = span_index_tally(s, f->number, &tally) != 0 || tally.commit_id != 0;
+    return !f->is_summarized;
+}
+
+/* The migration from STORE_FORMAT_INDEXED: indexes each file again. Its entries serve lookups meanwhile. */
 static int summary_step(struct span_store *s, uint64_t step_bytes) {
-    struct span_file *f = s->files;
-    uint64_t listed_rows, rows;
-    while (f && (!f->indexed || f->is_summarized)) {
-        f = f->hh.next;
-    }
-    if (!f) {
+    if (atomic_load(&s->allowed) < SPAN_SUMMARIZED) {
         return 0;
     }
-    if (span_index_rows(s, f->number, &listed_rows) != 0 || span_file_rows(s, f->number, &rows) != 0 ||
-        listed_rows >= rows) {
-        f->is_summarized = true;
-        return 0;
+    for (struct span_file *f = s->files; f; f = f->hh.next) {
+        if (needs_summaries(s, f)) {
+            TRY(index_chunks(s, f, index_step_count(step_bytes)));
+            return 1;
+        }
     }
-    TRY(index_chunks(s, f, index_step_count(step_bytes)));
-    return 1;
+    return 0;
 }
 
 int span_catch_up(struct span_store *s) {

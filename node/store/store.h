@@ -68,7 +68,8 @@ int store_open_span(const struct store_options *options, struct store_report *re
 enum span_layout {
     SPAN_ONE_FILE,
     SPAN_FEW_FILES, /* another file at each file size limit: STORE_FORMAT_SPAN */
-    SPAN_INDEXED    /* STORE_FORMAT_INDEXED */
+    SPAN_INDEXED,   /* STORE_FORMAT_INDEXED */
+    SPAN_SUMMARIZED /* STORE_FORMAT_SUMMARIES */
 };
 /* Allows a layout that older releases cannot read. One thread besides the writer may call this and the next function.
  */

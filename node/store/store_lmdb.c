@@ -357,7 +357,7 @@ static int check_format(struct lmdb_store *s, MDB_txn *txn) {
     if (lmdb_is_text(found, FORMAT_VALUE)) {
         return 0;
     }
-    if (s->may_span && lmdb_is_text(found, FORMAT_VALUE_INDEXED)) {
+    if (s->may_span && (lmdb_is_text(found, FORMAT_VALUE_INDEXED) || lmdb_is_text(found, FORMAT_VALUE_SUMMARIES))) {
         return 0;
     }
     bool known = lmdb_is_text(found, FORMAT_VALUE_FORMS) || (s->may_span && lmdb_is_text(found, FORMAT_VALUE_SPAN));
@@ -385,11 +385,11 @@ int store_lmdb_record_files(struct store *base, unsigned count) {
     return 0;
 }
 
-int store_lmdb_record_indexed(struct store *base) {
+int store_lmdb_record_format(struct store *base, const char *format) {
     struct txn *txn;
     CHECK(base->ops == &lmdb_store_ops);
     TRY(lmdb_store_begin(base, true, &txn));
-    return finish_write(txn, lmdb_txn_raise_format(txn, FORMAT_VALUE_INDEXED));
+    return finish_write(txn, lmdb_txn_raise_format(txn, format));
 }
 
 static int open_tables_in(struct lmdb_store *s, MDB_txn *txn, bool recount) {

@@ -18,6 +18,7 @@
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
 #define FORMAT_VALUE_FORMS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_FORMS)
 #define FORMAT_VALUE_INDEXED STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_INDEXED)
+#define FORMAT_VALUE_SUMMARIES STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SUMMARIES)
 
 struct lmdb_store {
     struct store base;
@@ -66,7 +67,7 @@ int store_open_lmdb_file(const struct store_options *options, struct store_repor
 unsigned store_lmdb_recorded_files(const struct store *base);
 /* These two raise its format, durably. No write transaction may be open. */
 int store_lmdb_record_files(struct store *base, unsigned count);
-int store_lmdb_record_indexed(struct store *base);
+int store_lmdb_record_format(struct store *base, const char *format); /* a FORMAT_VALUE */
 
 /* The other files are checked at most once and opened often. The lock of the home file covers them. */
 int store_lmdb_create(const struct store_options *options);
@@ -82,6 +83,7 @@ int store_lmdb_unpin(struct store *base);
 /* The key of the row before the position that a seek finds, after verifying that row. ERR_NOT_FOUND, ERR_DAMAGED. */
 int store_lmdb_key_before(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key);
 int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_rows); /* reads none of them */
+uint64_t store_lmdb_commit_id(struct txn *base); /* of a reader's snapshot; it rises with each commit of the file */
 /* The file offset of the first large value among the rows that start with `prefix`, or 0. It reads no value. */
 uint64_t store_lmdb_offset(struct txn *base, enum txn_table table, struct slice prefix);
 

@@ -280,6 +280,11 @@ int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_
     return 0;
 }
 
+uint64_t store_lmdb_commit_id(struct txn *base) {
+    CHECK(!base->write);
+    return mdb_txn_id(lmdb_txn_of(base)->txn);
+}
+
 uint64_t store_lmdb_offset(struct txn *base, enum txn_table table, struct slice prefix) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_val key = to_val(prefix), value;

@@ -179,7 +179,7 @@ static int by_number(const struct span_file *a, const struct span_file *b) {
  * a full disk, which must not prevent a start.
  */
 static int limit_layout(struct span_store *s, struct store_report *report) {
-    s->layout_max = SPAN_INDEXED;
+    s->layout_max = SPAN_SUMMARIZED;
     if (s->options.read_only) {
         return 0;
     }
@@ -200,7 +200,7 @@ static int find_files(struct span_store *s, struct store_report *report) {
     TRY(add_present_files(s));
     TRY(limit_layout(s, report));
     if (s->is_indexed) {
-        store_span_allow(&s->base, SPAN_INDEXED);
+        store_span_allow(&s->base, s->has_summaries ? SPAN_SUMMARIZED : SPAN_INDEXED);
         TRY(span_index_open(s, report));
     } else {
         TRY(add_counted_files(s));
@@ -327,7 +327,8 @@ static int open_home(struct span_store *s, struct store_report *report) {
     struct store_formats formats;
     struct span_file *f;
     store_formats_read(s->path, &formats);
-    s->is_indexed = formats.store == STORE_FORMAT_INDEXED || file_exists(s, SPAN_INDEX);
+    s->has_summaries = formats.store == STORE_FORMAT_SUMMARIES;
+    s->is_indexed = formats.store == STORE_FORMAT_INDEXED || s->has_summaries || file_exists(s, SPAN_INDEX);
 
     const struct store_options options = span_options(s, SPAN_HOME, path);
     s->options.timeout_ms *= lmdb_env_crash_factor(path); /* any file may have caused the crashes */

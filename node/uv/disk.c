@@ -129,6 +129,12 @@ void disk_allow_chunk_index(struct disk *d) {
     }
 }
 
+void disk_allow_chunk_summaries(struct disk *d) {
+    if (!d->maps.cut) {
+        store_span_allow(d->stores[DISK_CHUNKS], SPAN_SUMMARIZED);
+    }
+}
+
 /* On a shared file system the chunks stop first. On a separate one, a store that is full stops their references. */
 static bool is_full_apart(const struct disk *d, enum disk_env env) {
     const struct disk_usage usage = usage_of(d, env);

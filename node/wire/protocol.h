@@ -74,6 +74,7 @@
     X(DISTANCES, 12, "keeping leaders off far nodes")                      \
     X(SLOW_DISKS, 12, "passing over slow disks")                           \
     X(PLACES, 12, "taking over the place of a lost node")                  \
+    X(CHUNK_SUMMARIES, 12, "checking chunks in their index")               \
     X(GUARDS, 12, "checking a put at its leader")                          \
     X(RESCUE, 12, "a rescue of a running swarm")
 

@@ -161,6 +161,9 @@ void scenario_chunk_files(struct script *s) {
     restart(&f, false);
 
     for (uint32_t step = 1; step <= STEPS && !s->failed; step++) {
+        if (step >= STEPS / 4) {
+            store_span_allow(f.store, SPAN_SUMMARIZED);
+        }
         change_chunk(&f);
         maintain(&f);
         if (step % 300 == 0) {

@@ -716,6 +716,12 @@ void disk_allow_chunk_index(struct disk *d) {
     }
 }
 
+void disk_allow_chunk_summaries(struct disk *d) {
+    if (sim_stores_has_span(d->host, DISK_CHUNKS)) {
+        store_span_allow(d->host->stores[DISK_CHUNKS], SPAN_SUMMARIZED);
+    }
+}
+
 static struct disk_usage usage_now(const struct disk *d) {
     const struct sim_host *h = d->host;
     struct disk_usage usage = {

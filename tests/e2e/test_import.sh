@@ -114,16 +114,19 @@ refused 1 "not a data directory" "the parent of the directories" shoal 1 import 
 # A directory of a newer release is refused by name, whichever format number shows it.
 stop_node 1
 for change in "identity s/shoal-identity-2/shoal-identity-3/" "meta/data.mdb s/shoal.store.[37]/shoal\x20store\x208/g" \
-    "log/wal-0 s/shoal.wal.3/shoal\x20wal\x204/g"; do
+    "chunks/data.mdb s/shoal.store.3/shoal\x20store\x209/g" "log/wal-0 s/shoal.wal.3/shoal\x20wal\x204/g"; do
     rm -rf newer
     cp -a 1 newer
     sed -i "${change#* }" "newer/${change%% *}"
     before=$(fingerprint newer)
     for command in node rescue; do
-        refused 1 "newer release.*format [348]" "$command with a newer ${change%% *}" "$SHOAL" $command -d newer
+        refused 1 "newer release.*format [3489]" "$command with a newer ${change%% *}" "$SHOAL" $command -d newer
     done
     [ "$(fingerprint newer)" = "$before" ] || fail "a newer directory was changed"
 done
 cp -a 1 misplaced
 sed -i 's/shoal store [37]/shoal store 6/g' misplaced/meta/data.mdb
 refused 1 "meta has store format 6" "a state in the format of a chunk store" "$SHOAL" node -d misplaced
+cp 1/meta/data.mdb misplaced/meta/
+sed -i 's/shoal store 3/shoal store 7/g' misplaced/chunks/data.mdb
+refused 1 "chunks has store format 7" "a chunk store in the format of a state" "$SHOAL" node -d misplaced

@@ -46,6 +46,10 @@ last_file() { # N
     { echo 0 && find "$work/$1/chunks" -name data.mdb -printf '%P\n' | grep -o '^[0-9]*'; } | sort -n | tail -n 1
 }
 
+has_format() { # N FORMAT
+    grep -q "shoal store $2" "$work/$1/chunks/data.mdb"
+}
+
 # --- the fixtures ---------------------------------------------------------------------------------------------------
 
 check_fixture() { # N
@@ -66,6 +70,23 @@ for format in 4 6; do
     stop_node $format
     ok "a stored directory of format $format opens whole, also without a limit"
 done
+
+# Until the upgrade is finalized, the index keeps a layout that 0.5.0 can maintain.
+mkdir "$work/8"
+tar -xJf "$e2e/../compat/store6/chunk_files.tar.xz" -C "$work/8"
+start 8 --upgrade hold
+for i in 11 12 13 14 15 16; do
+    store 8 "$i" || fail "file $i cannot be stored"
+done
+[ "$(files_of 8)" -gt 3 ] && ! has_format 8 8 || fail "a held upgrade changes the format, with $(files_of 8) files"
+shoal 8 upgrade resume >/dev/null || fail "the upgrade cannot be resumed"
+wait_for 60 "the format is raised" has_format 8 8
+kill_nodes 8
+start 8
+check_fixture 8
+check 8 11 16
+stop_node 8
+ok "format 6 becomes 8 only after the upgrade is finalized"
 
 shoal 5 rescue --from "$work/6" --yes >"$work/stdout" 2>&1 || fail "the rescue fails: $(cat "$work/stdout")"
 SHOAL=$program start 5
@@ -99,7 +120,7 @@ while store 1 "$count"; do
     [ "$count" -lt 20 ] || fail "the limit never applies"
 done
 grep -q 'disk full' "$work/stderr" && [ "$count" -gt 0 ] || fail "after $count files: $(cat "$work/stderr")"
-[ "$(files_of 1)" -eq 1 ] && ! grep -q 'shoal store [46]' "$work/1/chunks/data.mdb" || fail "the layout changed too early"
+[ "$(files_of 1)" -eq 1 ] && ! grep -q 'shoal store [468]' "$work/1/chunks/data.mdb" || fail "the layout changed too early"
 kill_nodes 1
 start 1
 check 1 0
@@ -110,7 +131,7 @@ for i in $(seq "$count" 11); do
     wait_for 60 "file $i is stored" store 1 "$i"
 done
 [ "$(files_of 1)" -ge 3 ] || fail "36 MB are in $(files_of 1) files"
-grep -q 'shoal store 6' "$work/1/chunks/data.mdb" || fail "the format is not raised"
+wait_for 60 "the format is raised" has_format 1 8
 kill_nodes 1
 start 1
 # shellcheck disable=SC2046 # a list

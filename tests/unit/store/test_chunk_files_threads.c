@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -110,7 +111,7 @@ static int setup(void **state) {
     has_holes = true;
     punch_error = EOPNOTSUPP;
     reopen(f);
-    store_span_allow(f->store, SPAN_INDEXED);
+    store_span_allow(f->store, SPAN_SUMMARIZED);
     *state = f;
     return 0;
 }
@@ -362,40 +363,148 @@ TEST(a_deletion_opens_only_the_file_of_its_chunks, setup, teardown) {
     assert_int_equal(store_span_counts(f->store).opens - before, 2); /* to read it, and to write it */
 }
 
-/* This is the state after a crash between a deletion's two commits. */
+/* This leaves the state after a crash between a deletion's two commits. */
+static void delete_only_in_file(struct files *f, uint32_t number) {
+    struct span_store *s = (struct span_store *)f->store;
+    struct span_visit visit;
+    const struct digest name = name_of(number);
+    assert_int_equal(span_visit_begin(s, number / PER_FILE, true, &visit), 0);
+    assert_int_equal(chunk_del(visit.txn, &name), 0);
+    assert_int_equal(span_visit_commit(s, &visit), 0);
+    f->present[number] = false;
+}
+
+/* The chunk with the lowest digest in a range. */
+static uint32_t lowest_of(uint32_t first, uint32_t count) {
+    uint32_t lowest = first;
+    for (uint32_t number = first; number < first + count; number++) {
+        if (memcmp(name_of(number).bytes, name_of(lowest).bytes, DIGEST_SIZE) < 0) {
+            lowest = number;
+        }
+    }
+    return lowest;
+}
+
 TEST(the_index_does_not_vouch_for_a_file_with_an_outdated_entry, setup, teardown) {
     struct files *f = *state;
-    struct span_visit visit;
-    const struct digest name = name_of(PER_FILE);
     fill_files(f, 12);
     assert_int_equal(count_indexed(f), 10 * PER_FILE);
-    assert_int_equal(span_visit_begin((struct span_store *)f->store, 1, true, &visit), 0);
-    assert_int_equal(chunk_del(visit.txn, &name), 0);
-    assert_int_equal(span_visit_commit((struct span_store *)f->store, &visit), 0);
-    f->present[PER_FILE] = false;
+    delete_only_in_file(f, PER_FILE);
     assert_int_equal(count_indexed(f), 9 * PER_FILE);
     reopen(f);
     assert_int_equal(settle(f), 0);
     assert_int_equal(count_indexed(f), 9 * PER_FILE);
 }
 
-TEST(entries_of_an_earlier_release_get_their_summaries, setup, teardown) {
+TEST(the_index_does_not_vouch_for_files_that_were_swapped, setup, teardown) {
     struct files *f = *state;
-    fill_files(f, 4);
-    struct txn *t = begin(atomic_load(&((struct span_store *)f->store)->index), true);
-    for (uint32_t number = PER_FILE; number < 3 * PER_FILE; number++) {
-        uint8_t key[DIGEST_SIZE + sizeof(uint32_t)];
-        memcpy(key, name_of(number).bytes, DIGEST_SIZE);
-        put_u32(key + DIGEST_SIZE, number / PER_FILE);
-        assert_int_equal(txn_put(t, TABLE_CHUNKS, (struct slice){key, sizeof(key)}, (struct slice){0}), 0);
-        (void)txn_del(t, TABLE_ROOT, (struct slice){key + DIGEST_SIZE, sizeof(uint32_t)});
-    }
-    assert_int_equal(store_commit(t), 0);
+    fill_files(f, 5);
+    close_store(f);
+    move(f, "1", "away");
+    move(f, "2", "1");
+    move(f, "away", "2");
+    reopen(f);
+    assert_int_equal(count_indexed(f), PER_FILE);
+}
+
+static void copy_file(struct files *f, const char *from, const char *to) {
+    const int source = open(path_of(f, from), O_RDONLY | O_CLOEXEC);
+    const int target = open(path_of(f, to), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    assert_true(source >= 0 && target >= 0);
+    const ssize_t size = lseek(source, 0, SEEK_END);
+    assert_int_equal(sendfile(target, source, &(off_t){0}, (size_t)size), size);
+    close(source);
+    close(target);
+}
+
+/* The older copy has the same first chunk and equally many rows, but lacks the chunks that came later. */
+TEST(the_index_does_not_vouch_for_an_older_copy_of_a_file, setup, teardown) {
+    struct files *f = *state;
+    const uint32_t later = PER_FILE / 4, earlier = PER_FILE - later, lowest = lowest_of(PER_FILE, earlier);
+    fill_files(f, 1);
+    set_chunks(f, PER_FILE, earlier, true);
+    copy_file(f, "1/data.mdb", "older");
+    set_chunks(f, PER_FILE + earlier, later, true);
+    set_chunks(f, 2 * PER_FILE, 1, true);
+    assert_int_equal(settle(f), 0);
+    set_chunks(f, lowest < PER_FILE + later ? lowest + 1 : PER_FILE, later, false);
+    assert_int_equal(count_indexed(f), earlier);
+
+    close_store(f);
+    move(f, "older", "1/data.mdb");
     reopen(f);
     assert_int_equal(count_indexed(f), 0);
+}
+
+/* A start checks only the newest files. The deletions move the root of this one away from its end. */
+TEST(the_index_does_not_vouch_for_a_truncated_file, setup, teardown) {
+    struct files *f = *state;
+    struct stat st;
+    fill_files(f, 3);
+    for (uint32_t i = 0; i < 4; i++) {
+        set_chunks(f, PER_FILE + i, 1, false);
+    }
+    assert_int_equal(count_indexed(f), PER_FILE - 4);
+    reopen(f);
+    assert_int_equal(stat(path_of(f, "1/data.mdb"), &st), 0);
+    assert_int_equal(truncate(f->path, st.st_size - CHUNK_BYTES), 0);
+    assert_int_equal(count_indexed(f), 0);
+}
+
+static void fill_in_format_6(struct files *f, uint32_t count) {
+    reopen(f);
+    store_span_allow(f->store, SPAN_INDEXED);
+    fill_files(f, count);
+}
+
+static void expect_index_of_format_6(struct files *f) {
+    struct slice key = {0}, value;
+    struct txn *t = begin(atomic_load(&((struct span_store *)f->store)->index), false);
+    while (txn_next(t, TABLE_CHUNKS, key, &key, &value) == 0) {
+        assert_int_equal(value.size, 0);
+    }
+    assert_int_equal(txn_seek(t, TABLE_ROOT, (struct slice){0}, &key, NULL), 0);
+    assert_memory_equal(key.bytes, "epoch", key.size); /* a tally would come first */
+    store_abort(t);
+    assert_int_equal(format_of(f), STORE_FORMAT_INDEXED);
+}
+
+TEST(an_index_gets_summaries_once_that_is_allowed, setup, teardown) {
+    struct files *f = *state;
+    fill_in_format_6(f, 4);
+    set_chunks(f, PER_FILE, 1, false);
+    expect_index_of_format_6(f);
+    assert_int_equal(count_indexed(f), 0);
+
+    store_span_allow(f->store, SPAN_SUMMARIZED);
+    assert_int_equal(store_span_maintain(f->store, 1), 1);
+    assert_int_equal(format_of(f), STORE_FORMAT_SUMMARIES);
+    reopen(f); /* the format alone lets it continue */
     assert_int_equal(settle(f), 0);
-    assert_int_equal(count_indexed(f), 2 * PER_FILE);
+    assert_int_equal(count_indexed(f), 3 * PER_FILE - 1);
     expect_chunks(f);
+}
+
+TEST(a_file_that_is_partly_indexed_gets_all_its_summaries, setup, teardown) {
+    struct files *f = *state;
+    fill_in_format_6(f, 2);
+    set_chunks(f, 2 * PER_FILE, 1, true);
+    assert_int_equal(store_span_maintain(f->store, 1), 1);
+    store_span_allow(f->store, SPAN_SUMMARIZED);
+    assert_int_equal(settle(f), 0);
+    assert_int_equal(count_indexed(f), PER_FILE);
+}
+
+/* At one step the outdated summary has as many rows as the chunks without one. */
+TEST(an_outdated_entry_is_never_vouched_for_during_the_migration, setup, teardown) {
+    struct files *f = *state;
+    fill_in_format_6(f, 3);
+    store_span_allow(f->store, SPAN_SUMMARIZED);
+    assert_int_equal(store_span_maintain(f->store, 1), 1);
+    delete_only_in_file(f, lowest_of(PER_FILE, PER_FILE));
+    while (store_span_maintain(f->store, 1) == 1) {
+        assert_int_equal(count_indexed(f), 0);
+    }
 }
 
 TEST(a_corrupt_key_in_the_index_hides_no_chunk, setup, teardown) {
