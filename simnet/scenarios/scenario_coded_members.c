@@ -230,6 +230,7 @@ static void await_walk(struct sim_fixture *d) {
     for (uint64_t ms = 0; ms < CODED_PASSES_MS && coded_metrics(d).conversion_references == before; ms += 100) {
         fixture_run_for(d, 100);
     }
+    script_require(d->script, coded_metrics(d).conversion_references > before, "the leader walks its references");
 }
 
 /* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. */

@@ -197,7 +197,8 @@ TEST(test_replaced_inline_needs_no_outbox, world_setup, world_teardown) {
     struct world *w = *state;
     assert_int_equal(apply_status(w, put_inline("f", 1, "one")), 0);
     assert_int_equal(apply_status(w, put_inline("f", 2, "two")), 0);
-    assert_int_equal(effects_of(w, EFFECT_OUTBOX), 0);
+    assert_int_equal(w->effects.count, 1);
+    assert_int_equal(w->effects.items[0].kind, EFFECT_EXPIRY);
     assert_int_equal(world_rows(w, TABLE_OUTBOX), 0);
 }
 
