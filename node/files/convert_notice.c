@@ -3,12 +3,14 @@
  * and a leader does not walk its references without a notice or a mark (convert.c).
  *
  * A change of a policy is sent once. As long as a bucket is coded, the leader of its first partition also sends a
- * notice in every period, which covers lost notices, restarts and new nodes.
+ * notice in every period, which covers lost notices, restarts and new nodes. It walks its buckets only after an applied
+ * entry, and otherwise repeats the result of the last walk.
  */
 #include "node/files/internal.h"
 
 #define NOTICE_GROUPS_MAX 4
 #define NOTICE_PAUSE_MS 20
+#define NOTICE_ALWAYS 1 /* the deadline of an arc with a coded bucket: it has always passed */
 
 static void notice_sent(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
@@ -36,6 +38,21 @@ static bool is_notice_due(void *ctx, uint32_t group) {
            groups_has_feature(f->params.groups, FEATURE_CODED_CHUNKS);
 }
 
+static void send_if_due(struct files *f, uint32_t group) {
+    if (is_notice_due(f, group)) {
+        f->notice_due_ms = clock_now_ms(f->params.clock) + f->params.tuning.convert_every_ms / 2;
+        convert_notice_send(f, OP_CODED_BUCKET);
+    }
+}
+
+/* Does the work of a deadline without a walk. */
+static bool repeat_notice(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    if (deadline_ms == NOTICE_ALWAYS) {
+        send_if_due(ctx, group);
+    }
+    return false;
+}
+
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     (void)ctx;
     out->kind = QUERY_BUCKETS;
@@ -50,9 +67,9 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     page->name = (struct name){.bucket_size = row.bucket_size};
     memcpy(page->name.bucket, row.bucket, row.bucket_size);
     page->position = row.partition;
-    if (row.partition == 0 && row.storage.storage_class == STORAGE_CODED && is_notice_due(f, page->group)) {
-        f->notice_due_ms = clock_now_ms(f->params.clock) + f->params.tuning.convert_every_ms / 2;
-        convert_notice_send(f, OP_CODED_BUCKET);
+    if (row.partition == 0 && row.storage.storage_class == STORAGE_CODED) {
+        leader_task_advance(f->convert_notice, page->group, NOTICE_ALWAYS);
+        send_if_due(f, page->group);
     }
     return 0;
 }
@@ -65,6 +82,7 @@ int convert_notice_new(struct files *f) {
                                               .retry_ms = f->params.tuning.convert_every_ms,
                                               .every_ms = f->params.tuning.convert_every_ms,
                                               .wanted = is_notice_due,
+                                              .is_due = repeat_notice,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .ctx = f};

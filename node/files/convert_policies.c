@@ -7,7 +7,8 @@
 #include "node/base/container.h"
 
 #define SEEN_BUCKETS_MAX 16384
-#define ANY_KEY "-" /* Every partition of a bucket has its policy. */
+#define ROUND_BUCKETS_MAX 128 /* The next round continues with the others (I19). */
+#define ANY_KEY "-"           /* Every partition of a bucket has its policy. */
 
 struct seen_policy {
     char bucket[NAME_BUCKET_MAX + 1];
@@ -51,9 +52,10 @@ static void read_next(struct seen_policies *s) {
         seen_policies_clear(s);
         return;
     }
-    if (!s->next) {
+    if (!s->next || s->round_count == ROUND_BUCKETS_MAX) {
         return;
     }
+    s->round_count++;
     CHECK(name_set_bucket(&name, s->next->bucket, strlen(s->next->bucket)) == 0);
     CHECK(name_set_key(&name, ANY_KEY, strlen(ANY_KEY)) == 0);
     s->is_reading = true;
@@ -63,7 +65,10 @@ static void read_next(struct seen_policies *s) {
 static void round_fire(struct timer *t) {
     struct seen_policies *s = CONTAINER(t, struct seen_policies, round);
     CHECK(!s->is_reading);
-    s->next = s->by_bucket;
+    if (!s->next) {
+        s->next = s->by_bucket;
+    }
+    s->round_count = 0;
     read_next(s);
 }
 

@@ -11,7 +11,8 @@ struct seen_policies {
     struct files *files;
     void (*cleared)(struct seen_policies *s); /* all arcs must be walked again */
     struct seen_policy *by_bucket;
-    struct seen_policy *next; /* to be read in this round */
+    struct seen_policy *next; /* to be read */
+    uint32_t round_count;     /* policies that this round has read */
     struct timer round;
     bool is_reading;
     bool is_outdated; /* a policy has changed, or did not fit */
@@ -19,7 +20,7 @@ struct seen_policies {
 
 void seen_policies_init(struct seen_policies *s, struct files *f, void (*cleared)(struct seen_policies *s));
 void seen_policies_release(struct seen_policies *s);
-/* Reads all policies again after a period, unless that is under way. A difference clears them. */
+/* Reads some policies again after a period, unless that is under way. A difference clears them. */
 void seen_policies_reread(struct seen_policies *s);
 /* Forgets all policies, and calls `cleared`. */
 void seen_policies_clear(struct seen_policies *s);

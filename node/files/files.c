@@ -94,6 +94,8 @@ void files_applied(struct files *f, uint32_t group, const struct machine_effect 
         settle_referenced(f->settle, group);
     }
     convert_applied(f->convert, group, effects, count);
+    leader_task_advance(f->upload_sweep, group, 0);
+    leader_task_advance(f->convert_notice, group, 0);
 }
 
 void files_leader(struct files *f, uint32_t group, bool leading) {

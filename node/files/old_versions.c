@@ -42,10 +42,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     const struct files *f = ctx;
     struct old_version_row row;
     TRY(page_old_version_next(&page->rows, &row));
-    /* The command is bounded, so another walk must confirm that it has expired all versions. */
-    if (row.over || row.expires_ms != 0) {
-        leader_task_advance(f->old_versions, page->group, row.over ? 0 : row.expires_ms);
-    }
+    leader_task_note_row(f->old_versions, page->group, &row);
     struct expiry *e = (struct expiry *)TAILQ_FIRST(&page->items);
     if (row.over && !e) {
         e = calloc(1, sizeof(*e));

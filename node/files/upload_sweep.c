@@ -15,6 +15,11 @@ struct swept_upload {
     bool is_done;
 };
 
+static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    const struct files *f = ctx;
+    return groups_stamp_ms(f->params.groups, group) >= deadline_ms;
+}
+
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct files *f = ctx;
     out->kind = QUERY_UPLOADS_EXPIRED;
@@ -24,9 +29,10 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
 }
 
 static int read_row(void *ctx, struct leader_task_page *page) {
+    const struct files *f = ctx;
     struct old_version_row row;
-    (void)ctx;
     TRY(page_old_version_next(&page->rows, &row));
+    leader_task_note_row(f->upload_sweep, page->group, &row);
     if (row.over) {
         struct swept_upload *u = calloc(1, sizeof(*u));
         CHECK(u);
@@ -58,6 +64,7 @@ int upload_sweep_new(struct files *f) {
                                               .pause_ms = SWEEP_PAUSE_MS,
                                               .retry_ms = f->params.tuning.old_versions_every_ms,
                                               .every_ms = f->params.tuning.old_versions_every_ms,
+                                              .is_due = is_due,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,

@@ -22,6 +22,11 @@ static bool has_feature(void *ctx, uint32_t group) {
     return groups_has_feature(((const struct fs *)ctx)->params.groups, FEATURE_FS);
 }
 
+static bool is_due(void *ctx, uint32_t group, uint64_t deadline_ms) {
+    const struct groups *groups = ((const struct fs *)ctx)->params.groups;
+    return groups_stamp_ms(groups, group) >= deadline_ms || groups_free_space_low(groups);
+}
+
 static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct groups *groups = ((const struct fs *)ctx)->params.groups;
     out->kind = QUERY_FS_DUE;
@@ -32,12 +37,14 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
 
 static int read_row(void *ctx, struct leader_task_page *page) {
     const struct fs *fs = ctx;
-    bool due;
-    TRY(page_fs_due_next(&page->rows, &page->name, &due));
+    struct old_version_row row;
+    TRY(page_old_version_next(&page->rows, &row));
+    page->name = row.name;
+    leader_task_note_row(fs->reaper, page->group, &row);
     if (groups_free_space_low(fs->params.groups)) {
         page->is_urgent = true;
     }
-    if (!due) {
+    if (!row.over) {
         return 0;
     }
 
@@ -93,6 +100,7 @@ int fs_reaper_new(struct fs *fs) {
                                               .retry_ms = REAP_SOON_MS,
                                               .every_ms = fs->params.tuning.old_versions_every_ms,
                                               .wanted = has_feature,
+                                              .is_due = is_due,
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,

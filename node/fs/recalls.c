@@ -387,6 +387,7 @@ static void inode_changed(struct led_trees *led, const struct machine_effect *ef
 void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effects, size_t count) {
     struct led_trees *led = led_find(fs, group);
     struct groups_info info;
+    leader_task_advance(fs->reaper, group, 0);
     for (size_t i = 0; i < count; i++) { /* A rollback may have begun, and its client may not finish it. */
         if (effects[i].kind == EFFECT_INODE_CHANGED && get_u64(effects[i].version.bytes) == FS_ALL_INODES) {
             leader_task_expedite(fs->reaper, group);

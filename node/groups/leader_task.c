@@ -324,6 +324,14 @@ void leader_task_advance(struct leader_task *task, uint32_t group, uint64_t stam
     }
 }
 
+void leader_task_note_row(struct leader_task *task, uint32_t group, const struct old_version_row *row) {
+    if (row->over) {
+        leader_task_advance(task, group, 0); /* Commands are bounded, so another walk must confirm the result. */
+    } else if (row->expires_ms != 0) {
+        leader_task_advance(task, group, row->expires_ms);
+    }
+}
+
 static void walk_expedite(struct leader_task_walk *walk) {
     walk->again = true;
     walk->deadline_ms = 0;

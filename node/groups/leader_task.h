@@ -86,6 +86,8 @@ void leader_task_resume(struct leader_task_item *item); /* Ends that wait. */
 void leader_task_due(struct leader_task *task, uint32_t group);
 /* Moves the group's deadline to `stamp_ms`, if that is earlier. With 0, the next periodic walk is not skipped. */
 void leader_task_advance(struct leader_task *task, uint32_t group, uint64_t stamp_ms);
+/* The same for a row of a query for expired versions, uploads or orphans. */
+void leader_task_note_row(struct leader_task *task, uint32_t group, const struct old_version_row *row);
 /* Starts the group's scheduled walk, if any, after only delay_ms, whatever its deadline. GROUPS_ROOT means all groups.
  */
 void leader_task_expedite(struct leader_task *task, uint32_t group);

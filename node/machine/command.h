@@ -458,7 +458,7 @@ enum query_kind {
     QUERY_MARKS,           /* -> machine_marks_response: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
     QUERY_FEED,            /* -> page_feed_state, then page_feed_next (FEATURE_FEEDS) */
     QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET (FEATURE_FS) */
-    QUERY_FS_DUE,          /* -> page_fs_due_next: the arc's trees. Its fields are those of QUERY_EXPIRED. */
+    QUERY_FS_DUE,          /* Like QUERY_EXPIRED, for all trees of the arc. `over` means that FS_REAP has work. */
     QUERY_CONTENTS,        /* Like QUERY_ENTRIES of files, with small contents (FEATURE_LISTED_CONTENTS). */
     QUERY_FS_LEASED,       /* Like QUERY_FS, with a holder (FEATURE_FS_LEASES) or a scope. */
     QUERY_FS_POLL,         /* Like QUERY_RENEW; node/fs turns the response into that of FS_POLL (FEATURE_FS_LEASES). */
@@ -608,7 +608,7 @@ int page_outbox_next(struct page_reader *page, struct chunk_ref *space, struct o
 struct old_version_row {
     struct name name;
     bool over;
-    uint64_t expires_ms; /* QUERY_EXPIRED: the stamp at which the name's next version expires by age; 0 for none. */
+    uint64_t expires_ms; /* The stamp at which its next version, upload or orphan expires by age; 0 for none. */
 };
 int page_old_version_next(struct page_reader *page, struct old_version_row *out);
 
@@ -688,8 +688,7 @@ struct query query_fence_of(const struct name *name, uint8_t after[FENCE_ID_MAX]
 bool page_has_fence_of(struct page_reader *page, const struct name *name);
 int page_fence_next(struct page_reader *page, struct fence_entry *out); /* The id points into the input. */
 int page_feed_state(struct page_reader *page, struct feed_state *out);
-int page_feed_next(struct page_reader *page, struct feed_change *out);                /* It points into the input. */
-int page_fs_due_next(struct page_reader *page, struct name *ret_name, bool *ret_due); /* due: FS_REAP has work */
+int page_feed_next(struct page_reader *page, struct feed_change *out); /* It points into the input. */
 int page_number_next(struct page_reader *page, uint64_t *ret_number);
 int page_access_next(struct page_reader *page, struct access_record *out);
 

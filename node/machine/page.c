@@ -240,18 +240,6 @@ void page_put_feed_state(struct page *page, const struct feed_state *state) {
     schema_encode(&feed_state_schema, state, begin_row(page, 0));
 }
 
-struct fs_due_row {
-    struct name name;
-    bool due;
-};
-static const struct field fs_due_fields[] = {F_OWN(struct fs_due_row, name, field_name),
-                                             F_BOOL(struct fs_due_row, due)};
-static const struct schema fs_due_schema = {SCHEMA(struct fs_due_row, fs_due_fields)};
-
-void page_put_fs_due(struct page *page, const struct name *name, bool due) {
-    schema_encode(&fs_due_schema, &(const struct fs_due_row){*name, due}, begin_row(page, 0));
-}
-
 /* ---- reading ---- */
 
 int page_open(const uint8_t *bytes, size_t size, struct page_reader *out) {
@@ -485,12 +473,4 @@ int page_feed_state(struct page_reader *page, struct feed_state *out) {
 
 int page_feed_next(struct page_reader *page, struct feed_change *out) {
     return row_next(page, &feed_change_schema, out);
-}
-
-int page_fs_due_next(struct page_reader *page, struct name *ret_name, bool *ret_due) {
-    struct fs_due_row row;
-    TRY(row_next(page, &fs_due_schema, &row));
-    *ret_name = row.name;
-    *ret_due = row.due;
-    return 0;
 }

@@ -37,13 +37,12 @@ void page_put_member(struct page *page, struct slice value);
 void page_put_number(struct page *page, uint64_t number);
 void page_put_encoded(struct page *page, struct slice value); /* One CBOR item. */
 void page_put_ticket(struct page *page, const uint8_t id[TICKET_ID_SIZE], struct slice value);
-void page_put_old_version(struct page *page, const struct old_version_row *row); /* also for an upload */
+void page_put_old_version(struct page *page, const struct old_version_row *row); /* also for an upload or a tree */
 void page_put_bucket(struct page *page, struct slice bucket, struct slice value);
 void page_put_fs_bucket(struct page *page, struct slice bucket, struct slice value); /* with its layout */
 void page_put_space(struct page *page, struct slice value);
 void page_put_fence(struct page *page, const struct fence_entry *entry);
 void page_put_feed_state(struct page *page, const struct feed_state *state);
-void page_put_fs_due(struct page *page, const struct name *name, bool due);
 void page_put_txn(struct page *page, const struct txn_row *row);
 void page_put_lease(struct page *page, const struct lease_name *name, struct slice value);
 

@@ -13,6 +13,7 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
+#include "simnet/world/stores.h"
 
 #define NODES 3
 #define BUCKET "tree"
@@ -606,6 +607,29 @@ static uint64_t store_file(struct mounted *m, uint32_t number, size_t size) {
     script_require(m->d->script, r.error == 0 && error == 0, "a file is stored");
     m->handle = NULL;
     return r.stat.inode;
+}
+
+/* The removal reaches a leader that rests, and nothing is applied after it. */
+void scenario_idle_orphan(struct script *s) {
+    const uint64_t step_ms = 3 * (uint64_t)FS_ORPHAN_MS, rarely_ms = 1000 * step_ms;
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 1, .replicas = 1, .scrub_ms = rarely_ms, .compare_ms = rarely_ms});
+    struct mounted m = mount_through(d, 1, true);
+    change_bucket(&m, BUCKET, BUCKET_CREATE);
+    set_bucket(&m, (struct bucket_settings){.changed_ms = 1, .versions = 1, .lasts_ms = 3 * step_ms});
+    (void)store_file(&m, 0, FS_BLOCK);
+    fixture_run_for(d, step_ms);
+    script_require(s, call(&m, on_name(SHOAL_FS_UNLINK, "0")).error == 0, "a file is removed");
+    sim_driver_free(m.driver);
+
+    fixture_run_for(d, step_ms);
+    const uint64_t before = sim_disk_work(fixture_host(d, 1), DISK_META).read_bytes;
+    fixture_run_for(d, step_ms);
+    script_expect(s, sim_disk_work(fixture_host(d, 1), DISK_META).read_bytes == before, "an idle node reads a tree");
+    script_expect(s, fixture_rows(d, 1, DISK_META, TABLE_REFS) == 1, "an orphan goes before its deadline");
+    fixture_run_for(d, 2 * step_ms);
+    script_expect(s, fixture_rows(d, 1, DISK_META, TABLE_REFS) == 0, "an orphan outlives its deadline");
+    fixture_end(d);
 }
 
 /* These disks refuse a new rollback at 3 MiB of free space, and its steps at 1 MiB. With a witness, a server is

@@ -12,6 +12,7 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
+#include "simnet/world/stores.h"
 
 #define NODES 3
 #define RESPONSE_MS 60000
@@ -355,6 +356,46 @@ void scenario_upload_swept(struct script *script) {
     if (!script->failed) {
         struct fixture_client *s = connect_to(d, 1);
         complete_many(s);
+        sim_driver_free(s->driver);
+    }
+    fixture_end(d);
+}
+
+static void expect_rest(struct sim_fixture *d) {
+    fixture_run_for(d, 2 * (uint64_t)SWEEP_MS);
+    const uint64_t before = sim_disk_work(fixture_host(d, 1), DISK_META).read_bytes;
+    fixture_run_for(d, SWEEP_MS);
+    const uint64_t read_bytes = sim_disk_work(fixture_host(d, 1), DISK_META).read_bytes - before;
+    script_expect(d->script, read_bytes == 0, "an idle node reads %" PRIu64 " bytes", read_bytes);
+}
+
+/* An entry that only keeps the time causes a walk too. It follows the pause, before the deadline. */
+static void await_end_of_result(struct sim_fixture *d, size_t rows) {
+    fixture_pause(d, UPLOAD_RESULT_MS - 6 * (uint64_t)SWEEP_MS);
+    fixture_run_for(d, 2 * (uint64_t)SWEEP_MS);
+    expect_name_rows(d, rows + 1, "before the deadline of a result");
+    fixture_run_for(d, 2 * (uint64_t)SWEEP_MS);
+    expect_name_rows(d, rows, "after the deadline of a result");
+}
+
+/* One upload stays open, and the other completes. The bucket is coded, so its leader also sends notices. */
+void scenario_idle_upload(struct script *script) {
+    const struct fixture_options options = {
+        .nodes = 1, .replicas = 1, .scrub_ms = UPLOAD_IDLE_MS, .compare_ms = UPLOAD_IDLE_MS};
+    const struct storage_policy coded = {.changed_ms = 1, .storage_class = STORAGE_CODED};
+    struct sim_fixture *d = sim_fixture_new(script, &options);
+    script_require(script, fixture_storage(d, 1, "uploads", &coded) == 0, "the bucket is coded");
+    fixture_run_for(d, SWEEP_MS);
+    if (!script->failed) {
+        struct fixture_client *s = connect_to(d, 1);
+        const struct version open = begin_upload(s, TARGET), id = begin_upload(s, TARGET);
+        const struct client_message abort = message_of(CLIENT_UPLOAD_ABORT, TARGET, &open, 0);
+        expect_status(s, put_content(s, message_of(CLIENT_PUT, TARGET, &id, 1), 1, 10), 0, "a part");
+        expect_status(s, complete_upload(s, message_of(CLIENT_COMPOSE_PIECES, TARGET, &id, 0), 1), 0, "a completion");
+        expect_rest(d);
+        await_end_of_result(d, 3); /* The file, and the two rows of the open upload. */
+        expect_status(s, request(s, &abort, NULL), 0, "an abort");
+        purge(s, TARGET);
         sim_driver_free(s->driver);
     }
     fixture_end(d);

@@ -560,6 +560,8 @@
     X(idle_settle, "idle-settle", "I19, a resting leader settles references, and so does a new one")                   \
     X(idle_policy, "idle-policy", "I19, a resting leader detects a new policy without a notice")                       \
     X(idle_voter, "idle-voter", "I19, a resting leader codes a chunk when a voter returns")                            \
+    X(idle_upload, "idle-upload", "I19, a resting leader reads no upload, and forgets a result at its deadline")       \
+    X(idle_orphan, "idle-orphan", "I19, a resting leader reads no tree, and deletes an orphan at its deadline")        \
     X(idle_start, "idle-start", "I19, a start opens no file for each chunk")                                           \
     X(idle_deletions, "idle-deletions", "I19, the deletions in one file of chunks share its syncs")                    \
     X(idle_scrub, "idle-scrub", "I19, a scrub reads the chunks file by file, also after a crash")                      \

@@ -165,8 +165,8 @@ int machine_parts(struct txn *txn, const struct query *query, struct page *page)
     }
 }
 
-/* Reads the upload whose first row has this key, and sets out->over if it needs an UPLOAD_END. Returns false if that
- * row cannot be read or decoded. */
+/* Reads the upload whose first row has this key. Sets out->over if it needs an UPLOAD_END, and otherwise its deadline.
+ * Returns false if that row cannot be read or decoded. */
 static bool read_upload(struct txn *txn, const struct row_key *key, uint64_t now_ms, struct old_version_row *out) {
     struct upload_state state;
     struct slice value;
@@ -179,6 +179,7 @@ static bool read_upload(struct txn *txn, const struct row_key *key, uint64_t now
     out->name.part = 0;
     out->over = upload_state_get(txn, &out->name, &state) != 0 || state.deadline_ms <= now_ms ||
                 (state.phase != UPLOAD_OPEN && has_parts);
+    out->expires_ms = out->over ? 0 : state.deadline_ms;
     return true;
 }
 
@@ -186,6 +187,7 @@ int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, cons
                             struct page *page) {
     struct row_key at, last;
     struct old_version_row row = {0};
+    uint64_t earliest_ms = UINT64_MAX;
     machine_range(arc, &at, &last);
     if (!query->from_start) {
         row_key_part(&query->name, UINT32_MAX, &at);
@@ -202,7 +204,11 @@ int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, cons
             at.bytes[at.size++] = 0; /* Skips the row: this is the smallest key after it. */
             continue;
         }
-        if (row.over || seen >= UPLOADS_SCAN_MAX) {
+        const bool is_earliest = !row.over && row.expires_ms < earliest_ms;
+        if (is_earliest) {
+            earliest_ms = row.expires_ms;
+        }
+        if (row.over || is_earliest || seen >= UPLOADS_SCAN_MAX) {
             page_put_old_version(page, &row);
             page->more = seen >= UPLOADS_SCAN_MAX;
         }

@@ -290,6 +290,7 @@ int fs_orphan_ancestor(const struct fs_tree *tree, const struct fs_inode *inode,
 /* Gives an orphan one link. The caller adds the entry, and writes the inode. */
 int fs_orphan_adopt(struct fs_tree *tree, struct fs_inode *inode);
 /* Whether FS_REAP has work at this time. */
-int fs_reap_is_due(struct fs_tree *tree, uint64_t stamp_ms, bool *ret_due);
+/* *ret_next_ms is the stamp at which the next orphan expires, or 0 if none does. */
+int fs_reap_is_due(struct fs_tree *tree, uint64_t stamp_ms, bool *ret_due, uint64_t *ret_next_ms);
 
 #endif

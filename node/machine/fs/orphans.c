@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/machine/files/old_versions_internal.h"
 #include "node/machine/fs/fs_internal.h"
 #include "crypto/check.h"
 
 #define DISCARDED (UINT64_C(1) << 63) /* in `orphaned_ms`: the bucket's retention does not apply */
+#define KEPT_FOR_EVER UINT64_MAX
 
 static void orphan_key(const struct fs_tree *tree, const struct fs_inode *inode, struct row_key *out) {
     CHECK(inode->links == 0);
@@ -151,57 +153,73 @@ int fs_keep(struct fs_tree *tree) {
 
 /* ---- deleting ---- */
 
-static bool is_expired(const struct fs_tree *tree, uint64_t orphaned_ms, uint64_t stamp_ms) {
-    const struct bucket_settings *settings = &tree->partition.value.settings;
-    const uint64_t age_ms = saturating_sub(stamp_ms, orphaned_ms & ~DISCARDED);
-    /* No mount can renew its orphans during a rollback. */
-    if (age_ms <= FS_ORPHAN_MS || saturating_sub(stamp_ms, tree->head.rolled_back_ms) <= FS_ORPHAN_MS) {
-        return false;
-    }
-    if ((orphaned_ms & DISCARDED) || settings->versions == 0) {
-        return true;
-    }
-    if ((tree->request->flags & FS_LOW_SPACE) && !undo_is_configured(settings)) {
-        return true;
-    }
-    return settings->lasts_ms > 0 && age_ms > settings->lasts_ms;
+static uint64_t later_by(uint64_t stamp_ms, uint64_t duration_ms) {
+    return stamp_ms + MIN(duration_ms, KEPT_FOR_EVER - stamp_ms);
 }
 
-/* Finds the oldest orphan of a queue, if its time is over. ERR_NOT_FOUND. */
-static int find_due_in(const struct fs_tree *tree, uint64_t queue, uint64_t stamp_ms, struct row_key *ret_key,
-                       uint64_t *ret_inode) {
+/* Returns the last stamp at which an orphan is kept. */
+static uint64_t kept_until_ms(const struct fs_tree *tree, uint64_t orphaned_ms) {
+    const struct bucket_settings *settings = &tree->partition.value.settings;
+    const uint64_t since_ms = orphaned_ms & ~DISCARDED;
+    /* No mount can renew its orphans during a rollback. */
+    const uint64_t least_ms = later_by(MAX(since_ms, tree->head.rolled_back_ms), FS_ORPHAN_MS);
+    if ((orphaned_ms & DISCARDED) || settings->versions == 0) {
+        return least_ms;
+    }
+    if ((tree->request->flags & FS_LOW_SPACE) && !undo_is_configured(settings)) {
+        return least_ms;
+    }
+    if (settings->lasts_ms == 0) {
+        return KEPT_FOR_EVER;
+    }
+    const uint64_t retained_ms = later_by(since_ms, settings->lasts_ms);
+    return MAX(least_ms, retained_ms);
+}
+
+struct due_orphan {
+    struct row_key key;
+    uint64_t inode;
+    uint64_t kept_until_ms; /* the earliest among the orphans that are not due */
+};
+
+/* Finds the oldest orphan of a queue, if its time is over. ERR_NOT_FOUND, which still lowers due->kept_until_ms. */
+static int find_due_in(const struct fs_tree *tree, uint64_t queue, uint64_t stamp_ms, struct due_orphan *due) {
     const size_t prefix = tree->base.size + 1;
     CHECK(tree->request->op == FS_REAP);
-    fs_key_of(tree, FS_TAG_ORPHAN, queue, ret_key);
-    TRY(fs_plain_seek(tree, prefix, ret_key, NULL));
-    if (ret_key->size != prefix + 2 * sizeof(uint64_t)) {
+    fs_key_of(tree, FS_TAG_ORPHAN, queue, &due->key);
+    TRY(fs_plain_seek(tree, prefix, &due->key, NULL));
+    if (due->key.size != prefix + 2 * sizeof(uint64_t)) {
         return ERR_CORRUPT;
     }
-    *ret_inode = get_u64(ret_key->bytes + prefix + sizeof(uint64_t));
-    const bool is_of_deleted_bucket = *ret_inode < tree->head.first_inode;
-    if (!is_of_deleted_bucket && !is_expired(tree, get_u64(ret_key->bytes + prefix), stamp_ms)) {
+    due->inode = get_u64(due->key.bytes + prefix + sizeof(uint64_t));
+    const bool is_of_deleted_bucket = due->inode < tree->head.first_inode;
+    const uint64_t until_ms = kept_until_ms(tree, get_u64(due->key.bytes + prefix));
+    if (!is_of_deleted_bucket && stamp_ms <= until_ms) {
+        due->kept_until_ms = MIN(due->kept_until_ms, until_ms);
         return ERR_NOT_FOUND;
     }
     return 0;
 }
 
-static int find_due(const struct fs_tree *tree, uint64_t stamp_ms, struct row_key *ret_key, uint64_t *ret_inode) {
-    int rc = find_due_in(tree, 0, stamp_ms, ret_key, ret_inode);
+static int find_due(const struct fs_tree *tree, uint64_t stamp_ms, struct due_orphan *due) {
+    due->kept_until_ms = KEPT_FOR_EVER;
+    int rc = find_due_in(tree, 0, stamp_ms, due);
     if (rc == ERR_NOT_FOUND) {
-        return find_due_in(tree, DISCARDED, stamp_ms, ret_key, ret_inode);
+        return find_due_in(tree, DISCARDED, stamp_ms, due);
     }
     return rc;
 }
 
-int fs_reap_is_due(struct fs_tree *tree, uint64_t stamp_ms, bool *ret_due) {
-    struct row_key key;
-    uint64_t inode = 0;
-    int rc = find_due(tree, stamp_ms, &key, &inode);
+int fs_reap_is_due(struct fs_tree *tree, uint64_t stamp_ms, bool *ret_due, uint64_t *ret_next_ms) {
+    struct due_orphan due;
+    struct row_key sweep;
+    int rc = find_due(tree, stamp_ms, &due);
     if (rc == ERR_NOT_FOUND) {
-        fs_key(tree, FS_TAG_SWEEP, &key);
-        rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), NULL);
+        fs_key(tree, FS_TAG_SWEEP, &sweep);
+        rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&sweep), NULL);
     }
     *ret_due = rc == 0 || fs_is_rolling_back(tree);
+    *ret_next_ms = due.kept_until_ms == KEPT_FOR_EVER ? 0 : due.kept_until_ms + 1;
     return ignore_not_found(rc);
 }
 
@@ -283,9 +301,8 @@ int fs_reap(struct fs_tree *tree) {
         return reap_in_rollback(tree);
     }
     for (uint32_t rows = 0; rows < FS_PAGE_MAX; rows++) {
-        struct row_key key;
-        uint64_t number = 0;
-        int rc = find_due(tree, tree->context->stamp_ms, &key, &number);
+        struct due_orphan due;
+        int rc = find_due(tree, tree->context->stamp_ms, &due);
         if (rc == ERR_NOT_FOUND) {
             return fs_sweep(tree);
         }
@@ -293,9 +310,9 @@ int fs_reap(struct fs_tree *tree) {
             return rc;
         }
         /* Each round deletes one part. The orphan's row goes last, so the next round or command finds it again. */
-        rc = reap_part(tree, &key, number);
+        rc = reap_part(tree, &due.key, due.inode);
         if (rc == ERR_NOT_FOUND) {
-            rc = apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
+            rc = apply_del_row(tree->context, TABLE_FS_IN_HARD, &due.key);
         }
         if (rc != 0) {
             return rc;

@@ -166,32 +166,31 @@ int fs_query(struct txn *txn, const struct query *query, struct buf *out) {
 static int add_due(struct txn *txn, const struct query *query, struct slice key, struct row_key *at,
                    struct page *page) {
     const struct fs_request request = {.op = FS_REAP, .flags = query->no_room ? FS_LOW_SPACE : 0};
-    struct name name;
+    struct old_version_row row = {0};
     struct fs_tree tree;
-    bool due = false;
     CHECK(key.size > sizeof(uint64_t));
     const size_t size = key.bytes[sizeof(uint64_t)];
     const size_t base = sizeof(uint64_t) + 1 + size;
     if (key.size < base) {
         return ERR_CORRUPT;
     }
-    if (fs_name_of((const char *)key.bytes + sizeof(uint64_t) + 1, size, &name) != 0) {
+    if (fs_name_of((const char *)key.bytes + sizeof(uint64_t) + 1, size, &row.name) != 0) {
         return ERR_CORRUPT;
     }
 
     row_key_set(at, (struct slice){key.bytes, base});
     at->bytes[at->size++] = FS_TAG_END;
-    if (get_u64(at->bytes) != name_position(&name)) {
+    if (get_u64(at->bytes) != name_position(&row.name)) {
         return 0;
     }
 
-    TRY(fs_tree_init(&tree, txn, &name, &request));
+    TRY(fs_tree_init(&tree, txn, &row.name, &request));
     int rc = bucket_get(&tree);
     if (rc != 0) {
         goto done;
     }
-    rc = fs_reap_is_due(&tree, query->before_ms, &due);
-    page_put_fs_due(page, &name, due);
+    rc = fs_reap_is_due(&tree, query->before_ms, &row.over, &row.expires_ms);
+    page_put_old_version(page, &row);
 done:
     fs_tree_release(&tree);
     return rc;

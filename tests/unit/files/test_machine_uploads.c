@@ -49,10 +49,28 @@ static struct bucket_count counted(struct world *w) {
     return row.count;
 }
 
-static uint64_t uploads_over(struct world *w) {
+static struct page_reader expired_uploads(struct world *w) {
     return world_page(
-               w, &(const struct query){.kind = QUERY_UPLOADS_EXPIRED, .from_start = true, .before_ms = w->stamp_ms})
-        .left;
+        w, &(const struct query){.kind = QUERY_UPLOADS_EXPIRED, .from_start = true, .before_ms = w->stamp_ms});
+}
+
+/* Any other row gives a later deadline. */
+static uint64_t uploads_over(struct world *w) {
+    struct page_reader page = expired_uploads(w);
+    struct old_version_row row;
+    uint64_t count = 0;
+    while (page_old_version_next(&page, &row) == 0) {
+        assert_true(row.over || row.expires_ms > w->stamp_ms);
+        count += row.over;
+    }
+    return count;
+}
+
+static uint64_t next_deadline_ms(struct world *w) {
+    struct page_reader page = expired_uploads(w);
+    struct old_version_row row;
+    assert_int_equal(page_old_version_next(&page, &row), 0);
+    return row.expires_ms;
 }
 
 TEST(parts_are_bytes_of_the_bucket_but_no_files, world_setup, world_teardown) {
@@ -109,6 +127,7 @@ TEST(an_upload_expires_a_week_after_its_last_part, world_setup, world_teardown) 
     assert_int_equal(uploads_over(w), 0);
     assert_int_equal(end_upload(w, false), 0);
     assert_int_equal(world_rows(w, TABLE_NAMES), 3);
+    assert_int_equal(next_deadline_ms(w), w->stamp_ms + 1000);
     w->stamp_ms += 1000;
     assert_int_equal(uploads_over(w), 1);
     assert_int_equal(end_upload(w, false), 0);

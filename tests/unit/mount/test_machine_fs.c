@@ -464,20 +464,29 @@ static void keep_some(struct run *r) {
     change(r, (struct fs_request){FS_KEEP, .data = fs_bytes_of(&r->data)});
 }
 
+static struct old_version_row due_at(struct run *r, uint64_t stamp_ms, bool is_low) {
+    const struct query query = {QUERY_FS_DUE, .from_start = true, .before_ms = stamp_ms, .no_room = is_low};
+    struct page_reader page = world_page(&r->world, &query);
+    struct old_version_row row;
+    assert_int_equal(page_old_version_next(&page, &row), 0);
+    assert_int_equal(page.left, 0);
+    return row;
+}
+
 static void reap(struct run *r) {
     static const uint64_t pauses_ms[] = {0, 10000, 30000, FS_ORPHAN_MS, FS_ORPHAN_MS, HOUR_MS};
     const bool is_low = below(r, 2);
-    bool expected = r->model.must_sweep, due = false;
-    struct name name;
+    bool expected = r->model.must_sweep;
     r->model.now_ms = r->world.stamp_ms += PICK(r, pauses_ms);
     EACH(i, r->model.tree.inodes) {
         expected |= is_due(&r->model, i, is_low);
     }
-    struct page_reader page =
-        world_page(&r->world, &(const struct query){QUERY_FS_DUE, .from_start = true, .before_ms = r->world.stamp_ms,
-                                                    .no_room = is_low});
-    assert_int_equal(page_fs_due_next(&page, &name, &due), 0);
-    assert_true(due == expected && page.left == 0);
+    const struct old_version_row row = due_at(r, r->world.stamp_ms, is_low);
+    assert_true(row.over == expected);
+    if (!row.over) { /* The deadline is exact. */
+        assert_false(due_at(r, row.expires_ms != 0 ? row.expires_ms - 1 : UINT64_MAX, is_low).over);
+        assert_true(row.expires_ms == 0 || due_at(r, row.expires_ms, is_low).over);
+    }
     change(r, (struct fs_request){FS_REAP, .flags = is_low ? FS_LOW_SPACE : 0});
 }
 
