@@ -711,15 +711,11 @@ void disk_allow_chunk_files(struct disk *d) {
 }
 
 void disk_allow_chunk_index(struct disk *d) {
-    if (sim_stores_has_span(d->host, DISK_CHUNKS)) {
-        store_span_allow(d->host->stores[DISK_CHUNKS], SPAN_INDEXED);
-    }
+    sim_stores_allow(d->host, SPAN_INDEXED);
 }
 
 void disk_allow_chunk_summaries(struct disk *d) {
-    if (sim_stores_has_span(d->host, DISK_CHUNKS)) {
-        store_span_allow(d->host->stores[DISK_CHUNKS], SPAN_SUMMARIZED);
-    }
+    sim_stores_allow(d->host, SPAN_SUMMARIZED);
 }
 
 static struct disk_usage usage_now(const struct disk *d) {

@@ -206,6 +206,7 @@ uint64_t sim_disk_viewed_bytes(const struct sim_host *h, enum disk_env env);
 
 /* Gives the host empty stores (stores.c). */
 void sim_stores_reset(struct sim_host *h);
+void sim_stores_allow(struct sim_host *h, enum span_layout layout); /* Only a span has layouts. */
 /* Whether the store is one of store_open_span(). */
 bool sim_stores_has_span(const struct sim_host *h, enum disk_env env);
 #define SIM_UPKEEP_BYTES ((uint64_t)32 << 10) /* So small a step that a small file takes several. */

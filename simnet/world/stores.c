@@ -192,6 +192,12 @@ struct span_counts sim_chunk_file_counts(const struct sim_host *h) {
     return store_span_counts(h->stores[DISK_CHUNKS]);
 }
 
+void sim_stores_allow(struct sim_host *h, enum span_layout layout) {
+    if (sim_stores_has_span(h, DISK_CHUNKS)) {
+        store_span_allow(h->stores[DISK_CHUNKS], layout);
+    }
+}
+
 /* ---- losses ------------------------------------------------------------------------------------------------------ */
 
 void sim_disk_wipe(struct sim_host *h) {
