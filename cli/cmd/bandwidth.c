@@ -1,4 +1,4 @@
-/* shoal bandwidth: shows or changes the bandwidth limits of the local node. */
+/* shoal bandwidth: shows or changes the bandwidth limits of the local node, and the priority of its background work. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,6 +7,25 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
+#include "crypto/errors.h"
+
+struct bandwidth_command {
+    struct shoal_bandwidth_limits limits;
+    enum shoal_priority priority;
+};
+
+static const char *const PRIORITIES[] = {
+    [SHOAL_PRIORITY_CLIENTS] = "clients", [SHOAL_PRIORITY_BACKGROUND] = "background"};
+
+static int read_priority(const struct cli_value *value) {
+    for (enum shoal_priority priority = SHOAL_PRIORITY_CLIENTS; priority <= SHOAL_PRIORITY_BACKGROUND; priority++) {
+        if (strcmp(value->text, PRIORITIES[priority]) == 0) {
+            *(enum shoal_priority *)value->field = priority;
+            return CLI_END;
+        }
+    }
+    return cli_refuse(value->args, "bandwidth: --priority %s: expected clients or background", value->text);
+}
 
 static int read_limit(const struct cli_value *value) {
     uint64_t *rate = value->field;
@@ -28,23 +47,40 @@ static void print_limit(const char *name, uint64_t rate) {
     printf("%s: %s%s\n", name, rate > 0 ? text : "no limit", rate > 0 ? "/s" : "");
 }
 
-static int print_limits(struct shoal_op *op, bool json) {
+/* A node of an earlier release has only the default. */
+static int exchange_priority(struct shoal *shoal, enum shoal_priority wanted, enum shoal_priority *ret_priority) {
+    struct shoal_op *op = shoal_priority(shoal, wanted);
+    const int rc = shoal_priority_result(op, ret_priority);
+    if (rc == SHOAL_ERR_VERSION && wanted == SHOAL_PRIORITY_SAME) {
+        *ret_priority = SHOAL_PRIORITY_CLIENTS;
+    } else if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    return CLI_DONE;
+}
+
+static int exchange_and_print(struct shoal *shoal, const struct bandwidth_command *wanted, bool json) {
+    struct shoal_op *op = shoal_bandwidth(shoal, wanted->limits.upload, wanted->limits.background);
+    enum shoal_priority priority;
     const struct shoal_bandwidth_limits *limits;
     const int rc = shoal_bandwidth_result(op, &limits);
     if (rc != 0) {
         return cli_report(op, rc);
     }
+    TRY(exchange_priority(shoal, wanted->priority, &priority));
     if (json) {
-        JSON_LINE(stdout, json_uint("upload", limits->upload), json_uint("background", limits->background));
+        JSON_LINE(stdout, json_uint("upload", limits->upload), json_uint("background", limits->background),
+                  json_text("priority", PRIORITIES[priority]));
     } else {
         print_limit("upload", limits->upload);
         print_limit("background", limits->background);
+        printf("priority: %s\n", PRIORITIES[priority]);
     }
     return cli_finish_output();
 }
 
 static int bandwidth_run(struct cli_args *args) {
-    struct shoal_bandwidth_limits wanted = {SHOAL_BANDWIDTH_SAME, SHOAL_BANDWIDTH_SAME};
+    struct bandwidth_command wanted = {{SHOAL_BANDWIDTH_SAME, SHOAL_BANDWIDTH_SAME}, SHOAL_PRIORITY_SAME};
     struct shoal *shoal;
     if (cli_parse(args, &wanted) == CLI_STOP) {
         return args->exit;
@@ -57,29 +93,35 @@ static int bandwidth_run(struct cli_args *args) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = shoal_bandwidth(shoal, wanted.upload, wanted.background);
-    exit_code = print_limits(op, cli_given(args, "json"));
+    exit_code = exchange_and_print(shoal, &wanted, cli_given(args, "json"));
     shoal_close(shoal);
     return exit_code;
 }
 
 static const struct cli_option options[] = {
     {"upload", 0, "RATE", "Limit all that the node sends to other nodes and to remote clients.",
-     CLI_FIELD(read_limit, uint64_t, struct shoal_bandwidth_limits, upload)},
+     CLI_FIELD(read_limit, uint64_t, struct bandwidth_command, limits.upload)},
     {"background", 0, "RATE",
      "Limit the chunks that the node fetches or converts for repair and rebalancing, and the snapshots that it sends.",
-     CLI_FIELD(read_limit, uint64_t, struct shoal_bandwidth_limits, background)},
-    {"json", 0, NULL, "Print {upload, background} in bytes per second; 0 is no limit.", CLI_NO_FIELD},
+     CLI_FIELD(read_limit, uint64_t, struct bandwidth_command, limits.background)},
+    {"priority", 0, "WORK", "Let 'clients' (default) or 'background' work go first.",
+     CLI_FIELD(read_priority, enum shoal_priority, struct bandwidth_command, priority)},
+    {"json", 0, NULL, "Print {upload, background, priority}. Rates are in bytes per second; 0 is no limit.",
+     CLI_NO_FIELD},
     {0}};
 
 const struct cli_command command_bandwidth = {
     .name = "bandwidth",
     .summary = "show or change a node's bandwidth limits",
-    .synopsis = "  shoal bandwidth [-d DIR] [--upload RATE] [--background RATE] [--json]\n",
+    .synopsis = "  shoal bandwidth [-d DIR] [--upload RATE] [--background RATE] [--priority WORK] [--json]\n",
     .options = options,
-    .description = "RATE is in bytes per second, such as 2MiB, and at least 64KiB; 'none' removes the limit. A change\n"
-                   "takes effect at once and survives restarts. Heartbeats, metadata and files of up to 32 KiB count\n"
-                   "towards the upload limit, but never wait for it.\n",
+    .description =
+        "RATE is in bytes per second, such as 2MiB, and at least 64KiB; 'none' removes the limit. A change\n"
+        "takes effect at once and survives restarts. Heartbeats, metadata and files of up to 32 KiB count\n"
+        "towards the upload limit, but never wait for it.\n"
+        "\n"
+        "Background work slows down while it delays the writes of clients. With '--priority background', it\n"
+        "runs as fast as the disks and the limits allow. Set that on the node that is being rebuilt.\n",
     .run = bandwidth_run,
     .local_only = true,
 };

@@ -57,7 +57,7 @@ static const struct cli_option options[] = {
     {"now", 0, NULL, "Start a full pass from the beginning.", CLI_NO_FIELD},
     {"rate", 0, "RATE",
      "Limit reads to RATE bytes per second, such as 10MiB; the limit survives restarts. With 'auto', scheduled "
-     "passes read as fast as 30 days require, and a pass started with --now reads 64 MiB per second.",
+     "passes read as fast as 30 days require, and a pass started with --now as fast as it can.",
      .read = read_rate},
     {0}};
 

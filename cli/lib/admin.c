@@ -160,6 +160,26 @@ int shoal_bandwidth_result(struct shoal_op *op, const struct shoal_bandwidth_lim
     return lib_wait(op, &admin_family, take_limits, (void *)ret_limits);
 }
 
+_Static_assert((int)SHOAL_PRIORITY_CLIENTS == CLIENT_PRIORITY_CLIENTS &&
+                   (int)SHOAL_PRIORITY_BACKGROUND == CLIENT_PRIORITY_BACKGROUND,
+               "the numbers are sent as they are");
+
+struct shoal_op *shoal_priority(struct shoal *s, enum shoal_priority priority) {
+    const struct client_message message = {.kind = CLIENT_PRIORITY, .u.priority = (enum client_priority)priority};
+    const char *refusal = message.u.priority < CLIENT_PRIORITIES ? NULL : "the priority is unknown";
+    return request(s, "priority", &message, CLIENT_EFFECT_ONCE, refusal);
+}
+
+static int take_priority(struct shoal_op *op, void *ret_priority) {
+    TRY(take_response(op, CLIENT_PRIORITY));
+    *(enum shoal_priority *)ret_priority = (enum shoal_priority)((struct lib_admin_op *)op)->response->u.priority;
+    return 0;
+}
+
+int shoal_priority_result(struct shoal_op *op, enum shoal_priority *ret_priority) {
+    return lib_wait(op, &admin_family, take_priority, ret_priority);
+}
+
 struct shoal_op *shoal_vouch(struct shoal *s) {
     const char *refusal = NULL;
     if (s && shoal_is_remote(s)) {

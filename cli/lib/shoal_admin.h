@@ -208,6 +208,11 @@ struct shoal_bandwidth_limits {
     uint64_t upload, background;
 };
 int shoal_bandwidth_result(struct shoal_op *op, const struct shoal_bandwidth_limits **ret_limits);
+/* Sets whether the node's repair and rebalancing slow down for clients, as they do by default. The limits apply to
+ * both. */
+enum shoal_priority { SHOAL_PRIORITY_SAME, SHOAL_PRIORITY_CLIENTS, SHOAL_PRIORITY_BACKGROUND };
+struct shoal_op *shoal_priority(struct shoal *s, enum shoal_priority priority);
+int shoal_priority_result(struct shoal_op *op, enum shoal_priority *ret_priority);
 /* Confirms that the original of this copied data directory will never run again. */
 struct shoal_op *shoal_vouch(struct shoal *s);
 

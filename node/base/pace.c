@@ -16,6 +16,9 @@
 #define PACE_SLACK_US 1000                /* a latency increase below this is ignored */
 #define PACE_LEARN 8                      /* the baseline moves by 1/N of its difference from a window's latency */
 #define PACE_LEARN_LOADED 64              /* the same for an increase while repair is running */
+#define PACE_LOAD_PER_S 8                 /* fewer proposals are light use */
+#define PACE_LIGHT_US 500000              /* unless they take longer than this */
+#define PACE_LOAD_MS 4000                 /* for which one window of real load counts */
 
 /* ---- rate control ------------------------------------------------------------------------------------------------ */
 
@@ -49,6 +52,17 @@ static void adjust_rate(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     update_baseline(p, took_us, repairs);
 }
 
+static void note_load(struct pace *p, uint64_t now_ms, uint64_t lasted_ms) {
+    const bool is_light = p->count * 1000 < PACE_LOAD_PER_S * lasted_ms && p->took_us / p->count <= PACE_LIGHT_US;
+    if (is_light) {
+        return;
+    }
+    if (now_ms >= p->loaded_until_ms) {
+        p->rate = PACE_RATE_MIN; /* The chunks have not followed the rate, so it says nothing about them. */
+    }
+    p->loaded_until_ms = now_ms + PACE_LOAD_MS;
+}
+
 static void end_window_if_due(struct pace *p, uint64_t now_ms) {
     uint64_t lasted_ms = now_ms - p->window_ms;
     if (p->rate == 0) {
@@ -63,6 +77,7 @@ static void end_window_if_due(struct pace *p, uint64_t now_ms) {
 
     if (p->count > 0) {
         adjust_rate(p, p->took_us / p->count, lasted_ms);
+        note_load(p, now_ms, lasted_ms);
     } else if (now_ms >= p->proposed_ms + PACE_USERS_MS) {
         p->rate = 0;
     }
@@ -103,13 +118,25 @@ static void refill_buckets(struct pace *p, uint64_t now_ms) {
     p->earned_ms = now_ms;
 }
 
+static bool has_operator_limit(enum pace_work work) {
+    return work == PACE_SNAPSHOTS || work == PACE_CHUNKS;
+}
+
+static bool follows_rate(const struct pace *p, uint64_t now_ms, enum pace_work work) {
+    if (p->rate == 0 || p->has_priority) {
+        return false;
+    }
+    const bool is_chunks = work == PACE_CHUNKS || work == PACE_SUPPLY;
+    return !is_chunks || now_ms < p->loaded_until_ms;
+}
+
 uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
     uint64_t limit_ms = 0;
-    if (work != PACE_MOVES) {
+    if (has_operator_limit(work)) {
         limit_ms = throttle_wait_ms(&p->limit, now_ms);
     }
     end_window_if_due(p, now_ms);
-    if (p->rate == 0 || limit_ms > 0) {
+    if (limit_ms > 0 || !follows_rate(p, now_ms, work)) {
         return limit_ms;
     }
     refill_buckets(p, now_ms);
@@ -123,9 +150,11 @@ uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
 void pace_spend(struct pace *p, uint64_t now_ms, enum pace_work work, uint64_t bytes) {
     end_window_if_due(p, now_ms);
     refill_buckets(p, now_ms);
-    throttle_charge(&p->limit, now_ms, work == PACE_MOVES ? 0 : bytes);
+    throttle_charge(&p->limit, now_ms, has_operator_limit(work) ? bytes : 0);
     p->spent += bytes;
-    p->debts[work] += (int64_t)bytes;
+    if (follows_rate(p, now_ms, work)) {
+        p->debts[work] += (int64_t)bytes;
+    }
 }
 
 void pace_refund(struct pace *p, enum pace_work work, uint64_t bytes) {

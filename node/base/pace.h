@@ -5,10 +5,13 @@
  * baseline without repair, and is halved when the latency exceeds the baseline by half. The goal is at most twice the
  * baseline, but work that has begun continues, and so the latency rises further. Without proposals there is no limit.
  *
+ * Chunks follow that rate only under real load. On a hard disk any transfer doubles the latency of a rare proposal, and
+ * a rebuild would take weeks to save a few clients some milliseconds.
+ *
  * Each kind of work has its own token bucket, filled at that rate, so that no kind waits for another. Starting work may
  * overdraw the bucket. No more work of that kind starts until the debt is repaid.
  *
- * The operator's limit applies in addition, to snapshots and chunks together. The caller supplies the time.
+ * The operator's limit applies in addition, to snapshots and fetched chunks together. The caller supplies the time.
  */
 #ifndef SHOAL_PACE_H
 #define SHOAL_PACE_H
@@ -21,7 +24,8 @@
 #define PACE_RATE_MIN (1024 * 1024) /* minimum bytes per second, so that repair finishes under any load */
 #define PACE_MOVE (256 * 1024)      /* bytes charged for the log entries and syncs of a group move */
 
-enum pace_work { PACE_MOVES, PACE_SNAPSHOTS, PACE_CHUNKS, PACE_WORKS };
+/* PACE_CHUNKS are fetched or converted here, and PACE_SUPPLY is the chunks that another node's repair reads here. */
+enum pace_work { PACE_MOVES, PACE_SNAPSHOTS, PACE_CHUNKS, PACE_SUPPLY, PACE_WORKS };
 
 /* Starts as all zeros. */
 struct pace {
@@ -33,7 +37,9 @@ struct pace {
     uint64_t took_us, count;      /* total latency and number of its proposals */
     uint64_t spent, spent_before; /* repair bytes in this window and the last, whose effect may linger */
     uint64_t baseline_us;         /* baseline latency without repair; 0: unknown */
+    uint64_t loaded_until_ms;     /* the end of real load, unless another window shows it */
     struct throttle limit;        /* the operator's */
+    bool has_priority;            /* the operator's: only `limit` applies */
 };
 
 /* Records the latency of a completed proposal. */

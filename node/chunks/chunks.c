@@ -25,6 +25,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     c->params = *params;
     TAILQ_INIT(&c->arrivals);
     TAILQ_INIT(&c->incoming);
+    TAILQ_INIT(&c->deferred_gets);
     runs_init(&c->runs, &c->params);
     TAILQ_INIT(&c->writes);
     TAILQ_INIT(&c->shard_writes);
@@ -55,6 +56,7 @@ void chunks_free(struct chunks *c) {
     scrub_free(c);
     store_chunk_release(c);
     serve_chunk_release(c);
+    serve_get_release(c);
     chunk_write_release(c);
     sources_release(c);
     shard_write_release(c);

@@ -180,9 +180,7 @@ static void keep_shard(struct fetch *x, uint32_t from, struct blob *shard) {
     note_failure(x, ERR_NOT_FOUND);
 }
 
-static void send_get(struct chunks *c, uint32_t node, const struct digest *digest, bool doubt, peers_reply_cb *cb,
-                     void *ctx) {
-    const struct chunk_get_request req = {.digest = *digest, .doubt = doubt};
+static void send_get(struct chunks *c, uint32_t node, struct chunk_get_request req, peers_reply_cb *cb, void *ctx) {
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     chunk_get_encode(&req, &body);
@@ -191,7 +189,7 @@ static void send_get(struct chunks *c, uint32_t node, const struct digest *diges
 }
 
 void fetch_request_copy(struct chunks *c, uint32_t node, const struct digest *digest, peers_reply_cb *cb, void *ctx) {
-    send_get(c, node, digest, false, cb, ctx);
+    send_get(c, node, (struct chunk_get_request){.digest = *digest}, cb, ctx);
 }
 
 /* ---- steps on the pool ------------------------------------------------------------------------------------------- */
@@ -314,19 +312,20 @@ static void doubt_responded(void *ctx, int status, const uint8_t *body, size_t s
  * scrub gets it as its status. */
 static bool report_findings(const struct fetch_attempt *attempt, int status) {
     struct chunks *c = attempt->chunks;
+    const struct chunk_get_request doubt = {.digest = attempt->digest, .doubt = true};
     bool local_wrong = false;
     if (attempt->kind == ATTEMPT_LOCAL && !attempt->only_shard) {
         repair_note_read(c, &attempt->digest, status, is_read(attempt->purpose));
     }
     if (attempt->kind == ATTEMPT_WHOLE && status == ERR_CORRUPT) {
-        send_get(c, attempt->from, &attempt->digest, true, doubt_responded, NULL);
+        send_get(c, attempt->from, doubt, doubt_responded, NULL);
     }
     for (uint32_t i = 0; i < attempt->shards.count; i++) {
         if (!(attempt->wrong & 1u << i)) {
             continue;
         }
         if (attempt->shards.at[i].from != FETCH_LOCAL) {
-            send_get(c, attempt->shards.at[i].from, &attempt->digest, true, doubt_responded, NULL);
+            send_get(c, attempt->shards.at[i].from, doubt, doubt_responded, NULL);
         } else {
             local_wrong = true;
         }
@@ -674,6 +673,15 @@ static uint64_t late_after_ms(struct fetch *x, uint32_t node) {
     return own_ms + others_ms;
 }
 
+/* A voter's repair follows the clients of the groups that it leads. That of a learner relies on its sources. */
+static bool may_wait(const struct fetch *x) {
+    struct groups *g = x->chunks->params.groups;
+    if (x->purpose != FETCH_REPAIR || groups_pace(g)->has_priority) {
+        return false;
+    }
+    return groups_has_feature(g, FEATURE_PACED_SOURCES) && repair_is_learner(x->chunks, x->group);
+}
+
 static void request_next(struct fetch *x) {
     struct chunks *c = x->chunks;
     struct fetch_request *request = calloc(1, sizeof(*request));
@@ -684,7 +692,8 @@ static void request_next(struct fetch *x) {
     latency_note_request(c, request->node);
     TAILQ_INSERT_TAIL(&c->requests, request, link);
     x->requests[x->request_count++] = request;
-    send_get(c, request->node, &x->digest, false, node_responded, request);
+    send_get(c, request->node, (struct chunk_get_request){.digest = x->digest, .may_wait = may_wait(x)}, node_responded,
+             request);
 }
 
 /* ---- the next step ----------------------------------------------------------------------------------------------- */

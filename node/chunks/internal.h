@@ -37,6 +37,8 @@ struct chunks {
     /* serve_get.c */
     bool compares_shard;    /* a peer doubted a local shard, and a fetch checks it */
     struct digest compared; /* the chunk of that shard */
+    TAILQ_HEAD(, chunk_reply) deferred_gets;
+    struct timer deferred_gets_timer;
 
     /* write.c and write_shards.c */
     struct chunk_runs runs;
@@ -133,6 +135,7 @@ void serve_chunk_release(struct chunks *c);
 /* serve_get.c */
 #define CHUNK_GET_LOST ERR_ABORTED /* the response of a replica that has declared the chunk lost */
 void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
+void serve_get_release(struct chunks *c);
 
 /* sizes.c */
 void serve_chunk_sizes(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
@@ -177,7 +180,9 @@ bool repair_is_corrupt(const struct chunks *c, const struct digest *digest); /* 
 void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged);
 void repair_retry_if_lost(struct chunks *c,
                           const struct digest *digest); /* it was stored, or has lost its last reference */
-void repair_audit(struct chunks *c);                    /* checks all references */
+/* Checks all references. With `trusts_index`, it opens each file only once; see chunk_is_indexed. */
+void repair_audit(struct chunks *c, bool trusts_index);
+bool repair_is_learner(const struct chunks *c, uint32_t group); /* whether the known voters exclude this node */
 
 /* repair_role.c */
 bool repair_is_exempt(struct chunks *c, uint32_t group); /* whether the local replica needs no chunks */

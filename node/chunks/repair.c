@@ -29,11 +29,14 @@ void repair_work(struct repair *r) {
         return;
     }
     repair_lost_refill(r);
-    repair_order_audits(r);
+    repair_pull_some(r); /* first, because it may pause groups, and so make room for others */
+    if (repair_order_is_inverted(r)) {
+        repair_audit_abandon(r);
+    }
+    repair_audit_work(r);
     if (!r->check.busy && !TAILQ_EMPTY(&r->ready)) {
         repair_check_begin(r);
     }
-    repair_pull_some(r);
     repair_order_watch(r);
 }
 
@@ -43,16 +46,14 @@ static void pause_fire(struct timer *t) {
 
 /* ---- interface --------------------------------------------------------------------------------------------------- */
 
-/* Whether a newly referenced chunk may still be on its way from the writer, so that repair should wait before it pulls.
- * Writers send chunks only to voters. A learner would wait in vain, and delay its own promotion. */
-static bool receives_writes(const struct chunks *c, uint32_t group) {
+bool repair_is_learner(const struct chunks *c, uint32_t group) {
     const struct route *route = groups_route(c->params.groups, group);
     for (uint8_t i = 0; i < route->count; i++) {
         if (route->nodes[i] == groups_self(c->params.groups)) {
-            return true;
+            return false;
         }
     }
-    return route->count == 0;
+    return route->count > 0;
 }
 
 void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const struct digest *digest) {
@@ -69,7 +70,8 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
         repair_lost_revoke(it);
     } else if (r->item_count < c->params.tuning.repair_items) {
         it = repair_item_new(r, group, index, digest);
-        it->graces = receives_writes(c, group) ? REPAIR_GRACES : 1;
+        /* A learner would wait for the writer in vain, and delay its own promotion. */
+        it->graces = repair_is_learner(c, group) ? 1 : REPAIR_GRACES;
         it->received_at_first = repair_bulk_received(r);
         repair_item_grace(it);
     } else {
@@ -154,11 +156,14 @@ void repair_note_read(struct chunks *c, const struct digest *digest, int status,
     }
 }
 
-void repair_audit(struct chunks *c) {
+void repair_audit(struct chunks *c, bool trusts_index) {
     struct repair *r = c->repair;
     for (uint32_t i = 0; i < r->group_count; i++) {
-        if (r->groups[i].here) {
-            repair_audit_request(r, &r->groups[i]);
+        struct repair_group *g = &r->groups[i];
+        const bool is_doubted = g->audit != AUDIT_NONE && !g->trusts_index; /* by an earlier request */
+        if (g->here) {
+            repair_audit_request(r, g);
+            g->trusts_index = trusts_index && !is_doubted;
         }
     }
     repair_work(r);
@@ -317,11 +322,7 @@ int repair_new(struct chunks *c) {
     for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
         r->pulls[i] = (struct pull){.magic = PULL_MAGIC, .repair = r};
     }
-    for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
-        r->audits[i].magic = AUDIT_MAGIC;
-        r->audits[i].repair = r;
-        r->audits[i].timer.fire = repair_audit_fire;
-    }
+    repair_audit_init(r);
     r->pause.fire = pause_fire;
     r->review.fire = repair_order_fire;
     c->repair = r;
@@ -349,9 +350,7 @@ void repair_free(struct chunks *c) {
         free(r->pulls[i].chunk);
         free(r->pulls[i].shard);
     }
-    for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
-        timer_stop(c->params.timers, &r->audits[i].timer);
-    }
+    buf_release(&r->audit.window);
     timer_stop(c->params.timers, &r->pause);
     timer_stop(c->params.timers, &r->review);
 
@@ -385,9 +384,6 @@ void repair_stop(struct chunks *c) {
         if (it->state == ITEM_WAITING) {
             timer_stop(c->params.timers, &it->timer);
         }
-    }
-    for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
-        timer_stop(c->params.timers, &c->repair->audits[i].timer);
     }
     timer_stop(c->params.timers, &c->repair->pause);
     timer_stop(c->params.timers, &c->repair->review);

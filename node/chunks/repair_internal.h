@@ -8,10 +8,8 @@
 #define REPAIR_MAGIC 0x52455041u
 #define ITEM_MAGIC 0x4954454du
 #define PULL_MAGIC 0x50554c4cu
-#define AUDIT_MAGIC 0x41554449u
 #define REPAIR_CHECKS 64
-#define REPAIR_PULLS 8
-#define REPAIR_AUDITS 8
+#define REPAIR_PULLS 96 /* Most of them wait for a commit; see repair_pull.c. */
 #define REPAIR_RANKS (ROUTE_NODES_MAX + 1)
 #define REPAIR_BACKOFF_MIN_MS 500
 #define REPAIR_BACKOFF_MAX_MS 16000
@@ -66,6 +64,7 @@ struct repair_item {
     bool acknowledged;  /* it has a confirmed reference, so its write was acknowledged */
     bool distrusted;    /* it may have been stored here before the chunk store was recreated */
     bool counted;       /* in the counts of missing chunks */
+    bool untried;       /* an audit has made it, and no pull has begun */
     uint64_t queued_ms; /* MISSING: since when it has waited for a pull */
 
     /* repair_check.c */
@@ -83,7 +82,15 @@ struct repair_item {
 };
 TAILQ_HEAD(item_list, repair_item);
 
+/* A group is RUNNING while it is in the window, and QUEUED again between two windows. */
 enum audit_state { AUDIT_NONE, AUDIT_QUEUED, AUDIT_RUNNING };
+
+/* The last reference that an audit has reached. */
+struct audit_cursor {
+    bool begun;
+    struct digest digest;
+    struct version version;
+};
 
 struct repair_group {
     bool here;
@@ -92,30 +99,38 @@ struct repair_group {
     uint8_t rank;         /* the copies on other reachable voters; the lowest rank is repaired first */
     uint64_t needed_in;   /* the index of the last joint configuration that needed a witness's copies */
     bool again;           /* audit once more */
-    bool trusts_index;    /* only the start has requested its audit */
+    bool trusts_index;    /* its audit need not look into the files */
     bool unverified;      /* no audit has ended since its state or the chunk store was replaced */
     uint32_t missing;     /* items that count as missing */
     uint32_t lost;        /* lost items */
     bool lost_untracked;  /* it has further lost chunks, for which the table had no space */
     uint64_t reviewed_in; /* the index of the configuration for which its lost items were last retried */
-    enum audit_state audit;
-    TAILQ_ENTRY(repair_group) link; /* QUEUED */
     struct item_list items;
-};
 
-/* A running audit. */
+    /* repair_audit.c */
+    enum audit_state audit;
+    TAILQ_ENTRY(repair_group) link; /* QUEUED, RUNNING */
+    uint64_t retry_ms;              /* QUEUED after a failed read: when to repeat it; else 0 */
+    struct audit_cursor added;      /* by earlier windows */
+    struct audit_cursor listed;     /* RUNNING: in this window */
+    bool has_unlisted;              /* RUNNING: further references follow */
+    uint32_t listed_count;          /* its chunks in the window that have not been added */
+};
+TAILQ_HEAD(group_list, repair_group);
+
+enum window_phase { WINDOW_IDLE, WINDOW_LISTING, WINDOW_SORTING, WINDOW_ADDING, WINDOW_ABANDONED };
+
+/* The window of the running audits. */
 struct chunk_audit {
-    uint32_t magic;
-    struct repair *repair;
-    struct timer timer;
-    uint32_t group; /* 0: none */
-    bool reading;   /* also after the group left, until the response arrives */
-    bool begun, more;
-    struct digest after_digest;
-    struct version after_version;
-    struct digest page[CHUNKS_PAGE_MAX];
-    bool acknowledged[CHUNKS_PAGE_MAX];
-    uint32_t next, count;
+    enum window_phase phase;
+    bool is_busy; /* a query or the sort is running, also for an abandoned window */
+    uint8_t rank; /* of the last group that entered a window */
+    struct group_list groups;
+    struct repair_group *group; /* LISTING: the one that is being read, or NULL */
+    uint32_t rows, rows_end;    /* LISTING: the references so far, and where the share of `group` ends */
+    struct buf window;
+    uint32_t next; /* ADDING */
+    struct disk_op sort;
 };
 
 /* The transfer of one missing chunk. */
@@ -123,7 +138,7 @@ struct pull {
     uint32_t magic;
     struct repair *repair;
     struct repair_item *item; /* NULL: idle */
-    size_t size;              /* of its bytes, once they are here */
+    size_t size;              /* of its bytes, once they are here; else 0 */
     struct fetch *fetch;
     uint64_t config_index; /* when it began */
     struct version after;  /* the last reference that was read */
@@ -178,6 +193,7 @@ struct repair {
     bool distrusted;           /* chunks may have been lost before the start */
     struct repair_item *items; /* by digest */
     uint32_t item_count;       /* without the lost ones */
+    uint32_t untried_count;
     uint32_t lost_count;
     bool lost_untracked; /* of any group */
     struct lost_example examples[CHUNKS_LOST_NAMES];
@@ -190,10 +206,10 @@ struct repair {
     struct item_list missing[REPAIR_RANKS]; /* by the rank of the item's group */
     struct repair_group *groups;            /* NULL until the first replica is known */
     uint32_t group_count;
-    TAILQ_HEAD(, repair_group) queued;
+    struct group_list queued;
     struct check check;
     struct pull pulls[REPAIR_PULLS];
-    struct chunk_audit audits[REPAIR_AUDITS];
+    struct chunk_audit audit;
 };
 
 /* repair.c */
@@ -213,6 +229,7 @@ void repair_item_detach(struct repair_item *it);
 void repair_item_recount(struct repair_item *it);
 /* Also updates the counts of missing and lost chunks. */
 void repair_item_set_presence(struct repair_item *it, enum item_presence presence);
+void repair_item_set_untried(struct repair_item *it, bool untried);
 void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool unverified);
 /* Stops tracking the item. If a check or a pull holds it, that one frees it. */
 void repair_item_forget(struct repair_item *it);
@@ -235,8 +252,12 @@ void repair_group_suspend(struct repair *r, uint32_t group);
 /* repair_order.c */
 /* Updates the group's rank, and moves its items to the queue of that rank. */
 void repair_order_rank(struct repair *r, struct repair_group *g);
-/* Continues and starts audits, the lowest rank first. */
-void repair_order_audits(struct repair *r);
+/* Returns the queued group with the lowest rank, or NULL. */
+struct repair_group *repair_order_next_audit(const struct repair *r);
+/* Whether a new window should wait for further groups, because the pulls have enough work. */
+bool repair_order_gathers(const struct repair *r, const struct repair_group *first);
+/* Whether a group in the window delays one with fewer copies. */
+bool repair_order_is_inverted(const struct repair *r);
 /* Returns the item to pull next beside `pulling` others, or NULL. Pauses the groups that are out of space. */
 struct repair_item *repair_order_next(struct repair *r, uint32_t pulling);
 /* Keeps the reviews running while any work waits. */
@@ -279,12 +300,12 @@ void repair_review_role(struct repair *r, uint32_t group);
 bool repair_exempt_complete(struct repair *r, uint32_t group, uint64_t index);
 
 /* repair_audit.c */
-void repair_audit_fire(struct timer *t);
-void repair_audit_begin(struct chunk_audit *a, struct repair_group *g);
+void repair_audit_init(struct repair *r);
+/* Continues and starts audits. */
+void repair_audit_work(struct repair *r);
+/* Gives up the window, and queues its groups again. */
+void repair_audit_abandon(struct repair *r);
 /* Ends all auditing of a replica that needs no chunks any more. */
 void repair_audit_withdraw(struct repair *r, uint32_t group);
-/* Frees the audit for another group, and queues its own group again. */
-void repair_audit_yield(struct chunk_audit *a);
-void repair_audit_work(struct chunk_audit *a);
 
 #endif

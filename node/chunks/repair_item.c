@@ -23,7 +23,7 @@ void repair_audit_request(struct repair *r, struct repair_group *g) {
     if (g->is_exempt || g->is_paused) {
         return;
     }
-    if (g->audit == AUDIT_RUNNING) {
+    if (g->audit == AUDIT_RUNNING || g->added.begun) {
         g->again = true;
     } else if (g->audit == AUDIT_NONE) {
         g->audit = AUDIT_QUEUED;
@@ -130,6 +130,16 @@ void repair_item_set_presence(struct repair_item *it, enum item_presence presenc
     repair_item_recount(it);
 }
 
+void repair_item_set_untried(struct repair_item *it, bool untried) {
+    if (untried && !it->untried) {
+        it->repair->untried_count++;
+    } else if (!untried && it->untried) {
+        CHECK(it->repair->untried_count > 0);
+        it->repair->untried_count--;
+    }
+    it->untried = untried;
+}
+
 void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool unverified) {
     if (g->unverified == unverified) {
         return;
@@ -148,6 +158,7 @@ void repair_item_forget(struct repair_item *it) {
     CHECK(it->magic == ITEM_MAGIC && it->pending != PENDING_FREE);
     repair_item_detach(it);
     repair_item_set_presence(it, PRESENCE_UNCHECKED);
+    repair_item_set_untried(it, false);
     CHECK(!it->counted);
     CHECK(r->item_count > 0);
     HASH_DEL(r->items, it);

@@ -5,11 +5,13 @@
  *
  * A group that may take no more space (rebuild_space.h) is paused. It gives up its items, which would otherwise fill
  * the table for as long as the space is short, and a new audit finds them again. */
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
 #include "node/groups/placement/rebuild_space.h"
 
 #define REVIEW_MS 1000
+#define GATHER_UNTRIED 64
 
 static uint32_t number_of(const struct repair *r, const struct repair_group *g) {
     return (uint32_t)(g - r->groups);
@@ -46,9 +48,13 @@ void repair_order_rank(struct repair *r, struct repair_group *g) {
 
 /* ---- audits ------------------------------------------------------------------------------------------------------ */
 
-static struct repair_group *first_queued(const struct repair *r) {
+struct repair_group *repair_order_next_audit(const struct repair *r) {
+    const uint64_t now_ms = clock_now_ms(r->chunks->params.clock);
     struct repair_group *g, *first = NULL;
     TAILQ_FOREACH(g, &r->queued, link) {
+        if (now_ms < g->retry_ms) {
+            continue;
+        }
         if (!first || g->rank < first->rank) {
             first = g;
         }
@@ -56,44 +62,25 @@ static struct repair_group *first_queued(const struct repair *r) {
     return first;
 }
 
-/* Returns an idle audit, or else the one with the highest rank above `rank`, or NULL. */
-static struct chunk_audit *audit_for(struct repair *r, uint8_t rank) {
-    struct chunk_audit *found = NULL;
-    for (struct chunk_audit *a = r->audits; a < r->audits + REPAIR_AUDITS; a++) {
-        if (a->reading) {
-            continue;
-        }
-        if (!a->group) {
-            return a;
-        }
-        if (r->groups[a->group].rank > rank) {
-            rank = r->groups[a->group].rank;
-            found = a;
-        }
-    }
-    return found;
+/* The groups of a new node arrive one by one, and a window of each would take the sources through all their files. */
+bool repair_order_gathers(const struct repair *r, const struct repair_group *first) {
+    return r->untried_count >= GATHER_UNTRIED && first->rank >= r->audit.rank;
 }
 
-void repair_order_audits(struct repair *r) {
-    for (uint8_t rank = 0; rank < REPAIR_RANKS; rank++) {
-        for (struct chunk_audit *a = r->audits; a < r->audits + REPAIR_AUDITS; a++) {
-            if (a->group && r->groups[a->group].rank == rank) {
-                repair_audit_work(a);
-            }
+/* A group that cannot be read waits for the next window, or it would end each of them. */
+bool repair_order_is_inverted(const struct repair *r) {
+    const struct repair_group *g;
+    uint8_t lowest = REPAIR_RANKS, highest = 0;
+    TAILQ_FOREACH(g, &r->audit.groups, link) {
+        lowest = MIN(lowest, g->rank);
+        highest = MAX(highest, g->rank);
+    }
+    TAILQ_FOREACH(g, &r->queued, link) {
+        if (g->retry_ms == 0) {
+            lowest = MIN(lowest, g->rank);
         }
     }
-
-    /* An audit that begins is reading, so this loop takes each at most once. */
-    for (struct repair_group *g = first_queued(r); g; g = first_queued(r)) {
-        struct chunk_audit *a = audit_for(r, g->rank);
-        if (!a) {
-            return;
-        }
-        if (a->group) {
-            repair_audit_yield(a);
-        }
-        repair_audit_begin(a, g);
-    }
+    return lowest < highest;
 }
 
 /* ---- pulls ------------------------------------------------------------------------------------------------------- */
@@ -148,7 +135,8 @@ struct repair_item *repair_order_next(struct repair *r, uint32_t pulling) {
 
 void repair_order_watch(struct repair *r) {
     const struct chunks_params *params = &r->chunks->params;
-    const bool has_work = r->paused_count > 0 || !TAILQ_EMPTY(&r->queued) || first_missing(r);
+    const bool has_work =
+        r->paused_count > 0 || !TAILQ_EMPTY(&r->queued) || r->audit.phase != WINDOW_IDLE || first_missing(r);
     if (has_work && r->review.slot == 0) {
         timer_start(params->timers, &r->review, clock_now_ms(params->clock) + REVIEW_MS);
     }

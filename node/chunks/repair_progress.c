@@ -59,33 +59,34 @@ static uint64_t mean_chunk_bytes(const struct metrics *metrics) {
     return metrics->chunks_repaired_bytes / metrics->chunks_repaired;
 }
 
-/* The part of its arc that an audit has not listed yet. Digests are uniform, and it lists them in order. */
-static double unlisted_part(const struct repair *r, const struct chunk_audit *a) {
-    if (!a->begun) {
-        return 1;
-    }
-    if (a->next == a->count && !a->more) {
+/* The part of its arc that no window has listed yet. Digests are uniform, and an audit lists them in order. */
+static double unlisted_part(const struct repair *r, const struct repair_group *g) {
+    const struct audit_cursor *cursor = g->audit == AUDIT_RUNNING ? &g->listed : &g->added;
+    if (g->audit == AUDIT_RUNNING && g != r->audit.group && !g->has_unlisted) {
         return 0;
     }
-    const struct digest *next = a->next < a->count ? &a->page[a->next] : &a->after_digest;
-    const uint64_t position_in_arc = ring_position(next) * (r->group_count - 1); /* drops the bits of the arc */
+    if (!cursor->begun) {
+        return 1;
+    }
+    const uint64_t position_in_arc = ring_position(&cursor->digest) * (r->group_count - 1); /* drops the arc's bits */
     return 1 - (double)position_in_arc / (double)UINT64_MAX;
 }
 
+/* The learner of a part-time node is not placed as a voter, and usually has its chunks. */
+static bool is_arriving(const struct chunks *c, uint32_t group) {
+    return repair_is_learner(c, group) && groups_places(c->params.groups, group, groups_self(c->params.groups));
+}
+
+/* After a restart no group is unverified, but a learner still lacks most of what its audit has not reached. */
 static void add_present(const struct repair *r, uint32_t group, struct repair_progress *out) {
-    if (r->groups[group].is_paused) {
+    const struct repair_group *g = &r->groups[group];
+    if (g->is_paused) {
         out->paused_arcs++;
     }
-    if (!r->groups[group].unverified) {
-        return;
+    if (g->unverified || (g->audit != AUDIT_NONE && is_arriving(r->chunks, group))) {
+        out->listed_bytes += g->listed_count * mean_chunk_bytes(r->chunks->params.metrics);
+        out->unlisted_arcs += unlisted_part(r, g);
     }
-    for (const struct chunk_audit *a = r->audits; a < r->audits + REPAIR_AUDITS; a++) {
-        if (a->group == group) {
-            out->unlisted_arcs += unlisted_part(r, a);
-            return;
-        }
-    }
-    out->unlisted_arcs += 1;
 }
 
 static void add_absent(const struct groups *groups, uint32_t group, struct repair_progress *out) {

@@ -16,6 +16,9 @@
 #include "node/groups/placement/slots.h"
 
 #define PULL_LOST 1             /* a status beside the errors */
+#define PULLS_MIN 8             /* These run even while the writes of clients fill the buffer. */
+#define FETCH_SHARES 16         /* A fetch takes two, or one if it reads shards, which are smaller. */
+#define BUFFERED_MAX (32 << 20) /* bytes that wait for the disk: one commit is gathered while another runs */
 #define OUTDATED_FAILURES_MAX 8 /* With the backoff they take about a minute. */
 
 static struct repair_item *pull_item(struct pull *p) {
@@ -102,6 +105,7 @@ static void shard_ready(struct disk_op *op, int status) {
     } else {
         const struct store_request r = {.group = it->group, .digest = &it->digest, .form = CHUNK_SHARD, .bytes = shard};
         store_chunk_as(c, &r, pull_stored, p);
+        repair_work(p->repair);
     }
 }
 
@@ -216,6 +220,7 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
         pull_over(p, ERR_UNAVAILABLE);
     } else {
         pull_store(p, fetch_frame(fetch), stored, size);
+        repair_work(p->repair);
     }
 }
 
@@ -354,11 +359,13 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     CHECK(!p->item && it->state == ITEM_MISSING);
     pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, CHUNK_STORED_MAX);
     p->size = 0;
+    p->k = 0;
     p->used = false;
     p->after = (struct version){0}; /* no version is all zeros */
     p->config_index = repair_config_index(p->repair, it->group);
     repair_item_detach(it);
     repair_item_enter(it, ITEM_PULLING);
+    repair_item_set_untried(it, false);
     /* A chunk may be declared lost only if no write of it is in progress. After a failure the pull assumes that, and
      * version_checked withdraws the assumption if a put may still be running. */
     it->settled = it->failures > 0 || it->presence == PRESENCE_LOST;
@@ -366,32 +373,42 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     read_references(p);
 }
 
-static uint32_t count_pulls(const struct repair *r) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
-        if (r->pulls[i].item) {
-            count++;
+/* Returns an idle pull if another may begin, and the number of running ones. Few fetches run at once, so that the
+ * queues of the sources and the links stay short. Many chunks wait for a commit, because each costs several seeks. */
+static struct pull *find_idle_pull(struct repair *r, uint32_t *ret_running) {
+    struct pull *idle = NULL;
+    uint32_t shares = 0;
+    *ret_running = 0;
+    for (struct pull *p = r->pulls; p < r->pulls + REPAIR_PULLS; p++) {
+        if (!p->item) {
+            idle = p;
+            continue;
+        }
+        (*ret_running)++;
+        if (p->size == 0 || p->chunk) {
+            shares += p->k > 0 ? 1 : 2;
         }
     }
-    return count;
+    if (*ret_running >= PULLS_MIN && r->chunks->waiting_bytes >= BUFFERED_MAX) {
+        return NULL;
+    }
+    return shares < FETCH_SHARES ? idle : NULL;
 }
 
 void repair_pull_some(struct repair *r) {
     const struct chunks *c = r->chunks;
-    uint64_t now = clock_now_ms(c->params.clock);
-    for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
-        if (r->pulls[i].item) {
-            continue;
-        }
-        struct repair_item *it = repair_order_next(r, count_pulls(r));
+    const uint64_t now = clock_now_ms(c->params.clock);
+    uint32_t running;
+    for (struct pull *p = find_idle_pull(r, &running); p; p = find_idle_pull(r, &running)) {
+        struct repair_item *it = repair_order_next(r, running);
         if (!it) {
             return;
         }
-        uint64_t wait_ms = pace_wait_ms(groups_pace(c->params.groups), now, PACE_CHUNKS);
+        const uint64_t wait_ms = pace_wait_ms(groups_pace(c->params.groups), now, PACE_CHUNKS);
         if (wait_ms > 0) {
             timer_start(c->params.timers, &r->pause, now + wait_ms);
             return;
         }
-        pull_begin(&r->pulls[i], it);
+        pull_begin(p, it);
     }
 }

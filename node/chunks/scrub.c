@@ -14,7 +14,8 @@
  *
  * A corrupt chunk is pulled again (repair.c), and a corrupt group state is rebuilt from another node
  * (node/groups/recovery/rebuild.c). No other node has this node's local rows and journal, so their corruption is only
- * reported. The scan cannot see a missing chunk, so each pass also starts an audit of the references.
+ * reported. The scan cannot see a missing chunk, so each pass also starts an audit of the references. That audit
+ * relies on the store's index. If the scan then finds a fault in a file, a second one looks up each chunk in its file.
  */
 #include "node/chunks/scrub_internal.h"
 #include "node/store/store_report.h"
@@ -40,7 +41,7 @@
 #define SCRUB_LATE_MS 50                 /* a timer that fires this late indicates a busy loop */
 #define SCRUB_YIELD 8                    /* then, or while clients wait, the pause is this multiple of the read time */
 #define SCRUB_RATE_MIN (64 * 1024)       /* bytes per second */
-#define SCRUB_RATE_NOW (64 * 1024 * 1024)
+#define SCRUB_RATE_NOW ((uint64_t)4 << 30) /* more than any disk */
 #define SCRUB_CHUNK_PAGES 8 /* per second: higher rates read larger pages, whose chunks are hashed together */
 #define SCRUB_SHORT_ID 8
 #define ROWS_PERMILLE 100   /* of a pass; rows are usually the smaller part */
@@ -60,8 +61,9 @@ struct scrub {
     enum scrub_state state;
     bool settles; /* the pass was begun for corruption found at startup, and save_done must call disk_settle */
     bool saving, save_again;
-    bool requested; /* the pass was requested, so it need not be spread over the period */
-    bool stale;     /* the page being read belongs to an abandoned pass */
+    bool requested;    /* the pass was requested, so it need not be spread over the period */
+    bool stale;        /* the page being read belongs to an abandoned pass */
+    bool doubts_index; /* this pass has started the second audit */
     struct scrub_position place;
     struct chunks_scrub info; /* as reported to callers */
     uint64_t last_began_ms;   /* wall clock */
@@ -69,6 +71,11 @@ struct scrub {
     uint32_t tries, reported; /* reported: finds of the page that have been reported */
     uint32_t chunks_permille; /* a copy, because a disk thread may be changing the page */
     uint64_t undecoded;       /* shards of this pass that could not be compared with their chunk */
+    struct shard_check {
+        struct scrub *scrub;
+        const struct digest *digest;
+    } shard_checks[DIGEST_BATCH];
+    uint32_t decoding; /* those of them that are running */
     struct buf row;
     /* Every pass finds the corruption again that only an operator can repair. To count each case once, `standing`
      * holds the cases that are counted and not yet repaired, and `seen` those that this pass has found. */
@@ -301,9 +308,17 @@ static void pass_begin(struct scrub *s) {
     memset(s->seen, 0, sizeof(s->seen));
     s->tries = 0;
     s->undecoded = 0;
-    repair_audit(s->chunks);
+    s->doubts_index = false;
+    repair_audit(s->chunks, !s->settles);
     sweep_later(s->chunks);
     save(s);
+}
+
+static void doubt_index(struct scrub *s) {
+    if (s->place.stage == SCRUB_CHUNKS && !s->doubts_index) {
+        s->doubts_index = true;
+        repair_audit(s->chunks, false);
+    }
 }
 
 static void pass_end(struct scrub *s) {
@@ -343,6 +358,7 @@ static void page_failed(struct scrub *s, int status) {
         return;
     }
     s->info.found++;
+    doubt_index(s);
     report_standing(
         s, s->place.stage == SCRUB_CHUNKS ? CORRUPTION_CHUNK : CORRUPTION_STATE,
         "cannot read the rest of table '%s', so it was not scrubbed: %s; while the other nodes are healthy, "
@@ -376,6 +392,9 @@ static void report_page_and_advance(struct scrub *s) {
         s->reported++;
     }
 
+    if (p->find_count > 0 || p->contradicts_index) {
+        doubt_index(s);
+    }
     s->info.rows += p->rows;
     s->info.chunks += p->chunks;
     s->chunks->params.metrics->scrubbed_rows += p->rows;
@@ -394,19 +413,9 @@ static void report_page_and_advance(struct scrub *s) {
     pause_after_page(s);
 }
 
-static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size);
-
-/* Verifies the page's shards one at a time; shard_decoded calls this again. Ends the page after the last one. */
-static void decode_shards(struct scrub *s) {
-    struct scrub_page *p = &s->page;
-    for (; p->shard_count > 0 && !s->stale; p->shard_count--) {
-        const struct digest *d = &p->shards[p->shard_count - 1];
-        struct groups_info info;
-        groups_info(s->chunks->params.groups, chunks_group_of(s->chunks, d), &info);
-        if (info.here) { /* otherwise the sweep will delete the shard */
-            (void)fetch_begin(s->chunks, d, FETCH_SCRUB, shard_decoded, s);
-            return;
-        }
+static void end_page_if_decoded(struct scrub *s) {
+    if (s->decoding > 0) {
+        return;
     }
     if (s->stale) {
         s->stale = false;
@@ -417,17 +426,33 @@ static void decode_shards(struct scrub *s) {
 }
 
 static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size) {
-    struct scrub *s = ctx;
-    CHECK(s->magic == SCRUB_MAGIC && s->state == SCRUB_READING && s->page.shard_count > 0);
-    const struct digest *d = &s->page.shards[--s->page.shard_count];
+    const struct shard_check *check = ctx;
+    struct scrub *s = check->scrub;
+    CHECK(s->magic == SCRUB_MAGIC && s->state == SCRUB_READING && s->decoding > 0);
+    s->decoding--;
     free(stored);
     s->page.bytes += size;
     if (status == ERR_DAMAGED) {
-        scrub_page_add_find(&s->page, (struct slice){d->bytes, sizeof(d->bytes)}, ERR_CORRUPT);
+        scrub_page_add_find(&s->page, (struct slice){check->digest->bytes, DIGEST_SIZE}, ERR_CORRUPT);
     } else if (status && !s->stale) {
         s->undecoded++;
     }
-    decode_shards(s);
+    end_page_if_decoded(s);
+}
+
+/* Verifies the page's shards together, because each waits for the disks of other nodes. */
+static void decode_shards(struct scrub *s) {
+    for (uint32_t i = 0; i < s->page.shard_count && !s->stale; i++) {
+        const struct digest *d = &s->page.shards[i];
+        struct groups_info info;
+        groups_info(s->chunks->params.groups, chunks_group_of(s->chunks, d), &info);
+        if (info.here) { /* otherwise the sweep will delete the shard */
+            s->shard_checks[i] = (struct shard_check){s, d};
+            s->decoding++;
+            (void)fetch_begin(s->chunks, d, FETCH_SCRUB, shard_decoded, &s->shard_checks[i]);
+        }
+    }
+    end_page_if_decoded(s);
 }
 
 static void page_read_done(struct disk_op *op, int status) {

@@ -60,15 +60,24 @@ struct scrub_cursor {
 struct scrub_order {
     struct scrub_cursor cursor;
     struct chunk_file file;
-    struct buf places; /* struct chunk_place: the window, as far as it is listed */
+    struct buf places;   /* struct chunk_place: the window, as far as it is listed */
+    uint64_t warm_bytes; /* of the file, as far as its keys are in memory */
+    bool is_warm;
     bool is_listed;    /* the window is complete, and sorted by offset */
     size_t next;       /* the first place after the cursor */
+    size_t prefetched; /* the first place that has not been requested */
+    uint64_t rows;     /* that the windows of this file have listed */
 };
 
 void scrub_order_resume(struct scrub_order *o, const struct scrub_position *from);
-int scrub_order_list(struct scrub_order *o, struct txn *t, uint32_t rows); /* up to `rows` more chunks of the window */
+/* Lists up to `rows` more chunks of the window. A file of up to `whole_bytes_max` is first read in one piece. */
+int scrub_order_list(struct scrub_order *o, struct txn *t, uint32_t rows, uint64_t whole_bytes_max);
 /* Returns the next chunk of a listed window, or NULL. */
 const struct digest *scrub_order_peek(const struct scrub_order *o);
+/* Requests that chunk and a few later ones, so that the disk works while the scrub verifies. */
+void scrub_order_prefetch(struct scrub_order *o, struct txn *t);
+/* Whether the listed window ends its file, and the listing has missed some of its rows. */
+bool scrub_order_lacks_rows(const struct scrub_order *o, struct txn *t);
 void scrub_order_advance(struct scrub_order *o); /* past that chunk */
 /* These return false if the pass has no further chunks. */
 bool scrub_order_next_window(struct scrub_order *o);
@@ -81,6 +90,7 @@ struct scrub_page {
     struct disk_op op;
     int (*judge)(enum txn_table table, struct slice value); /* see struct chunks_hooks */
     struct scrub_position from, to;                         /* `to` is the last key that was read */
+    bool contradicts_index;                                 /* a file of chunks does */
     bool end;                                               /* the end of the table was reached */
     uint32_t capacity;                                      /* maximum number of rows */
     uint64_t chunk_bytes; /* a page of chunks ends with the one that reaches this size, or with DIGEST_BATCH */

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/chunks/scrub_internal.h"
 
 #define WINDOW_MAX 32768 /* chunks */
+#define PREFETCH_CHUNKS 6
 #define CURSOR_SIZE (sizeof(uint32_t) + sizeof(uint64_t) + 3 * (size_t)DIGEST_SIZE)
 #define PERMILLE 1000
 #define DIGEST_PREFIXES 65536
@@ -59,7 +61,7 @@ static struct scrub_cursor cursor_of(const struct scrub_position *p) {
     return (struct scrub_cursor){.file = get_u32(p->key),
                                  .after = digests[0],
                                  .last = digests[1],
-                                 .read = {get_u64(p->key + sizeof(uint32_t)), digests[2]}};
+                                 .read = {.offset = get_u64(p->key + sizeof(uint32_t)), .digest = digests[2]}};
 }
 
 /* ---- windows ---- */
@@ -68,7 +70,9 @@ void scrub_order_release(struct scrub_order *o) {
     buf_release(&o->places);
     buf_init(&o->places, WINDOW_MAX * sizeof(struct chunk_place));
     o->is_listed = false;
-    o->next = 0;
+    o->next = o->prefetched = 0;
+    o->rows = o->warm_bytes = 0;
+    o->is_warm = false;
 }
 
 static void begin_window(struct scrub_order *o, struct scrub_cursor cursor) {
@@ -107,16 +111,20 @@ static int list_next(struct scrub_order *o, struct txn *t) {
         end_listing(o);
         return 0;
     }
+    o->rows += place.rows;
     buf_append(&o->places, &place, sizeof(place));
     return o->places.error;
 }
 
-int scrub_order_list(struct scrub_order *o, struct txn *t, uint32_t rows) {
+int scrub_order_list(struct scrub_order *o, struct txn *t, uint32_t rows, uint64_t whole_bytes_max) {
     TRY(chunk_file_find(t, o->cursor.file, &o->file));
     if (o->file.number != o->cursor.file) {
         begin_window(o, start_of_file(o->file.number));
     }
-    for (uint32_t i = 0; i < rows && !o->is_listed; i++) {
+    if (!o->is_warm) {
+        o->is_warm = !chunk_file_warm(t, o->cursor.file, whole_bytes_max, &o->warm_bytes);
+    }
+    for (uint32_t i = 0; i < rows && o->is_warm && !o->is_listed; i++) {
         TRY(list_next(o, t));
     }
     return 0;
@@ -138,6 +146,26 @@ const struct digest *scrub_order_peek(const struct scrub_order *o) {
     return o->next < count ? &places[o->next].digest : NULL;
 }
 
+void scrub_order_prefetch(struct scrub_order *o, struct txn *t) {
+    size_t count;
+    const struct chunk_place *places = places_of(o, &count);
+    CHECK(o->is_listed);
+    o->prefetched = MAX(o->prefetched, o->next);
+    while (o->prefetched < MIN(o->next + PREFETCH_CHUNKS, count)) {
+        chunk_prefetch(t, &places[o->prefetched++].digest);
+    }
+}
+
+static bool is_last_window(const struct scrub_order *o) {
+    const struct scrub_cursor whole = start_of_file(o->cursor.file);
+    return digest_equal(&o->cursor.last, &whole.last);
+}
+
+/* A pass that resumes in a later window has not counted the earlier ones. The false alarm only costs time. */
+bool scrub_order_lacks_rows(const struct scrub_order *o, struct txn *t) {
+    return o->is_listed && is_last_window(o) && chunk_file_lacks_rows(t, o->cursor.file, o->rows);
+}
+
 void scrub_order_advance(struct scrub_order *o) {
     size_t count;
     const struct chunk_place *places = places_of(o, &count);
@@ -155,11 +183,13 @@ bool scrub_order_next_file(struct scrub_order *o) {
 
 bool scrub_order_next_window(struct scrub_order *o) {
     struct scrub_cursor next = start_of_file(o->cursor.file);
-    if (digest_equal(&o->cursor.last, &next.last)) {
+    const uint64_t rows = o->rows;
+    if (is_last_window(o)) {
         return scrub_order_next_file(o);
     }
     next.after = o->cursor.last;
     begin_window(o, next);
+    o->rows = rows;
     return true;
 }
 

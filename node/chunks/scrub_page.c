@@ -2,6 +2,7 @@
  * The part of a scrub that runs inside a transaction. Reading verifies, because every row has a checksum and every
  * chunk a digest. A hook also checks the content of each row whose checksum is valid.
  */
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/held.h"
@@ -9,6 +10,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+#define FAST_PAGE_BYTES ((uint64_t)DIGEST_BATCH * CHUNK_PLAIN_MAX)
+#define WHOLE_FILE_MAX ((uint64_t)16 << 20) /* a tenth of a second of a hard disk */
 
 static const struct {
     enum txn_table table;
@@ -144,13 +148,18 @@ static int read_chunks(struct txn *t, struct scrub_page *p) {
     const struct digest *d;
     int rc = 0;
     for (uint32_t i = 0; i < DIGEST_BATCH && (d = scrub_order_peek(&p->order)) != NULL; i++) {
+        if (p->chunk_bytes >= FAST_PAGE_BYTES) {
+            scrub_order_prefetch(&p->order, t);
+        }
         rc = read_chunk(t, p, d, &batch);
         if (rc == ERR_NOMEM) {
             break;
         }
         scrub_order_advance(&p->order);
         if (rc == ERR_NOT_FOUND && chunk_has_pieces(t, d) == ERR_NOT_FOUND) {
-            continue; /* it was deleted after the listing */
+            /* It was deleted after the listing, or its key has rotted, so that no lookup finds it. */
+            p->contradicts_index |= chunk_is_in_file(t, p->order.cursor.file, d);
+            continue;
         }
         p->chunks++;
         if (rc) {
@@ -171,7 +180,8 @@ static int run_chunks(struct txn *t, struct scrub_page *p) {
     if (order->is_listed) {
         TRY(read_chunks(t, p));
     } else {
-        TRY(scrub_order_list(order, t, p->capacity));
+        TRY(scrub_order_list(order, t, p->capacity, MIN(p->chunk_bytes, WHOLE_FILE_MAX)));
+        p->contradicts_index = scrub_order_lacks_rows(order, t);
     }
     if (order->is_listed && !scrub_order_peek(order)) {
         p->end = !scrub_order_next_window(order);
@@ -184,7 +194,7 @@ int scrub_page_run(struct txn *t, struct disk_op *op) {
     struct scrub_page *p = CONTAINER(op, struct scrub_page, op);
     CHECK(p->from.stage < SCRUB_STAGES && p->capacity > 0 && p->capacity <= SCRUB_ROWS);
     p->to = p->from;
-    p->end = false;
+    p->end = p->contradicts_index = false;
     p->rows = p->chunks = p->find_count = p->shard_count = 0;
     p->bytes = 0;
     if (p->from.stage == SCRUB_CHUNKS) {

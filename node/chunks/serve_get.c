@@ -2,14 +2,23 @@
  * to allow the last two, because they exist only after all members support them (I16).
  *
  * The client verifies the digest, so this node verifies its copy only when the client reports a mismatch. A shard with
- * a valid checksum is then compared with the chunk that the other shards decode to. */
+ * a valid checksum is then compared with the chunk that the other shards decode to.
+ *
+ * A new replica leads no group, so it cannot tell that its pulls slow down clients. They therefore wait here for this
+ * node's repair budget. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
+#include "node/base/container.h"
 #include "node/chunks/held.h"
 #include "node/chunks/internal.h"
 
+#define DEFERRED_MS_MAX (CHUNKS_ATTEMPT_MS / 3) /* A request that timed out would be repeated (I14). */
+
 struct chunk_reply {
     struct disk_op op;
+    TAILQ_ENTRY(chunk_reply) link; /* while it is deferred */
+    uint64_t due_ms;               /* likewise */
     struct chunks *chunks;
     struct peers_call *call;
     struct chunk_get_request req;
@@ -90,6 +99,27 @@ static void outgoing_done(struct disk_op *op, int status) {
     free(o);
 }
 
+/* An overdue read is not charged, or the debt would grow without a bound. */
+static void start_deferred(struct timer *t) {
+    struct chunks *c = CONTAINER(t, struct chunks, deferred_gets_timer);
+    struct pace *pace = groups_pace(c->params.groups);
+    const uint64_t now_ms = clock_now_ms(c->params.clock);
+    while (!TAILQ_EMPTY(&c->deferred_gets) && !c->stopped) {
+        struct chunk_reply *o = TAILQ_FIRST(&c->deferred_gets);
+        const uint64_t wait_ms = pace_wait_ms(pace, now_ms, PACE_SUPPLY);
+        if (wait_ms > 0 && now_ms < o->due_ms) {
+            t->fire = start_deferred;
+            timer_start(c->params.timers, t, MIN(now_ms + wait_ms, o->due_ms));
+            return;
+        }
+        if (wait_ms == 0) {
+            pace_spend(pace, now_ms, PACE_SUPPLY, CHUNK_STORED_MAX);
+        }
+        TAILQ_REMOVE(&c->deferred_gets, o, link);
+        disk_read(c->params.disk, DISK_CHUNKS, &o->op);
+    }
+}
+
 void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     struct chunk_reply *o = calloc(1, sizeof(*o));
     int rc = ERR_NOMEM;
@@ -108,5 +138,20 @@ void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *b
     o->op.done = outgoing_done;
     o->chunks = c;
     o->call = call;
-    disk_read(c->params.disk, DISK_CHUNKS, &o->op);
+    if (!o->req.may_wait) {
+        disk_read(c->params.disk, DISK_CHUNKS, &o->op);
+        return;
+    }
+    o->due_ms = clock_now_ms(c->params.clock) + DEFERRED_MS_MAX;
+    TAILQ_INSERT_TAIL(&c->deferred_gets, o, link);
+    start_deferred(&c->deferred_gets_timer);
+}
+
+void serve_get_release(struct chunks *c) {
+    timer_stop(c->params.timers, &c->deferred_gets_timer);
+    while (!TAILQ_EMPTY(&c->deferred_gets)) {
+        struct chunk_reply *o = TAILQ_FIRST(&c->deferred_gets);
+        TAILQ_REMOVE(&c->deferred_gets, o, link);
+        free(o);
+    }
 }

@@ -30,7 +30,8 @@
 #define ARRIVAL_WAIT_MS 10000 /* timeout for the reference to be applied */
 #define ARRIVAL_WATCH_MS 500  /* extension of that timeout while the disk is the cause */
 #define BATCHED_SIZE_MIN (128 * 1024)
-#define GATHER_SHARE 2 /* of the duration of the last batch, so that a fast disk hardly waits */
+#define BATCH_BYTES_MAX (19 << 20) /* A commit holds 20 MiB, and the rest of a larger batch would take another. */
+#define GATHER_SHARE 2             /* of the duration of the last batch, so that a fast disk hardly waits */
 #define GATHER_MS_MAX 60
 
 /*
@@ -241,6 +242,9 @@ static void batch_due(struct timer *t) {
     while (!c->stopped && (a = next_gathered(c, &version)) != NULL) {
         version = a->version;
         arrival_write(a);
+        if (c->batch.writing > 0 && c->writing_bytes >= BATCH_BYTES_MAX) {
+            break;
+        }
     }
     timer_stop(c->params.timers, t); /* The callback of a refused chunk may have started it. */
     c->batch.count = c->batch.writing;

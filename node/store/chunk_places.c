@@ -117,10 +117,30 @@ int chunk_file_find(struct txn *txn, uint32_t number_max, struct chunk_file *out
     return rc;
 }
 
+/* The listing that follows reports any error. */
+bool chunk_file_warm(struct txn *txn, uint32_t file, uint64_t whole_bytes_max, uint64_t *at_bytes) {
+    struct span_visit visit;
+    if (!txn->span) {
+        return false;
+    }
+    struct span_store *s = span_txn_leave(txn->span);
+    if (span_visit_begin(s, file, false, &visit) != 0) {
+        return false;
+    }
+    const bool has_more = store_lmdb_read_leaves(visit.txn, TABLE_CHUNKS, whole_bytes_max, at_bytes);
+    span_visit_end(s, &visit);
+    return has_more;
+}
+
+static void describe_place(struct txn *file, struct chunk_place *place) {
+    place->offset = store_lmdb_offset(file, TABLE_CHUNKS, (struct slice){place->digest.bytes, DIGEST_SIZE});
+    (void)span_count_chunk_rows(file, &place->digest, &place->rows); /* The next listing meets the same error. */
+}
+
 int chunk_next_in_file(struct txn *txn, uint32_t file, const struct digest *after, struct chunk_place *out) {
     struct digest from = *after;
     struct span_visit visit;
-    out->offset = 0;
+    out->offset = out->rows = 0;
     if (!txn->span) {
         return chunk_next(txn, after, &out->digest);
     }
@@ -131,8 +151,21 @@ int chunk_next_in_file(struct txn *txn, uint32_t file, const struct digest *afte
     TRY(span_visit_begin(s, file, false, &visit));
     const int rc = span_first_chunk(s, &visit, &from, &out->digest);
     if (rc == 0) {
-        out->offset = store_lmdb_offset(visit.txn, TABLE_CHUNKS, (struct slice){out->digest.bytes, DIGEST_SIZE});
+        describe_place(visit.txn, out);
     }
     span_visit_end(s, &visit);
     return rc;
+}
+
+bool chunk_is_in_file(struct txn *txn, uint32_t file, const struct digest *digest) {
+    return txn->span && !file_lacks(span_txn_leave(txn->span), file, digest);
+}
+
+/* An indexed file only loses rows, so a deletion during the listing cannot make it look incomplete. */
+bool chunk_file_lacks_rows(struct txn *txn, uint32_t file, uint64_t found_rows) {
+    struct span_outline outline;
+    if (!txn->span || span_file_outline(span_txn_leave(txn->span), file, &outline) != 0) {
+        return false;
+    }
+    return found_rows < outline.rows;
 }

@@ -277,6 +277,13 @@ int chunk_shard_head(struct txn *txn, const struct digest *digest, uint8_t out[C
     return 0;
 }
 
+void chunk_prefetch(struct txn *txn, const struct digest *digest) {
+    struct held_copy c = {.txn = txn, .digest = digest};
+    if (chunk_form_of(txn, digest, &c.form) == 0) {
+        prefetch(&c, 0, CHUNK_STORED_MAX);
+    }
+}
+
 int chunk_read(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
                size_t *ret_size) {
     struct held_copy c;

@@ -55,6 +55,8 @@ int chunk_held_size(struct txn *txn, const struct digest *digest, enum chunk_for
 /* Reads only the header of a shard, and the size of the whole shard. ERR_NOT_FOUND also for a full copy; ERR_CORRUPT.
  */
 int chunk_shard_head(struct txn *txn, const struct digest *digest, uint8_t out[CHUNK_SHARD_HEAD], size_t *ret_size);
+/* Starts reading the chunk into the page cache, without waiting for its content. */
+void chunk_prefetch(struct txn *txn, const struct digest *digest);
 /* Copies the bytes as they are held. ERR_NOT_FOUND, ERR_CORRUPT, ERR_TOO_LARGE. */
 int chunk_read(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
                size_t *ret_size);

@@ -8,7 +8,11 @@
 #include "node/store/store_lmdb_internal.h"
 
 #define LEAVES_AHEAD 16
-#define ROWS_PER_PREFETCH 32 /* fewer rows are not a scan */
+#define STRETCH_BYTES ((uint64_t)64 << 20) /* A seek within it is short. */
+#define ADVICE_BYTES ((size_t)1 << 20)     /* The kernel may ignore the rest of a larger request. */
+#define STRETCH_DEPTH_MAX 4                /* A file of chunks has no deeper tree. */
+#define STRETCH_PAGES_MAX 65536            /* of a walk, which a corrupt tree might repeat */
+#define ROWS_PER_PREFETCH 32               /* fewer rows are not a scan */
 
 struct mapped_pages {
     const uint8_t *base;
@@ -73,18 +77,21 @@ static bool read_tree_head(MDB_txn *txn, const char *table, struct tree_head *ou
     return true;
 }
 
-void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key, uint64_t rows) {
-    struct tree_head tree;
+static bool find_tree(const struct map_read *read, MDB_txn *txn, const char *table, struct mapped_pages *ret_pages,
+                      struct tree_head *ret_tree) {
     MDB_envinfo info;
     MDB_stat stat;
-    if (rows % ROWS_PER_PREFETCH != 0) {
-        return;
-    }
     if (!read->base || mdb_env_info(read->env, &info) != 0 || mdb_env_stat(read->env, &stat) != 0) {
-        return;
+        return false;
     }
-    const struct mapped_pages pages = {read->base, stat.ms_psize, info.me_last_pgno};
-    if (!read_tree_head(txn, table, &tree) || tree.root > pages.last) {
+    *ret_pages = (struct mapped_pages){read->base, stat.ms_psize, info.me_last_pgno};
+    return read_tree_head(txn, table, ret_tree) && ret_tree->root <= ret_pages->last;
+}
+
+void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table, struct slice key, uint64_t rows) {
+    struct tree_head tree;
+    struct mapped_pages pages;
+    if (rows % ROWS_PER_PREFETCH != 0 || !find_tree(read, txn, table, &pages, &tree)) {
         return;
     }
 
@@ -108,4 +115,57 @@ void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table,
         }
         map_prefetch(read, bytes, pages.page_size);
     }
+}
+
+/* ---- in the order of the file ---- */
+
+struct stretch {
+    const struct map_read *read;
+    struct mapped_pages pages;
+    uint64_t start_bytes;
+    uint32_t visited;
+    const uint8_t *last_leaf; /* the requested one with the highest address, or NULL */
+};
+
+static void request_leaves(struct stretch *s, uint64_t page, unsigned depth) {
+    const uint64_t at = page * s->pages.page_size;
+    struct branch_child child;
+    s->visited++;
+    if (depth == 1 && at >= s->start_bytes && at < s->start_bytes + STRETCH_BYTES) {
+        map_prefetch(s->read, s->pages.base + at, s->pages.page_size);
+        if (!s->last_leaf || s->pages.base + at > s->last_leaf) {
+            s->last_leaf = s->pages.base + at;
+        }
+    }
+    for (size_t i = 0; depth > 1 && s->visited < STRETCH_PAGES_MAX && read_child(&s->pages, page, i, &child); i++) {
+        request_leaves(s, child.page, depth - 1);
+    }
+}
+
+static void request_file(const struct map_read *read, uint64_t size) {
+    for (uint64_t at = 0; at < size; at += ADVICE_BYTES) {
+        map_prefetch(read, read->base + at, MIN(ADVICE_BYTES, size - at));
+    }
+}
+
+bool leaf_read_stretch(const struct map_read *read, MDB_txn *txn, const char *table, uint64_t whole_bytes_max,
+                       uint64_t *at_bytes) {
+    struct stretch s = {.read = read, .start_bytes = *at_bytes};
+    struct tree_head tree;
+    if (!find_tree(read, txn, table, &s.pages, &tree) || tree.depth > STRETCH_DEPTH_MAX) {
+        return false;
+    }
+    const uint64_t size = (s.pages.last + 1) * s.pages.page_size;
+    if (size <= whole_bytes_max) {
+        request_file(read, size);
+        return false;
+    }
+    request_leaves(&s, tree.root, tree.depth);
+    if (s.last_leaf) { /* The wait keeps the disk's queue short. */
+        uint8_t byte;
+        const uint8_t *copy;
+        (void)map_read_into(read, s.last_leaf, sizeof(byte), &byte, &copy);
+    }
+    *at_bytes += STRETCH_BYTES;
+    return *at_bytes < size;
 }

@@ -85,7 +85,7 @@ int span_index_seek(struct span_store *s, const struct span_entry *from, struct 
 
 /* ---- summaries ---- */
 
-static int count_chunk_rows(struct txn *file, const struct digest *digest, uint16_t *ret_rows) {
+int span_count_chunk_rows(struct txn *file, const struct digest *digest, uint16_t *ret_rows) {
     struct slice key = {digest->bytes, DIGEST_SIZE};
     for (*ret_rows = 0; *ret_rows < UINT16_MAX; (*ret_rows)++) {
         const int rc = txn_next(file, TABLE_CHUNKS, key, &key, NULL);
@@ -104,7 +104,7 @@ static int summarize(struct txn *file, const struct digest *digest, uint8_t out[
     enum chunk_form form;
     uint16_t rows;
     size_t size;
-    TRY(count_chunk_rows(file, digest, &rows));
+    TRY(span_count_chunk_rows(file, digest, &rows));
     put_u16(out, rows);
     *ret_size = SUMMARY_FORM_AT;
     if (chunk_form_of(file, digest, &form) != 0) {

@@ -198,6 +198,8 @@ struct span_tally {
     uint64_t commit_id; /* of the file, when all its chunks had summaries; 0: some may have none */
 };
 int span_index_tally(struct span_store *s, uint32_t number, struct span_tally *out); /* any thread */
+/* Any thread. The rows of a chunk in a transaction on its file; after an error, those before it. */
+int span_count_chunk_rows(struct txn *file, const struct digest *digest, uint16_t *ret_rows);
 
 /* ---- span_target.c ---- */
 

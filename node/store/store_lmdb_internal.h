@@ -86,6 +86,8 @@ int store_lmdb_count_rows(struct txn *base, enum txn_table table, uint64_t *ret_
 uint64_t store_lmdb_commit_id(struct txn *base); /* of a reader's snapshot; it rises with each commit of the file */
 /* The file offset of the first large value among the rows that start with `prefix`, or 0. It reads no value. */
 uint64_t store_lmdb_offset(struct txn *base, enum txn_table table, struct slice prefix);
+/* See leaf_read_stretch(). */
+bool store_lmdb_read_leaves(struct txn *base, enum txn_table table, uint64_t whole_bytes_max, uint64_t *at_bytes);
 
 /* ---- writes that return LMDB's error codes ---- */
 

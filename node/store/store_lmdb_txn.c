@@ -307,6 +307,12 @@ uint64_t store_lmdb_offset(struct txn *base, enum txn_table table, struct slice 
     return 0;
 }
 
+bool store_lmdb_read_leaves(struct txn *base, enum txn_table table, uint64_t whole_bytes_max, uint64_t *at_bytes) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    CHECK(!base->write);
+    return leaf_read_stretch(&t->read, t->txn, txn_table_name(table), whole_bytes_max, at_bytes);
+}
+
 /* Cursors of a write transaction must be closed before it ends, those of a read transaction by their owner. */
 static void close_cursors(struct lmdb_txn *t) {
     for (size_t i = 0; i < TABLE_COUNT; i++) {

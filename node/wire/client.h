@@ -205,7 +205,10 @@
     X(SPACE_COMPACT, RESULT, "drops the changes up to a revision", FIELDS(space_compact))                              \
     X(ABANDON, TEXT, "gives up members, and rescues the groups that they leave without a quorum", FIELDS(abandon))     \
     X(CHUNK_RETURN, RESULT, "supplies a lost chunk; DATA holds the chunk, or `shards` of its shards",                  \
-      FIELDS(chunk_return))
+      FIELDS(chunk_return))                                                                                            \
+    X(PRIORITY, PRIORITY_REPLY, "the node's work that goes first; 0: unchanged, 1: clients, 2: background",            \
+      FIELDS(priority))                                                                                                \
+    X(PRIORITY_REPLY, NOTHING, "", FIELDS(priority))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -216,6 +219,8 @@ enum client_kind {
 };
 
 enum client_condition { CLIENT_ANY, CLIENT_ABSENT, CLIENT_MATCH };
+
+enum client_priority { CLIENT_PRIORITY_SAME, CLIENT_PRIORITY_CLIENTS, CLIENT_PRIORITY_BACKGROUND, CLIENT_PRIORITIES };
 
 enum client_removal {
     CLIENT_RM_KEPT,    /* keep the old version as the bucket's settings specify */
@@ -452,6 +457,7 @@ struct client_message {
         struct client_bandwidth {
             uint64_t upload, background;
         } bandwidth;
+        enum client_priority priority;
         struct {
             struct space_text name;
             struct space_keys keys;  /* KEYS, WATCH, SPACE_CHANGES */

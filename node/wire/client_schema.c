@@ -371,6 +371,7 @@ static const struct schema ticket_schema = {SCHEMA(struct client_ticket, ticket_
 
 static const struct field bandwidth_fields[] = {F_UINT(message, u.bandwidth.upload),
                                                 F_UINT(message, u.bandwidth.background)};
+static const struct field priority_fields[] = {F_RANGE(message, u.priority, 0, CLIENT_PRIORITIES - 1)};
 static const struct field scrub_fields[] = {F_BOOL(message, u.scrub.now), F_UINT(message, u.scrub.rate_bytes)};
 
 static const struct field peers_fields[] = {F_UINT(message, u.peers.after)};

@@ -196,8 +196,9 @@ static const struct field chunk_stored_fields[] = {F_BOOL(struct chunk_stored, b
 const struct schema chunk_stored_schema = {SCHEMA(struct chunk_stored, chunk_stored_fields)};
 
 static const struct field chunk_get_fields[] = {F_FIXED(struct chunk_get_request, digest),
-                                                F_BOOL(struct chunk_get_request, doubt)};
-const struct schema chunk_get_schema = {SCHEMA(struct chunk_get_request, chunk_get_fields)};
+                                                F_BOOL(struct chunk_get_request, doubt),
+                                                F_BOOL(struct chunk_get_request, may_wait)};
+const struct schema chunk_get_schema = {SCHEMA(struct chunk_get_request, chunk_get_fields), .later = 1};
 
 /* ---- members ---------------------------------------------------------------------------------------------------- */
 

@@ -73,6 +73,7 @@
     X(LINEAGE, 12, "checking the restarts that a peer has missed")         \
     X(DISTANCES, 12, "keeping leaders off far nodes")                      \
     X(SLOW_DISKS, 12, "passing over slow disks")                           \
+    X(PACED_SOURCES, 12, "pacing a rebuild at its sources")                \
     X(PLACES, 12, "taking over the place of a lost node")                  \
     X(CHUNK_SUMMARIES, 12, "checking chunks in their index")               \
     X(GUARDS, 12, "checking a put at its leader")                          \

@@ -5,6 +5,7 @@
 
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/copies.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/world/stores.h"
 
@@ -256,13 +257,15 @@ static struct chunks_scrub scrub_of(struct sim_fixture *d, uint32_t node) {
     return scrub;
 }
 
-/* The count begins after the pass's audit, which looks into the files. A crash in the middle must skip no chunk. */
+/* The pass's audit and its scan each open a file once. A crash in the middle must skip no chunk. */
 void scenario_idle_scrub(struct script *s) {
     uint32_t node;
     struct sim_fixture *d = with_chunk_files(s, &node);
     const struct client_message now = {.kind = CLIENT_SCRUB, .u.scrub = {.now = true, .rate_bytes = SCRUB_RATE}};
+    const uint64_t before_audit = count_opens(d, node);
     (void)fixture_exchange(d, node, &now);
     fixture_run_for(d, AUDIT_MS);
+    expect_few_opens(d, node, before_audit, "the audit of a scrub");
     const uint64_t before = count_opens(d, node);
     script_require(s, scrub_of(d, node).chunks < SPREAD_FILES / 10, "the pass has hardly begun");
     for (uint32_t permille = 0, ms = 0; scrub_of(d, node).running && ms < QUIET_MS; ms += AUDIT_MS) {
@@ -282,4 +285,28 @@ void scenario_idle_scrub(struct script *s) {
     const struct chunks_scrub resumed = scrub_of(d, node);
     script_expect(s, !resumed.running && resumed.last_chunks == SPREAD_FILES, "a resumed pass skips or repeats chunks");
     fixture_end(d);
+}
+
+/* The scan meets the chunk under a wrong digest, which nothing references. That row stays, so the final checks would
+ * fail. */
+void scenario_idle_scrub_hidden(struct script *s) {
+    uint32_t node;
+    struct sim_fixture *d = with_chunk_files(s, &node);
+    struct digest chunk;
+    bool is_hidden = false;
+    for (uint32_t byte = 0; byte < UINT8_MAX && !is_hidden && !s->failed; byte++) {
+        if (copies_find_expendable(&d->stage.swarm, node, &(const struct digest){{(uint8_t)byte}}, &chunk)) {
+            is_hidden = sim_hide_chunk(fixture_host(d, node), &chunk);
+        }
+    }
+    script_require(s, is_hidden, "the key of a chunk rots");
+    if (!s->failed) {
+        swarm_note_corrupt(&d->stage.swarm, node, &chunk);
+        const uint64_t before = node_metrics(swarm_node(&d->stage.swarm, node)->node)->chunks_repaired;
+        (void)fixture_exchange(d, node, &(const struct client_message){.kind = CLIENT_SCRUB, .u.scrub.now = true});
+        fixture_run_for(d, MINUTE_MS);
+        script_expect(s, node_metrics(swarm_node(&d->stage.swarm, node)->node)->chunks_repaired == before + 1,
+                      "a scrub does not bring back a chunk that its file has lost");
+    }
+    fixture_abandon(d);
 }

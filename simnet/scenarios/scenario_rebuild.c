@@ -1,4 +1,5 @@
-/* Scenarios about the rebuild of a lost node's replicas: its space, its order, its progress and its destination. */
+/* Scenarios about the rebuild of a lost node's replicas: its space, its order, its speed, its progress and its
+ * destination. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/world/driver.h"
+#include "simnet/world/stores.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define RESERVE (256 * MIB) /* of a disk of the fixture */
@@ -162,10 +164,35 @@ static bool all_arrived(const void *ctx) {
     return count_awaited(ctx) == 0;
 }
 
+/* Each file has one chunk, of one row, and its own content. */
+static void expect_all_chunks(struct sim_fixture *d, uint32_t host) {
+    const size_t chunks = fixture_rows(d, host, DISK_CHUNKS, TABLE_CHUNKS);
+    const size_t references = fixture_rows(d, host, DISK_META, TABLE_REFS);
+    script_expect(d->script, chunks == references, "a new node votes with %zu of %zu chunks", chunks, references);
+}
+
+static void note_placed(struct sim_fixture *d, struct arrivals *a) {
+    for (uint32_t group = 1; group < group_count(d) && !d->script->failed; group++) {
+        a->is_awaited[group] = groups_places(node_groups(node_of(d, 1)), group, number_of(d, a->host));
+    }
+}
+
+static void await_all_chunks(struct sim_fixture *d, uint32_t host) {
+    struct arrivals arrivals = {d, host, {false}};
+    note_placed(d, &arrivals);
+    script_require(d->script, count_awaited(&arrivals) > 0, "the new node is still filling");
+    script_expect(d->script, fixture_run_until(d, LONG_MS, all_arrived, &arrivals), "the new node does not fill");
+    expect_all_chunks(d, host);
+}
+
 /* A node fails while a new one fills. The arcs that have lost a copy must overtake those that only move. */
 static void check_order(struct script *s, uint32_t repair_items) {
-    const struct fixture_options options = {
-        .nodes = 7, .founders = 6, .bits = 6, .out_after_ms = NEVER_OUT_MS, .repair_items = repair_items};
+    const struct fixture_options options = {.nodes = 7,
+                                            .founders = 6,
+                                            .bits = 6,
+                                            .out_after_ms = NEVER_OUT_MS,
+                                            .repair_items = repair_items,
+                                            .unique = true};
     const uint32_t lost = 6, newcomer = 7;
     struct sim_fixture *d = sim_fixture_new(s, &options);
     struct arrivals urgent = {d, newcomer, {false}}, others = urgent;
@@ -189,6 +216,8 @@ static void check_order(struct script *s, uint32_t repair_items) {
                   "%" PRIu32 " of %" PRIu32 " arcs with three copies arrive before the last with two", overtaking,
                   moving);
     limit_repair(d, newcomer, 0);
+    script_expect(s, fixture_run_until(d, LONG_MS, all_arrived, &others), "the other arcs do not arrive");
+    expect_all_chunks(d, newcomer);
     fixture_end(d);
 }
 
@@ -201,13 +230,107 @@ void scenario_rebuild_order_audits(struct script *s) {
     check_order(s, 8);
 }
 
-/* ---- a replacement ----------------------------------------------------------------------------------------------- */
-
-static void note_placed(struct sim_fixture *d, struct arrivals *a) {
-    for (uint32_t group = 1; group < group_count(d) && !d->script->failed; group++) {
-        a->is_awaited[group] = groups_places(node_groups(node_of(d, 1)), group, number_of(d, a->host));
-    }
+/* A window holds eight references of a group, which has about twenty-five. */
+void scenario_rebuild_windows(struct script *s) {
+    const struct fixture_options options = {.nodes = 4, .founders = 3, .bits = 2, .repair_items = 4, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    put_files(d, "file", 100, CHUNKY);
+    join_slowly(d, 4, 4 * CHUNKY);
+    fixture_run_for(d, 2000);
+    await_all_chunks(d, 4);
+    limit_repair(d, 4, 0);
+    fixture_end(d);
 }
+
+/* ---- speed ------------------------------------------------------------------------------------------------------- */
+
+#define FOUNDERS 3
+#define SEQUENCE_FILES 450
+#define YIELD_FILES 120
+#define LOAD_STEP_MS 10
+
+static uint64_t count_source_opens(struct sim_fixture *d) {
+    uint64_t opens = 0;
+    for (uint32_t host = 1; host <= FOUNDERS && !d->script->failed; host++) {
+        opens += sim_chunk_file_counts(fixture_host(d, host)).opens;
+    }
+    return opens;
+}
+
+/* The sources have about 150 files together, and each keeps eight open. */
+void scenario_rebuild_sequence(struct script *s) {
+    const struct fixture_options options = {.nodes = 4, .founders = FOUNDERS, .lmdb = true, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    put_files(d, "file", SEQUENCE_FILES, CHUNKY);
+    fixture_run_for(d, SOON_MS);
+    const uint64_t before = count_source_opens(d);
+    join_slowly(d, 4, 20 * CHUNKY);
+    script_expect(s, fixture_replicas(d, 1, 4) == 0, "the replica count cannot be raised");
+    for (uint32_t ms = 0; ms < LONG_MS && metrics_of(d, 4).chunks_repaired < SEQUENCE_FILES * 9 / 10; ms += 100) {
+        fixture_run_for(d, 100);
+    }
+    const uint64_t opens = count_source_opens(d) - before, chunks = metrics_of(d, 4).chunks_repaired;
+    script_log(s, "%" PRIu64 " chunks open %" PRIu64 " files", chunks, opens);
+    script_require(s, chunks >= SEQUENCE_FILES * 9 / 10, "the new node gets the arc");
+    script_expect(s, opens < chunks / 2, "the sources open a file for most chunks");
+    limit_repair(d, 4, 0);
+    fixture_end(d);
+}
+
+static void load_committed(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
+    (void)ctx;
+    (void)status;
+    (void)config;
+    (void)result;
+}
+
+/* The confirmation of a reference that does not exist is a proposal like any other, and changes nothing. */
+static void propose(struct sim_fixture *d, uint32_t number) {
+    struct chunk_ref chunk = {.digest = {{(uint8_t)(number * 37)}}, .size = CHUNKY};
+    const struct command command = {.kind = COMMAND_REF_CONFIRM,
+                                    .u.refs = {.version = {{1}}, .chunks = &chunk, .chunk_count = 1}};
+    struct node *node = node_of(d, 1);
+    groups_command(node_groups(node), chunks_group_of(node_chunks(node), &chunk.digest), &command, SOON_MS,
+                   load_committed, NULL);
+}
+
+/* Returns the time in which a new node fetches its first sixty chunks, beside a proposal in every `every_ms`. */
+static uint32_t time_filling(struct script *s, uint32_t every_ms, enum client_priority priority) {
+    const struct fixture_options options = {.nodes = 4, .founders = FOUNDERS, .bits = 3, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    uint32_t filling_ms = 0;
+    put_files(d, "file", YIELD_FILES, CHUNKY);
+    fixture_run_for(d, SOON_MS);
+    join_slowly(d, 4, 1);
+    (void)fixture_exchange(d, 4, &(const struct client_message){.kind = CLIENT_PRIORITY, .u.priority = priority});
+    for (uint32_t ms = 0; ms < LONG_MS && metrics_of(d, 4).chunks_repaired < YIELD_FILES / 2 && !s->failed;
+         ms += LOAD_STEP_MS) {
+        if (ms % every_ms == 0) {
+            propose(d, ms / every_ms);
+        }
+        if (ms == OUT_MS) { /* All replicas have arrived, and the sources know their load. */
+            limit_repair(d, 4, 0);
+        }
+        if (metrics_of(d, 4).chunks_repaired > YIELD_FILES / 10) {
+            filling_ms += LOAD_STEP_MS;
+        }
+        fixture_run_for(d, LOAD_STEP_MS);
+    }
+    script_log(s, "filling takes %" PRIu32 " ms", filling_ms);
+    fixture_end(d);
+    return filling_ms;
+}
+
+void scenario_rebuild_yields(struct script *s) {
+    const uint32_t loaded_ms = time_filling(s, LOAD_STEP_MS, CLIENT_PRIORITY_CLIENTS);
+    script_expect(s, time_filling(s, 200, CLIENT_PRIORITY_CLIENTS) < loaded_ms / 2,
+                  "a rebuild is not faster beside light use than under load");
+    script_expect(s, time_filling(s, LOAD_STEP_MS, CLIENT_PRIORITY_BACKGROUND) < loaded_ms / 2,
+                  "its priority does not speed up a rebuild");
+}
+
+/* ---- a replacement ----------------------------------------------------------------------------------------------- */
 
 /* A disk is replaced after its node was marked out. In the end the old node returns too. */
 void scenario_rebuild_replacement(struct script *s) {
@@ -237,5 +360,41 @@ void scenario_rebuild_replacement(struct script *s) {
                   "the remaining time is off by more than a factor of two");
     script_expect(s, metrics_of(d, heir).repair_left_bytes == 0, "bytes are left after the rebuild");
     limit_repair(d, heir, 0);
+    fixture_end(d);
+}
+
+static uint64_t count_repaired(struct sim_fixture *d) {
+    uint64_t count = 0;
+    for (uint32_t host = 1; host <= FOUNDERS; host++) {
+        count += metrics_of(d, host).chunks_repaired;
+    }
+    return count;
+}
+
+void scenario_rebuild_superseded(struct script *s) {
+    const struct fixture_options options = {.nodes = 5, .founders = 4, .bits = 3, .unique = true};
+    const uint32_t lost = 4, heir = 5;
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    put_files(d, "file", 200, CHUNKY);
+    for (uint32_t host = 1; host <= FOUNDERS; host++) {
+        limit_repair(d, host, CHUNKY);
+    }
+    const uint32_t lost_number = number_of(d, lost);
+    fixture_crash(d, lost, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, lost_number, false) == 0, "the lost node cannot be removed");
+    fixture_run_for(d, 5000);
+    join_slowly(d, heir, CHUNKY);
+    fixture_run_for(d, 5000);
+
+    const uint64_t before = count_repaired(d);
+    script_require(s, before > 0 && before < 75, "the survivors have begun to rebuild");
+    fixture_run_for(d, 10000);
+    script_expect(s, count_repaired(d) == before, "the survivors fetch arcs that the replacement has taken over");
+    for (uint32_t host = 1; host <= heir; host++) {
+        if (host != lost) {
+            limit_repair(d, host, 0);
+        }
+    }
     fixture_end(d);
 }

@@ -145,6 +145,10 @@
     X(rebuild_space, "rebuild-space", "the rebuild of a lost host leaves space for writes, and status warns first")    \
     X(rebuild_order, "rebuild-order", "arcs that have lost a copy overtake those that only move")                      \
     X(rebuild_order_audits, "rebuild-order-audits", "the same if repair can track few of the missing chunks")          \
+    X(rebuild_windows, "rebuild-windows", "I6, a new replica votes only after the last window of its audit")           \
+    X(rebuild_sequence, "rebuild-sequence", "the sources of a rebuild read their files in order")                      \
+    X(rebuild_yields, "rebuild-yields", "a rebuild slows down for real load, unless the operator gives it priority")   \
+    X(rebuild_superseded, "rebuild-superseded", "the survivors stop their rebuild when a replacement joins")           \
     X(rebuild_replacement, "rebuild-replacement", "a new disk gets the arcs of the old one, in the time shown")        \
     X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \
     X(learner_dropped, "learner-dropped", "a learner is removed before its log includes it")                           \
@@ -564,6 +568,7 @@
     X(idle_orphan, "idle-orphan", "I19, a resting leader reads no tree, and deletes an orphan at its deadline")        \
     X(idle_start, "idle-start", "I19, a start opens no file for each chunk")                                           \
     X(idle_deletions, "idle-deletions", "I19, the deletions in one file of chunks share its syncs")                    \
+    X(idle_scrub_hidden, "idle-scrub-hidden", "I8, a scrub finds a chunk that only the index still has")               \
     X(idle_scrub, "idle-scrub", "I19, a scrub reads the chunks file by file, also after a crash")                      \
     X(coded_late_swap, "coded-late-swap", "a copy that could become a shard after another voter has lost its disk")    \
     X(coded_wrong_shard, "coded-wrong-shard", "a peer's shard with a valid checksum, for a node with an intact one")   \

@@ -139,14 +139,22 @@ static size_t replace_in(const char *path, struct slice old, const uint8_t *repl
     return count;
 }
 
-void lmdb_file_replace(struct lmdb_file *f, struct slice old, const uint8_t *replacement) {
-    glob_t found = find_files(f, DATA_FILES);
+static size_t replace_in_files(struct lmdb_file *f, const char *pattern, struct slice old, const uint8_t *replacement) {
+    glob_t found = find_files(f, pattern);
     size_t count = 0;
     for (size_t i = 0; i < found.gl_pathc; i++) {
         count += replace_in(found.gl_pathv[i], old, replacement);
     }
     globfree(&found);
-    CHECK(count > 0);
+    return count;
+}
+
+void lmdb_file_replace(struct lmdb_file *f, struct slice old, const uint8_t *replacement) {
+    CHECK(replace_in_files(f, DATA_FILES, old, replacement) > 0);
+}
+
+bool lmdb_file_replace_numbered(struct lmdb_file *f, struct slice old, const uint8_t *replacement) {
+    return replace_in_files(f, "[1-9]*/" STORE_DATA_NAME, old, replacement) > 0;
 }
 
 /* The files are numbered from 1, so each gap was a file. */

@@ -21,6 +21,8 @@ void lmdb_file_reopen(struct lmdb_file *f); /* Changes f->store. */
 void lmdb_file_close(struct lmdb_file *f);
 /* Overwrites every occurrence of `old` in the files with as many bytes of `replacement`. There must be one. */
 void lmdb_file_replace(struct lmdb_file *f, struct slice old, const uint8_t *replacement);
+/* The same, but spares the home file and the index of chunks. Returns false if no other file has the bytes. */
+bool lmdb_file_replace_numbered(struct lmdb_file *f, struct slice old, const uint8_t *replacement);
 /* The number of chunk files that compaction has deleted. */
 uint32_t lmdb_file_count_deleted(const struct lmdb_file *f);
 /*

@@ -187,6 +187,12 @@ struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env) 
     return h->work[env];
 }
 
+bool sim_hide_chunk(struct sim_host *h, const struct digest *digest) {
+    struct digest flipped = *digest;
+    flipped.bytes[DIGEST_SIZE - 1] ^= 1;
+    return lmdb_file_replace_numbered(h->lmdb[DISK_CHUNKS], (struct slice){digest->bytes, DIGEST_SIZE}, flipped.bytes);
+}
+
 struct span_counts sim_chunk_file_counts(const struct sim_host *h) {
     CHECK(sim_stores_has_span(h, DISK_CHUNKS));
     return store_span_counts(h->stores[DISK_CHUNKS]);

@@ -27,5 +27,8 @@ struct sim_disk_work {
 struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env);
 /* The work on the host's files of chunks since its last crash. It needs sim_use_lmdb. */
 struct span_counts sim_chunk_file_counts(const struct sim_host *h);
+/* Flips a bit in the keys of a chunk, but not in the index. Returns false if no numbered file has it. */
+struct digest;
+bool sim_hide_chunk(struct sim_host *h, const struct digest *digest);
 
 #endif

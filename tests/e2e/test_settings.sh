@@ -80,7 +80,11 @@ refused 2 "with a unit" "a transfer's limit without a unit" shoal 1 get --bwlimi
 refused 1 "at least 64KiB" "a limit that would stall the node" shoal 1 bandwidth --upload 1KiB
 expect 0 "a bandwidth limit" shoal 1 bandwidth --upload 2MiB
 expect 0 "the other limit" shoal 1 bandwidth --background 1MB
+refused 2 "expected clients or background" "an unknown priority" shoal 1 bandwidth --priority high
+[ "$(shoal 1 bandwidth --json | jq -r .priority)" = clients ] || fail "clients do not go first by default"
+expect 0 "a priority" shoal 1 bandwidth --priority background
 stop_node 1
 start 1
-[ "$(shoal 1 bandwidth --json | jq -c .)" = '{"upload":2097152,"background":1000000}' ] || fail "a restart loses the limits"
+[ "$(shoal 1 bandwidth --json | jq -c .)" = '{"upload":2097152,"background":1000000,"priority":"background"}' ] ||
+    fail "a restart loses the limits"
 ok "bandwidth limits survive a restart"

@@ -252,6 +252,7 @@ static bool drop_learner(struct replica *r, const struct raft_config *now, const
         return false;
     }
     note_removed(r, learner);
+    r->move.requested_ms = 0; /* It fetches chunks until its removal arrives, so that must precede the next learner. */
     return true;
 }
 

@@ -39,6 +39,19 @@ static uint64_t rate_of(struct load *l, uint64_t ms, unsigned works) {
     return (l->done[PACE_MOVES] - before) * 1000 / ms;
 }
 
+/* The rate of chunks in the last of ten seconds, beside five proposals a second that each take `took_us`. */
+static uint64_t rate_beside_light_use(struct load *l, uint64_t took_us) {
+    uint64_t before = 0;
+    for (int step = 0; step < 50; step++) {
+        if (step == 45) {
+            before = l->done[PACE_CHUNKS];
+        }
+        pace_proposed(&l->pace, l->now_ms, took_us);
+        run(l, 200, 1u << PACE_CHUNKS);
+    }
+    return l->done[PACE_CHUNKS] - before;
+}
+
 TEST(without_users_there_is_no_limit) {
     struct load l = {.now_ms = 1000};
     (void)state;
@@ -116,8 +129,34 @@ TEST(no_kind_of_work_waits_for_another) {
     }
 }
 
+TEST(light_use_does_not_slow_down_chunks) {
+    struct load l = {.now_ms = 1000, .user_us = QUIET_US};
+    (void)state;
+    run(&l, 3000, 0);
+    l.user_us = 0;
+    assert_true(rate_beside_light_use(&l, 20 * QUIET_US) >= 700 * MIB);
+}
+
+TEST(light_use_that_waits_long_does) {
+    struct load l = {.now_ms = 1000, .user_us = QUIET_US};
+    (void)state;
+    run(&l, 3000, 0);
+    l.user_us = 0;
+    assert_true(rate_beside_light_use(&l, 200 * QUIET_US) <= 2 * MIB);
+}
+
+TEST(with_priority_only_the_limit_applies) {
+    struct load l = {.now_ms = 1000, .user_us = QUIET_US, .us_per_mib_s = 500};
+    (void)state;
+    l.pace.has_priority = true;
+    l.pace.limit.rate = 100 * MIB;
+    run(&l, 3000, 0);
+    run(&l, 10000, 1u << PACE_CHUNKS);
+    assert_in_range(l.done[PACE_CHUNKS], 900 * MIB, 1100 * MIB);
+}
+
 TEST(unused_budget_is_returned) {
-    struct pace p = {0};
+    struct pace p = {.loaded_until_ms = 2000};
     (void)state;
     pace_proposed(&p, 1000, QUIET_US);
     pace_spend(&p, 1000, PACE_CHUNKS, MIB);

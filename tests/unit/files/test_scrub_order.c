@@ -1,4 +1,6 @@
 /* The order in which a scrub reads the chunks of real files. */
+#include <stdio.h>
+
 #include "crypto/errors.h"
 #include "node/chunks/scrub_internal.h"
 #include "tests/unit/scratch.h"
@@ -35,7 +37,7 @@ static uint32_t run_pass(struct store *store, uint32_t stride, uint32_t *out, ui
     for (bool more = true; more; scrub_order_position(&order, &position)) {
         scrub_order_resume(&order, &position);
         if (!order.is_listed) {
-            assert_int_equal(scrub_order_list(&order, t, SCRUB_ROWS), 0);
+            assert_int_equal(scrub_order_list(&order, t, SCRUB_ROWS, 0), 0);
         } else if (!scrub_order_peek(&order)) {
             more = scrub_order_next_window(&order);
         } else {
@@ -52,24 +54,59 @@ static uint32_t run_pass(struct store *store, uint32_t stride, uint32_t *out, ui
     return count;
 }
 
-TEST(the_newest_file_is_first_and_each_is_read_as_it_was_written) {
-    char directory[SCRATCH_SIZE];
+static struct store *open_filled(char directory[SCRATCH_SIZE]) {
     struct store_report report = {0};
     struct store *store;
-    uint32_t numbers[CHUNKS];
-    (void)state;
     scratch_make(directory);
     const struct store_options options = {.path = directory,
                                           .map_size = 256u << 20,
                                           .bulk = true,
                                           .file_limit = INT64_MAX,
                                           .file_bytes = PER_FILE * CHUNK_BYTES,
-                                          .idle_files_max = 2};
+                                          .idle_files_max = 0};
     assert_int_equal(store_open_span(&options, &report, &store), 0);
     store_span_allow(store, SPAN_INDEXED);
     for (uint32_t first = 0; first < CHUNKS; first += PER_FILE) {
         put_chunks(store, first, PER_FILE, CHUNK_BYTES);
     }
+    return store;
+}
+
+static bool lacks_rows(struct store *store, uint32_t file) {
+    struct scrub_order order = {0};
+    struct scrub_position position = {.stage = SCRUB_CHUNKS};
+    struct txn *t = begin(store, false);
+    scrub_order_resume(&order, &position);
+    order.cursor.file = file;
+    assert_int_equal(scrub_order_list(&order, t, SCRUB_ROWS, 0), 0);
+    const bool lacks = scrub_order_lacks_rows(&order, t);
+    scrub_order_release(&order);
+    store_abort(t);
+    return lacks;
+}
+
+/* The file is closed, but the store remembers how many rows it has. */
+TEST(a_file_that_is_lost_after_its_audit_lacks_rows) {
+    char directory[SCRATCH_SIZE], path[2 * SCRATCH_SIZE];
+    struct store *store = open_filled(directory);
+    (void)state;
+    while (store_span_maintain(store, PER_FILE * CHUNK_BYTES) > 0) {
+    }
+    for (uint32_t file = 1; file < CHUNKS / PER_FILE; file++) {
+        assert_false(lacks_rows(store, file));
+    }
+    (void)snprintf(path, sizeof(path), "%s/1/data.mdb", directory);
+    assert_int_equal(remove(path), 0);
+    assert_true(lacks_rows(store, 1));
+    store_close(store);
+    scratch_remove(directory);
+}
+
+TEST(the_newest_file_is_first_and_each_is_read_as_it_was_written) {
+    char directory[SCRATCH_SIZE];
+    struct store *store = open_filled(directory);
+    uint32_t numbers[CHUNKS];
+    (void)state;
     assert_int_equal(run_pass(store, 5, numbers, CHUNKS), CHUNKS);
     for (uint32_t i = 0; i < CHUNKS; i++) {
         assert_int_equal(numbers[i], CHUNKS - PER_FILE * (i / PER_FILE + 1) + i % PER_FILE);
