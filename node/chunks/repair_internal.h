@@ -149,7 +149,7 @@ struct pull {
     struct disk_op cut;
     struct digest digest;
     uint8_t *chunk, *shard;
-    size_t shard_size;
+    size_t shard_size; /* 0 until it is cut */
 };
 
 enum held_form { HOLDS_NOTHING, HOLDS_COPY, HOLDS_SHARD, HOLDS_UNREADABLE };
@@ -178,12 +178,13 @@ struct lost_example {
     char name[NAME_SHOWN_SIZE];
 };
 
-/* Readings of the count of repaired bytes, from which repair_progress.c derives the recent rate. */
+/* Readings of the bytes that repair has stored, from which repair_progress.c derives the recent rate. */
 struct repair_rate {
     struct rate_reading {
         uint64_t ms, bytes;
     } older, newer;
-    uint64_t last_ms; /* of the last repaired chunk */
+    uint64_t last_ms;      /* of the last repaired chunk */
+    uint64_t stored_bytes; /* since the start; the metrics count the fetched ones, which a shard has more of */
 };
 
 struct repair {
@@ -265,7 +266,8 @@ void repair_order_watch(struct repair *r);
 void repair_order_fire(struct timer *t);
 
 /* repair_progress.c */
-void repair_progress_count(struct repair *r, size_t size); /* a chunk was fetched and stored */
+void repair_progress_count(struct repair *r, size_t fetched_size, size_t stored_size); /* of one chunk */
+uint64_t repair_progress_rate(const struct repair *r); /* recent bytes per second; 0: unknown */
 
 /* repair_check.c */
 /* Returns the bytes received on the bulk lanes. */

@@ -1,6 +1,6 @@
 /* Decides which repair goes first, and which must wait for space.
  *
- * The groups with the fewest copies on other nodes go first: they get the audits, the free rows of the table and the
+ * The groups with the fewest copies on other nodes go first: they get the window, the free rows of the table and the
  * pulls. Others use what remains, so a chunk that cannot be fetched holds up no other group.
  *
  * A group that may take no more space (rebuild_space.h) is paused. It gives up its items, which would otherwise fill

@@ -7,10 +7,10 @@
 #define RATE_WINDOW_MS 30000
 #define RATE_MIN_MS 1000 /* The first chunks arrive together, so a shorter time gives no rate. */
 
-void repair_progress_count(struct repair *r, size_t size) {
+void repair_progress_count(struct repair *r, size_t fetched_size, size_t stored_size) {
     struct metrics *metrics = r->chunks->params.metrics;
     struct repair_rate *rate = &r->rate;
-    const struct rate_reading now = {clock_now_ms(r->chunks->params.clock), metrics->chunks_repaired_bytes};
+    const struct rate_reading now = {clock_now_ms(r->chunks->params.clock), rate->stored_bytes};
     if (rate->last_ms == 0 || now.ms > rate->last_ms + RATE_WINDOW_MS) {
         rate->older = rate->newer = now;
     } else if (now.ms >= rate->newer.ms + RATE_WINDOW_MS) {
@@ -18,17 +18,18 @@ void repair_progress_count(struct repair *r, size_t size) {
         rate->newer = now;
     }
     rate->last_ms = now.ms;
+    rate->stored_bytes += stored_size;
     metrics->chunks_repaired++;
-    metrics->chunks_repaired_bytes += size;
+    metrics->chunks_repaired_bytes += fetched_size;
 }
 
-static uint64_t recent_rate(const struct repair *r) {
+uint64_t repair_progress_rate(const struct repair *r) {
     const struct repair_rate *rate = &r->rate;
     const uint64_t now_ms = clock_now_ms(r->chunks->params.clock);
     if (now_ms > rate->last_ms + RATE_WINDOW_MS || now_ms < rate->older.ms + RATE_MIN_MS) {
         return 0;
     }
-    return (r->chunks->params.metrics->chunks_repaired_bytes - rate->older.bytes) * 1000 / (now_ms - rate->older.ms);
+    return (rate->stored_bytes - rate->older.bytes) * 1000 / (now_ms - rate->older.ms);
 }
 
 /* References stay pending long after their put, so the chunks that count as missing are only a part of the work. */
@@ -52,11 +53,12 @@ void chunks_measure(struct chunks *c) {
     c->params.metrics->chunks_lost = c->repair->lost_count;
 }
 
-static uint64_t mean_chunk_bytes(const struct metrics *metrics) {
+static uint64_t mean_chunk_bytes(const struct repair *r) {
+    const struct metrics *metrics = r->chunks->params.metrics;
     if (metrics->chunks_repaired == 0) {
         return CHUNK_PLAIN_MAX;
     }
-    return metrics->chunks_repaired_bytes / metrics->chunks_repaired;
+    return r->rate.stored_bytes / metrics->chunks_repaired;
 }
 
 /* The part of its arc that no window has listed yet. Digests are uniform, and an audit lists them in order. */
@@ -84,7 +86,7 @@ static void add_present(const struct repair *r, uint32_t group, struct repair_pr
         out->paused_arcs++;
     }
     if (g->unverified || (g->audit != AUDIT_NONE && is_arriving(r->chunks, group))) {
-        out->listed_bytes += g->listed_count * mean_chunk_bytes(r->chunks->params.metrics);
+        out->listed_bytes += g->listed_count * mean_chunk_bytes(r);
         out->unlisted_arcs += unlisted_part(r, g);
     }
 }
@@ -102,8 +104,8 @@ static void add_absent(const struct groups *groups, uint32_t group, struct repai
 
 void chunks_repair_progress(const struct chunks *c, struct repair_progress *out) {
     const struct repair *r = c->repair;
-    *out = (struct repair_progress){.listed_bytes = count_waiting(r) * mean_chunk_bytes(c->params.metrics),
-                                    .bytes_per_second = recent_rate(r)};
+    *out = (struct repair_progress){.listed_bytes = count_waiting(r) * mean_chunk_bytes(r),
+                                    .bytes_per_second = repair_progress_rate(r)};
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(c->params.groups); group++) {
         if (group < r->group_count && r->groups[group].here) {
             add_present(r, group, out);

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
 #include "node/groups/placement/slots.h"
@@ -19,6 +20,7 @@
 #define PULLS_MIN 8             /* These run even while the writes of clients fill the buffer. */
 #define FETCH_SHARES 16         /* A fetch takes two, or one if it reads shards, which are smaller. */
 #define BUFFERED_MAX (32 << 20) /* bytes that wait for the disk: one commit is gathered while another runs */
+#define BUFFERED_MS 500         /* The chunks of clients wait behind them, so a slow disk gets fewer. */
 #define OUTDATED_FAILURES_MAX 8 /* With the backoff they take about a minute. */
 
 static struct repair_item *pull_item(struct pull *p) {
@@ -54,7 +56,7 @@ static void pull_over(struct pull *p, int status) {
         repair_lost_declare(it, p->config_index, &p->name);
     } else if (status == 0 || status == ERR_NOT_FOUND) {
         if (status == 0) {
-            repair_progress_count(p->repair, p->size);
+            repair_progress_count(p->repair, p->size, p->shard_size > 0 ? p->shard_size : p->size);
             /* The mark may have changed meanwhile, and a full copy of a marked chunk must be converted. */
             if (groups_has_feature(params->groups, FEATURE_CODED_CHUNKS)) {
                 it->pending = PENDING_RECHECK;
@@ -358,7 +360,7 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     const struct chunks *c = p->repair->chunks;
     CHECK(!p->item && it->state == ITEM_MISSING);
     pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, CHUNK_STORED_MAX);
-    p->size = 0;
+    p->size = p->shard_size = 0;
     p->k = 0;
     p->used = false;
     p->after = (struct version){0}; /* no version is all zeros */
@@ -371,6 +373,14 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     it->settled = it->failures > 0 || it->presence == PRESENCE_LOST;
     p->item = it;
     read_references(p);
+}
+
+static uint64_t buffered_max(const struct repair *r) {
+    const uint64_t rate = repair_progress_rate(r);
+    if (rate == 0) {
+        return BUFFERED_MAX;
+    }
+    return MIN(rate * BUFFERED_MS / 1000, BUFFERED_MAX);
 }
 
 /* Returns an idle pull if another may begin, and the number of running ones. Few fetches run at once, so that the
@@ -389,7 +399,7 @@ static struct pull *find_idle_pull(struct repair *r, uint32_t *ret_running) {
             shares += p->k > 0 ? 1 : 2;
         }
     }
-    if (*ret_running >= PULLS_MIN && r->chunks->waiting_bytes >= BUFFERED_MAX) {
+    if (*ret_running >= PULLS_MIN && r->chunks->waiting_bytes >= buffered_max(r)) {
         return NULL;
     }
     return shares < FETCH_SHARES ? idle : NULL;

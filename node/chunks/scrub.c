@@ -314,8 +314,9 @@ static void pass_begin(struct scrub *s) {
     save(s);
 }
 
+/* A store of one file has no index, so the first audit has looked into that file. */
 static void doubt_index(struct scrub *s) {
-    if (s->place.stage == SCRUB_CHUNKS && !s->doubts_index) {
+    if (s->place.stage == SCRUB_CHUNKS && s->page.order.file.count > 1 && !s->doubts_index) {
         s->doubts_index = true;
         repair_audit(s->chunks, false);
     }

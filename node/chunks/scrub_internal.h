@@ -90,7 +90,7 @@ struct scrub_page {
     struct disk_op op;
     int (*judge)(enum txn_table table, struct slice value); /* see struct chunks_hooks */
     struct scrub_position from, to;                         /* `to` is the last key that was read */
-    bool contradicts_index;                                 /* a file of chunks does */
+    bool contradicts_index;                                 /* a file lacks chunks that the index has */
     bool end;                                               /* the end of the table was reached */
     uint32_t capacity;                                      /* maximum number of rows */
     uint64_t chunk_bytes; /* a page of chunks ends with the one that reaches this size, or with DIGEST_BATCH */

@@ -6,7 +6,7 @@
 
 #include "cli/lib/core/admin.h"
 #include "crypto/errors.h"
-#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/world/driver.h"
@@ -396,5 +396,26 @@ void scenario_rebuild_superseded(struct script *s) {
             limit_repair(d, host, 0);
         }
     }
+    fixture_end(d);
+}
+
+/* The size of an unlisted arc comes from the disks of other nodes, so the rate must count stored bytes too. */
+void scenario_rebuild_coded_left(struct script *s) {
+    const uint64_t files = 16, shard_bytes = CODED_FILE_SIZE / 2;
+    struct sim_fixture *d = coded_fixture_new(s, FOUNDERS, FOUNDERS);
+    for (uint64_t i = 0; i < files; i++) {
+        (void)coded_put_shards(d, FOUNDERS);
+    }
+    const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = CODED_FILE_SIZE};
+    (void)fixture_exchange(d, 3, &limit);
+    coded_lose_chunks(d, 3);
+    fixture_start(d, 3);
+    fixture_run_for(d, 6000);
+
+    const struct metrics shown = metrics_of(d, 3);
+    script_require(s, shown.chunks_repaired > 0 && shown.chunks_repaired < files, "the node is refilling");
+    const uint64_t left_bytes = (files - shown.chunks_repaired) * shard_bytes;
+    script_expect(s, shown.repair_left_bytes >= left_bytes && shown.repair_left_bytes <= left_bytes * 5 / 4,
+                  "%" PRIu64 " bytes are shown, but %" PRIu64 " are left", shown.repair_left_bytes, left_bytes);
     fixture_end(d);
 }

@@ -149,6 +149,7 @@
     X(rebuild_sequence, "rebuild-sequence", "the sources of a rebuild read their files in order")                      \
     X(rebuild_yields, "rebuild-yields", "a rebuild slows down for real load, unless the operator gives it priority")   \
     X(rebuild_superseded, "rebuild-superseded", "the survivors stop their rebuild when a replacement joins")           \
+    X(rebuild_coded_left, "rebuild-coded-left", "the data left of a coded rebuild counts shards, as disk usage does")  \
     X(rebuild_replacement, "rebuild-replacement", "a new disk gets the arcs of the old one, in the time shown")        \
     X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \
     X(learner_dropped, "learner-dropped", "a learner is removed before its log includes it")                           \
