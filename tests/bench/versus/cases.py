@@ -13,6 +13,7 @@ import disks
 import links
 import meter
 import mounts
+import rebuilds
 from systems import Failure, Setup, Shoal, System
 from workload import GIB, KIB, MIB, Plan, Rows, random_file, timed, transfer
 
@@ -253,6 +254,9 @@ SMALL, LARGE = Setup("small"), Setup("large")
 WITH_MINIO = (*COPIES, "minio")
 DISK = Setup("disk", nodes=1, has_hard_disks=True)
 DISKS = Setup("disks", has_hard_disks=True)
+REBUILD = Setup("rebuild", nodes=4, arcs=64, has_hard_disks=True, file_limit_mib=16)
+SMALL_REBUILD = dataclasses.replace(REBUILD, name="small rebuild")
+LOADED_REBUILD = dataclasses.replace(REBUILD, file_limit_mib=0)  # The names would not fit.
 SITES = Setup("sites", links=(links.SITE,) * 3)
 REMOTE = Setup("remote", links=(links.REMOTE, *(links.GIGABIT,) * 3))
 ROOM = Setup("room", links=(links.GIGABIT,) * 3)
@@ -284,6 +288,11 @@ CASES = {
     "disk-mixed": Case("One hard disk, four files at once", disks.interleaved, (*WITH_MINIO, "rsync"), DISK),
     "disk-aged": Case("One hard disk, after removals", disks.aged, COPIES, DISK),
     "disks": Case("Three nodes with a hard disk each", disks.sequential, (*SHOALS, "minio"), DISKS),
+    "rebuild-small": Case(
+        "Four hard disks, a tenth of the data", functools.partial(rebuilds.rebuild, share=0.1), SHOALS, SMALL_REBUILD
+    ),
+    "rebuild": Case("Four hard disks, one replaced", rebuilds.rebuild, SHOALS, REBUILD),
+    "rebuild-load": Case("A rebuild beside 16 writers", rebuilds.loaded_rebuild, COPIES, LOADED_REBUILD),
     "sites": Case("A put of 4 KiB among three sites", links.small_puts, WITH_MINIO, SITES),
     "remote": Case("Puts from 30 ms away", links.remote, (*COPIES, "rsync"), REMOTE),
     "room": Case("A tree, three nodes in one room", links.tree, COPIES, ROOM),
@@ -291,4 +300,5 @@ CASES = {
     "uplink3": Case("Three nodes at 100 Mbit/s", links.uplink, WITH_MINIO, UPLINK_3),
     "uplink6": Case("Six nodes at 100 Mbit/s", links.uplink, WITH_MINIO, UPLINK_6),
 }
-GROUPS = {"hardware": ("disk", "disks", "sites", "remote", "room", "offsite", "uplink3", "uplink6")}
+REBUILDS = "rebuild-small", "rebuild", "rebuild-load"
+GROUPS = {"hardware": ("disk", "disks", *REBUILDS, "sites", "remote", "room", "offsite", "uplink3", "uplink6")}

@@ -10,6 +10,7 @@ from systems import SYSTEMS
 Samples = dict[str, dict[str, dict[str, list[float]]]]  # by case, row and system
 RELATIONS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 SPREAD = 1.25  # the factor by which a ratio may be worse than its record, because runs differ
+DISK_MB_S = 180  # of bench_hard_disk.c
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,6 +77,14 @@ TARGETS = {
         Target("disk", "Cold get, MB for a busy second", "shoal", ">=", 95),
         Target("disks", "Put, MB/s", "coded", ">=", 100),
         Target("disks", "Put, MB/s", "coded", ">", 1, "minio"),
+    ],
+    "Rebuilds": [
+        Target("rebuild", "Rebuild, MB/s", "shoal", ">=", 0.7 * DISK_MB_S),
+        Target("rebuild", "Rebuild beside 5 puts a second, MB/s", "shoal", ">=", 0.5 * DISK_MB_S),
+        Target("rebuild", "Scrub of one large file, MB/s", "shoal", ">=", 0.7 * DISK_MB_S),
+        Target("rebuild", "Scrub of the small files, MB/s", "shoal", ">=", 0.7 * DISK_MB_S),
+        Target("rebuild", "Bytes fetched for each lost one", "shoal", "<=", 1.1),
+        Target("rebuild-load", "During it, p99 in ms", "shoal", "<=", 2, base_row="Before it, p99 in ms"),
     ],
     "Links": [
         Target("sites", "Whole round trips, most", "shoal", "<=", 2),

@@ -37,6 +37,7 @@ class Setup:
     tls: bool = False
     can_hang_disk: bool = False
     has_hard_disks: bool = False  # one for each node
+    file_limit_mib: int = 0  # of a node, so that it has many files of chunks; 0: none
     links: tuple[Link, ...] = ()  # of the hosts; the clients run on the first, and the nodes on the last ones
 
     @property
@@ -70,6 +71,10 @@ class System:
     @property
     def pids(self) -> list[int]:
         return [server.pid for server in self.servers]
+
+    @property
+    def running_pids(self) -> list[int]:
+        return [server.pid for server in self.servers if server.poll() is None]
 
     def start_hardware(self) -> None:
         if self.setup.links:
@@ -162,6 +167,7 @@ class MeasuredSwarm(Swarm):
     def __init__(self, system: "Shoal") -> None:
         super().__init__(system.program, system.data, system.setup.nodes, system.env)
         self.system = system
+        self.file_limit_mib = system.setup.file_limit_mib
 
     def data(self, n: int) -> Path:
         return self.folder / str(n)
@@ -175,7 +181,8 @@ class MeasuredSwarm(Swarm):
             address = ["--listen", f"127.0.0.1:{NODE_PORT}", "--advertise", f"127.0.0.1:{LINK_PORT}"]
         if system.setup.links:
             address = ["--listen", f"{system.hosts[n].address}:{NODE_PORT}"]
-        return system.serve("node", "-d", self.data(n), *address, *options, node=n, env=env)
+        limits = ("prlimit", f"--fsize={self.file_limit_mib << 20}") if self.file_limit_mib else ()
+        return system.serve("node", "-d", self.data(n), *address, *options, node=n, env=env, prefix=limits)
 
     def is_balanced(self) -> bool:
         if not self.is_healthy():
@@ -213,14 +220,16 @@ class Shoal(System):
         file.write_bytes(os.urandom(4096))
         self.client("put", file, f"{bucket}/small")
 
-    def serve(self, *arguments: object, node: int = 1, env: dict[str, str] | None = None) -> Daemon:
-        command = *self.hosts[node].enter, self.program, *arguments
+    def serve(
+        self, *arguments: object, node: int = 1, env: dict[str, str] | None = None, prefix: tuple[str, ...] = ()
+    ) -> Daemon:
+        command = *self.hosts[node].enter, *prefix, self.program, *arguments
         daemon = Daemon(self.folder / str(len(self.servers) + 1), *command, env=self.env | (env or {}))
         self.servers.append(daemon.process)
         return daemon.await_ready()
 
     def start(self) -> None:
-        swarm = MeasuredSwarm(self)
+        self.swarm = swarm = MeasuredSwarm(self)
         swarm.found(*(["--arcs", str(self.setup.arcs)] if self.setup.arcs else []))
         await_start("a balanced swarm", swarm.is_balanced)
         if self.setup.has_remote_client:
