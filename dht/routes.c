@@ -105,3 +105,12 @@ void routes_forget(struct routes *r, uint32_t group) {
     CHECK(group < r->groups);
     r->of[group] = (struct route){0};
 }
+
+bool route_has_node(const struct route *route, uint32_t node) {
+    for (uint8_t i = 0; i < route->count; i++) {
+        if (route->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -18,6 +18,8 @@ struct route {
     uint32_t nodes[ROUTE_NODES_MAX];
 };
 
+bool route_has_node(const struct route *route, uint32_t node);
+
 struct routes;
 
 int routes_new(uint32_t groups, struct routes **ret_routes); /* group numbers 0 .. groups-1 */

@@ -263,6 +263,6 @@ const struct cli_command command_drain = {
         "Interrupting this command does not stop the drain.\n\n"
         "A drain is refused if no other node is up, or if the remaining nodes have too little free space. If\n"
         "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas. It\n"
-        "first decodes the erasure-coded files that need more replicas, and they must fit too.\n",
+        "first recodes the erasure-coded files that need more replicas, and they must fit too.\n",
     .run = drain_run,
 };

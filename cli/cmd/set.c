@@ -173,6 +173,6 @@ const struct cli_command command_set = {
         "replicas=N sets the number of replicas of every arc, from 1 to 7, while the swarm keeps serving. The\n"
         "command returns when the change is committed, and 'shoal status' shows the progress. An increase is\n"
         "refused if fewer than N nodes are up, or if a node would fill more than 90% of its capacity. A change\n"
-        "in either direction may decode erasure-coded files, and is refused if they would not fit.\n",
+        "in either direction may recode erasure-coded files, and is refused if they would not fit.\n",
     .run = set_run,
 };

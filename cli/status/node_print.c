@@ -22,7 +22,8 @@ static void print_decoding(FILE *out, const struct shoal_swarm *swarm, uint32_t 
     if (swarm->coded_chunks > 0 && !code_fits) {
         char bytes[FORMAT_SIZE_MAX];
         format_size(swarm->coded_bytes, bytes);
-        fprintf(out, ". The remaining nodes would first decode %s of coded data into full copies", bytes);
+        fprintf(out, ". The remaining nodes would first %s %s of coded data",
+                shard_k(remaining) > 0 ? "recode" : "decode", bytes);
     }
 }
 

@@ -21,7 +21,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_AWAIT_PLACEMENT] =
         "wait until the replicas are in place; 'shoal status' shows the progress and any obstacle",
     [REMEDY_AWAIT_REPLICA_COUNT] = "wait: files stay readable and writable meanwhile",
-    [REMEDY_AWAIT_DECODING] = "wait, and watch the free space: decoded chunks take their full size on every replica",
+    [REMEDY_AWAIT_DECODING] = "wait, and watch the free space: an arc is larger while its code changes",
     [REMEDY_AWAIT_ELECTION] = "wait: an election takes a few seconds at most",
     [REMEDY_AWAIT_DRAIN] = "wait: a node leaves when other nodes have taken over all its data",
     [REMEDY_AWAIT_LEADER] = "if this persists, check the logs of the nodes",

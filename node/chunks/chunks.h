@@ -170,6 +170,8 @@ void chunks_confirm_copies(struct chunks *c, const struct raft_config *config, c
 /* Erasure coding in the background (CODING.md). */
 bool chunks_codes_size(const struct chunks *c, uint64_t size); /* whether a chunk with so much content may be coded */
 bool chunks_can_mark(const struct chunks *c, uint32_t group);  /* whether the group is settled, with all voters up */
+/* Whether full copies of the group are queued to become shards. */
+bool chunks_are_swapping(const struct chunks *c, uint32_t group);
 /* Marks a chunk that `version` references in the local replica. ERR_IN_USE: a reference needs whole copies.
  * ERR_NOT_FOUND: a voter lacks the chunk. ERR_STALE: the references or the voters have changed meanwhile. */
 typedef void chunk_marked_cb(void *ctx, int status);

@@ -166,6 +166,8 @@ void repair_free(struct chunks *c);
 void repair_start(struct chunks *c);
 void repair_stop(struct chunks *c);
 void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const struct digest *digest);
+/* No writer sends this chunk, so its repair needs no grace period. */
+void repair_expect_no_write(struct chunks *c, const struct digest *digest);
 /*
  * Reports a corrupt local copy. If the chunk is referenced, repair pulls an intact one. The corrupt copy stays until
  * then, because the error may have been in the read, and it may be the last copy. Returns false if repair cannot track

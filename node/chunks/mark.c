@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/chunks/mark_internal.h"
 #include "node/groups/placement/slots.h"
 #include "node/machine/files/marks.h"
@@ -135,7 +136,11 @@ uint8_t mark_k_for(const struct chunks *c, uint32_t group, const struct raft_con
             return 0;
         }
     }
-    return k == groups_placed_k(c->params.groups, group) ? k : 0;
+    const uint8_t placed_k = groups_placed_k(c->params.groups, group);
+    if (groups_has_feature(c->params.groups, FEATURE_RECODING)) {
+        return MIN(k, placed_k); /* This code suits the voters before and after a change of their number. */
+    }
+    return k == placed_k ? k : 0;
 }
 
 bool chunks_can_mark(const struct chunks *c, uint32_t group) {

@@ -21,6 +21,7 @@
 #include "node/chunks/swap_internal.h"
 
 #define REPAIR_GRACES 16       /* maximum grace periods for a chunk that may be in transit */
+#define REPAIR_GATHER_MS 50    /* lets the chunks of a batch be checked together */
 #define REPAIR_BEHIND_MS 10000 /* A shorter wait for a pull is normal during a burst of writes. */
 
 void repair_work(struct repair *r) {
@@ -76,6 +77,14 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
         repair_item_grace(it);
     } else {
         repair_audit_request(r, g); /* the table is full, so an audit must find the reference later */
+    }
+}
+
+void repair_expect_no_write(struct chunks *c, const struct digest *digest) {
+    struct repair_item *it = repair_item_find(c->repair, digest);
+    if (it && it->state == ITEM_WAITING && it->presence == PRESENCE_UNCHECKED) {
+        it->graces = 0;
+        repair_item_wait(it, REPAIR_GATHER_MS);
     }
 }
 

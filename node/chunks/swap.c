@@ -290,6 +290,15 @@ void swap_restart(struct chunks *c, const struct digest *digest) {
     }
 }
 
+bool chunks_are_swapping(const struct chunks *c, uint32_t group) {
+    for (const struct swap_item *item = c->swaps->items; item; item = item->hh.next) {
+        if (chunks_group_of(c, &item->digest) == group) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void swap_add_page(struct chunks *c, const struct digest *digests, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         swap_add(c, &digests[i]);

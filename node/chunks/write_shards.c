@@ -264,7 +264,7 @@ static void write_fire(struct timer *timer) {
 
 struct shard_write *shard_write_begin(struct chunks *c, const struct shard_write_params *params) {
     struct shard_write *w = calloc(1, sizeof(*w));
-    CHECK(w && params->k > 0 && params->k == groups_code_k(params->config));
+    CHECK(w && params->k > 0 && params->k <= groups_code_k(params->config));
     *w = (struct shard_write){.magic = SHARD_WRITE_MAGIC,
                               .chunks = c,
                               .params = *params,

@@ -8,6 +8,7 @@
 #include "node/base/container.h"
 #include "node/files/convert_policies_internal.h"
 #include "node/groups/health/coded.h"
+#include "node/groups/placement/recoding.h"
 #include "node/groups/placement/slots.h"
 
 #define CONVERT_GROUPS_MAX 4     /* at once */
@@ -34,8 +35,18 @@ struct conversion {
     struct chunk_ref chunk; /* of the command */
 };
 
+/* The chunks with an outdated code that a walk decodes together. It then goes back to the first of them, waits until
+ * the voters have rebuilt them, and so finds them ready for their new marks. */
+struct convert_batch {
+    enum { BATCH_NONE, BATCH_OPEN, BATCH_AWAITED } state;
+    uint64_t left_bytes;  /* 0 when a walk begins, because an earlier leader may have left a batch unfinished */
+    struct digest digest; /* The key before the first of them. */
+    struct version version;
+};
+
 /* The obstacles that the last walk of an arc has met. */
 struct convert_arc {
+    struct convert_batch batch;
     uint8_t placed_k;    /* when it began */
     uint8_t undecoded_k; /* of chunks that lack the space for decoding; 0 for none */
     bool cannot_mark;    /* the voters were not ready for a mark */
@@ -74,8 +85,6 @@ static bool can_mark(const struct conversion *c) {
     return false;
 }
 
-/* A code that is too wide for the placed replicas is decoded at once, because the group cannot shrink before that. One
- * that is too narrow only wastes space, so it stays until the new code can be used. */
 static bool has_wrong_k(const struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
     const uint32_t *nodes = NULL;
@@ -83,26 +92,55 @@ static bool has_wrong_k(const struct conversion *c) {
     if (k != arc_of(c->convert, c->group)->placed_k) {
         walk_again(c);
     }
-    if (c->ref.k == 0 || c->ref.k == k) {
-        return false;
-    }
-    if (groups_placed(p->groups, c->group, &nodes) == 0) {
-        return false;
-    }
-    return c->ref.k > k || can_mark(c);
+    return c->ref.k != 0 && c->ref.k != k && groups_placed(p->groups, c->group, &nodes) > 0;
 }
 
-/* A group that has lost its parity decodes only if the full copies fit, because only an operator's request
- * checks the space in advance. If decoding filled the disks, the replacement of the lost node would need full copies
- * too, and no chunk could be coded again before it has them all. */
+/* A whole arc is decoded only if the full copies fit. If decoding filled the disks, the replacement of a lost node
+ * would need full copies too, and no chunk could be coded again before it has them all. Without FEATURE_RECODING, a
+ * group with parity and no witness decodes for an operator's request, which has checked that space in advance. */
 static bool may_decode(const struct groups *g, uint32_t group, uint8_t k) {
-    const uint32_t *nodes = NULL;
-    for (unsigned i = groups_placed(g, group, &nodes); i-- > 0;) {
-        if (groups_member_role(g, nodes[i]) == MEMBER_WITNESS) {
-            return groups_decoding_fits(g, group); /* The join of a witness checks no space either. */
-        }
+    if (groups_has_feature(g, FEATURE_RECODING) || groups_places_witness(g, group)) {
+        return groups_decoding_fits(g, group);
     }
     return groups_has_parity(g, group, k) || groups_decoding_fits(g, group);
+}
+
+/* A code that is too wide for the placed replicas is decoded at once, because the group cannot shrink before that. One
+ * that is too narrow only wastes space, so it stays until the new code can be used. */
+static bool decodes_with_arc(const struct conversion *c) {
+    const struct groups *g = c->convert->files->params.groups;
+    const bool is_narrow = c->ref.k < groups_placed_k(g, c->group);
+    if (is_narrow && (groups_has_feature(g, FEATURE_RECODING) || !can_mark(c))) {
+        return false;
+    }
+    if (may_decode(g, c->group, c->ref.k)) {
+        return true;
+    }
+    arc_of(c->convert, c->group)->undecoded_k = c->ref.k;
+    return false;
+}
+
+/* `page` has the key of the previous row. */
+static bool decodes_with_batch(const struct conversion *c, const struct leader_task_page *page) {
+    struct convert_batch *batch = &arc_of(c->convert, c->group)->batch;
+    if (batch->state == BATCH_NONE) {
+        batch->state = BATCH_OPEN;
+        batch->digest = page->digest;
+        batch->version = page->version;
+    }
+    if (batch->left_bytes == 0) {
+        return false;
+    }
+    batch->left_bytes -= MIN(c->ref.size, batch->left_bytes);
+    return true;
+}
+
+static bool decodes_now(const struct conversion *c, const struct leader_task_page *page) {
+    const enum recoding recoding = groups_recoding(c->convert->files->params.groups, c->group);
+    if (recoding == RECODING_BATCHES) {
+        return decodes_with_batch(c, page);
+    }
+    return recoding == RECODING_UNPACED && decodes_with_arc(c);
 }
 
 static enum conversion_step step_for(const struct conversion *c, const struct storage_policy *policy) {
@@ -131,6 +169,7 @@ static bool has_notice(const struct convert *v) {
 
 static bool is_walk_wanted(void *ctx, uint32_t group) {
     struct convert *v = ctx;
+    arc_of(v, group)->batch = (struct convert_batch){0};
     if (!has_notice(v) && !groups_has_marks(v->files->params.groups, group)) {
         return false;
     }
@@ -160,19 +199,17 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
         *arc_of(v, page->group) =
             (struct convert_arc){.placed_k = groups_placed_k(v->files->params.groups, page->group)};
     }
+    out->from_start = version_is_zero(&page->version); /* A batch may begin with the first row. */
     out->kind = QUERY_REFS;
     out->limit = chunks_page_rows(v->files->params.chunks, CHUNKS_PAGE_MAX);
     out->after_digest = page->digest;
     out->after_version = page->version;
 }
 
-static enum conversion_step first_step(struct conversion *c) {
+static enum conversion_step first_step(const struct conversion *c, const struct leader_task_page *page) {
     const struct files_params *p = &c->convert->files->params;
-    if (has_wrong_k(c)) {
-        if (may_decode(p->groups, c->group, c->ref.k)) {
-            return CONVERSION_DECODE;
-        }
-        arc_of(c->convert, c->group)->undecoded_k = c->ref.k;
+    if (has_wrong_k(c) && decodes_now(c, page)) {
+        return CONVERSION_DECODE;
     }
     if (c->ref.k == 0 && !chunks_codes_size(p->chunks, c->ref.size)) {
         return CONVERSION_NONE;
@@ -189,11 +226,11 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     TRY(page_ref_next(&page->rows, &c.ref));
     const uint64_t now_ms = groups_stamp_ms(c.convert->files->params.groups, page->group);
     c.convert->files->params.metrics->conversion_references++;
+    c.age_ms = now_ms > c.ref.stamp_ms ? now_ms - c.ref.stamp_ms : 0;
+    c.step = first_step(&c, page);
     page->digest = c.ref.digest;
     page->version = c.ref.version;
 
-    c.age_ms = now_ms > c.ref.stamp_ms ? now_ms - c.ref.stamp_ms : 0;
-    c.step = first_step(&c);
     if (c.step != CONVERSION_NONE) {
         struct conversion *item = malloc(sizeof(*item));
         CHECK(item);
@@ -201,6 +238,26 @@ static int read_row(void *ctx, struct leader_task_page *page) {
         TAILQ_INSERT_TAIL(&page->items, &item->item, link);
     }
     return 0;
+}
+
+static bool rewind_batch(void *ctx, struct leader_task_page *page, bool is_last) {
+    struct convert_batch *batch = &arc_of(ctx, page->group)->batch;
+    if (batch->state != BATCH_OPEN || (batch->left_bytes > 0 && !is_last)) {
+        return false;
+    }
+    batch->state = BATCH_AWAITED;
+    page->digest = batch->digest;
+    page->version = batch->version;
+    return true;
+}
+
+static bool awaits_batch(void *ctx, uint32_t group) {
+    struct convert *v = ctx;
+    struct convert_batch *batch = &arc_of(v, group)->batch;
+    if (batch->state == BATCH_AWAITED && groups_recoding_poll(v->files->params.groups, group, &batch->left_bytes)) {
+        batch->state = BATCH_NONE;
+    }
+    return batch->state == BATCH_AWAITED;
 }
 
 /* ---- one reference ---- */
@@ -326,6 +383,8 @@ int convert_new(struct files *f) {
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
+                                              .rewind = rewind_batch,
+                                              .is_held = awaits_batch,
                                               .ctx = v};
     return leader_task_new(&params, &v->task);
 }

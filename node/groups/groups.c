@@ -19,7 +19,9 @@ static void flush_fire(struct timer *timer) {
 }
 
 static void review_chunks(struct timer *timer) {
-    coded_refresh(CONTAINER(timer, struct groups, missing.timer));
+    struct groups *g = CONTAINER(timer, struct groups, missing.timer);
+    recoding_review(g);
+    coded_refresh(g);
     missing_chunks_fire(timer);
 }
 
@@ -108,6 +110,7 @@ void groups_free(struct groups *g) {
     snapshot_send_release(g);
     missing_chunks_release(g);
     free(g->marks.counts);
+    free(g->recoding.arcs);
     compare_release(g);
     outgoing_release(g);
     for (uint32_t i = 0; g->replicas && i < g->count; i++) {
@@ -191,10 +194,10 @@ static void (*const group_handlers[PEER_OPS])(struct groups *, struct peers_call
 
 static void (*const replica_handlers[PEER_OPS])(struct groups *, struct peers_call *,
                                                 const struct replica_request *) = {
-    [OP_REPLICA_CREATE] = serve_replica_create,  [OP_REPLICA_REMOVE] = serve_replica_remove,
-    [OP_REPLICA_CHUNKS] = serve_replica_chunks,  [OP_REPLICA_QUERY] = serve_replica_query,
-    [OP_REPLICA_DEAD] = serve_replica_dead,      [OP_REPLICA_DIGEST] = serve_replica_digest,
-    [OP_REPLICA_DIFFERS] = serve_replica_differs};
+    [OP_REPLICA_CREATE] = serve_replica_create,   [OP_REPLICA_REMOVE] = serve_replica_remove,
+    [OP_REPLICA_CHUNKS] = serve_replica_chunks,   [OP_REPLICA_QUERY] = serve_replica_query,
+    [OP_REPLICA_DEAD] = serve_replica_dead,       [OP_REPLICA_DIGEST] = serve_replica_digest,
+    [OP_REPLICA_DIFFERS] = serve_replica_differs, [OP_REPLICA_SWAPPED] = serve_replica_swapped};
 
 static int serve(struct groups *g, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     if (group_handlers[op]) {

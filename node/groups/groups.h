@@ -55,7 +55,7 @@ struct groups_hooks {
     void (*removed)(void *ctx, uint32_t group);
     /* The local replica gained or lost leadership. This may run inside a Raft step, and must not cause another step. */
     void (*leader)(void *ctx, uint32_t group, bool leading);
-    /* A locally led group cannot shrink until its chunks are decoded. Must not cause a Raft step. May be NULL. */
+    /* A locally led group should change the code of its chunks now. Must not cause a Raft step. May be NULL. */
     void (*must_decode)(void *ctx, uint32_t group);
     /* Returns whether the local replica has every chunk that was referenced at `index`. */
     bool (*complete)(void *ctx, uint32_t group, uint64_t index);
@@ -64,6 +64,8 @@ struct groups_hooks {
     bool (*missing_chunks)(void *ctx, uint32_t group);
     /* Returns whether the replica has declared chunks lost. May be NULL. */
     bool (*has_lost)(void *ctx, uint32_t group);
+    /* Returns whether full copies of the local replica wait to become shards. May be NULL. */
+    bool (*is_swapping)(void *ctx, uint32_t group);
     /* Passes lease renewals to the group's leader. ERR_BUSY makes the sender retry. */
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
     /* Takes over the call, because read leases may delay its response (node/fs/LEASES.md). */

@@ -244,6 +244,7 @@ struct replica {
 
     bool led_elsewhere;       /* Since the replica became passive, another node has claimed to lead the group. */
     bool marks_fresh;         /* The cached counts of marks are current (coded.c). */
+    bool marks_known;         /* They were read at least once for the present state. */
     bool decoding;            /* Marks were removed so that the group can shrink (shard_guard.c). */
     bool querying;            /* An inquiry is running (inquiry.c). */
     bool handed_over;         /* Received a leadership transfer since it last led. */
@@ -580,6 +581,14 @@ struct groups {
         uint32_t reading;           /* The arc whose counts are being read, or GROUPS_ROOT. */
     } marks;
 
+    /* recoding.c */
+    struct {
+        struct arc_recoding *arcs;       /* Indexed by group; NULL until an arc has outdated marks. */
+        uint64_t config_sum, changed_ms; /* Of the indexes in the arcs' routes, and the time of the last progress. */
+        uint32_t obstacle;               /* See groups_recoding_obstacle. */
+        bool had_work;                   /* Some arc had outdated marks at the last review. */
+    } recoding;
+
     /* arc_health.c */
     struct {
         uint32_t led;   /* Number of locally led arcs. */
@@ -801,8 +810,13 @@ void rebuild_note_intact(struct replica *r); /* Call when every row was read wit
 /* coded.c */
 void coded_note_effects(struct replica *r, const struct machine_effects *effects);
 void coded_refresh(struct groups *g);
+const struct mark_counts *coded_marks_of(const struct replica *r); /* Up to a second old. */
 /* Whether the reachable voters outside `without` have enough copies or shards of every chunk. */
 bool coded_readable_without(const struct replica *r, struct member_domain without);
+
+/* recoding.c */
+void recoding_review(struct groups *g);
+void serve_replica_swapped(struct groups *g, struct peers_call *call, const struct replica_request *req);
 
 /* missing_chunks.c */
 void missing_chunks_fire(struct timer *timer);

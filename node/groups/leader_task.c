@@ -8,6 +8,7 @@
 #include "node/groups/internal.h"
 
 #define LEADER_TASK_TIMEOUT_MS 20000 /* Timeout of one command. */
+#define LEADER_TASK_HELD_MS 200      /* Between two polls of a walk that is held. */
 /* No deadline postpones a walk for longer, so that a row that the last one could not read does not stay for ever. */
 #define LEADER_TASK_REST_MAX_MS (UINT64_C(7) * 24 * 3600 * 1000)
 
@@ -90,9 +91,21 @@ static void walk_after(struct leader_task_walk *walk, uint64_t pause_ms) {
     timer_start(g->params.timers, &walk->timer, clock_now_ms(g->params.clock) + pause_ms);
 }
 
+static bool walk_is_held(const struct leader_task_walk *walk) {
+    const struct leader_task_params *params = &walk->task->params;
+    if (!walk->more || !params->is_held || params->groups->stopped || !is_led(walk->task, walk->group)) {
+        return false;
+    }
+    return params->is_held(params->ctx, walk->group);
+}
+
 static void walk_fire(struct timer *timer) {
     struct leader_task_walk *walk = CONTAINER(timer, struct leader_task_walk, timer);
     CHECK(walk->state == WALK_WAITING);
+    if (walk_is_held(walk)) {
+        walk_after(walk, LEADER_TASK_HELD_MS);
+        return;
+    }
     walk->state = WALK_QUEUED;
     TAILQ_INSERT_TAIL(&walk->task->queue, walk, link);
     leader_task_work(walk->task);
@@ -239,6 +252,9 @@ static void read_page(struct leader_task_walk *walk) {
 static void page_finish(struct leader_task_walk *walk) {
     const struct leader_task_params *params = &walk->task->params;
     walk_dequeue(walk);
+    if (params->rewind && params->rewind(params->ctx, walk->page, !walk->more)) {
+        walk->more = true;
+    }
     if (walk->more) {
         walk_after(walk, params->pause_ms);
         return;

@@ -67,6 +67,11 @@ struct leader_task_params {
     /* Builds an item's next command. Returns false if there is none, or none until a response arrives. *group is preset
      * to the item's group, and may be changed to send the command elsewhere. May be NULL if `row` adds no items. */
     bool (*next)(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group);
+    /* Called when the items of a page are done. It may move the key in `p` back and return true; the walk then
+     * continues there, even after its last page. May be NULL. */
+    bool (*rewind)(void *ctx, struct leader_task_page *p, bool is_last);
+    /* Polled before each page but the first, while this node leads. Returns whether the page must wait. May be NULL. */
+    bool (*is_held)(void *ctx, uint32_t group);
     /* Called when a command succeeds. May be NULL. */
     void (*on_result)(void *ctx, struct leader_task_item *i, const struct command_result *result);
     /* Releases an item's resources before the item is freed. May be NULL. */

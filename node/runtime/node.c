@@ -328,6 +328,11 @@ static void on_must_decode(void *ctx, uint32_t group) {
     files_must_decode(n->files, group);
 }
 
+static bool on_is_swapping(void *ctx, uint32_t group) {
+    struct node *n = ctx;
+    return chunks_are_swapping(n->chunks, group);
+}
+
 static bool on_complete(void *ctx, uint32_t group, uint64_t index) {
     struct node *n = ctx;
     return chunks_complete(n->chunks, group, index);
@@ -524,6 +529,7 @@ static int make_parts(struct node *n) {
                                              .complete = on_complete,
                                              .missing_chunks = on_missing_chunks,
                                              .has_lost = on_has_lost,
+                                             .is_swapping = on_is_swapping,
                                              .renewed = on_renewed,
                                              .respond = on_respond,
                                              .respond_for_space = on_respond_for_space,

@@ -201,7 +201,7 @@ static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, s
 
     if (out->decodes) {
         finish(c, ERR_NO_SPACE,
-               "coded files must first be decoded, and node %" PRIu32 " would then hold about %" PRIu64
+               "coded files must first be decoded or recoded, and node %" PRIu32 " would then hold about %" PRIu64
                " MiB, more than 90%% of its %" PRIu64 " MiB; add a node, raise a capacity or remove files first",
                out->too_small, out->needed_bytes / MIB, out->capacity / MIB);
         return false;

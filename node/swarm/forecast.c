@@ -153,6 +153,18 @@ static bool is_burdened(const struct facts *changes, uint32_t node, const struct
     return decodes || load->after > load->before + load->learned || load->votes > load->before;
 }
 
+/* The most that a node with so many arcs holds during the change. A paced arc may also be one that leaves the node. */
+static uint64_t peak_bytes(const struct roster *r, uint64_t uncoded, const struct coded_forecast *coded,
+                           uint32_t arcs) {
+    if (!coded->is_paced || (coded->bytes_peak == coded->bytes_now && coded->bytes_peak == coded->bytes_after)) {
+        return multiply_saturating(uncoded + coded->bytes_peak, arcs);
+    }
+    const bool holds_all = arcs == UINT32_C(1) << r->swarm.settings.bits;
+    const uint64_t excess = coded->bytes_peak - (holds_all ? coded->bytes_after : 0);
+    const uint64_t final = multiply_saturating(uncoded + coded->bytes_after, arcs);
+    return final + MIN(excess, UINT64_MAX - final);
+}
+
 static void compare_loads(const struct roster *r, const struct facts *changes, const struct node_load *loads,
                           const struct coded_forecast *coded, struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
@@ -161,7 +173,7 @@ static void compare_loads(const struct roster *r, const struct facts *changes, c
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
         const struct node_load *load = &loads[load_index(row->node)];
-        uint64_t needed = multiply_saturating(uncoded + coded->bytes_peak, load->after);
+        uint64_t needed = peak_bytes(r, uncoded, coded, load->after);
         before += load->before + load->learned;
         after += load->after;
         if (!is_burdened(changes, row->node, load, out->decodes)) {
@@ -429,6 +441,9 @@ static bool add_loss_of(const struct roster *r, struct member_domain host, struc
 void forecast_add_host_loss(const struct roster *r, struct facts *facts) {
     if (!r->placement || facts_find(facts, FACT_REBUILD_PAUSED, 0) || facts_find(facts, FACT_TOO_SMALL, 0)) {
         return;
+    }
+    if (facts_find(facts, FACT_REPLICAS_CHANGING, 0)) {
+        return; /* The present size of a replica is no measure of its final one. */
     }
     struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
     if (!loads) {

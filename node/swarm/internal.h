@@ -297,7 +297,7 @@ struct forecast {
     uint64_t needed_bytes, capacity;    /* on that node */
     uint32_t full;                      /* a node that would receive data although its disk is full; 0: none */
     uint32_t host_limit;
-    bool decodes; /* coded chunks would return to their full size, at least for a while */
+    bool decodes; /* coded chunks would grow, at least for a while */
 };
 /* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);

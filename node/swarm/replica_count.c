@@ -1,6 +1,7 @@
-/* Follows the arcs as they reach a changed replica count, by the routes that their leaders announce. */
+/* Follows the arcs as they reach a changed replica count, by their routes and by the marks of the local ones. */
 #include <inttypes.h>
 
+#include "node/groups/placement/recoding.h"
 #include "node/swarm/internal.h"
 
 /* *ret_unknown counts the arcs without a route, as after a start. */
@@ -12,7 +13,8 @@ static uint32_t count_changing(const struct roster *r, uint32_t *ret_unknown) {
         uint32_t voters = groups_route(r->params.groups, group)->count;
         if (voters == 0) {
             (*ret_unknown)++;
-        } else if (voters != groups_placed(r->params.groups, group, &nodes)) {
+        } else if (voters != groups_placed(r->params.groups, group, &nodes) ||
+                   groups_has_outdated_marks(r->params.groups, group)) {
             changing++;
         }
     }

@@ -10,6 +10,7 @@
 #include "node/base/container.h"
 #include "node/chunks/slow_disk.h"
 #include "node/groups/health/coded.h"
+#include "node/groups/placement/recoding.h"
 #include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
 #include "node/swarm/nat_internal.h"
@@ -158,7 +159,8 @@ static void add_coded(const struct roster *r, struct facts *out) {
     groups_coded_summary(r->params.groups, &coded);
     add_counts(r, FACT_CODED, coded.chunks, coded.bytes, out);
     add_counts(r, FACT_FEW_SHARDS, coded.arcs_at_k, coded.arcs_below_k, out);
-    add_counts(r, FACT_DECODING, coded.outdated, 0, out);
+    add_counts(r, FACT_DECODING, coded.outdated, coded.outdated > 0 ? groups_recoding_obstacle(r->params.groups) : 0,
+               out);
     const uint32_t spare = groups_spare_copies(r->params.groups);
     if (spare < table_replicas(r).count / 2) {
         facts_add(out, &(struct fact){.kind = FACT_SPARE_COPIES, .node = r->swarm.self, .value = spare});

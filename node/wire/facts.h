@@ -27,7 +27,7 @@
     X(HOST_TOO_SMALL, "`node` withholds its host, because member `other` lacks the space for placement by host") \
     X(CODED, "the arcs that `node` leads have `value` coded chunks with `other` bytes of content")               \
     X(FEW_SHARDS, "of those arcs, `value` have no shard to spare, and `other` have too few to read")             \
-    X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")  \
+    X(DECODING, "`value` of their chunks have an outdated code; member `other`, if any, lacks the space")        \
     X(FULL_STORES, "`node` has no space in the directories `text`; if `value` is 1, not even for removals")      \
     X(LOST_FILE, "`text` is the name of a file that needs one of the LOST_CHUNKS of `node`")                     \
     X(OMITTED, "the status lacks the rows of `value` members, and this list lacks `other` facts")                \

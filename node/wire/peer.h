@@ -214,7 +214,9 @@ struct peer_removal_notice {
     X(QUERY_STALE, group_request, bytes, "reads any replica's state; its age in ms (8) follows the result")            \
     X(RESCUE_CENSUS, bytes, bytes, "describes the receiver's replicas of some groups (rescue.h)")                      \
     X(RESCUE_ORDER, bytes, nothing, "makes the receiver the only voter of a group; STALE: the census is outdated")     \
-    X(RESCUE_WALK, bytes, bytes, "restores the references of the arcs that the receiver leads; the finished ones")
+    X(RESCUE_WALK, bytes, bytes, "restores the references of the arcs that the receiver leads; the finished ones")     \
+    X(REPLICA_SWAPPED, replica_request, nothing,                                                                       \
+      "like REPLICA_CHUNKS, and no full copy of the arc waits to become a shard; BUSY: that is not so")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,

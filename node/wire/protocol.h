@@ -77,6 +77,7 @@
     X(PLACES, 12, "taking over the place of a lost node")                  \
     X(CHUNK_SUMMARIES, 12, "checking chunks in their index")               \
     X(GUARDS, 12, "checking a put at its leader")                          \
+    X(RECODING, 12, "changing the code a few arcs at a time")              \
     X(RESCUE, 12, "a rescue of a running swarm")
 
 enum feature {

@@ -6,6 +6,8 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/placement.h"
+#include "node/groups/placement/recoding.h"
+#include "node/groups/placement/slots.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/copies.h"
@@ -17,7 +19,7 @@
 #define RACING_PUTS 12
 #define RACE_STEP_MS 100 /* Half of the links' latency. */
 #define RACE_MS_MAX 4000
-#define HELD_MS 4000 /* A move without marks ends sooner. */
+#define HELD_MS 4000
 #define LARGE_FILE_SIZE ((uint64_t)15 << 20)
 #define SMALL_CAPACITY ((uint64_t)16 << 20) /* Enough for half of the large file, but not for all of it. */
 
@@ -135,6 +137,18 @@ void scenario_coded_replicas(struct script *s) {
     fixture_end(d);
 }
 
+/* Whether the leader has a mark that suits the four placed replicas, but not the three of its joint configuration. */
+static bool is_held_by_mark(const void *ctx) {
+    struct sim_fixture *d = ((const struct coded_file *)ctx)->sim_fixture;
+    const uint32_t *nodes = NULL;
+    if (!is_joint(ctx)) {
+        return false;
+    }
+    const struct groups *g = node_groups(swarm_node(&d->stage.swarm, stage_leader(&d->stage, CODED_GROUP))->node);
+    return groups_placed(g, CODED_GROUP, &nodes) == 4 && groups_has_outdated_marks(g, CODED_GROUP) &&
+           groups_placed_k(g, CODED_GROUP) == 2;
+}
+
 /* Lowers the replica count `delay_ms` after the start of a coded put, and raises it again once the group is joint.
  * Returns whether the mark came after the leader's check, and so keeps the group joint. */
 static bool mark_races_with_drop(struct sim_fixture *d, uint64_t delay_ms) {
@@ -143,11 +157,13 @@ static bool mark_races_with_drop(struct sim_fixture *d, uint64_t delay_ms) {
     fixture_run_for(d, delay_ms);
     script_expect(d->script, fixture_replicas(d, 1, 3) == 0, "the replica count cannot be lowered");
     (void)fixture_run_until(d, CHANGE_MS, is_joint, &f);
-    const uint64_t joint = fixture_info(d, fixture_leader(d, CODED_GROUP), CODED_GROUP).config.index;
+    const uint32_t leader = fixture_leader(d, CODED_GROUP);
+    const uint64_t joint = fixture_info(d, leader, CODED_GROUP).config.index;
+    coded_fill_disk(d, leader, true); /* It would otherwise decode before it learns of the higher count. */
     script_expect(d->script, fixture_replicas(d, 1, 4) == 0, "the replica count cannot be raised");
-    fixture_run_for(d, HELD_MS);
-    const bool is_held =
-        is_joint(&f) && fixture_info(d, fixture_leader(d, CODED_GROUP), CODED_GROUP).config.index == joint;
+    const bool is_held = fixture_run_until(d, HELD_MS, is_held_by_mark, &f) &&
+                         fixture_info(d, fixture_leader(d, CODED_GROUP), CODED_GROUP).config.index == joint;
+    coded_fill_disk(d, leader, false);
     (void)fixture_wait_response(d, put, CHANGE_MS);
     fixture_wait_healthy(d);
     (void)fixture_wait_response(d, fixture_send(d, 1, USER_REMOVE, CODED_BUCKET "/a", 0, CLIENT_ANY), CHANGE_MS);
@@ -233,9 +249,11 @@ static void await_walk(struct sim_fixture *d) {
     script_require(d->script, coded_metrics(d).conversion_references > before, "the leader walks its references");
 }
 
-/* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. */
+/* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. Protocol 11 has no batches,
+ * which would wait for that voter before they decode anything. */
 void scenario_coded_new_leader(struct script *s) {
-    struct sim_fixture *d = coded_fixture_new(s, 4, 4);
+    const struct fixture_options options = {.nodes = 4, .replicas = 4, .protocol_cap = 11, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
     struct coded_file f = coded_put_shards(d, 4);
     const uint32_t victim = placed_host(d, 3);
     fixture_run_for(d, CODED_PASSES_MS); /* Until the file's reference is confirmed. */

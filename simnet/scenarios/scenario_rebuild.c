@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/lib/core/admin.h"
 #include "crypto/errors.h"
 #include "simnet/scenarios/coded_fixture.h"
+#include "simnet/scenarios/remedies.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/world/driver.h"
@@ -69,31 +69,6 @@ static void join_slowly(struct sim_fixture *d, uint32_t host, uint64_t bytes_per
 
 /* ---- space ------------------------------------------------------------------------------------------------------- */
 
-static bool has_finished(const void *ctx) {
-    return ((const struct client_op *)ctx)->status != CLIENT_PENDING;
-}
-
-/* Returns the remedy that the status gives for this reason, or REMEDY_NONE if it lacks the reason. */
-static enum remedy_kind remedy_for(struct sim_fixture *d, const char *reason) {
-    const uint32_t host = 1;
-    enum remedy_kind remedy = REMEDY_NONE;
-    struct sim_driver *driver =
-        sim_driver_new(d->stage.swarm.sim, &(const struct sim_driver_params){.hosts = &host, .host_count = 1});
-    const struct client_op *op = client_status(sim_driver_client(driver), NULL, true);
-    CHECK(op);
-    const bool responded = fixture_run_until(d, SOON_MS, has_finished, op) && op->status == 0;
-    script_expect(d->script, responded, "the status fails");
-    for (uint32_t i = 0; responded && i < client_status_result(op)->verdict->count; i++) {
-        const struct verdict_reason *found = &client_status_result(op)->verdict->reasons[i];
-        script_log(d->script, "%s: %s; %s", found->name, found->problem, found->remedy);
-        if (strcmp(found->name, reason) == 0) {
-            remedy = found->advice.kind;
-        }
-    }
-    sim_driver_free(driver);
-    return remedy;
-}
-
 static const uint32_t survivors[] = {1, 2, 4, 5};
 #define SURVIVORS (sizeof(survivors) / sizeof(survivors[0]))
 
@@ -120,27 +95,28 @@ void scenario_rebuild_space(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &options);
     put_files(d, "large", 16, 4 * MIB);
     fixture_run_for(d, 3000);
-    script_expect(s, remedy_for(d, "rebuild") == REMEDY_NONE, "the status warns although a rebuild would fit");
+    script_expect(s, fixture_remedy(d, "rebuild") == REMEDY_NONE, "the status warns although a rebuild would fit");
     leave_free(d, RESERVE + MIB + MIB / 16);
-    script_expect(s, remedy_for(d, "rebuild") == REMEDY_ADD_CAPACITY, "the status does not warn beforehand");
+    script_expect(s, fixture_remedy(d, "rebuild") == REMEDY_ADD_CAPACITY, "the status does not warn beforehand");
 
     const size_t references = count_references(d);
     fixture_crash(d, 3, SIM_CRASH_POWER);
     fixture_crash(d, 6, SIM_CRASH_POWER);
     fixture_run_for(d, SOON_MS);
     script_expect(s, count_references(d) == references, "snapshots take the space that clients need");
-    script_expect(s, remedy_for(d, "copies") == REMEDY_ADD_CAPACITY, "the status hides that snapshots wait for space");
+    script_expect(s, fixture_remedy(d, "copies") == REMEDY_ADD_CAPACITY,
+                  "the status hides that snapshots wait for space");
 
     leave_free(d, RESERVE + 8 * MIB);
     fixture_run_for(d, 2 * SOON_MS);
     script_expect(s, metrics_of(d, 1).chunks_repaired > 0, "the rebuild does not use the space that it may");
     put_files(d, "during", 10, CHUNKY);
     script_expect(s, metrics_of(d, 1).repair_paused_arcs > 0, "the metrics show no paused arc");
-    script_expect(s, remedy_for(d, "copies") == REMEDY_ADD_CAPACITY, "the status hides that chunks wait for space");
+    script_expect(s, fixture_remedy(d, "copies") == REMEDY_ADD_CAPACITY, "the status hides that chunks wait for space");
 
     leave_free(d, SIM_DISK_EMPTY);
     fixture_run_for(d, 2 * SOON_MS);
-    script_expect(s, remedy_for(d, "copies") == REMEDY_NONE, "the rebuild does not resume");
+    script_expect(s, fixture_remedy(d, "copies") == REMEDY_NONE, "the rebuild does not resume");
     fixture_end(d);
 }
 

@@ -577,6 +577,13 @@
     X(coded_move, "coded-move", "a joint configuration whose new voter lacks its shard")                               \
     X(coded_shrink, "coded-shrink", "five voters become four while one that stays lacks its shard")                    \
     X(coded_replicas, "coded-replicas", "replica counts of 5, 3, 2 and 5 with coded data")                             \
+    X(recode_wider, "recode-wider", "2+1 becomes 4+2 on disks too small to decode, while nodes restart")               \
+    X(recode_narrower, "recode-narrower", "the same from 4+2 to 2+1")                                                  \
+    X(recode_to_copies, "recode-to-copies", "4+2 becomes two full copies, and never six")                              \
+    X(recode_dead_node, "recode-dead-node", "a node is lost while 2+1 becomes 4+2")                                    \
+    X(recode_undone, "recode-undone", "the count returns to three while 2+1 becomes 4+2")                              \
+    X(recode_paused, "recode-paused", "a change of the code pauses without space, and resumes")                        \
+    X(recode_replicated, "recode-replicated", "a higher count is refused or pauses for replicated files")              \
     X(coded_shrink_undone, "coded-shrink-undone", "the replica count rises again while a late mark holds a move")      \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                 \
     X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")           \

@@ -553,8 +553,13 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
 
 static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
-    phrase_add(out->problem, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
+    phrase_add(out->problem, "%" PRIu64 " coded %s to be recoded, because the number of replicas has changed", count,
                count == 1 ? "chunk waits" : "chunks wait");
+    const struct fact *first = facts_find(s->facts, FACT_DECODING, 0); /* All leaders see the same obstacle. */
+    if (first && first->other != 0) {
+        phrase_add(out->problem, ", and recoding is paused to leave space for writes on node %" PRIu64, first->other);
+        out->advice.kind = REMEDY_ADD_CAPACITY;
+    }
     return count > 0;
 }
 

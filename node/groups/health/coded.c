@@ -13,7 +13,7 @@
 
 /* ---- the copy ---------------------------------------------------------------------------------------------------- */
 
-static const struct mark_counts *marks_of(const struct replica *r) {
+const struct mark_counts *coded_marks_of(const struct replica *r) {
     static const struct mark_counts none;
     if (r->groups->marks.counts) {
         return &r->groups->marks.counts[r->group];
@@ -32,7 +32,7 @@ static void keep_marks(struct groups *g, uint32_t group, const struct mark_count
 }
 
 void coded_note_effects(struct replica *r, const struct machine_effects *effects) {
-    bool has_marks = mark_counts_k_max(marks_of(r)) > 0 || r->groups->marks.reading == r->group;
+    bool has_marks = mark_counts_k_max(coded_marks_of(r)) > 0 || r->groups->marks.reading == r->group;
     for (size_t i = 0; i < effects->count && r->marks_fresh; i++) {
         enum machine_effect_kind kind = effects->items[i].kind;
         bool changes_mark = kind == EFFECT_CHUNK_MARKED || kind == EFFECT_CHUNK_UNMARKED;
@@ -53,6 +53,7 @@ static void marks_read(void *ctx, int status, const struct raft_config *config, 
     CHECK(group != GROUPS_ROOT);
     if (r && status == 0 && machine_marks_response(result, size, &counts) == 0) {
         keep_marks(g, group, &counts);
+        r->marks_known = true;
     } else if (r) {
         r->marks_fresh = false;
     }
@@ -81,7 +82,7 @@ void coded_refresh(struct groups *g) {
 
 bool groups_has_marks(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
-    return g->replicas[group] && mark_counts_k_max(marks_of(g->replicas[group])) > 0;
+    return g->replicas[group] && mark_counts_k_max(coded_marks_of(g->replicas[group])) > 0;
 }
 
 /* ---- counting shards --------------------------------------------------------------------------------------------- */
@@ -123,7 +124,7 @@ bool coded_readable_without(const struct replica *r, struct member_domain withou
     if (r->group == GROUPS_ROOT || !groups_has_feature(r->groups, FEATURE_CODED_CHUNKS)) {
         return true;
     }
-    uint32_t k = mark_counts_k_max(marks_of(r));
+    uint32_t k = mark_counts_k_max(coded_marks_of(r));
     return count_complete(r, without) >= MAX(k, 1);
 }
 
@@ -134,7 +135,7 @@ uint32_t groups_spare_copies(const struct groups *g) {
         if (!replica_is_leader(r)) {
             continue;
         }
-        const uint32_t k = mark_counts_k_max(marks_of(r)), needed = MAX(k, 1);
+        const uint32_t k = mark_counts_k_max(coded_marks_of(r)), needed = MAX(k, 1);
         const uint32_t complete = count_complete(r, (struct member_domain){0});
         const uint32_t spare = complete - MIN(needed, complete);
         least = MIN(least, spare);
@@ -143,13 +144,13 @@ uint32_t groups_spare_copies(const struct groups *g) {
 }
 
 static void summarize_arc(const struct replica *r, struct coded_summary *out) {
-    uint32_t needed = mark_counts_k_max(marks_of(r)), complete = count_complete(r, (struct member_domain){0});
+    uint32_t needed = mark_counts_k_max(coded_marks_of(r)), complete = count_complete(r, (struct member_domain){0});
     uint8_t placed_k = groups_placed_k(r->groups, r->group);
     for (unsigned k = SHARD_K_MIN; k <= SHARD_K_MAX; k++) {
-        out->chunks += marks_of(r)->chunks[k];
-        out->bytes += marks_of(r)->bytes[k];
+        out->chunks += coded_marks_of(r)->chunks[k];
+        out->bytes += coded_marks_of(r)->bytes[k];
         if (k != placed_k) {
-            out->outdated += marks_of(r)->chunks[k];
+            out->outdated += coded_marks_of(r)->chunks[k];
         }
     }
     if (complete == needed) {
@@ -164,7 +165,7 @@ void groups_coded_summary(const struct groups *g, struct coded_summary *out) {
     *out = (struct coded_summary){0};
     for (uint32_t group = GROUPS_ROOT + 1; g->running && group < g->count; group++) {
         const struct replica *r = g->replicas[group];
-        if (replica_is_leader(r) && mark_counts_k_max(marks_of(r)) > 0) {
+        if (replica_is_leader(r) && mark_counts_k_max(coded_marks_of(r)) > 0) {
             summarize_arc(r, out);
         }
     }
@@ -173,6 +174,7 @@ void groups_coded_summary(const struct groups *g, struct coded_summary *out) {
 void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct coded_forecast *out) {
     struct coded_forecast sum = {0};
     unsigned new_k = shard_k(replicas);
+    const bool is_paced = replicas > 0 && groups_has_feature(g, FEATURE_RECODING);
     uint64_t local = 0;
     for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
         const struct replica *r = g->replicas[group];
@@ -181,14 +183,14 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
         }
         local++;
         for (unsigned k = SHARD_K_MIN; k <= SHARD_K_MAX; k++) {
-            uint64_t bytes = marks_of(r)->bytes[k];
+            uint64_t bytes = coded_marks_of(r)->bytes[k];
             sum.bytes_now += bytes / k;
-            sum.bytes_peak += k == new_k ? bytes / k : bytes;
+            sum.bytes_peak += k == new_k || (is_paced && new_k > 0) ? bytes / MIN(k, new_k) : bytes;
             sum.bytes_after += new_k > 0 ? bytes / new_k : bytes;
         }
     }
     local = MAX(local, 1);
-    *out = (struct coded_forecast){sum.bytes_now / local, sum.bytes_peak / local, sum.bytes_after / local};
+    *out = (struct coded_forecast){sum.bytes_now / local, sum.bytes_peak / local, sum.bytes_after / local, is_paced};
 }
 
 /* ---- space for decoding ------------------------------------------------------------------------------------------ */
@@ -199,7 +201,7 @@ static uint64_t decoding_growth(const struct groups *g) {
     for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
         const struct replica *r = g->replicas[group];
         for (unsigned k = SHARD_K_MAX; r && k >= SHARD_K_MIN && k > groups_placed_k(g, group); k--) {
-            growth += marks_of(r)->bytes[k] - marks_of(r)->bytes[k] / k;
+            growth += coded_marks_of(r)->bytes[k] - coded_marks_of(r)->bytes[k] / k;
         }
     }
     return growth;
@@ -229,16 +231,22 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
     return space_below_limit(member, ping->used, ping->disk);
 }
 
+static bool is_draining(const struct groups *g, uint32_t node) {
+    return groups_member_state(g, node) == MEMBER_DRAINING;
+}
+
+/* A node that drains needs no full copies, and its full disk may be the reason for the drain. */
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
     const struct replica *r = g->replicas[group];
     const uint64_t growth = decoding_growth(g);
-    if (!r || !disk_has_space(g->params.disk, DISK_CHUNKS, growth)) {
+    if (!r || (!is_draining(g, g->self) && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
         return false;
     }
     const struct raft_config *config = raft_config(r->raft);
     for (uint32_t i = 0; i < config->count; i++) {
-        if ((config->replicas[i].flags & RAFT_VOTER) && growth > space_of(g, config->replicas[i].node)) {
+        const uint32_t node = config->replicas[i].node;
+        if ((config->replicas[i].flags & RAFT_VOTER) && !is_draining(g, node) && growth > space_of(g, node)) {
             return false;
         }
     }

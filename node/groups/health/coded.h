@@ -11,7 +11,7 @@ bool groups_has_marks(const struct groups *g, uint32_t group);
 /* Sums over the arcs that this node leads. */
 struct coded_summary {
     uint64_t chunks, bytes; /* Marked chunks, and the size of their content. */
-    uint64_t outdated;      /* Chunks whose code does not fit the placement, and which must be decoded. */
+    uint64_t outdated;      /* Chunks whose code does not fit the placement, and which must be recoded. */
     uint32_t arcs_at_k;     /* Arcs with coded data in which exactly k replicas are complete and readable. */
     uint32_t arcs_below_k;  /* Arcs with fewer than k such replicas. */
 };
@@ -19,10 +19,11 @@ void groups_coded_summary(const struct groups *g, struct coded_summary *out);
 /* The fewest complete replicas that any locally led arc could lose and still be read; UINT32_MAX if none is led. */
 uint32_t groups_spare_copies(const struct groups *g);
 
-/* The mean size of a local replica's marked chunks, if each arc gets a different number of replicas. Chunks whose code
- * does not fit that number are decoded first, and coded again if there are at least three replicas. */
+/* The mean size of a local replica's marked chunks, if each arc gets a different number of replicas. With 0, the
+ * arcs are decoded for a witness. */
 struct coded_forecast {
     uint64_t bytes_now, bytes_peak, bytes_after;
+    bool is_paced; /* The arcs reach their peak one after the other, and not all at once. */
 };
 void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct coded_forecast *out);
 

@@ -17,6 +17,10 @@ bool replica_is_destroyed(const struct replica *r, const struct raft_replica *ro
 /* Returns whether the joint configuration may be left. Requires shard_guard_ready. */
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
 
+/* recoding.c, for a leader. */
+bool recoding_defers_growth(const struct replica *r); /* Whether the group must wait for its turn to gain a voter. */
+bool recoding_defers_removal(const struct replica *r);
+
 /* witness_guard.c, for the leader of a joint configuration. Both require shard_guard_ready. */
 /* Whether the replica is a witness whose chunks the change can do without. */
 bool witness_guard_spares(const struct replica *r, const struct raft_replica *row);

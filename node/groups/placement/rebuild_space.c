@@ -1,4 +1,4 @@
-/* Limits the space that a node gives to the replicas of lost nodes. */
+/* Limits the space that a node gives to the replicas of lost nodes, and to those of a higher replica count. */
 #include "node/groups/placement/rebuild_space.h"
 
 #include "crypto/minmax.h"
@@ -16,26 +16,43 @@ uint64_t rebuild_space_of(uint64_t used_bytes, uint64_t usable_bytes) {
 
 static bool replaces_lost_voter(const struct groups *g, uint32_t group) {
     const struct route *route = groups_route(g, group);
-    bool has_lost_voter = false;
+    if (route_has_node(route, g->self)) {
+        return false;
+    }
     for (uint8_t i = 0; i < route->count; i++) {
-        if (route->nodes[i] == g->self) {
-            return false;
-        }
         const enum member_state state = groups_member_state(g, route->nodes[i]);
         if (state == MEMBER_OUT || state == MEMBER_GONE) {
-            has_lost_voter = true;
+            return true;
         }
     }
-    return has_lost_voter;
+    return false;
 }
 
-bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size) {
-    if (group == GROUPS_ROOT || !replaces_lost_voter(g, group)) {
-        return true;
+static bool adds_voter_for_new_count(const struct groups *g, uint32_t group) {
+    const struct route *route = groups_route(g, group);
+    const uint32_t *placed = NULL;
+    if (route->count == 0 || route->count >= groups_placed(g, group, &placed)) {
+        return false;
     }
+    return !route_has_node(route, g->self) && members_replicas(g->members, 0).epoch > 0;
+}
+
+static bool fits(const struct groups *g, uint64_t size) {
     return size <= rebuild_space_of(disk_used_bytes(g->params.disk), disk_space(g->params.disk).usable_bytes);
 }
 
+bool rebuild_space_allows_snapshot(const struct groups *g, uint32_t group, uint64_t size) {
+    return group == GROUPS_ROOT || !replaces_lost_voter(g, group) || fits(g, size);
+}
+
+bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size) {
+    return !(replaces_lost_voter(g, group) || adds_voter_for_new_count(g, group)) || fits(g, size);
+}
+
+uint64_t rebuild_space_margin(const struct groups *g) {
+    return MARGIN_MIN_BYTES + disk_used_bytes(g->params.disk) / MARGIN_PARTS;
+}
+
 bool rebuild_space_is_ample(const struct groups *g, uint32_t group) {
-    return rebuild_space_allows(g, group, MARGIN_MIN_BYTES + disk_used_bytes(g->params.disk) / MARGIN_PARTS);
+    return rebuild_space_allows(g, group, rebuild_space_margin(g));
 }

@@ -7,9 +7,12 @@
 
 /* The bytes that rebuilds may add to a node that has used `used_bytes`, and has `usable_bytes` left. */
 uint64_t rebuild_space_of(uint64_t used_bytes, uint64_t usable_bytes);
-/* Whether the group may store `size` more bytes here. Only a replica that is to replace a lost voter is limited. */
+/* Whether the group may receive a snapshot here. Only a replica that is to replace a lost voter is limited. */
+bool rebuild_space_allows_snapshot(const struct groups *g, uint32_t group, uint64_t size);
+/* Whether the arc may store `size` more bytes of chunks here. This also limits the new replicas of a higher count. */
 bool rebuild_space_allows(const struct groups *g, uint32_t group, uint64_t size);
 /* The same with a margin, so that a rebuild that has paused does not resume for every removed file. */
 bool rebuild_space_is_ample(const struct groups *g, uint32_t group);
+uint64_t rebuild_space_margin(const struct groups *g); /* In bytes. */
 
 #endif

@@ -360,7 +360,7 @@ static uint32_t voter_count(const struct raft_config *config) {
 static const struct raft_replica *replaced_voter(const struct replica *r, const struct raft_config *config,
                                                  const struct goal *goal, uint32_t arriving) {
     if (voter_count(config) < goal->count) {
-        return NULL;
+        return recoding_defers_growth(r) ? substitute_leaver(r->groups, config) : NULL;
     }
     if (goal_has(goal, arriving)) {
         return surplus_voter(r, config, goal, arriving);
@@ -569,7 +569,8 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
         if (missing == 0) {
             missing = substitute(r, config, &goal);
         }
-        if (missing == 0) {
+        /* A voter that is lost or draining is replaced at once, also in a group that may not grow yet. */
+        if (missing == 0 || (recoding_defers_growth(r) && !substitute_leaver(r->groups, config))) {
             return WAITING;
         }
         return begin_addition(r, config, missing, may_start);
@@ -578,7 +579,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
     const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
         const struct raft_config joint = plan_joint(r, config, 0, extra->id);
-        if (!shard_guard_may_drop(r, &joint) || removal_lacks_space(r, &joint, extra)) {
+        if (recoding_defers_removal(r) || !shard_guard_may_drop(r, &joint) || removal_lacks_space(r, &joint, extra)) {
             return WAITING;
         }
         return begin_removal(r, &joint, may_start);

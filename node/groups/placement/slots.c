@@ -51,16 +51,23 @@ uint8_t groups_code_k(const struct raft_config *config) {
     return (uint8_t)shard_k(voters);
 }
 
-uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
+bool groups_places_witness(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
-    const unsigned count = groups_placed(g, group, &nodes);
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = groups_placed(g, group, &nodes); i-- > 0;) {
         if (groups_member_role(g, nodes[i]) == MEMBER_WITNESS) {
-            return 0;
+            return true;
         }
     }
+    return false;
+}
 
-    const unsigned k = shard_k(count);
+uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
+    const uint32_t *nodes = NULL;
+    if (groups_places_witness(g, group)) {
+        return 0;
+    }
+
+    const unsigned k = shard_k(groups_placed(g, group, &nodes));
     if (!replica_is_leader(g->replicas[group])) {
         return (uint8_t)k;
     }

@@ -207,7 +207,7 @@ static bool must_await_commits(const struct groups *g, const struct snapshot_pie
 
 static bool takes_space_of_clients(const struct replica *r, const struct snapshot_piece *piece) {
     const struct groups *g = r->groups;
-    return replica_is_blank(r) && !rebuild_space_allows(g, r->group, g->snapshots.staging_bytes + piece->size);
+    return replica_is_blank(r) && !rebuild_space_allows_snapshot(g, r->group, g->snapshots.staging_bytes + piece->size);
 }
 
 /* Returns the space for a piece, and for a step of the installation of `staged_bytes`. */

@@ -62,7 +62,7 @@ static void install_done(const struct state_job *job) {
 
 void state_report_replaced(struct replica *r) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
-    r->marks_fresh = false;
+    r->marks_fresh = r->marks_known = false;
     hooks->installed(hooks->ctx, r->group, r->applied);
     if (r->group == GROUPS_ROOT) {
         hooks->root_changed(hooks->ctx);

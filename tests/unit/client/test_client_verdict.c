@@ -245,7 +245,11 @@ TEST(shards_are_counted_over_all_leaders) {
                         "1 of 64 arcs has too few shards within reach, so some coded files may be unreadable");
     expect_first_reason(members, 0, (struct facts){coded, 1, 1, 0}, VERDICT_OK, "");
     expect_first_reason(members, 0, (struct facts){coded, 3, 3, 0}, VERDICT_OK,
-                        "9 coded chunks wait to be decoded, because the number of replicas has changed");
+                        "9 coded chunks wait to be recoded, because the number of replicas has changed");
+    coded[1].other = 3;
+    expect_first_reason(members, 0, (struct facts){coded, 3, 3, 0}, VERDICT_OK,
+                        "9 coded chunks wait to be recoded, because the number of replicas has changed, and recoding "
+                        "is paused to leave space for writes on node 3");
 }
 
 static enum remedy_kind first_remedy(struct client_member members[4], uint32_t short_arcs, struct fact *fact) {

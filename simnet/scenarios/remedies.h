@@ -1,0 +1,11 @@
+/* Reads the advice of `status` through the shipped client. */
+#ifndef SHOAL_SIM_REMEDIES_H
+#define SHOAL_SIM_REMEDIES_H
+
+#include "node/base/remedy.h"
+#include "simnet/scenarios/fixture.h"
+
+/* Returns the remedy that the status of node 1 gives for this reason, or REMEDY_NONE if it lacks the reason. */
+enum remedy_kind fixture_remedy(struct sim_fixture *d, const char *reason);
+
+#endif
