@@ -13,6 +13,7 @@
 
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/chunks/inspect.h"
 #include "node/chunks/repair_internal.h"
 #include "node/groups/placement/slots.h"
 
@@ -403,6 +404,12 @@ static struct pull *find_idle_pull(struct repair *r, uint32_t *ret_running) {
         return NULL;
     }
     return shares < FETCH_SHARES ? idle : NULL;
+}
+
+uint32_t chunks_running_pulls(const struct chunks *c) {
+    uint32_t running;
+    (void)find_idle_pull(c->repair, &running);
+    return running;
 }
 
 void repair_pull_some(struct repair *r) {

@@ -14,6 +14,7 @@
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/nat.h"
 #include "simnet/swarm/programs.h"
+#include "simnet/swarm/repair_space.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/swarm/tuning.h"
 #include "simnet/world/disk_space.h"
@@ -387,6 +388,7 @@ static void after(void *ctx, struct sim_host *h) {
         return;
     }
     programs_check(swarm_node(w, sim_host_number(h)));
+    repair_space_follow(swarm_node(w, sim_host_number(h)));
     charge_steps(swarm_node(w, sim_host_number(h)));
     checker_check_host(w->raft_checker, sim_host_number(h));
 }
@@ -609,6 +611,7 @@ void swarm_release(struct swarm *w) {
     for (uint32_t i = 0; i < w->count; i++) {
         identity_release(&w->nodes[i].identity);
         ticket_release(&w->nodes[i].ticket);
+        repair_space_release(&w->nodes[i]);
     }
     checker_release(w->raft_checker);
     free(w->raft_checker);
@@ -669,6 +672,7 @@ void swarm_check(struct swarm *w) {
         }
     }
     for (uint32_t i = 0; i < w->count; i++) {
+        repair_space_sample(&w->nodes[i]);
         if (copies_is_witness(w, i + 1)) {
             w->nodes[i].witness_us = sim_now_us(w->sim);
         }

@@ -41,35 +41,36 @@ struct swarm_node {
     } repair_output;
     char exit_message[2 * PHRASE_SIZE]; /* Of its last failure. */
     struct identity identity;
-    struct forger *forger;              /* Runs in place of the node, or NULL. */
-    const struct forger_script *forges; /* If set, the next start runs a forger. */
-    enum parts_key key;                 /* State of the key file in the host's directory. */
-    struct ticket ticket;               /* host_count is 0 if it has none. */
-    struct event down;                  /* Ends the process after a fatal error. */
-    uint64_t steps;                     /* Raft steps already charged as CPU time. */
-    uint32_t number;                    /* Member number, or 0 if not yet admitted. */
-    bool ready;                         /* The node has become ready since its start. */
-    int exit_status;                    /* The error with which the node last failed, or 0. */
-    bool excused;                       /* A fault was injected that may make it exit. */
-    bool unfit;                         /* Its directory is incomplete or mixed, so it must refuse to start. */
-    bool has_bare_chunks;               /* The disk of its chunks is not mounted. */
-    uint32_t refused;                   /* Starts refused since it became unfit. */
-    bool left;                          /* No longer a member: it exits at every start, and is not audited. */
-    bool belongs;                       /* It has been started with this identity, and may be restarted. */
-    bool leaving;                       /* A drain was requested, or may have been. */
-    uint32_t wipe_count;                /* Number of times that the host got a new identity. */
-    uint32_t clone_of;                  /* The host of which this is a clone, or 0. */
-    bool exited_as_clone;               /* It has exited because a clone has its identity. */
-    uint32_t protocol_cap;              /* Newest protocol version of its program from the next start; 0 for no cap. */
-    uint32_t protocol_required;         /* Highest version that its directory has begun to require. */
-    bool removed;                       /* Some node's member table has listed it as gone. */
-    bool wants_ticket;                  /* It has logged that it needs an operator's consent to rejoin. */
-    const char *advertise;              /* Its --advertise option, or NULL. */
-    const struct enrol_config *enrol;   /* Its --peers, --expect and swarm secret, or NULL. */
-    uint32_t router;                    /* The host's NAT router when no fault applies, or 0. */
-    bool newcomer;                      /* It joins under faults, so it may exit if the join fails. */
-    enum member_role role;              /* Its --role option. */
-    uint64_t witness_us;                /* When it last was a witness, or 0. */
+    struct forger *forger;               /* Runs in place of the node, or NULL. */
+    const struct forger_script *forges;  /* If set, the next start runs a forger. */
+    enum parts_key key;                  /* State of the key file in the host's directory. */
+    struct ticket ticket;                /* host_count is 0 if it has none. */
+    struct event down;                   /* Ends the process after a fatal error. */
+    uint64_t steps;                      /* Raft steps already charged as CPU time. */
+    uint32_t number;                     /* Member number, or 0 if not yet admitted. */
+    bool ready;                          /* The node has become ready since its start. */
+    int exit_status;                     /* The error with which the node last failed, or 0. */
+    bool excused;                        /* A fault was injected that may make it exit. */
+    bool unfit;                          /* Its directory is incomplete or mixed, so it must refuse to start. */
+    bool has_bare_chunks;                /* The disk of its chunks is not mounted. */
+    uint32_t refused;                    /* Starts refused since it became unfit. */
+    bool left;                           /* No longer a member: it exits at every start, and is not audited. */
+    bool belongs;                        /* It has been started with this identity, and may be restarted. */
+    bool leaving;                        /* A drain was requested, or may have been. */
+    uint32_t wipe_count;                 /* Number of times that the host got a new identity. */
+    uint32_t clone_of;                   /* The host of which this is a clone, or 0. */
+    bool exited_as_clone;                /* It has exited because a clone has its identity. */
+    uint32_t protocol_cap;               /* Newest protocol version of its program from the next start; 0 for no cap. */
+    uint32_t protocol_required;          /* Highest version that its directory has begun to require. */
+    bool removed;                        /* Some node's member table has listed it as gone. */
+    bool wants_ticket;                   /* It has logged that it needs an operator's consent to rejoin. */
+    const char *advertise;               /* Its --advertise option, or NULL. */
+    const struct enrol_config *enrol;    /* Its --peers, --expect and swarm secret, or NULL. */
+    uint32_t router;                     /* The host's NAT router when no fault applies, or 0. */
+    bool newcomer;                       /* It joins under faults, so it may exit if the join fails. */
+    enum member_role role;               /* Its --role option. */
+    struct repair_watch *repair_watches; /* By group, while its space is scarce (repair_space.c). */
+    uint64_t witness_us;                 /* When it last was a witness, or 0. */
 };
 
 struct swarm_corruption {
