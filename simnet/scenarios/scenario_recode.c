@@ -21,7 +21,7 @@
 #define PAUSED_MS 30000
 #define CHANGE_MS 400000
 #define OUT_MS 8000
-#define PEAK_PERCENT 200 /* of the space at the start; decoding everything takes 400 */
+#define PEAK_PERCENT 180 /* of the space at the start; decoding everything takes 400 */
 
 struct recoded_swarm {
     struct sim_fixture *sim_fixture;

@@ -31,7 +31,10 @@ client() { # writes, reads and removes files, and records the space of the swarm
         random_file "$work/load" 300000
         put $((round % nodes + 1)) "$work/load" "cold/load$round" >/dev/null || echo "put $round"
         get 1 "cold/load$round" - | cmp -s - "$work/load" || echo "get $round"
-        shoal 1 rm --now "cold/load$round" >/dev/null || echo "rm $round"
+        # Repair waits up to 32 s for a chunk that is removed before its first check, and so would each batch.
+        if [ "$round" -gt 5 ]; then
+            shoal 1 rm --now "cold/load$((round - 5))" >/dev/null || echo "rm $round"
+        fi
         used >>"$work/samples"
         sleep 1 # limits the load
     done >"$work/failed" 2>&1
