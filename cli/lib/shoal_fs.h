@@ -21,8 +21,8 @@ extern "C" {
 #define SHOAL_FS_INODES_MAX 10000000
 #define SHOAL_FS_APPLY_MS 1000 /* see `drop_attributes` */
 
-/* Forgets the inode's attributes and ACLs, including those that SHOAL_FS_GETATTR has returned but the caller has not
- * yet applied. It runs inside the library, and must neither call it nor wait for it. */
+/* Forgets the inode's attributes and ACLs, including those that a call has returned but the caller has not yet
+ * applied. It runs inside the library, and must neither call it nor wait for it. */
 typedef void shoal_fs_drop(void *context, uint64_t inode);
 
 struct shoal_fs_options {
@@ -41,8 +41,8 @@ struct shoal_fs_options {
     /* NULL, or the path of a directory, such as "a/b". Calls then need rights only on that prefix, and inodes outside
      * it give ESTALE. Begin with SHOAL_FS_ATTACH. Not for a flat bucket. */
     const char *directory;
-    /* With `caches` and this function, results may let the caller cache names and attributes too. The caller must apply
-     * such a result within SHOAL_FS_APPLY_MS of the call's end, and before the next call with the same `thread`. */
+    /* With `caches` and this function, results may let the caller cache attributes too. The caller must apply such a
+     * result within SHOAL_FS_APPLY_MS of the call's end. */
     shoal_fs_drop *drop_attributes;
     void *context; /* for that function */
 };
@@ -119,7 +119,7 @@ enum shoal_fs_flag {
     SHOAL_FS_RAW = 128,
     SHOAL_FS_DURABLE = 256,
     SHOAL_FS_NO_INHERITANCE = 512, /* a new inode ignores the default ACL of its directory */
-    SHOAL_FS_CACHE_ENTRIES = 1024, /* the caller would cache the names and attributes of a listing */
+    SHOAL_FS_CACHE_ENTRIES = 1024, /* it has no effect */
     SHOAL_FS_UNMOVED = 2048        /* a lookup fails once with ESTALE if the thread may still use the file's old name */
 };
 

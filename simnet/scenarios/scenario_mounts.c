@@ -416,9 +416,6 @@ void scenario_mount_busy_inode(struct script *s) {
 
 /* ---- the kernel's caches ----------------------------------------------------------------------------------------- */
 
-#define THREAD 7
-#define LOOKUPS 20
-
 static void note_drop(void *last_dropped, uint64_t inode) {
     *(uint64_t *)last_dropped = inode;
 }
@@ -435,79 +432,6 @@ static struct mounted mount_with_kernel(struct sim_fixture *d, uint32_t node, vo
 
 static uint64_t now_ms(const struct sim_fixture *d) {
     return sim_now_us(d->stage.swarm.sim) / SIM_MS;
-}
-
-/* Returns the last result of many lookups. */
-static struct shoal_fs_stat look_up_often(struct mounted *m, const char *name, uint32_t thread) {
-    struct shoal_fs_call lookup = on_name(SHOAL_FS_LOOKUP, name);
-    struct shoal_fs_stat stat = {0};
-    lookup.thread = thread;
-    for (int i = 0; i < LOOKUPS; i++) {
-        stat = call(m, lookup).stat;
-    }
-    return stat;
-}
-
-/* A creates the name. Returns the time for which B's kernel may cache it. */
-static uint32_t cache_name(struct mounted *a, struct mounted *b, const char *name) {
-    (void)make_waits(a, name);
-    cache_absence(b, "absent");
-    const uint32_t valid_ms = look_up_often(b, name, THREAD).name_valid_ms;
-    script_require(a->d->script, valid_ms > 0, "a kernel may cache a name that is used often");
-    return valid_ms;
-}
-
-static uint64_t removal_ms(struct mounted *m, const char *name, uint32_t thread) {
-    struct shoal_fs_call removal = on_name(SHOAL_FS_UNLINK, name);
-    const uint64_t since_ms = now_ms(m->d);
-    removal.thread = thread;
-    script_require(m->d->script, call(m, removal).error == 0, "a name is removed");
-    return now_ms(m->d) - since_ms;
-}
-
-void scenario_mount_kernel_names(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
-    const struct shoal_fs_call next_call = {.kind = SHOAL_FS_GETATTR, .inode = SHOAL_FS_ROOT, .thread = THREAD};
-    uint64_t dropped = 0;
-    (void)create_tree(d);
-    struct mounted a = mount_through(d, 1, true), b = mount_with_kernel(d, 2, &dropped);
-    set_bucket(&a, (struct bucket_settings){.changed_ms = 1}); /* It keeps no removed files. */
-    const uint32_t valid_ms = cache_name(&a, &b, "late"), latest_ms = SHOAL_FS_APPLY_MS + valid_ms;
-    script_expect(s, removal_ms(&a, "late", 0) >= latest_ms, "a removal returns before a late thread's name expires");
-    script_expect(s, look_up_often(&b, "file", THREAD).name_valid_ms == 0, "writers can wait for names all the time");
-
-    (void)cache_name(&a, &b, "applied");
-    (void)call(&b, next_call);
-    const uint64_t waited_ms = removal_ms(&a, "applied", 0);
-    script_expect(s, waited_ms >= valid_ms, "a removal returns before the name expires");
-    script_expect(s, waited_ms < latest_ms, "a removal waits for a thread that has applied its result");
-
-    (void)cache_name(&a, &b, "own");
-    script_expect(s, removal_ms(&b, "own", THREAD) >= valid_ms, "a mount removes a name that its kernel still uses");
-
-    (void)cache_name(&a, &b, "returned");
-    script_expect(s, look_up_often(&b, "returned", 0).name_valid_ms == 0, "an unknown thread may cache a name");
-    (void)start_call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
-    script_expect(s, removal_ms(&a, "returned", 0) >= valid_ms, "a mount returns a lease that its kernel still uses");
-    sim_driver_free(a.driver);
-    sim_driver_free(b.driver);
-    fixture_end(d);
-}
-
-/* Returns the attributes of the root's first entry. */
-static struct shoal_fs_stat list_first(struct mounted *m) {
-    m->handle = call(m, on_name(SHOAL_FS_OPENDIR, NULL)).handle;
-    struct client_op *op = start_call(
-        m, (struct shoal_fs_call){
-               .kind = SHOAL_FS_READDIR, .flags = SHOAL_FS_CACHE_ENTRIES, .offset = 2, .length = 1, .thread = THREAD});
-    const bool has_entry = fixture_run_until(m->d, CALL_MS, has_ended, op) && mount_result(op)->number == 1;
-    script_require(m->d->script, has_entry, "the root is listed");
-    const struct shoal_fs_stat stat = has_entry ? mount_result(op)->entries[0].stat : (struct shoal_fs_stat){0};
-    client_op_free(op);
-    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .thread = THREAD});
-    m->handle = NULL;
-    return stat;
 }
 
 /* Returns the time for which the kernel may cache the attributes of an inode that has been quiet. */
@@ -538,14 +462,19 @@ void scenario_mount_kernel_attributes(struct script *s) {
     (void)create_tree(d);
     struct mounted a = mount_through(d, 1, true), b = mount_with_kernel(d, 2, &dropped);
     cache_absence(&b, "absent");
-    const struct shoal_fs_stat listed = list_first(&b);
-    const uint64_t inode = listed.inode;
+    const struct shoal_fs_stat found = call(&b, on_name(SHOAL_FS_LOOKUP, "file")).stat;
+    const uint64_t inode = found.inode;
     const struct shoal_fs_call set = {.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_UID};
     const struct shoal_fs_call get = {.kind = SHOAL_FS_GETATTR, .inode = inode};
-    script_expect(s, listed.valid_ms > 0 && listed.name_valid_ms > 0, "a kernel may not cache a listing");
+    script_expect(s, found.valid_ms > 0 && found.name_valid_ms == 0, "a lookup grants a name, or no attributes");
     (void)call(&a, set);
     script_expect(s, dropped == inode, "a change returns before the kernel has dropped the attributes");
     script_expect(s, call(&b, get).stat.valid_ms == 0, "two drops can hide the size from one open");
+    dropped = 0;
+    b.handle = call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode}).handle;
+    script_expect(s, dropped == inode, "an open keeps the attributes of a lookup that was applied after their drop");
+    (void)call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
+    b.handle = NULL;
 
     dropped = 0;
     script_require(s, cache_attributes(&b, inode) > 0, "a kernel may cache attributes");

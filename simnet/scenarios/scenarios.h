@@ -485,7 +485,6 @@
     X(mount_busy_inode, "mount-busy-inode", "a mount reads an inode that another one changes often")                   \
     X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
     X(mount_recall, "mount-recall", "changes of names that a running, a stopped and an ended mount have cached")       \
-    X(mount_kernel_names, "mount-kernel-names", "removals of names that a kernel caches, and may apply late")          \
     X(mount_kernel_attributes, "mount-kernel-attributes", "changes of attributes that a kernel caches")                \
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \

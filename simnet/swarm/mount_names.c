@@ -12,7 +12,6 @@
 #define FILE_NAME "file"
 #define CURRENT_NAME "current"
 #define SMALL_SIZE 300
-#define LISTED_MAX 16                        /* The name "current" is among the first of its directory. */
 #define KEEP_US (125 * (uint64_t)SIM_SECOND) /* An orphan's minute, and the period of its deletion. */
 #define KEEP_POLL_US (2 * SIM_SECOND)
 #define SILENCE_US (18 * SIM_SECOND) /* Two such gaps and the period of FS_KEEP are shorter than that minute. */
@@ -174,15 +173,6 @@ static void check_durability(struct program *p) {
 
 enum { REPLACE_WRITE = 1, REPLACE_SHRINK, REPLACE_EXTEND, REPLACE_CLOSE, REPLACE_RENAME, REPLACE_END };
 
-static void judge_replaced_names(struct program *p) {
-    for (const struct kernel *k = p->mounts->kernels; k < p->mounts->kernels + TASK_PROCESSES; k++) {
-        const bool is_replaced = k->current.since_us < p->s.call_us;
-        if (is_replaced && task_now_us(&p->task) < k->current.until_us) {
-            program_judge(p, "a kernel caches a name after the rename that has replaced it");
-        }
-    }
-}
-
 static void replacer_run(struct program *p, const struct shoal_fs_result *r) {
     struct mounts *m = p->mounts;
     const uint64_t top = m->directories[0], size = size_of(p, p->s.number);
@@ -215,56 +205,15 @@ static void replacer_run(struct program *p, const struct shoal_fs_result *r) {
         break;
     default:
         cells_acknowledge(&m->cells, p->s.number, task_now_us(&p->task));
-        judge_replaced_names(p);
     }
 }
 
 const struct program_type replacer_type = {.run = replacer_run, .idle_us = 2 * SIM_SECOND};
 
-static void cache_current(struct program *p, const struct shoal_fs_stat *stat) {
-    struct kernel *k = p->kernel;
-    if (stat->name_valid_ms > 0) {
-        k->current.inode = stat->inode;
-        k->current.since_us = task_now_us(&p->task);
-        k->current.until_us = cached_until_us(p, stat->name_valid_ms);
-        k->current.thread = p->task.number;
-        k->current.valid_ms = stat->name_valid_ms;
-    }
-}
-
-enum { LIST_OPENED = 1, LIST_READ };
-
-/* The pause before the release leaves the listing unconfirmed for a while. */
-static void lister_run(struct program *p, const struct shoal_fs_result *r) {
-    if (!r) {
-        program_call(p, LIST_OPENED,
-                     (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = p->mounts->directories[0]}, 0);
-        return;
-    }
-    if (p->s.step == LIST_OPENED) {
-        program_call(
-            p, LIST_READ,
-            (struct shoal_fs_call){.kind = SHOAL_FS_READDIR, .flags = SHOAL_FS_CACHE_ENTRIES, .length = LISTED_MAX}, 0);
-        return;
-    }
-    for (const struct shoal_fs_entry *entry = r->entries; entry < r->entries + r->number; entry++) {
-        if (strcmp(entry->name, CURRENT_NAME) == 0) {
-            cache_current(p, &entry->stat);
-        }
-    }
-    p->due_us = task_now_us(&p->task) + prng_exponential(&p->task.prng, p->type->idle_us);
-}
-
-const struct program_type lister_type = {.run = lister_run, .idle_us = 200 * SIM_MS};
-
 enum { FOLLOW_FOUND = 1, FOLLOW_OPENED, FOLLOW_READ };
 
 static void follower_find(struct program *p) {
-    const struct kernel *k = p->kernel;
-    if (p->s.round++ == 0 && task_now_us(&p->task) < k->current.until_us) {
-        program_call(p, FOLLOW_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = k->current.inode},
-                     ESTALE);
-    } else if (p->s.round <= 2) { /* The kernel repeats an open once. */
+    if (p->s.round++ < 2) { /* The kernel repeats an open once. */
         program_call(
             p, FOLLOW_FOUND,
             (struct shoal_fs_call){.kind = SHOAL_FS_LOOKUP, .inode = p->mounts->directories[0], .name = CURRENT_NAME},
@@ -278,7 +227,7 @@ static void follower_run(struct program *p, const struct shoal_fs_result *r) {
     if (!r || (p->s.step == FOLLOW_OPENED && r->error != 0)) {
         follower_find(p);
     } else if (p->s.step == FOLLOW_FOUND && r->error == 0) {
-        cache_current(p, &r->stat);
+        program_judge(p, r->stat.name_valid_ms > 0 ? "a kernel may cache a name that it cannot drop" : NULL);
         program_call(p, FOLLOW_OPENED, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = r->stat.inode}, ESTALE);
     } else if (p->s.step == FOLLOW_OPENED) {
         program_call(p, FOLLOW_READ, (struct shoal_fs_call){.kind = SHOAL_FS_READ, .length = SHOAL_FS_BLOCK}, ESTALE);

@@ -5,7 +5,6 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "crypto/minmax.h"
 #include "cli/lib/core/files.h"
 #include "simnet/swarm/space_load.h"
 #include "simnet/swarm/storage.h"
@@ -128,14 +127,6 @@ static void session_end(struct program *p) {
     p->s = (struct program_session){0};
 }
 
-/* A thread has applied its last result when it makes the next call. */
-static void thread_continues(struct kernel *k, uint32_t thread, uint64_t now_us) {
-    if (k->current.thread == thread) {
-        k->current.thread = 0;
-        k->current.until_us = MIN(k->current.until_us, now_us + k->current.valid_ms * SIM_MS);
-    }
-}
-
 static struct client_op *program_start(struct task *t, struct client *c) {
     struct program *p = (struct program *)t;
     const uint64_t now_us = task_now_us(t);
@@ -159,9 +150,6 @@ static struct client_op *program_start(struct task *t, struct client *c) {
     p->s.call.now_ns = (int64_t)now_us * 1000;
     p->s.version = p->type->opens_shared ? p->kernel->files[p->s.file].version : p->kernel->root.drops;
     p->s.call.thread = t->number;
-    if (p->s.mount == p->kernel->mount) {
-        thread_continues(p->kernel, t->number, now_us);
-    }
     struct client_op *op = mount_call(p->s.mount, &p->s.call);
     CHECK(op);
     return op;
@@ -230,8 +218,7 @@ static void mounts_init(struct task_group *g) {
     static const struct program_type *const types[MOUNT_PROGRAMS] = {
         &namer_type,       &namer_type,       &namer_type,       &replacer_type, &follower_type, &follower_type,
         &keeper_type,      &editor_type,      &editor_type,      &editor_type,   &editor_type,   &lock_holder_type,
-        &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type,
-        &lister_type,      &lister_type,      &lister_type};
+        &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type};
     struct mounts *m = (struct mounts *)g;
     cells_init(&m->cells);
     if (prng_chance(&g->prng, PRNG_MILLION / 2)) {

@@ -16,7 +16,7 @@
 #include "simnet/world/user.h"
 
 #define MOUNTS_BUCKET "tree"
-#define MOUNT_PROGRAMS 21
+#define MOUNT_PROGRAMS 18
 #define MOUNT_ANY_ERROR (-1)
 
 /* The shared file has a page of cells in each of two blocks. The cells do not touch, so each is a patch, and a
@@ -44,11 +44,7 @@ struct kernel {
     struct client_op *mount;
     bool has_responded;
     struct kernel_file files[MOUNT_FILES];
-    /* A kernel may apply a result late, so each of these lasts until the latest time that shoal_fs.h allows. */
-    struct {
-        uint64_t inode, since_us, until_us;
-        uint32_t thread, valid_ms; /* Of the result; the thread is 0 after its next call. */
-    } current;                     /* The name "current". */
+    /* A kernel may apply a result late, so this lasts until the latest time that shoal_fs.h allows. */
     struct {
         uint64_t change, until_us;
         uint64_t drops; /* A result that one of them has overtaken is not cached. */
@@ -116,7 +112,7 @@ struct mounts {
     uint32_t names;       /* Counts the unique names. */
 };
 
-extern const struct program_type namer_type, watcher_type, lister_type;           /* mount_names.c */
+extern const struct program_type namer_type, watcher_type;                        /* mount_names.c */
 extern const struct program_type replacer_type, follower_type, keeper_type;       /* mount_names.c */
 extern const struct program_type editor_type, lock_holder_type, snapshotter_type; /* mount_files.c */
 

@@ -31,20 +31,23 @@ def mount_is_stopped() -> bool:
 def use(path: Path) -> None:
     with contextlib.suppress(FileNotFoundError):
         os.listdir(path.parent)
-        for _ in range(20):
-            path.stat()
+        path.stat()
 
 
 def is_cached(path: Path) -> bool:
+    """Whether the attributes that a lookup has brought answer an fstat."""
     use(path)
+    held = os.open(path, os.O_PATH)
     before = mount_reads()
-    path.stat()
-    return mount_reads() == before
+    os.fstat(held)
+    after = mount_reads()
+    os.close(held)
+    return after == before
 
 
 @contextlib.contextmanager
 def kept_cached(path: Path) -> Iterator[None]:
-    """A stat of the path needs no request, and another thread keeps using it."""
+    """The kernel has the attributes of the path, and another thread keeps using it."""
     wait_for(f"the kernel caches {path}", lambda: is_cached(path))
     ends = threading.Event()
 
@@ -72,6 +75,14 @@ def uncached(a: Path, _b: Path) -> None:
 
 
 def names(a: Path, b: Path) -> None:
+    make_file(a, "used")
+    with kept_cached(a / "used/file"):
+        pass
+    for _ in range(100):
+        before = mount_reads()
+        (a / "used/file").stat()
+        assert mount_reads() != before, "the kernel caches a name"
+
     make_file(a, "replaced")
     (a / "new").write_text("the new one")
     with kept_cached(a / "replaced/file"):
@@ -103,7 +114,7 @@ def attributes(a: Path, b: Path) -> None:
 
 
 def top(a: Path, b: Path) -> None:
-    """The kernel has its own number for the mounted directory, which has no name to wait for."""
+    """The kernel has its own number for the mounted directory."""
     for mode in (0o751, 0o755) * 10:
         a.parent.stat()
         b.parent.chmod(mode)
@@ -111,7 +122,7 @@ def top(a: Path, b: Path) -> None:
 
 
 def removed_acl(a: Path, b: Path) -> None:
-    """A listing gives the kernel a new name for an inode whose old ACL it still has."""
+    """The kernel gets a new name for an inode whose old ACL it still has."""
     make_file(a, "shared")
     subprocess.run(["setfacl", "-m", "u:1001:r", b / "shared/file"], check=True)
     held = os.open(a / "shared/file", os.O_PATH)
@@ -119,7 +130,7 @@ def removed_acl(a: Path, b: Path) -> None:
     make_file(a, "private")
     subprocess.run(["setfacl", "-b", b / "shared/file"], check=True)
     os.link(b / "shared/file", b / "private/link")
-    wait_for("the kernel caches a listing", lambda: is_cached(a / "private/file"))
+    wait_for("the kernel caches attributes", lambda: is_cached(a / "private/file"))
     (a / "private/link").stat()
     with contextlib.suppress(OSError):
         raise AssertionError(f"an ACL is stale: {os.getxattr(a / 'private/link', 'system.posix_acl_access')!r}")
@@ -153,15 +164,17 @@ def acl_by_new_name(a: Path, b: Path) -> None:
 def stopped(a: Path, b: Path) -> None:
     """The kernel answers from its cache while the mount is stopped, but not for longer than the lease."""
     make_file(a, "stopped")
+    held = os.open(a / "stopped/file", os.O_PATH)
     wait_for("the kernel caches a file", lambda: is_cached(a / "stopped/file"))
     os.kill(MOUNT, signal.SIGSTOP)
     with ThreadPoolExecutor(1) as pool:
         try:
             os.unlink(b / "stopped/file")
+            status = pool.submit(os.fstat, held)
             exists = pool.submit((a / "stopped/file").exists)
         finally:
             os.kill(MOUNT, signal.SIGCONT)
-        assert not exists.result()
+        assert status.result().st_nlink == 0 and not exists.result()
 
 
 def late_reply(a: Path, b: Path) -> None:

@@ -1,5 +1,5 @@
 #!/bin/sh
-# shoal mount: the names and attributes in the kernel's caches are never stale, also while the mount is stopped.
+# shoal mount: the attributes in the kernel's cache are never stale, also while the mount is stopped.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 (: <>/dev/fuse && command -v fusermount3 && command -v setfacl) >/dev/null 2>&1 || skip 'it needs fuse3, acl and /dev/fuse'

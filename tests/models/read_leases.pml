@@ -6,8 +6,8 @@
  * Clocks appear only as an order: a term ends at the mount, which counts from the sending of its poll, before it ends
  * at a leader that began to count later. That holds while their rates differ by less than FS_TERM_MARGIN_MS in a term.
  *
- * The kernel caches the value as attributes, which the mount can drop, and as a name, which can only expire. It applies
- * a result at any later time, unless the mount has dropped it as attributes, or SHOAL_FS_APPLY_MS is over.
+ * The kernel caches the value as attributes. It applies a result at any later time, unless the mount has dropped it,
+ * or SHOAL_FS_APPLY_MS is over.
  *
  * Left out: the mount's own changes, and its registration, which is a lease of node/spaces. */
 #include "rules.pml"
@@ -21,9 +21,7 @@
 #define RULE_OVERTAKEN_LEASE_UNUSED 7  /* call_learn */
 #define RULE_TERM_COUNTS_FROM_POLL 8   /* poll_responded */
 #define RULE_KERNEL_DROPS_ATTRIBUTES 9 /* drop_attributes */
-#define RULE_POLL_AWAITS_NAMES 10      /* grants_recalled_ms */
-#define RULE_THREAD_CONFIRMS_NAMES 11  /* watch_thread */
-#define RULE_GRANT_ENDS_IN_TERM 12     /* grant_begin */
+#define RULE_GRANT_ENDS_IN_TERM 10     /* grant_attributes */
 
 #define CHANGES 2
 #define TOKENS 4
@@ -39,12 +37,9 @@ bool has_lease, mount_term, poll_term, is_overtaken;
 byte cached, ack;
 
 /* The kernel. */
-mtype = {NOTHING, ATTRIBUTES, NAME};
-mtype granted = NOTHING;
-bool is_applied;
+bool is_granted, is_applied;
 byte kernel_value;
 
-#define NAMES_HAVE_EXPIRED (granted != NAME || !is_applied && !HOLDS(RULE_THREAD_CONFIRMS_NAMES))
 #define SETTLED (!HOLDS(RULE_RESPONSE_AWAITS_RECALLS) || !leader_term || !(is_queued || is_delivered))
 
 inline recall() {
@@ -53,20 +48,15 @@ inline recall() {
 }
 
 inline forget() {
-    granted = NOTHING;
+    is_granted = false;
     is_applied = false;
     kernel_value = 0
 }
 
 proctype kernel() {
     do
-    :: atomic { granted == NOTHING && has_lease && mount_term ->
-           kernel_value = cached;
-           if
-           :: granted = ATTRIBUTES
-           :: granted = NAME
-           fi }
-    :: atomic { granted != NOTHING -> is_applied = true }
+    :: atomic { !is_granted && has_lease && mount_term -> kernel_value = cached; is_granted = true }
+    :: atomic { is_granted -> is_applied = true }
     :: atomic { is_applied -> assert(kernel_value >= received) }
     :: atomic { forget() }
     od
@@ -97,12 +87,10 @@ proctype reader() {
 }
 
 proctype poller() {
-    bool renews, recalls, awaits_names;
+    bool renews, recalls;
     byte sent_token;
     do
-    :: atomic { !awaits_names || NAMES_HAVE_EXPIRED || !HOLDS(RULE_POLL_AWAITS_NAMES) ->
-           awaits_names = false;
-           poll_term = true }
+    :: poll_term = true;
        atomic { /* The leader receives the poll. */
            renews = ack == token || !HOLDS(RULE_TOKEN_ACKNOWLEDGES);
            is_delivered = is_delivered && !renews;
@@ -117,9 +105,8 @@ proctype poller() {
            if
            :: has_lease = has_lease && !recalls;
               is_overtaken = is_overtaken || recalls;
-              awaits_names = recalls;
               if
-              :: recalls && granted == ATTRIBUTES && HOLDS(RULE_KERNEL_DROPS_ATTRIBUTES) -> forget()
+              :: recalls && HOLDS(RULE_KERNEL_DROPS_ATTRIBUTES) -> forget()
               :: else
               fi;
               ack = sent_token;
@@ -140,7 +127,7 @@ init {
            :: else
            fi }
     :: atomic { SETTLED -> received = value }
-    :: atomic { granted == NOTHING || !HOLDS(RULE_GRANT_ENDS_IN_TERM) ->
+    :: atomic { !is_granted || !HOLDS(RULE_GRANT_ENDS_IN_TERM) ->
            mount_term = false; poll_term = false; leader_term = false }
     :: atomic { !is_second ->
            is_second = true;

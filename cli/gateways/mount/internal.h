@@ -23,7 +23,7 @@ struct invalidator {
 };
 
 struct timed_reply {
-    void (*clear)(void *bytes, size_t size); /* sets its timeouts to zero */
+    void (*clear)(void *bytes); /* sets its timeout to zero */
     void *bytes;
     size_t size;
 };
@@ -81,6 +81,10 @@ static inline uint64_t adapter_inode(const struct fuse_adapter *adapter, fuse_in
     return id == FUSE_ROOT_ID ? adapter->top : id;
 }
 
+static inline bool adapter_has_leases(const struct fuse_adapter *adapter) {
+    return !adapter->params->is_flat && adapter->params->snapshot == 0;
+}
+
 /* invalidator.c. The first returns false with errno set. */
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
 /* Returns false if too many are waiting. */
@@ -119,7 +123,6 @@ bool reply_timer_start(struct reply_timer *timer);
 void reply_timer_stop(struct reply_timer *timer);
 void send_timed_entry(const struct kernel_request *request, const struct fuse_entry_param *entry);
 void send_timed_attr(const struct kernel_request *request, const struct fuse_entry_param *entry);
-void send_timed_listing(const struct kernel_request *request, void *bytes, size_t size); /* with attributes */
 
 /* operations.c */
 void operations_get(struct fuse_lowlevel_ops *out, bool with_locks);

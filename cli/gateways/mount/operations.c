@@ -45,6 +45,9 @@ static void on_init(void *ctx, struct fuse_conn_info *conn) {
     if (adapter->has_acls) {
         conn->want |= FUSE_CAP_POSIX_ACL;
     }
+    if (adapter_has_leases(adapter)) { /* The kernel may then cache nothing of a listing. */
+        conn->want &= ~(unsigned)(FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO);
+    }
     conn->max_write = SHOAL_FS_BLOCK;
     conn->max_background = BACKGROUND_REQUESTS_MAX;
     conn->time_gran = 1;
@@ -119,7 +122,6 @@ static void read_directory(fuse_req_t req, size_t size, off_t offset, struct fus
         .req = req, .reply = reply_directory, .size = size, .offset = (uint64_t)offset, .with_attributes = plus};
     request_start(adapter, &request,
                   &(struct shoal_fs_call){.kind = SHOAL_FS_READDIR,
-                                          .flags = plus ? SHOAL_FS_CACHE_ENTRIES : 0,
                                           .handle = handle_of(file),
                                           .offset = request.offset,
                                           .length = 1 + size / (plus ? ENTRY_PLUS_SIZE_MIN : ENTRY_SIZE_MIN)});

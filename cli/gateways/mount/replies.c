@@ -147,11 +147,7 @@ void reply_directory(struct kernel_request *request, const struct shoal_fs_resul
         }
         used += size;
     }
-    if (request->with_attributes) {
-        send_timed_listing(request, out, used);
-    } else {
-        fuse->reply_buf(request->req, out, used);
-    }
+    fuse->reply_buf(request->req, out, used);
     free(out);
 }
 

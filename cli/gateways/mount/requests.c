@@ -236,7 +236,7 @@ static bool ends_at_once(const struct kernel_request *request) {
     return is_alone && shoal_fs_result(shoal_op_set_wait(request->op, 0), &result) != SHOAL_PENDING;
 }
 
-/* Whether such a request proves that its thread has applied its last reply. Reads and writes may have been queued
+/* Whether such a request shows that its thread has ended its last lookup. Reads and writes may have been queued
  * earlier, and a security module reads attributes in the middle of a lookup. */
 static bool follows_last_reply(enum shoal_fs_kind kind) {
     return kind != SHOAL_FS_READ && kind != SHOAL_FS_WRITE && kind != SHOAL_FS_GETXATTR;

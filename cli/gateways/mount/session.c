@@ -25,7 +25,7 @@
 #define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
 #define LAST_SYNC_MS 30000
-#define LAST_POLL_MS (SHOAL_FS_APPLY_MS + 1000)
+#define LAST_POLL_MS 2000
 #define LAST_REQUESTS_POLL_MS 10
 
 /* ---- mounting ---- */

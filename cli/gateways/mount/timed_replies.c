@@ -11,25 +11,14 @@
 #define MS_PER_SECOND 1000
 #define NS_PER_MS 1000000
 
-static void clear_attr(void *bytes, size_t size) {
+static void clear_attr(void *bytes) {
     struct fuse_attr_out *attr = bytes;
-    (void)size;
     attr->attr_valid = attr->attr_valid_nsec = 0;
 }
 
-static void clear_entry(void *bytes, size_t size) {
+static void clear_entry(void *bytes) {
     struct fuse_entry_out *entry = bytes;
-    (void)size;
-    entry->entry_valid = entry->entry_valid_nsec = 0;
     entry->attr_valid = entry->attr_valid_nsec = 0;
-}
-
-static void clear_listing(void *bytes, size_t size) {
-    for (size_t at = 0; at < size;) {
-        struct fuse_direntplus *entry = (void *)((char *)bytes + at);
-        clear_entry(&entry->entry_out, sizeof(entry->entry_out));
-        at += FUSE_DIRENTPLUS_SIZE(entry);
-    }
 }
 
 static void timer_fired(int signal, siginfo_t *info, void *context) {
@@ -41,7 +30,7 @@ static void timer_fired(int signal, siginfo_t *info, void *context) {
     const struct reply_timer *timer = info->si_value.sival_ptr;
     const struct timed_reply *reply = timer->reply;
     if (reply) {
-        reply->clear(reply->bytes, reply->size);
+        reply->clear(reply->bytes);
     }
 }
 
@@ -74,11 +63,11 @@ static void set_timer(struct reply_timer *timer, uint64_t late_ms) {
 static void send_timed(const struct kernel_request *request, const struct timed_reply *reply) {
     struct fuse_adapter *adapter = request->adapter;
     struct reply_timer *timer = &adapter->reply_timer;
-    if (!adapter->params->is_flat && adapter->params->snapshot == 0) { /* Those have no leases. */
+    if (adapter_has_leases(adapter)) {
         set_timer(timer, request->started_ms + LATE_MS);
         timer->reply = reply;
         if (shoal_now_ms() >= timer->due_ms) {
-            reply->clear(reply->bytes, reply->size);
+            reply->clear(reply->bytes);
         }
     }
     adapter->fuse.reply_buf(request->req, reply->bytes, reply->size);
@@ -104,8 +93,4 @@ void send_timed_attr(const struct kernel_request *request, const struct fuse_ent
     struct fuse_attr_out out = {
         .attr_valid = encoded.attr_valid, .attr_valid_nsec = encoded.attr_valid_nsec, .attr = encoded.attr};
     send_timed(request, &(const struct timed_reply){clear_attr, &out, sizeof(out)});
-}
-
-void send_timed_listing(const struct kernel_request *request, void *bytes, size_t size) {
-    send_timed(request, &(const struct timed_reply){clear_listing, bytes, size});
 }

@@ -124,9 +124,6 @@ static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
 static void add_entry(struct mount_call *call, struct space_bytes name, const struct shoal_fs_stat *stat) {
     struct shoal_fs_entry entry = {.stat = *stat};
     memcpy(entry.name, name.bytes, name.size);
-    if ((call->in.flags & SHOAL_FS_CACHE_ENTRIES) && stat->links > 0) {
-        grant_entry(call, call->in.handle->directory.number, &entry);
-    }
     buf_append(&call->out, &entry, sizeof(entry));
     call->result.number++;
 }

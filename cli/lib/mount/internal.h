@@ -13,7 +13,6 @@
 #define MOUNT_ACLS 4096
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
-#define MOUNT_THREADS 16
 #define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
 
@@ -41,21 +40,12 @@ struct mount_slot {
     uint64_t named_until_ms; /* the caller may have a name of it until then */
 };
 
-/* The caller's permission to cache an inode, with the latest time at which each part expires. */
+/* The caller's permission to cache the attributes of an inode. */
 struct grant {
     uint64_t inode;
-    uint64_t attributes_until_ms, name_until_ms;
-    uint64_t dropped_until_ms; /* a drop of its attributes may make the caller ignore a result until then */
-    uint64_t busy_until_ms;
-    uint64_t name_hash; /* of the last granted name, with its directory */
-    uint64_t counted_until_ms;
-    uint32_t lookups; /* in the period that ends then */
-};
-
-/* A thread that may not yet have applied the names in its last result. */
-struct granted_thread {
-    uint32_t thread;
-    uint64_t until_ms;
+    uint64_t until_ms;         /* it has expired then */
+    uint64_t dropped_until_ms; /* a drop may make the caller ignore a result until then */
+    bool may_have_missed;      /* that drop may have come before the caller had the inode */
 };
 
 /* The file that a thread has found with its last call. */
@@ -257,11 +247,8 @@ struct mount {
     } leases;                  /* the read leases */
     struct {
         struct grant *table; /* MOUNT_SLOTS, by inode number; NULL unless the caller caches */
-        struct granted_thread threads[MOUNT_THREADS];
-        uint64_t until_ms;           /* all have expired then */
-        uint64_t confirmed_until_ms; /* the names that the threads are known to have applied have expired then */
-        uint64_t paused_until_ms;    /* no name is granted until then */
-        uint32_t changes;            /* the calls that block grants */
+        uint64_t until_ms;   /* all have expired then */
+        uint32_t changes;    /* the calls that block grants */
     } grants;
     struct {
         struct last_lookup ring[MOUNT_LAST_LOOKUPS];
@@ -285,14 +272,14 @@ struct mount_call {
     uint32_t stage;
     bool waits; /* for mount_wake */
     bool is_interrupted;
-    bool blocks_grants, awaits_grants;
+    bool blocks_grants;
     bool is_sequential; /* a read */
     bool has_sent_wide; /* it has caused a request for the wide lock */
     bool commits;       /* a write that waits for its commit */
     int dropped_error;  /* of writes to its file that were dropped while it ran */
     uint64_t batch;     /* that it waits for; 0: none yet */
     uint64_t done;      /* bytes, or a count of its own */
-    uint64_t started_ms, resume_ms;
+    uint64_t resume_ms;
     uint64_t preceding_inode; /* that its thread has just found under another name */
 
     struct client_op *request;
@@ -369,28 +356,18 @@ mount_step uncache_step;
 
 /* ---- moved_names.c ---- */
 
-uint64_t name_hash(uint64_t directory, const char *name);
 void moved_names_begin(struct mount_call *call); /* at each call */
 /* Returns false if the lookup that has found this inode must fail with ESTALE. */
 bool moved_names_check(struct mount_call *call, const struct fs_inode *inode);
 
 /* ---- grants.c ---- */
 
-/* These may set `valid_ms` and `name_valid_ms`: in the result of SHOAL_FS_GETATTR or SHOAL_FS_LOOKUP, or in an entry.
- */
-void grant_attributes(struct mount_call *call);
-void grant_name(struct mount_call *call);
-void grant_entry(struct mount_call *call, uint64_t directory, struct shoal_fs_entry *entry);
-void grants_confirm(struct mount *mount, uint32_t thread); /* at each call */
-void grants_recall(struct mount *mount, uint64_t number);  /* also FS_ALL_INODES */
-/* The caller has nothing that was recalled from this time on. A later call may bring it forward. */
-uint64_t grants_recalled_ms(const struct mount *mount);
-/* Whether another name of the inode was granted when the lookup started, and has been recalled and has expired since.
- */
-bool grant_expired_during(const struct mount_call *call, uint64_t number);
+void grant_attributes(struct mount_call *call);           /* may set `valid_ms` for the described inode */
+void grants_recall(struct mount *mount, uint64_t number); /* also FS_ALL_INODES */
+/* Repeats a recent drop, which misses an inode whose first lookup the caller has not yet applied. */
+void grants_open(struct mount *mount, uint64_t number);
 /* Before a change of this mount, which the leader does not recall. Nothing is granted until the call ends. */
 void call_recall_grants(struct mount_call *call);
-bool call_awaits_grants(struct mount_call *call); /* if it returns true, the call runs again later */
 
 /* ---- name_cache.c ---- */
 

@@ -259,7 +259,7 @@ static void call_run(struct client_op *op) {
     call->waits = false;
     if (lacks_locks(&call->in)) {
         call_finish(call, EIO);
-    } else if (!call_awaits_grants(call)) {
+    } else {
         kinds[call->in.kind].step(call);
     }
     if (call->has_late_root) {
@@ -345,9 +345,11 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
         call_finish(c, rc);
     } else {
         leases_want(m);
-        grants_confirm(m, call->thread);
         call_take(c, call);
         moved_names_begin(c);
+        if (call->kind == SHOAL_FS_OPEN || call->kind == SHOAL_FS_OPENDIR) {
+            grants_open(m, call->inode);
+        }
         if (needs(call, NEEDS_RECALL) || (call->flags & SHOAL_FS_WRITES)) {
             call_recall_grants(c);
         }

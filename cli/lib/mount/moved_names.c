@@ -11,7 +11,7 @@
 
 #include "cli/lib/mount/internal.h"
 
-uint64_t name_hash(uint64_t directory, const char *name) {
+static uint64_t name_hash(uint64_t directory, const char *name) {
     unsigned hash;
     HASH_VALUE(name, strlen(name), hash);
     return directory << 32 | hash;
@@ -20,7 +20,6 @@ uint64_t name_hash(uint64_t directory, const char *name) {
 /* Unknown threads count as one, whose record only a lookup ends. */
 void moved_names_begin(struct mount_call *call) {
     const bool is_lookup = call->in.kind == SHOAL_FS_LOOKUP;
-    call->started_ms = mount_now_ms(call->mount);
     if (call->in.thread == 0 && !is_lookup) {
         return;
     }
@@ -43,9 +42,6 @@ bool moved_names_check(struct mount_call *call, const struct fs_inode *inode) {
     }
     if (inode->number == call->preceding_inode) {
         return false;
-    }
-    if (grant_expired_during(call, inode->number)) {
-        return false; /* The kernel may have taken the source from its cache. */
     }
 
     struct last_lookup *last = &call->mount->lookups.ring[call->mount->lookups.next++ % MOUNT_LAST_LOOKUPS];

@@ -24,7 +24,7 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
     mount_describe(call->mount, inode, true, &call->result.stat);
     if (call->in.kind == SHOAL_FS_LOOKUP) {
         call_report_acl_change(call);
-        grant_name(call);
+        grant_attributes(call);
     }
     call_report_growth(call);
     call_finish(call, 0);
@@ -177,11 +177,19 @@ void link_step(struct mount_call *call) {
     }
 }
 
+/* Records an inode that only the response has identified. It may be blank. */
+static void name_lost(struct mount_call *call, const struct fs_inode *inode) {
+    if (inode->number != 0) {
+        (void)mount_learn(call->mount, inode, 0);
+        grants_recall(call->mount, inode->number);
+    }
+}
+
 void remove_step(struct mount_call *call) {
     struct fs_request request = call_request(call, FS_REMOVE);
     request.flags = call->in.kind == SHOAL_FS_RMDIR ? FS_OF_DIRECTORY : 0;
     if (call_get(call, &request)) {
-        (void)mount_learn(call->mount, &call->response->inode, 0);
+        name_lost(call, &call->response->inode);
         (void)mount_learn(call->mount, &call->response->directory, 1);
         names_set(call->mount, &call->response->directory, request.name, NULL);
         call_finish(call, 0);
@@ -190,8 +198,8 @@ void remove_step(struct mount_call *call) {
 
 static void name_moved(struct mount_call *call) {
     const struct fs_response *response = call->response;
-    (void)mount_learn(call->mount, &response->inode, 0);
-    (void)mount_learn(call->mount, &response->replaced, 0);
+    name_lost(call, &response->inode);
+    name_lost(call, &response->replaced);
     name_added(call, call->in.to_name);
     if (call->in.inode != call->in.to_inode) {
         lease_drop(call->mount, call->in.inode); /* the response has only the target directory */

@@ -78,10 +78,6 @@ void uncache_step(struct mount_call *call) {
         call->stage++;
         call->mount->options.caches = false;
         call->done = end_holder(call->mount);
-        call->awaits_grants = true;
-    }
-    if (call_awaits_grants(call)) {
-        return;
     }
     const struct fs_request request = return_request(call->done);
     if (request.lease == 0 || call_get(call, &request)) {
@@ -131,10 +127,6 @@ uint64_t leases_step(struct mount *mount) {
     }
     if (now >= mount->leases.wanted_until_ms) {
         leases_abandon(mount, mount->leases.holder);
-    }
-    /* Each poll, and the return of the leases, acknowledges the recalls so far. */
-    if (now < grants_recalled_ms(mount)) {
-        return grants_recalled_ms(mount);
     }
     if (mount->leases.abandoned != 0) {
         return_abandoned(mount);
