@@ -182,6 +182,29 @@ void scenario_mount_quota(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_mode(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    const struct shoal_fs_call stat = {.kind = SHOAL_FS_GETATTR, .inode = create_file(&a)};
+    const struct shoal_fs_call append = {.kind = SHOAL_FS_WRITE, .flags = SHOAL_FS_APPEND, .data = "x", .data_size = 1};
+    struct shoal_fs_call chmod = {.kind = SHOAL_FS_SETATTR, .inode = stat.inode, .parts = SHOAL_FS_MODE};
+    script_require(s, write_byte(&a) == 0, "the file has content");
+    for (uint32_t mode = 0600; mode <= 0601; mode++) { /* The quota refuses the second append. */
+        (void)call(&a, append);
+        chmod.to.mode = mode;
+        script_expect(s, call(&a, chmod).error == 0, "a change of mode fails under a writer");
+        script_expect(s, call(&b, stat).stat.mode == (FS_FILE | mode), "a change of mode waits for buffered writes");
+        chmod.to.mode = 0400;
+        (void)call(&b, chmod);
+        (void)call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+        script_expect(s, call(&b, stat).stat.mode == (FS_FILE | 0400), "a commit overrides a later change of mode");
+        set_bucket(&a, (struct bucket_settings){.changed_ms = 1, .bytes_max = 2});
+    }
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
 static void limit_uplink(struct sim_fixture *d, uint32_t bytes_per_ms) {
     for (uint32_t to = 2; to <= NODES; to++) {
         struct sim_link link;

@@ -227,26 +227,22 @@ static void set_with_writes(struct mount_file *file, const struct fs_set *set, i
     file->dirty->now_ns = now_ns;
 }
 
-void setattr_step(struct mount_call *call) {
-    struct fs_request request = call_request(call, FS_SETATTR);
-    (void)call_holds(call, request.inode);
-    struct mount_file *file = call->file;
-    request.set = set_of(call);
-    const bool has_size = request.set.parts & FS_SET_SIZE;
-    if (file && !has_size && !call->request && file->dirty->count > 0) {
-        set_with_writes(file, &request.set, request.now_ns);
-        call_describe(call, &file->inode);
-        call_finish(call, 0);
-        return;
-    }
+/* Other clients must not read any content under an old mode or owner, so only a new file saves this request. */
+static bool may_set_with_writes(const struct mount_file *file) {
+    const bool is_current = !file->mount->options.caches || slot_current(file->mount, file->inode.number);
+    return file->dirty->count > 0 && file->flushing->count == 0 && file->inode.size == 0 && is_current;
+}
 
+bool call_set(struct mount_call *call, const struct fs_set *set) {
+    struct fs_request request = call_request(call, FS_SETATTR);
+    struct mount_file *file = call_holds(call, request.inode) ? call->file : NULL;
+    const bool has_size = set->parts & FS_SET_SIZE;
+    request.set = *set;
     if (file && has_size) {
         request.lease = file->lease;
     }
-    if (file && !call->request) {
-        if (!call_sync(call, file)) {
-            return;
-        }
+    if (file && !call->request && !call_sync(call, file)) {
+        return false;
     }
 
     while (call_get(call, &request)) {
@@ -257,9 +253,21 @@ void setattr_step(struct mount_call *call) {
         }
         if (!call->response->more) {
             call_describe(call, &inode);
-            call_finish(call, 0);
-            return;
+            return true;
         }
+    }
+    return false;
+}
+
+void setattr_step(struct mount_call *call) {
+    const struct fs_set set = set_of(call);
+    const bool is_open = call_holds(call, call->in.inode);
+    if (is_open && !(set.parts & FS_SET_SIZE) && !call->request && may_set_with_writes(call->file)) {
+        set_with_writes(call->file, &set, call->in.now_ns);
+        call_describe(call, &call->file->inode);
+        call_finish(call, 0);
+    } else if (call_set(call, &set)) {
+        call_finish(call, 0);
     }
 }
 

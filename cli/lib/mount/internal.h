@@ -445,6 +445,9 @@ void call_report_growth(struct mount_call *call); /* sets is_changed for the des
 void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */
+/* Changes attributes after the buffered writes, and describes the inode. Returns false while it waits, or has failed.
+ */
+bool call_set(struct mount_call *call, const struct fs_set *set);
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */
