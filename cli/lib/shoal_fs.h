@@ -120,7 +120,10 @@ enum shoal_fs_flag {
     SHOAL_FS_DURABLE = 256,
     SHOAL_FS_NO_INHERITANCE = 512, /* a new inode ignores the default ACL of its directory */
     SHOAL_FS_CACHE_ENTRIES = 1024, /* it has no effect */
-    SHOAL_FS_UNMOVED = 2048        /* a lookup fails once with ESTALE if the thread may still use the file's old name */
+    SHOAL_FS_UNMOVED = 2048,       /* a lookup fails once with ESTALE if the thread may still use the file's old name */
+    /* SHOAL_FS_CREATE opens a file that has the name, if its mode surely lets the user in `to` read and write it. */
+    SHOAL_FS_OR_OPEN = 4096,
+    SHOAL_FS_TRUNCATES = 8192 /* it also empties that file */
 };
 
 enum shoal_fs_part {

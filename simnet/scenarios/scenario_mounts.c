@@ -437,6 +437,30 @@ void scenario_mount_busy_inode(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_racing_create(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    const uint64_t inode = create_file(&a);
+    struct shoal_fs_call create = on_name(SHOAL_FS_CREATE, "file");
+    const struct shoal_fs_call chmod = {
+        .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_MODE, .to.mode = 0606};
+    script_require(s, write_byte(&a) == 0 && call(&a, chmod).error == 0, "the winner writes");
+    script_expect(s, call(&b, create).error == EEXIST, "an exclusive creation opens a file");
+
+    create.flags = SHOAL_FS_OR_OPEN;
+    struct shoal_fs_result r = call(&b, create);
+    script_expect(s, r.handle && r.stat.inode == inode && r.stat.size == 1, "the loser of a race gets no file");
+    create.flags |= SHOAL_FS_TRUNCATES;
+    create.to = (struct shoal_fs_stat){.uid = 7, .gid = 7};
+    script_expect(s, call(&b, create).error == EEXIST, "a user opens a file that one of their groups may not");
+    create.to.uid = 0;
+    r = call(&b, create);
+    script_expect(s, r.handle && r.stat.size == 0, "the loser of a race does not truncate");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
 /* ---- the kernel's caches ----------------------------------------------------------------------------------------- */
 
 static void note_drop(void *last_dropped, uint64_t inode) {

@@ -78,9 +78,11 @@ static void on_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 }
 
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *file) {
-    request_start(
-        adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
-        &(struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)});
+    struct shoal_fs_call call = {.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)};
+    if (!(file->flags & O_EXCL)) {
+        call.flags = SHOAL_FS_OR_OPEN | (file->flags & O_TRUNC ? SHOAL_FS_TRUNCATES : 0);
+    }
+    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file}, &call);
 }
 
 static void on_link(fuse_req_t req, fuse_ino_t inode, fuse_ino_t parent, const char *name) {

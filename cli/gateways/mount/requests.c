@@ -43,8 +43,8 @@ void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle
                   &(struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = handle});
 }
 
-/* A create without O_EXCL must not fail because another machine has just created the file. ESTALE makes the kernel
- * repeat the open, which then finds that file. A mounted subdirectory that is missing is stale too. */
+/* If another machine has just created a file that the caller may lack the right to open, ESTALE makes the kernel repeat
+ * the open, and check that. A mounted subdirectory that is missing is stale too. */
 static int error_of(const struct kernel_request *request, int error) {
     if (request->kind == SHOAL_FS_CREATE && error == EEXIST && !(request->file.flags & O_EXCL)) {
         return ESTALE;
@@ -129,7 +129,8 @@ static bool awaits_invalidator(const struct kernel_request *request, const struc
     if (request->after <= request->adapter->invalidator.done) {
         return false;
     }
-    if ((request->reply == reply_entry || request->reply == reply_attr) && !request->truncates) {
+    const bool has_size = request->reply == reply_entry || request->reply == reply_attr;
+    if ((has_size && !request->truncates) || request->kind == SHOAL_FS_CREATE) {
         return result->error == 0 && (result->is_changed || is_delayed(request->adapter, result->stat.inode));
     }
     return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;

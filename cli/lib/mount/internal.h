@@ -360,6 +360,11 @@ void moved_names_begin(struct mount_call *call); /* at each call */
 /* Returns false if the lookup that has found this inode must fail with ESTALE. */
 bool moved_names_check(struct mount_call *call, const struct fs_inode *inode);
 
+/* ---- racing_creates.c ---- */
+
+mount_step create_step;
+bool create_has_lost_race(struct mount_call *call); /* after FS_CREATE; if so, the call runs again */
+
 /* ---- grants.c ---- */
 
 void grant_attributes(struct mount_call *call);           /* may set `valid_ms` for the described inode */

@@ -167,7 +167,7 @@ static const struct {
     [SHOAL_FS_SETATTR] = {setattr_step, NEEDS_RECALL},
     [SHOAL_FS_READLINK] = {readlink_step, 0},
     [SHOAL_FS_MAKE] = {make_step, NEEDS_RECALL},
-    [SHOAL_FS_CREATE] = {make_step, NEEDS_RECALL},
+    [SHOAL_FS_CREATE] = {create_step, NEEDS_RECALL},
     [SHOAL_FS_LINK] = {link_step, NEEDS_RECALL},
     [SHOAL_FS_UNLINK] = {remove_step, NEEDS_RECALL},
     [SHOAL_FS_RMDIR] = {remove_step, NEEDS_RECALL},

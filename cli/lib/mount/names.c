@@ -138,7 +138,11 @@ void make_step(struct mount_call *call) {
     request.flags = call->in.flags & SHOAL_FS_NO_INHERITANCE ? FS_NO_INHERITANCE : 0;
     request.offset = call->in.to.device;
     request.data = (struct space_bytes){call->in.data, call->in.data_size};
-    if (!call_get(call, &request)) {
+    if (!call_send(call, &request) || (opens && create_has_lost_race(call))) {
+        return;
+    }
+    if (call->response->refusal != FS_OK) {
+        call_finish(call, mount_errno(0, call->response->refusal));
         return;
     }
 
