@@ -250,6 +250,13 @@ static void lease_inode(struct led_trees *led, struct fs_holder *holder, uint64_
     }
 }
 
+static void lease_path(struct led_trees *led, struct fs_holder *holder, const char *scope, uint64_t read_index) {
+    for (const char *end; (end = strchr(scope, '/')) != NULL; scope = end + 1) {
+        const struct space_bytes name = {(const uint8_t *)scope, (size_t)(end - scope)};
+        lease_inode(led, holder, fs_path_lease(name), read_index);
+    }
+}
+
 /* An unknown holder needs no record, because its next term begins with the recall of all leases. */
 static void lease_response(struct led_trees *led, const struct query *query, const struct groups_response *response) {
     struct fs_holder *holder = find_holder(led, query->fs.holder);
@@ -260,6 +267,7 @@ static void lease_response(struct led_trees *led, const struct query *query, con
     }
     const int rc = schema_decode(&fs_response_schema, response->body.bytes, response->body.size, &found);
     CHECK(rc == 0); /* This node has just encoded it. */
+    lease_path(led, holder, query->fs.scope, response->first_index);
     lease_inode(led, holder, found.inode.number, response->first_index);
     lease_inode(led, holder, found.directory.number, response->first_index);
     struct rows_reader rows = fs_rows(&fs_entry_schema, found.data, query->fs.op == FS_READDIR ? found.number : 0);

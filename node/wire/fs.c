@@ -150,6 +150,12 @@ bool fs_name_valid(struct space_bytes name) {
     return !is_dot_or_dot_dot;
 }
 
+uint64_t fs_path_lease(struct space_bytes name) {
+    struct digest digest;
+    digest_of(name.bytes, name.size, &digest);
+    return get_u64(digest.bytes) | FS_PATH_LEASE;
+}
+
 int fs_name_of(const char *bucket, size_t size, struct name *out) {
     *out = (struct name){0};
     TRY(name_set_bucket(out, bucket, size));

@@ -30,6 +30,7 @@
 #define FS_POLL_MS 1000       /* a poll waits this long for a recall */
 #define FS_RECALLS_MAX 512    /* in one response */
 #define FS_ALL_INODES 0       /* in a recall */
+#define FS_PATH_LEASE (UINT64_C(1) << 63) /* in a recall; see fs_path_lease */
 
 #define FS_BLOCK ((uint32_t)CHUNK_PLAIN_MAX)
 #define FS_PATCH_BYTES (32 * 1024)    /* a larger change of a block is stored as a chunk */
@@ -324,6 +325,9 @@ static inline struct rows_reader fs_rows(const struct schema *row, struct space_
 
 /* Whether it is a name in a directory: 1 to FS_NAME_MAX bytes without NUL or a slash, other than "." and "..". */
 bool fs_name_valid(struct space_bytes name);
+/* The number that stands for all directories with this name. A mount with a scope has a lease on it for each name of
+ * its path, and loses all its leases at that recall. A lease on those inodes would be recalled at each new sibling. */
+uint64_t fs_path_lease(struct space_bytes name);
 /* The name under which the bucket's blocks refer to their chunks. Its partition holds the tree. ERR_INVALID. */
 int fs_name_of(const char *bucket, size_t size, struct name *out);
 bool fs_is_name_of_blocks(const struct name *n);

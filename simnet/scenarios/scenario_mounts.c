@@ -65,6 +65,15 @@ static struct mounted mount_bucket(struct sim_fixture *d, struct sim_driver *dri
     return m;
 }
 
+static struct mounted mount_with(struct sim_fixture *d, uint32_t node, struct shoal_fs_options options) {
+    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
+    struct mounted m = {.d = d, .driver = sim_driver_new(d->stage.swarm.sim, &p)};
+    options.waits = options.caches = true;
+    m.mount = mount_new(sim_driver_client(m.driver), BUCKET, &options);
+    CHECK(m.mount);
+    return m;
+}
+
 static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool waits) {
     const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
     return mount_bucket(d, sim_driver_new(d->stage.swarm.sim, &p), BUCKET, waits);
@@ -437,6 +446,51 @@ void scenario_mount_busy_inode(struct script *s) {
     fixture_end(d);
 }
 
+static uint64_t make_directory(struct mounted *m, uint64_t parent, const char *name) {
+    const struct shoal_fs_result r =
+        call(m, (struct shoal_fs_call){.kind = SHOAL_FS_MAKE, .inode = parent, .name = name, .to.mode = FS_DIRECTORY});
+    script_require(m->d->script, r.error == 0, "a directory is created");
+    return r.stat.inode;
+}
+
+static struct shoal_fs_call renaming(uint64_t from, const char *name, uint64_t to, const char *to_name) {
+    return (struct shoal_fs_call){
+        .kind = SHOAL_FS_RENAME, .inode = from, .name = name, .to_inode = to, .to_name = to_name};
+}
+
+/* Repeats the call until the mount has a term, and caches its result. */
+static void cache_result(struct mounted *m, struct shoal_fs_call c) {
+    for (int round = 0; round < 3; round++) {
+        fixture_run_for(m->d, FS_POLL_MS);
+        (void)call(m, c);
+    }
+    script_expect(m->d->script, call_cached(m, c) != EINPROGRESS, "call %" PRIu32 " is not cached", c.kind);
+}
+
+void scenario_mount_moved_path(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    const struct shoal_fs_call attach = {.kind = SHOAL_FS_ATTACH};
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true);
+    struct mounted b = mount_with(d, 2, (struct shoal_fs_options){.directory = "live/www"});
+    const uint64_t live = make_directory(&a, SHOAL_FS_ROOT, "live"), old_top = make_directory(&a, live, "www");
+    const uint64_t new_top = make_directory(&a, make_directory(&a, SHOAL_FS_ROOT, "next"), "www");
+    cache_result(&b, attach);
+    (void)make_directory(&a, live, "sibling");
+    script_expect(s, call_cached(&b, attach) == 0, "a change beside a path recalls the leases below it");
+
+    (void)call(&a, renaming(SHOAL_FS_ROOT, "live", SHOAL_FS_ROOT, "previous"));
+    script_expect(s, call(&b, attach).error == ENOENT, "a mount keeps a directory that has lost its path");
+    (void)call(&a, renaming(SHOAL_FS_ROOT, "next", SHOAL_FS_ROOT, "live"));
+    script_expect(s, call(&b, attach).stat.inode == new_top, "a mount does not find the new directory of its path");
+    script_expect(s, call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = old_top}).error == ESTALE,
+                  "a mount serves the old directory of its path");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
 void scenario_mount_racing_create(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
@@ -465,16 +519,6 @@ void scenario_mount_racing_create(struct script *s) {
 
 static void note_drop(void *last_dropped, uint64_t inode) {
     *(uint64_t *)last_dropped = inode;
-}
-
-static struct mounted mount_with_kernel(struct sim_fixture *d, uint32_t node, void *last_dropped) {
-    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
-    const struct shoal_fs_options options = {
-        .waits = true, .caches = true, .drop_attributes = note_drop, .context = last_dropped};
-    struct mounted m = {.d = d, .driver = sim_driver_new(d->stage.swarm.sim, &p)};
-    m.mount = mount_new(sim_driver_client(m.driver), BUCKET, &options);
-    CHECK(m.mount);
-    return m;
 }
 
 static uint64_t now_ms(const struct sim_fixture *d) {
@@ -507,7 +551,8 @@ void scenario_mount_kernel_attributes(struct script *s) {
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
     uint64_t dropped = 0;
     (void)create_tree(d);
-    struct mounted a = mount_through(d, 1, true), b = mount_with_kernel(d, 2, &dropped);
+    struct mounted a = mount_through(d, 1, true),
+                   b = mount_with(d, 2, (struct shoal_fs_options){.drop_attributes = note_drop, .context = &dropped});
     cache_absence(&b, "absent");
     const struct shoal_fs_stat found = call(&b, on_name(SHOAL_FS_LOOKUP, "file")).stat;
     const uint64_t inode = found.inode;

@@ -488,6 +488,7 @@
     X(mount_kernel_attributes, "mount-kernel-attributes", "changes of attributes that a kernel caches")                \
     X(mount_mode, "mount-mode", "changes of the mode of a file that has buffered writes")                              \
     X(mount_racing_create, "mount-racing-create", "an open with O_CREAT of a file that another mount has made")        \
+    X(mount_moved_path, "mount-moved-path", "a directory above a mounted subdirectory is replaced")                    \
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \
     X(mount_reclaim, "mount-reclaim", "a mount with a lock pauses, without and with a rival")                          \

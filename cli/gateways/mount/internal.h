@@ -48,7 +48,6 @@ struct kernel_request {
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
     bool with_attributes, truncates;
-    bool checks_top; /* it reads the attributes of a mounted subdirectory */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;

@@ -38,10 +38,11 @@ struct mount_metrics {
 
 void metrics_count(const struct kernel_request *request, int error, const struct shoal_fs_result *result) {
     struct mount_metrics *m = request->adapter->metrics;
-    if (!m || request->kind >= KINDS || !kind_names[request->kind]) {
+    const enum shoal_fs_kind counted = request->kind == SHOAL_FS_ATTACH ? SHOAL_FS_GETATTR : request->kind;
+    if (!m || counted >= KINDS || !kind_names[counted]) {
         return;
     }
-    struct kind_metrics *kind = &m->kinds[request->kind];
+    struct kind_metrics *kind = &m->kinds[counted];
     const uint64_t duration_us = (uv_hrtime() - request->started_ns) / 1000;
     size_t bound = 0;
     while (bound < BOUNDS && duration_us > bounds_us[bound]) {

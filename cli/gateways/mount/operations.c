@@ -141,11 +141,20 @@ static void on_readdirplus(fuse_req_t req, fuse_ino_t inode, size_t size, off_t 
 
 /* ---- attributes ---- */
 
+static void reply_top(struct kernel_request *request, const struct shoal_fs_result *result) {
+    adapter->top = result->stat.inode;
+    reply_attr(request, result);
+}
+
+/* Another directory may have taken the mounted path. The kernel reads the attributes of its root for each path that it
+ * resolves, so no other request needs this check. */
 static void on_getattr(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
     (void)file;
-    const bool checks_top = inode == FUSE_ROOT_ID && adapter->params->subdirectory;
-    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_attr, .checks_top = checks_top},
-                  &(struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = inode});
+    if (inode == FUSE_ROOT_ID && adapter->params->subdirectory) {
+        CALL(req, reply_top, .kind = SHOAL_FS_ATTACH);
+    } else {
+        CALL(req, reply_attr, .kind = SHOAL_FS_GETATTR, .inode = inode);
+    }
 }
 
 /* Times are limited to the years 1678 to 2262. */

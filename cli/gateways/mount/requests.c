@@ -82,29 +82,12 @@ static int take_result(struct kernel_request *request, const struct shoal_fs_res
     return result->error;
 }
 
-/* Another directory may have taken the mounted path, as after a restore. The kernel reads the attributes of its root
- * for each path that it resolves, so no other request needs this check. */
-static bool has_lost_top(const struct kernel_request *request, int error, const struct shoal_fs_result *result) {
-    if (!request->checks_top || !request->req) {
-        return false;
-    }
-    return error == ESTALE || (error == 0 && result->stat.links == 0);
-}
-
-static void reply_new_top(struct kernel_request *request, const struct shoal_fs_result *result) {
-    request->adapter->top = result->stat.inode;
-    reply_attr(request, result);
-}
-
 static void request_end(struct kernel_request *request) {
     struct fuse_adapter *adapter = request->adapter;
     const struct shoal_fs_result *result = NULL;
     const int error = take_result(request, &result);
     metrics_count(request, error, result);
-    if (has_lost_top(request, error, result)) {
-        request_start(adapter, &(const struct kernel_request){.req = request->req, .reply = reply_new_top},
-                      &(struct shoal_fs_call){.kind = SHOAL_FS_ATTACH});
-    } else if (request->req && (error != 0 || !request->reply)) {
+    if (request->req && (error != 0 || !request->reply)) {
         adapter->fuse.reply_err(request->req, error_of(request, error));
     } else if (request->req) {
         request->reply(request, result);

@@ -202,6 +202,7 @@ struct mount {
     struct client_op op;
     char bucket[NAME_BUCKET_MAX + 1];
     char scope[FS_SCOPE_MAX + 1];
+    uint64_t top, top_tick; /* the inode of that path, and the request that has leased the path, or 0 */
     struct shoal_fs_options options;
     struct cached_acl *acls[MOUNT_ACLS];
     LIST_HEAD(, mount_call) calls;

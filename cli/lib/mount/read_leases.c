@@ -110,7 +110,8 @@ static void poll_responded(struct mount *mount) {
         return;
     }
     for (size_t at = 0; at + sizeof(uint64_t) <= response->data.size; at += sizeof(uint64_t)) {
-        lease_recalled(mount, get_u64(response->data.bytes + at));
+        const uint64_t number = get_u64(response->data.bytes + at);
+        lease_recalled(mount, number & FS_PATH_LEASE ? FS_ALL_INODES : number);
     }
     mount->leases.token = response->number;
     if (!response->more) {

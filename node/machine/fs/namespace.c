@@ -133,6 +133,9 @@ static int entry_remove(struct fs_tree *tree, struct fs_inode *directory, struct
     if (fs_is_directory(inode) && directory->links > 2) {
         directory->links--;
     }
+    if (fs_is_directory(inode)) {
+        TRY(fs_inode_report(tree, fs_path_lease(name)));
+    }
     inode->moves++;
     fs_note_entry(tree, directory->number, name, fs_is_directory(inode));
     entry_key(tree, directory->number, name, fs_is_directory(inode), &key);
