@@ -94,6 +94,10 @@ static bool is_gated(const struct groups *groups, const struct fs_request *reque
         return !groups_has_feature(groups, FEATURE_FS_LEASES);
     case FS_SET_ACL:
         return !groups_has_feature(groups, FEATURE_FS_ACLS);
+    case FS_READER_SESSION:
+    case FS_READER_RECLAIM:
+    case FS_PREEMPT:
+        return !groups_has_feature(groups, FEATURE_FS_READERS);
     case FS_INDEX:
         return !groups_has_feature(groups, FEATURE_FS_SCOPES);
     default:

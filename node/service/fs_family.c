@@ -161,6 +161,23 @@ static bool changes_snapshots(const struct client_message *message) {
     return request->op == FS_SNAPSHOT || request->op == FS_SNAPSHOT_REMOVE || request->op == FS_ROLLBACK;
 }
 
+/* A reader may keep the files that it has open, and lock under a lease that writers can end. */
+static bool serves_reader(const struct client_message *message) {
+    const struct fs_request *request = &message->u.fs.request;
+    switch (request->op) {
+    case FS_KEEP:
+    case FS_READER_SESSION:
+        return true;
+    case FS_READER_RECLAIM:
+        return fs_is_reader_lease(request->offset);
+    case FS_RENEW:
+    case FS_LOCK:
+        return fs_is_reader_lease(request->lease) && !fs_lock_is_wide(&request->lock);
+    default:
+        return false;
+    }
+}
+
 static void describe_snapshot_change(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
     const struct fs_request *request = &message->u.fs.request;
     const char *verb = "roll back to";
@@ -176,7 +193,8 @@ static const struct operation operations[] = {
      .release = free_work},
     {OPERATION(CLIENT_FS_CHANGE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
      .held = fs_held, .body_max = FS_DATA_MAX, .abandon = abandon, .release = free_work,
-     .rule.needs_admin = changes_snapshots, .describe = describe_snapshot_change},
+     .rule.needs_admin = changes_snapshots, .rule.needs_only_read = serves_reader,
+     .describe = describe_snapshot_change},
     {OPERATION(CLIENT_FS_STORE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
      .held = fs_held, .abandon = abandon, .release = free_work},
 };

@@ -469,11 +469,12 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
         return 0;
     }
 
-    if (rule->access == ACCESS_WRITE && access_has_write_prefixes(rights)) {
+    const enum access_class needed = rights_class_of(rule, message);
+    if (rule->access == ACCESS_WRITE && needed != ACCESS_READ && access_has_write_prefixes(rights)) {
         access_for_changes(rights, &writer);
         c.target = &writer;
     }
-    if (!has_class(&c, rights_class_of(rule, message))) {
+    if (!has_class(&c, needed)) {
         return ERR_DENIED;
     }
 

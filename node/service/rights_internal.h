@@ -42,9 +42,13 @@ struct rights_rule {
     bool monitor; /* a client with monitor access may send the request */
     bool (*needs_admin)(
         const struct client_message *message); /* NULL, or whether this message needs more than `access` */
+    bool (*needs_only_read)(const struct client_message *message); /* NULL, or whether it needs less */
 };
 
 static inline enum access_class rights_class_of(const struct rights_rule *rule, const struct client_message *message) {
+    if (rule->needs_only_read && rule->needs_only_read(message)) {
+        return ACCESS_READ;
+    }
     return rule->needs_admin && rule->needs_admin(message) ? ACCESS_ADMIN : rule->access;
 }
 

@@ -92,6 +92,9 @@ enum fs_op {
     FS_ROLLBACK,        /* name: a snapshot -> more: continue with the next (FEATURE_FS_ROLLBACK) */
     FS_ROLLBACK_STEP,   /* -> more: repeat; number: the corrupt rows that the last rollback has skipped */
     FS_NARROW,          /* inode, lock: a wide one; data: the struct fs_lock that replace it (FEATURE_FS_LEASES) */
+    FS_READER_SESSION,  /* as FS_SESSION, for a lease with FS_READER_LEASE (FEATURE_FS_READERS, like the next two) */
+    FS_READER_RECLAIM,  /* as FS_RECLAIM, for such a lease */
+    FS_PREEMPT,         /* as FS_LOCK, but it ends the leases of the readers whose locks conflict */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
@@ -211,6 +214,12 @@ extern const struct schema fs_lock_schema;
 
 static inline bool fs_lock_is_wide(const struct fs_lock *lock) {
     return lock->mode >= FS_WIDE_SHARED;
+}
+
+/* The locks under a lease with this bit need only read access. To other leases, all of them are shared. */
+#define FS_READER_LEASE (UINT64_C(1) << 63)
+static inline bool fs_is_reader_lease(uint64_t lease) {
+    return lease & FS_READER_LEASE;
 }
 
 struct fs_request {

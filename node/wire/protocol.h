@@ -75,6 +75,7 @@
     X(SLOW_DISKS, 12, "passing over slow disks")                           \
     X(PLACES, 12, "taking over the place of a lost node")                  \
     X(GUARDS, 12, "checking a put at its leader")                          \
+    X(FS_READERS, 12, "locks of read-only mounts")                         \
     X(RESCUE, 12, "a rescue of a running swarm")
 
 enum feature {

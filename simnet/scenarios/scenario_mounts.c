@@ -1,94 +1,17 @@
 /* Situations of a mount (cli/lib/mount) that the workload of swarm/mounts.h seldom reaches. */
-#include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "crypto/check.h"
 #include "crypto/minmax.h"
-#include "cli/lib/core/files.h"
-#include "cli/lib/mount/mount.h"
-#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/mounted_internal.h"
 #include "simnet/scenarios/remote_internal.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
-#include "simnet/world/driver.h"
 
-#define NODES 3
-#define BUCKET "tree"
-#define CALL_MS 300000
 #define SLOW_BLOCKS 200
 #define SLOW_BLOCK_BYTES (40 * 1024)
 #define SLOW_BYTES_PER_MS 400
 #define SETTLE_MS 6000 /* One round of stores takes less time, and all of them much more. */
-
-/* A mount through one node, with one open file. */
-struct mounted {
-    struct sim_fixture *d;
-    struct sim_driver *driver;
-    struct client_op *mount;
-    struct shoal_fs_handle *handle;
-};
-
-static void ignore_progress(void *ctx, struct client_op *op) {
-    (void)ctx;
-    (void)op;
-}
-
-static bool has_ended(const void *op) {
-    return ((const struct client_op *)op)->status != CLIENT_PENDING;
-}
-
-static struct client_op *start_call(struct mounted *m, struct shoal_fs_call c) {
-    (void)sim_driver_client(m->driver);
-    c.handle = m->handle;
-    struct client_op *op = mount_call(m->mount, &c);
-    CHECK(op);
-    return op;
-}
-
-/* The result has no pointers other than the handle. Its error is ETIMEDOUT if the call does not end. */
-static struct shoal_fs_result call(struct mounted *m, struct shoal_fs_call c) {
-    struct client_op *op = start_call(m, c);
-    const struct shoal_fs_result r = fixture_run_until(m->d, CALL_MS, has_ended, op)
-                                         ? *mount_result(op)
-                                         : (struct shoal_fs_result){.error = ETIMEDOUT};
-    client_op_free(op);
-    return r;
-}
-
-static struct mounted mount_bucket(struct sim_fixture *d, struct sim_driver *driver, const char *bucket, bool waits) {
-    struct mounted m = {.d = d, .driver = driver};
-    m.mount =
-        mount_new(sim_driver_client(driver), bucket, &(const struct shoal_fs_options){.waits = waits, .caches = true});
-    CHECK(m.mount);
-    return m;
-}
-
-static struct mounted mount_with(struct sim_fixture *d, uint32_t node, struct shoal_fs_options options) {
-    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
-    struct mounted m = {.d = d, .driver = sim_driver_new(d->stage.swarm.sim, &p)};
-    options.waits = options.caches = true;
-    m.mount = mount_new(sim_driver_client(m.driver), BUCKET, &options);
-    CHECK(m.mount);
-    return m;
-}
-
-static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool waits) {
-    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
-    return mount_bucket(d, sim_driver_new(d->stage.swarm.sim, &p), BUCKET, waits);
-}
-
-static void change_bucket(struct mounted *m, const char *bucket, enum bucket_action action) {
-    struct client_message request = {.kind = CLIENT_BUCKET_CHANGE,
-                                     .u.bucket = {.bucket = client_text_of(bucket), .change.action = (uint8_t)action}};
-    if (action == BUCKET_CREATE) {
-        request.u.bucket.change.kind.layout = LAYOUT_FS;
-    }
-    struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
-    CHECK(op);
-    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
-}
 
 static void set_bucket(struct mounted *m, struct bucket_settings settings) {
     const struct client_message request = {.kind = CLIENT_BUCKET_SET,
@@ -96,30 +19,6 @@ static void set_bucket(struct mounted *m, struct bucket_settings settings) {
     struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
     CHECK(op);
     (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
-}
-
-/* Creates the bucket and a file, and returns its inode. */
-static uint64_t create_file(struct mounted *m) {
-    change_bucket(m, BUCKET, BUCKET_CREATE);
-    const struct shoal_fs_result r =
-        call(m, (struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = SHOAL_FS_ROOT, .name = "file"});
-    script_require(m->d->script, r.error == 0, "a file is created");
-    m->handle = r.handle;
-    return r.stat.inode;
-}
-
-static void open_file(struct mounted *m, uint64_t inode) {
-    m->handle = call(m, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .flags = SHOAL_FS_WRITES, .inode = inode}).handle;
-}
-
-static int write_byte(struct mounted *m) {
-    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .data = "x", .data_size = 1});
-    return call(m, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC}).error;
-}
-
-static int lock_byte(struct mounted *m, uint64_t offset) {
-    const struct shoal_fs_lock lock = {.first = offset, .last = offset, .mode = SHOAL_FS_EXCLUSIVE};
-    return call(m, (struct shoal_fs_call){.kind = SHOAL_FS_LOCK, .lock = lock}).error;
 }
 
 void scenario_mount_allocate(struct script *s) {
@@ -244,18 +143,6 @@ void scenario_mount_slow_uplink(struct script *s) {
 
 /* ---- read leases ------------------------------------------------------------------------------------------------- */
 
-static struct shoal_fs_call on_name(enum shoal_fs_kind kind, const char *name) {
-    return (struct shoal_fs_call){.kind = kind, .inode = SHOAL_FS_ROOT, .name = name, .to.mode = FS_FILE};
-}
-
-/* Returns the error of a call that needs no request, and otherwise EINPROGRESS. */
-static int call_cached(struct mounted *m, struct shoal_fs_call c) {
-    struct client_op *op = start_call(m, c);
-    const int error = has_ended(op) ? mount_result(op)->error : EINPROGRESS;
-    client_op_free(op);
-    return error;
-}
-
 static bool seems_absent(struct mounted *m, const char *name) {
     return call_cached(m, on_name(SHOAL_FS_LOOKUP, name)) == ENOENT;
 }
@@ -275,20 +162,6 @@ static bool make_waits(struct mounted *m, const char *name) {
     const uint64_t waited_ms = (sim_now_us(m->d->stage.swarm.sim) - since_us) / SIM_MS;
     script_expect(m->d->script, waited_ms < 2 * FS_TERM_MS, "a change waits for more than one term");
     return waited_ms > FS_TERM_MS / 2;
-}
-
-static void suspend(struct mounted *m, uint64_t ms) {
-    sim_driver_suspend(m->driver, sim_now_us(m->d->stage.swarm.sim) + ms * SIM_MS);
-}
-
-/* Creates the bucket, and returns the group of its tree. */
-static uint32_t create_tree(struct sim_fixture *d) {
-    struct mounted m = mount_through(d, 1, true);
-    (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
-    (void)create_file(&m);
-    sim_driver_free(m.driver);
-    fixture_run_for(d, 2 * FS_LEASE_MS); /* A new swarm moves its leaders, which recalls all leases. */
-    return fixture_group(d, BUCKET "/(blocks)");
 }
 
 void scenario_mount_recall(struct script *s) {
@@ -446,27 +319,6 @@ void scenario_mount_busy_inode(struct script *s) {
     fixture_end(d);
 }
 
-static uint64_t make_directory(struct mounted *m, uint64_t parent, const char *name) {
-    const struct shoal_fs_result r =
-        call(m, (struct shoal_fs_call){.kind = SHOAL_FS_MAKE, .inode = parent, .name = name, .to.mode = FS_DIRECTORY});
-    script_require(m->d->script, r.error == 0, "a directory is created");
-    return r.stat.inode;
-}
-
-static struct shoal_fs_call renaming(uint64_t from, const char *name, uint64_t to, const char *to_name) {
-    return (struct shoal_fs_call){
-        .kind = SHOAL_FS_RENAME, .inode = from, .name = name, .to_inode = to, .to_name = to_name};
-}
-
-/* Repeats the call until the mount has a term, and caches its result. */
-static void cache_result(struct mounted *m, struct shoal_fs_call c) {
-    for (int round = 0; round < 3; round++) {
-        fixture_run_for(m->d, FS_POLL_MS);
-        (void)call(m, c);
-    }
-    script_expect(m->d->script, call_cached(m, c) != EINPROGRESS, "call %" PRIu32 " is not cached", c.kind);
-}
-
 void scenario_mount_moved_path(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
@@ -519,10 +371,6 @@ void scenario_mount_racing_create(struct script *s) {
 
 static void note_drop(void *last_dropped, uint64_t inode) {
     *(uint64_t *)last_dropped = inode;
-}
-
-static uint64_t now_ms(const struct sim_fixture *d) {
-    return sim_now_us(d->stage.swarm.sim) / SIM_MS;
 }
 
 /* Returns the time for which the kernel may cache the attributes of an inode that has been quiet. */
@@ -768,78 +616,6 @@ void scenario_mount_lost_pages(struct script *s) {
         m.handle = NULL;
     }
     script_expect(s, single_reads <= SINGLE_READS_MAX, "%u reads need a request of their own", single_reads);
-    fixture_end(d);
-}
-
-/* ---- wide locks -------------------------------------------------------------------------------------------------- */
-
-static struct shoal_fs_call on_range(enum shoal_fs_lock_mode mode, uint64_t first, uint64_t last) {
-    return (struct shoal_fs_call){.kind = SHOAL_FS_LOCK,
-                                  .lock = {.first = first, .last = last, .mode = (uint16_t)mode}};
-}
-
-static void unlock_all(struct mounted *m) {
-    script_expect(m->d->script, call(m, on_range(SHOAL_FS_UNLOCKED, 0, INT64_MAX)).error == 0, "an unlock fails");
-}
-
-/* Leaves the bytes 0 and 2 locked, under a wide lock. */
-static void lock_widely(struct mounted *m, enum shoal_fs_lock_mode mode) {
-    for (int round = 0; round < 2; round++) { /* After a pause, the first call only registers a new holder. */
-        fixture_run_for(m->d, FS_LEASE_MS);
-        (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR});
-    }
-    (void)call(m, on_range(mode, 0, 0));
-    (void)call(m, on_range(mode, 2, 2));
-    unlock_all(m);
-    (void)call(m, on_range(mode, 0, 1));
-    script_expect(m->d->script, call_cached(m, on_range(mode, 2, 2)) == 0, "a lock of a series needs a request");
-    script_expect(m->d->script, call_cached(m, on_range(SHOAL_FS_UNLOCKED, 1, 1)) == 0, "an unlock needs a request");
-}
-
-static void expect_free_byte(struct mounted *holder, struct mounted *rival, enum shoal_fs_kind kind) {
-    struct shoal_fs_call c = on_range(SHOAL_FS_EXCLUSIVE, 1, 1);
-    struct script *s = rival->d->script;
-    c.kind = kind;
-    lock_widely(holder, SHOAL_FS_EXCLUSIVE);
-    const struct client_op *op = start_call(rival, c);
-    script_expect(s, fixture_run_until(rival->d, FS_POLL_MS * 3 / 4, has_ended, op), "a rival recalls no wide lock");
-    const struct shoal_fs_result *r = mount_result(op);
-    script_expect(s, r->error == 0 && r->lock.mode == SHOAL_FS_UNLOCKED, "a wide lock refuses a free byte");
-}
-
-void scenario_mount_wide_lock(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
-    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
-    open_file(&b, create_file(&a));
-    expect_free_byte(&a, &b, SHOAL_FS_TEST_LOCK);
-    expect_free_byte(&a, &b, SHOAL_FS_LOCK);
-    script_expect(s, lock_byte(&b, 2) == EAGAIN, "narrowing loses a lock");
-    unlock_all(&b);
-
-    lock_widely(&a, SHOAL_FS_SHARED);
-    script_expect(s, call(&b, on_range(SHOAL_FS_SHARED, 2, 2)).error == 0, "a shared lock excludes another");
-    script_expect(s, lock_byte(&a, 2) == EAGAIN, "a wide shared lock grants an exclusive one");
-    unlock_all(&b);
-
-    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
-    struct shoal_fs_call rival = on_range(SHOAL_FS_SHARED, 2, 2);
-    rival.lock.owner = 1;
-    script_expect(s, call(&a, rival).error == EAGAIN, "two owners share a wide lock");
-
-    lock_widely(&a, SHOAL_FS_SHARED);
-    (void)write_byte(&b);
-    script_expect(s, call(&a, on_range(SHOAL_FS_SHARED, 3, 3)).stat.size == 1, "a lock does not refresh its file");
-
-    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
-    suspend(&a, 3 * FS_LEASE_MS);
-    script_expect(s, write_byte(&a) == 0, "a pause loses a wide lock without a rival");
-    script_expect(s, lock_byte(&b, 2) == EAGAIN, "a reclaimed wide lock does not hold");
-
-    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
-    suspend(&a, 3 * FS_LEASE_MS);
-    script_expect(s, lock_byte(&b, 2) == 0, "a wide lock outlasts its lease");
-    script_expect(s, write_byte(&a) == EIO, "a write under a lost wide lock succeeds");
     fixture_end(d);
 }
 

@@ -1,15 +1,17 @@
 /* Programs that write, read and lock the files that are never removed; see mounts.h. */
 #include <string.h>
 
+#include "cli/lib/core/keyring.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
 #include "simnet/swarm/mounts.h"
 
 #define PAGE_BYTES (MOUNT_PAGE_CELLS * MOUNT_CELL_STRIDE)
 #define LAPSE_CHANCE (PRNG_MILLION / 16)
-#define LAPSE_US (16 * SIM_SECOND) /* A pause that outlasts a lease. */
-#define BEAT_US SIM_SECOND         /* Editors sync at its multiples, so that their commits race. */
-#define LINGER_US SIM_SECOND       /* The most that a program keeps a file open after its work. */
+#define LAPSE_US (16 * SIM_SECOND)  /* A pause that outlasts a lease. */
+#define STARVE_US (35 * SIM_SECOND) /* A writer ends the lock of a reader before that. */
+#define BEAT_US SIM_SECOND          /* Editors sync at its multiples, so that their commits race. */
+#define LINGER_US SIM_SECOND        /* The most that a program keeps a file open after its work. */
 #define SNAPSHOT_READS 3
 #define SNAPSHOT_PAUSE_US (3 * SIM_SECOND)
 
@@ -253,6 +255,52 @@ static void lock_holder_run(struct program *p, const struct shoal_fs_result *r) 
 
 const struct program_type lock_holder_type = {
     .run = lock_holder_run, .idle_us = SIM_SECOND, .loses_locks = true, .opens_shared = true};
+
+/* ---- reading that value twice, under the lock of a read-only mount ----------------------------------------------- */
+
+enum { SHARE_OPENED = 1, SHARE_LOCKED, SHARE_REFRESHED, SHARE_READ };
+
+static void lock_reader_read(struct program *p, const struct shoal_fs_result *r) {
+    take_page(p, r);
+    if (p->s.round++ > 0) {
+        program_judge(p, p->s.seen[0] != p->s.number ? "a value changes under the lock of a reader" : NULL);
+        return;
+    }
+    p->s.number = p->s.seen[0];
+    program_judge(p, cells_read(&p->mounts->cells, CELL_LOCKED, p->s.number, p->s.as_of_us, task_now_us(&p->task)));
+    const bool starves = !p->s.is_last && prng_chance(&p->task.prng, LAPSE_CHANCE);
+    p->due_us = task_now_us(&p->task) + (starves ? STARVE_US : prng_below(&p->task.prng, LINGER_US));
+    program_call(p, SHARE_REFRESHED, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR}, 0);
+}
+
+static void lock_reader_run(struct program *p, const struct shoal_fs_result *r) {
+    switch (p->s.step) {
+    case 0:
+        if (!client_nodes_check_puts(p->s.mount->client)) {
+            break; /* The swarm is older than protocol 12. */
+        }
+        p->s.file = MOUNT_LOCKED_CELL;
+        p->s.mount = mount_new(p->s.mount->client, MOUNTS_BUCKET,
+                               &(const struct shoal_fs_options){.waits = true, .is_reader = true});
+        CHECK(p->s.mount);
+        open_file(p, SHARE_OPENED, 0);
+        break;
+    case SHARE_OPENED:
+        set_lock(p, SHARE_LOCKED, SHOAL_FS_SHARED);
+        break;
+    case SHARE_LOCKED:
+    case SHARE_REFRESHED:
+        p->s.as_of_us = p->s.call_us;
+        if (r->error == 0) {
+            ask_page(p, SHARE_READ);
+        }
+        break;
+    default:
+        lock_reader_read(p, r);
+    }
+}
+
+const struct program_type lock_reader_type = {.run = lock_reader_run, .idle_us = 4 * SIM_SECOND, .loses_locks = true};
 
 /* ---- snapshots --------------------------------------------------------------------------------------------------- */
 

@@ -167,6 +167,9 @@ static void invalidate(struct program *p, const struct shoal_fs_result *r) {
 
 /* A write returns the error of an earlier one, whose cause the release reports. */
 static bool has_fault(struct program *p, const struct shoal_fs_result *r) {
+    if (p->type == &lock_reader_type && r->error == ENOLCK && r->status == ERR_INVALID) {
+        return true; /* This node has not yet learned of the upgrade that another has reported. */
+    }
     if (r->status != 0) {
         expect_fault(&p->task, r->status, !p->kernel->has_responded);
         return true;
@@ -216,9 +219,10 @@ static void mounts_init(struct task_group *g) {
     static const struct task_type program = {
         .start = program_start, .ended = program_ended, .pause_us = CALL_PAUSE_US, .background = true};
     static const struct program_type *const types[MOUNT_PROGRAMS] = {
-        &namer_type,       &namer_type,       &namer_type,       &replacer_type, &follower_type, &follower_type,
-        &keeper_type,      &editor_type,      &editor_type,      &editor_type,   &editor_type,   &lock_holder_type,
-        &lock_holder_type, &lock_holder_type, &snapshotter_type, &watcher_type,  &watcher_type,  &watcher_type};
+        &namer_type,    &namer_type,       &namer_type,       &replacer_type,    &follower_type,
+        &follower_type, &keeper_type,      &editor_type,      &editor_type,      &editor_type,
+        &editor_type,   &lock_holder_type, &lock_holder_type, &lock_holder_type, &snapshotter_type,
+        &watcher_type,  &watcher_type,     &watcher_type,     &lock_reader_type};
     struct mounts *m = (struct mounts *)g;
     cells_init(&m->cells);
     if (prng_chance(&g->prng, PRNG_MILLION / 2)) {

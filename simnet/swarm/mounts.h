@@ -16,7 +16,7 @@
 #include "simnet/world/user.h"
 
 #define MOUNTS_BUCKET "tree"
-#define MOUNT_PROGRAMS 18
+#define MOUNT_PROGRAMS 19
 #define MOUNT_ANY_ERROR (-1)
 
 /* The shared file has a page of cells in each of two blocks. The cells do not touch, so each is a patch, and a
@@ -69,7 +69,7 @@ struct program_session {
     bool has_call, is_last;
     struct shoal_fs_call call;
     int allowed_error;
-    struct client_op *mount; /* The kernel's, or that of a snapshot. */
+    struct client_op *mount; /* The kernel's, or that of a snapshot or a reader. */
     struct shoal_fs_handle *handle;
     uint64_t start_us, call_us, as_of_us;
     uint64_t version; /* Of the cache that the call may fill. */
@@ -115,6 +115,7 @@ struct mounts {
 extern const struct program_type namer_type, watcher_type;                        /* mount_names.c */
 extern const struct program_type replacer_type, follower_type, keeper_type;       /* mount_names.c */
 extern const struct program_type editor_type, lock_holder_type, snapshotter_type; /* mount_files.c */
+extern const struct program_type lock_reader_type;                                /* mount_files.c */
 
 /* Makes the session's next call, on its handle if it has one. Any error other than that of a fault or `allowed_error`
  * fails the run. */

@@ -86,7 +86,8 @@ static bool session_mount(struct fuse_adapter *adapter) {
 
     char *argv[] = {program, option, options};
     struct fuse_args args = FUSE_ARGS_INIT(sizeof(argv) / sizeof(argv[0]), argv);
-    operations_get(&operations, !params->read_only); /* without them, the kernel keeps locks for this machine alone */
+    /* Without the operations for locks, the kernel keeps them for this machine alone. */
+    operations_get(&operations, !params->read_only || params->is_reader);
     adapter->session = adapter->fuse.session_new(&args, &operations, sizeof(operations), adapter);
     adapter->fuse.opt_free_args(&args);
     free(options);
@@ -239,11 +240,12 @@ int session_run(const struct mount_params *params) {
     sys_heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&adapter.running);
     TAILQ_INIT(&adapter.delayed);
-    adapter.fs = shoal_fs_open(
-        params->shoal, params->bucket,
-        SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true, .caches = true,
-                      .is_flat = params->is_flat, .uid = getuid(), .gid = getgid(), .directory = params->subdirectory,
-                      .drop_attributes = grants ? adapter_drop_attributes : NULL, .context = &adapter));
+    adapter.fs = shoal_fs_open(params->shoal, params->bucket,
+                               SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
+                                             .caches = true, .is_flat = params->is_flat, .uid = getuid(),
+                                             .gid = getgid(), .directory = params->subdirectory,
+                                             .drop_attributes = grants ? adapter_drop_attributes : NULL,
+                                             .context = &adapter, .is_reader = params->is_reader));
     if (!libfuse_load(&adapter.fuse)) {
         goto done;
     }

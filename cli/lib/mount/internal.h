@@ -27,6 +27,8 @@ struct mount_slot {
     struct cached_names *names; /* of a directory; may be NULL */
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
+    uint64_t refused_ms;        /* since when the locks of readers refuse a lock, or 0 */
+    uint64_t refused_byte;      /* of the last such lock */
     bool was_open;              /* this inode, or another that has had the slot */
     bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 
@@ -172,6 +174,7 @@ struct mount_file {
 
     LIST_HEAD(, lock_owner) owners;
     uint64_t lease;               /* of their locks; 0 without any */
+    uint64_t locked_content;      /* a reader's lease is known to have outlasted this `content` */
     uint32_t series, last_series; /* the locks taken since it had none, and in the period before */
     struct wide_lock *wide;       /* NULL until its first use */
 };
@@ -276,6 +279,7 @@ struct mount_call {
     bool blocks_grants;
     bool is_sequential; /* a read */
     bool has_sent_wide; /* it has caused a request for the wide lock */
+    bool preempts;      /* a lock that readers have refused for too long */
     bool commits;       /* a write that waits for its commit */
     int dropped_error;  /* of writes to its file that were dropped while it ran */
     uint64_t batch;     /* that it waits for; 0: none yet */
@@ -482,6 +486,8 @@ uint64_t lease_step(struct mount *mount);
 bool lease_reclaim(struct mount *mount, uint64_t lease);
 /* Forgets an owner that has no lock left, so that the end of the lease does not fail the file's later writes. */
 void owner_unlocked(struct mount_file *file, const struct fs_lock *range);
+/* Returns true when the file's content is known to be that which its locks protect. A writer may have ended them. */
+bool call_confirm_locks(struct mount_call *call);
 /* Whether a call has a FS_LOCK for this file. Without a file: whether any call has sent one. */
 bool mount_is_locking(const struct mount *mount, const struct mount_file *file);
 

@@ -10,6 +10,7 @@
 #define RENEW_AGAIN_MS 250
 #define POLL_LEAST_MS 4 /* a waiter tests the lock again after this time, which doubles */
 #define POLL_DOUBLINGS 6
+#define READERS_MS 30000 /* for which their locks may refuse a writer */
 
 /* ---- the lease ---- */
 
@@ -34,11 +35,15 @@ bool lease_reclaim(struct mount *mount, uint64_t lease) {
     return true;
 }
 
+static bool is_locking(const struct mount_call *call) {
+    return call->is_requesting && (call->sent.op == FS_LOCK || call->sent.op == FS_PREEMPT);
+}
+
 bool mount_is_locking(const struct mount *mount, const struct mount_file *file) {
     const struct mount_call *call;
     LIST_FOREACH(call, &mount->calls, link) {
         const bool counts = file ? call->file == file : !call->is_unsent;
-        if (counts && call->is_requesting && call->sent.op == FS_LOCK) {
+        if (counts && is_locking(call)) {
             return true;
         }
     }
@@ -61,7 +66,8 @@ static bool reclaim_step(struct mount *mount) {
         if (mount_is_locking(mount, NULL) || has_wide_request(mount)) {
             return false;
         }
-        const struct fs_request request = {.op = FS_RECLAIM, .offset = mount->lease.group_id};
+        const struct fs_request request = {.op = mount->options.is_reader ? FS_READER_RECLAIM : FS_RECLAIM,
+                                           .offset = mount->lease.group_id};
         mount->lease.request = mount_request_on_files(mount, request, true);
     }
     if (mount->lease.request && mount->lease.request->status == CLIENT_PENDING) {
@@ -129,7 +135,8 @@ uint64_t lease_step(struct mount *mount) {
         return CLIENT_NEVER;
     }
 
-    const struct fs_request request = {.op = mount->lease.is_wanted ? FS_SESSION : FS_RENEW, .lease = mount->lease.id};
+    const uint8_t session = mount->options.is_reader ? FS_READER_SESSION : FS_SESSION;
+    const struct fs_request request = {.op = mount->lease.is_wanted ? session : FS_RENEW, .lease = mount->lease.id};
     mount->lease.due_ms = client_lease_due_ms(now, FS_LEASE_MS);
     mount->lease.request = mount_request(mount, &mount->op, &request);
     if (!mount->lease.request || mount->lease.request->status != CLIENT_PENDING) {
@@ -226,7 +233,7 @@ static bool has_turn(struct mount_call *call) {
     const struct mount_call *other;
     LIST_FOREACH(other, &call->mount->calls, link) {
         const bool releases = other->in.kind == SHOAL_FS_RELEASE && other->in.handle->calls == 1;
-        const bool locks = other->in.kind == SHOAL_FS_LOCK && other->is_requesting && other->sent.op == FS_LOCK;
+        const bool locks = other->in.kind == SHOAL_FS_LOCK && is_locking(other);
         const bool conflicts = call->in.kind == SHOAL_FS_LOCK ? releases : locks;
         if (other->file == call->file && conflicts) {
             call->waits = true;
@@ -236,12 +243,56 @@ static bool has_turn(struct mount_call *call) {
     return true;
 }
 
+/* ---- the locks of readers ---- */
+
+/* Notes the conflict in the call's response. Returns true if it is with readers, and they have had their time. The
+ * slot outlasts the call and the open file, because programs such as SQLite only try their locks. */
+static bool is_starved(const struct mount_call *call) {
+    struct mount *mount = call->mount;
+    const struct fs_lock *held = &call->response->lock;
+    if (!fs_is_reader_lease(held->lease) || mount->options.is_reader) {
+        return false;
+    }
+    (void)mount_learn(mount, &call->response->inode, 0);
+    struct mount_slot *slot = slot_find(mount, call->in.inode);
+    if (!slot) {
+        return false;
+    }
+    if (slot->refused_ms == 0) {
+        slot->refused_ms = mount_now_ms(mount);
+    }
+    slot->refused_byte = MAX(held->first, call->in.lock.first);
+    return mount_now_ms(mount) >= slot->refused_ms + READERS_MS;
+}
+
+static void end_starvation(const struct mount_call *call, const struct fs_lock *lock) {
+    struct mount_slot *slot = slot_find(call->mount, call->in.inode);
+    if (slot && lock->mode == FS_EXCLUSIVE && lock->first <= slot->refused_byte && slot->refused_byte <= lock->last) {
+        slot->refused_ms = 0;
+    }
+}
+
+bool call_confirm_locks(struct mount_call *call) {
+    struct mount_file *file = call->file;
+    if (!call->is_requesting) {
+        if (!fs_is_reader_lease(file->lease) || file->inode.content <= file->locked_content) {
+            return true;
+        }
+        call->done = file->inode.content;
+    }
+    if (!call_get(call, &(const struct fs_request){.op = FS_RENEW, .lease = file->lease})) {
+        return false;
+    }
+    file->locked_content = MAX(file->locked_content, call->done);
+    return true;
+}
+
 /* ---- locking ---- */
 
 static struct fs_request lock_request(const struct mount_call *call, enum fs_op op, const struct shoal_fs_lock *lock) {
     const uint64_t lease = call->mount->lease.id;
     return (struct fs_request){.op = (uint8_t)op,
-                               .lease = op == FS_LOCK ? lease : 0,
+                               .lease = op == FS_TEST_LOCK ? 0 : lease,
                                .inode = call->file->inode.number,
                                .lock = {.mode = (uint8_t)lock->mode,
                                         .is_flock = lock->is_flock != 0,
@@ -306,6 +357,7 @@ static void pause_waiter(struct mount_call *call) {
 }
 
 static void lock_taken(struct mount_call *call, const struct fs_lock *lock) {
+    end_starvation(call, lock);
     call_describe(call, &call->file->inode);
     const int error = owner_add(call, lock);
     call_finish(call, error);
@@ -319,12 +371,16 @@ static void lock_responded(struct mount_call *call) {
         mount_lease_ended(call->mount, call->sent.lease);
         call->done = 0;
         client_op_schedule(&call->op);
+    } else if (response->refusal == FS_LOCKED && is_starved(call)) {
+        call->preempts = true;
+        client_op_schedule(&call->op);
     } else if (response->refusal == FS_LOCKED && (call->in.flags & SHOAL_FS_WAIT)) {
         pause_waiter(call);
     } else if (response->refusal != FS_OK) {
         call_finish(call, mount_errno(0, response->refusal));
     } else {
         (void)mount_learn(call->mount, &response->inode, 0);
+        call->file->locked_content = MAX(call->file->locked_content, response->inode.content);
         lock_taken(call, &call->sent.lock);
     }
 }
@@ -355,7 +411,7 @@ static bool wait_for_lock(struct mount_call *call) {
         client_op_schedule_at(&call->op, call->resume_ms);
     } else if (call_get(call, &request)) {
         call->resume_ms = 0;
-        if (call->response->lock.mode != FS_UNLOCKED) {
+        if (call->response->lock.mode != FS_UNLOCKED && !is_starved(call)) {
             pause_waiter(call);
         }
     }
@@ -399,7 +455,7 @@ void lock_step(struct mount_call *call) {
         }
     }
 
-    const struct fs_request request = lock_request(call, FS_LOCK, &call->in.lock);
+    const struct fs_request request = lock_request(call, call->preempts ? FS_PREEMPT : FS_LOCK, &call->in.lock);
     const enum lock_route route = wide_route(call, &request.lock, false);
     if (route == LOCK_IS_RECORDED) {
         lock_taken(call, &request.lock);

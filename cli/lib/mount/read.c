@@ -204,13 +204,18 @@ static bool note_read(struct mount_file *file, uint64_t offset, uint64_t length)
 }
 
 void read_step(struct mount_call *call) {
-    if (call->stage == 0) {
+    enum { STARTING, READING, CONFIRMING };
+    if (call->stage == STARTING) {
         call->is_sequential = note_read(call->file, call->in.offset, call->in.length);
-        call->stage++;
+        call->stage = READING;
     }
-    const int rc = read_range(call);
+    const int rc = call->stage == READING ? read_range(call) : 0;
     call->waits = rc == EAGAIN;
-    if (!call->waits) {
+    if (call->waits) {
+        return;
+    }
+    call->stage = CONFIRMING;
+    if (rc != 0 || call_confirm_locks(call)) {
         call->result.data = call->out.bytes;
         call->result.data_size = call->out.size;
         call_finish(call, rc);

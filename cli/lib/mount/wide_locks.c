@@ -127,6 +127,9 @@ static bool may_widen(const struct mount_file *file, const struct fs_lock *lock)
     if (lock->mode == FS_UNLOCKED || lock->is_flock || file->last_series < SERIES_MIN) {
         return false;
     }
+    if (fs_is_reader_lease(lock->lease)) {
+        return false; /* A writer could not preempt it. */
+    }
     if (file->wide && mount_now_ms(file->mount) < file->wide->paused_until_ms) {
         return false;
     }

@@ -6,6 +6,8 @@
 #include "crypto/minmax.h"
 #include "crypto/check.h"
 
+#define READER_LOCKS_MAX (FS_LOCKS_MAX / 2) /* so that readers cannot use up the ranges of an inode */
+
 int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists) {
     struct digest space;
     struct row_key key;
@@ -14,17 +16,23 @@ int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists
     return row_exists(tree->txn, TABLE_LEASES, &key, ret_exists);
 }
 
+static int lease_begin(struct fs_tree *tree, const struct digest *space, uint64_t lease) {
+    const struct lease_value value = {.lasts_ms = FS_LEASE_MS};
+    TRY(lease_put(tree->context, space, lease, &value));
+    return lease_add_effect(tree->context, space, lease, &value);
+}
+
 int fs_session(struct fs_tree *tree) {
+    const bool is_reader = tree->request->op == FS_READER_SESSION || tree->request->op == FS_READER_RECLAIM;
     struct digest space;
     fs_lease_space(tree->name, &space);
     TRY(space_revision_load(tree->context));
-    tree->response.number = tree->context->revision;
-    return lease_grant(tree->context, &space, FS_LEASE_MS);
+    tree->response.number = tree->context->revision | (is_reader ? FS_READER_LEASE : 0);
+    return lease_begin(tree, &space, tree->response.number);
 }
 
 /* The mount chooses the id at random, so that no other client can acknowledge its recalls. */
 int fs_register(struct fs_tree *tree) {
-    const struct lease_value value = {.lasts_ms = FS_LEASE_MS};
     struct digest space;
     if (tree->request->holder == 0) {
         return ERR_FS_INVALID;
@@ -33,8 +41,7 @@ int fs_register(struct fs_tree *tree) {
     if (tree->request->flags & FS_RETURNS) {
         return lease_end(tree->context, &space, tree->request->holder);
     }
-    TRY(lease_put(tree->context, &space, tree->request->holder, &value));
-    return lease_add_effect(tree->context, &space, tree->request->holder, &value);
+    return lease_begin(tree, &space, tree->request->holder);
 }
 
 static struct rows_reader locks_of(struct slice value) {
@@ -68,8 +75,10 @@ static bool are_adjacent(const struct fs_lock *one, const struct fs_lock *other)
     return one->first - other->last == 1;
 }
 
-static bool is_exclusive(const struct fs_lock *lock) {
-    return lock->mode == FS_EXCLUSIVE || lock->mode == FS_WIDE_EXCLUSIVE;
+/* flock(2) allows an exclusive lock on a file that is open for reading. */
+static bool excludes(const struct fs_lock *lock, const struct fs_lock *other) {
+    const bool is_exclusive = lock->mode == FS_EXCLUSIVE || lock->mode == FS_WIDE_EXCLUSIVE;
+    return is_exclusive && (!fs_is_reader_lease(lock->lease) || lock->lease == other->lease);
 }
 
 /* Adds to tree->data the remainder of a held lock. The wanted lock absorbs its owner's ranges of the same mode. */
@@ -95,10 +104,10 @@ static void place_beside(struct fs_tree *tree, const struct fs_lock *held, const
     }
 
     add_lock(tree, *held, held->first, held->last, count);
-    if (fs_lock_is_wide(held) && tree->response.lock.mode != FS_UNLOCKED) {
-        return; /* A certain conflict needs no retry. */
+    if ((fs_lock_is_wide(held) || fs_is_reader_lease(held->lease)) && tree->response.lock.mode != FS_UNLOCKED) {
+        return; /* A certain conflict needs no retry, and no preemption. */
     }
-    if (overlaps && (is_exclusive(held) || is_exclusive(requested)) && requested->mode != FS_UNLOCKED) {
+    if (overlaps && (excludes(held, requested) || excludes(requested, held)) && requested->mode != FS_UNLOCKED) {
         tree->response.lock = *held;
     }
 }
@@ -121,6 +130,9 @@ static int place_lock(struct fs_tree *tree, struct slice value, const struct fs_
         }
     }
 
+    if (fs_is_reader_lease(tree->response.lock.lease)) {
+        tree->response.lock.owner = 0; /* Another reader could release the lock with it. */
+    }
     if (wanted.mode != FS_UNLOCKED) {
         add_lock(tree, wanted, wanted.first, wanted.last, ret_count);
     }
@@ -149,12 +161,25 @@ int fs_test_lock(struct fs_tree *tree) {
     return rc;
 }
 
+static uint32_t count_of_readers(const struct buf *locks) {
+    struct rows_reader rows = locks_of((struct slice){locks->bytes, locks->size});
+    struct fs_lock lock;
+    uint32_t count = 0;
+    while (rows.offset < rows.size && rows_next(&rows, &lock) == 0) {
+        count += fs_is_reader_lease(lock.lease);
+    }
+    return count;
+}
+
 static int change_lock(struct fs_tree *tree, struct slice value, const struct fs_lock *requested) {
     uint32_t count = 0;
     TRY(place_lock(tree, value, requested, &count));
     CHECK((count == 0) == (tree->data.size == 0));
     if (tree->response.lock.mode != FS_UNLOCKED) {
         return ERR_FS_LOCKED;
+    }
+    if (fs_is_reader_lease(requested->lease) && count_of_readers(&tree->data) > READER_LOCKS_MAX) {
+        return ERR_FS_TOO_MANY_LOCKS;
     }
     /* A wide lock leaves space for its calls, each of which may split a range. */
     const uint32_t reserved = fs_lock_is_wide(requested) ? 2 * FS_NARROW_MAX : 0;
@@ -198,11 +223,26 @@ static int store_lock(struct fs_tree *tree) {
     return txn_put(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){tree->data.bytes, tree->data.size});
 }
 
+/* If a writer's lock refuses the request after all, the row is unchanged, and so the readers can reclaim their locks.
+ */
+static int preempt_readers(struct fs_tree *tree) {
+    struct digest space;
+    fs_lease_space(tree->name, &space);
+    int rc = store_lock(tree);
+    while (rc == ERR_FS_LOCKED && fs_is_reader_lease(tree->response.lock.lease)) {
+        TRY(lease_end(tree->context, &space, tree->response.lock.lease));
+        tree->response.lock = (struct fs_lock){0};
+        buf_clear(&tree->data);
+        rc = store_lock(tree);
+    }
+    return rc;
+}
+
 int fs_lock(struct fs_tree *tree) {
     if (tree->request->lease == 0 || tree->request->lock.lease != tree->request->lease) {
         return ERR_FS_INVALID;
     }
-    const int rc = store_lock(tree);
+    const int rc = tree->request->op == FS_PREEMPT ? preempt_readers(tree) : store_lock(tree);
     buf_clear(&tree->data);
     if (rc == ERR_BUSY) { /* The recall of its read lease makes the other mount narrow its lock. */
         TRY(fs_inode_report(tree, tree->request->inode));

@@ -231,6 +231,32 @@ TEST(a_scope_must_lie_within_a_prefix) {
     }
 }
 
+TEST(a_reader_locks_only_under_the_lease_of_a_reader) {
+    static const struct {
+        struct fs_request request;
+        bool is_allowed;
+    } cases[] = {{{.op = FS_KEEP}, true},
+                 {{.op = FS_READER_SESSION}, true},
+                 {{.op = FS_SESSION}, false},
+                 {{.op = FS_LOCK, .lease = FS_READER_LEASE}, true},
+                 {{.op = FS_LOCK, .lease = FS_READER_LEASE, .lock.mode = FS_WIDE_SHARED}, false},
+                 {{.op = FS_LOCK, .lease = 1}, false},
+                 {{.op = FS_RENEW, .lease = FS_READER_LEASE}, true},
+                 {{.op = FS_RENEW, .lease = 1}, false},
+                 {{.op = FS_READER_RECLAIM, .offset = FS_READER_LEASE}, true},
+                 {{.op = FS_READER_RECLAIM, .offset = 1, .lease = FS_READER_LEASE}, false},
+                 {{.op = FS_PREEMPT, .lease = FS_READER_LEASE}, false},
+                 {{.op = FS_WRITE, .lease = FS_READER_LEASE}, false}};
+    const struct access_rights rights = {ACCESS_READ, "app/\nwrite:app/w/\n"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct client_message m = {.kind = CLIENT_FS_CHANGE, .u.fs = {client_text_of("app"), cases[i].request}};
+        assert_int_equal(allows(&rights, &m), cases[i].is_allowed);
+        m.u.fs.bucket = client_text_of("other");
+        assert_false(allows(&rights, &m));
+    }
+}
+
 TEST(prefixes_cover_files_and_spaces) {
     static const struct {
         const char *prefixes, *name;

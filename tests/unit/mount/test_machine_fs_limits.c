@@ -183,6 +183,25 @@ TEST(an_inode_has_a_limited_number_of_locks, tree_setup, world_teardown) {
     (void)tree_ok(w, q);
 }
 
+TEST(readers_leave_ranges_for_a_writer, tree_setup, world_teardown) {
+    struct world *w = *state;
+    struct fs_request q = {FS_LOCK, .inode = file_of(w, "f", 0), .lock = {.mode = FS_SHARED, .owner = 7}};
+    q.lease = q.lock.lease = tree_ok(w, (struct fs_request){.op = FS_READER_SESSION}).number;
+    for (uint64_t i = 0; i <= FS_LOCKS_MAX / 2; i++) {
+        q.lock.first = q.lock.last = 2 * i;
+        assert_int_equal(tree_run(w, q).refusal, i < FS_LOCKS_MAX / 2 ? FS_OK : FS_TOO_MANY_LOCKS);
+    }
+    q.lease = q.lock.lease = tree_ok(w, (struct fs_request){.op = FS_SESSION}).number;
+    q.lock.mode = FS_EXCLUSIVE;
+    (void)tree_ok(w, q);
+    q.lock.first = 0;
+    const struct fs_response refused = tree_run(w, q);
+    assert_true(refused.refusal == FS_LOCKED && refused.lock.owner == 0);
+    q.op = FS_PREEMPT;
+    (void)tree_ok(w, q);
+    check_rows(w, TABLE_FS_IN_HARD);
+}
+
 TEST(a_chunk_that_was_stored_long_ago_is_refused, tree_setup, world_teardown) {
     struct world *w = *state;
     const uint64_t inode = file_of(w, "f", 0);
