@@ -84,6 +84,14 @@ static inline void change_bucket(struct mounted *m, const char *bucket, enum buc
     (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
 }
 
+static inline void set_bucket(struct mounted *m, struct bucket_settings settings) {
+    const struct client_message request = {.kind = CLIENT_BUCKET_SET,
+                                           .u.bucket = {.bucket = client_text_of(BUCKET), .settings = settings}};
+    struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
+    CHECK(op);
+    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
+}
+
 /* Creates the bucket and a file, and returns its inode. */
 static inline uint64_t create_file(struct mounted *m) {
     change_bucket(m, BUCKET, BUCKET_CREATE);

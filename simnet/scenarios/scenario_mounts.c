@@ -13,14 +13,6 @@
 #define SLOW_BYTES_PER_MS 400
 #define SETTLE_MS 6000 /* One round of stores takes less time, and all of them much more. */
 
-static void set_bucket(struct mounted *m, struct bucket_settings settings) {
-    const struct client_message request = {.kind = CLIENT_BUCKET_SET,
-                                           .u.bucket = {.bucket = client_text_of(BUCKET), .settings = settings}};
-    struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
-    CHECK(op);
-    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
-}
-
 void scenario_mount_allocate(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);

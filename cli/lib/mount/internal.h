@@ -244,7 +244,7 @@ struct mount {
         uint64_t token;
         uint64_t abandoned;                 /* the holder before, until its leases can be returned */
         struct client_op *poll, *last_poll; /* the second returns the leases of the holder before */
-        uint64_t polled_ms, due_ms, wanted_until_ms;
+        uint64_t polled_ms, due_ms, called_ms;
         uint64_t until_ms;     /* the end of the term */
         uint64_t tick;         /* orders requests and drops */
         uint64_t dropped_tick; /* of the last drop of all leases */

@@ -3,6 +3,7 @@
 #include "cli/lib/mount/internal.h"
 
 #define IDLE_MS 60000   /* without a call; the mount then returns its leases */
+#define QUIET_MS 500    /* without a call; it then returns them at the next recall */
 #define REFUSED_MS 2000 /* until the next poll, as in a swarm before protocol 11 */
 #define HOT_RECALLS 4   /* so many within HOT_MS leave an inode without a lease for the rest of that time */
 #define HOT_MS 1000
@@ -54,7 +55,7 @@ static uint64_t end_holder(struct mount *mount) {
     grants_recall(mount, FS_ALL_INODES);
     client_op_free(mount->leases.poll);
     mount->leases.poll = NULL;
-    mount->leases.holder = mount->leases.token = mount->leases.until_ms = mount->leases.wanted_until_ms = 0;
+    mount->leases.holder = mount->leases.token = mount->leases.until_ms = 0;
     return holder;
 }
 
@@ -94,7 +95,13 @@ void leases_want(struct mount *mount) {
         mount->leases.holder |= 1;
         client_op_schedule(&mount->op);
     }
-    mount->leases.wanted_until_ms = mount_now_ms(mount) + IDLE_MS;
+    mount->leases.called_ms = mount_now_ms(mount);
+}
+
+/* A new holder begins with a recall, which delays nobody. */
+static bool is_quiet(const struct mount *mount) {
+    const bool has_term = mount->leases.until_ms != 0;
+    return has_term && LIST_EMPTY(&mount->calls) && mount_now_ms(mount) >= mount->leases.called_ms + QUIET_MS;
 }
 
 /* The term counts from the sending of the poll, so it ends before the one that the leader counts. */
@@ -113,6 +120,10 @@ static void poll_responded(struct mount *mount) {
         const uint64_t number = get_u64(response->data.bytes + at);
         lease_recalled(mount, number & FS_PATH_LEASE ? FS_ALL_INODES : number);
     }
+    if (response->data.size > 0 && is_quiet(mount)) { /* Each further recall would cost a writer a round trip. */
+        leases_abandon(mount, mount->leases.holder);
+        return;
+    }
     mount->leases.token = response->number;
     if (!response->more) {
         mount->leases.until_ms = mount->leases.polled_ms + FS_TERM_MS;
@@ -126,7 +137,7 @@ uint64_t leases_step(struct mount *mount) {
         client_op_free(mount->leases.poll);
         mount->leases.poll = NULL;
     }
-    if (now >= mount->leases.wanted_until_ms) {
+    if (now >= mount->leases.called_ms + IDLE_MS) {
         leases_abandon(mount, mount->leases.holder);
     }
     if (mount->leases.abandoned != 0) {
@@ -136,7 +147,7 @@ uint64_t leases_step(struct mount *mount) {
         return CLIENT_NEVER;
     }
     if (mount->leases.poll) {
-        return mount->leases.wanted_until_ms;
+        return mount->leases.called_ms + IDLE_MS;
     }
     if (now < mount->leases.due_ms) {
         return mount->leases.due_ms;
