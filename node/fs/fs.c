@@ -1,4 +1,5 @@
 /* Owns the module, and sends each request to the group that holds the tree, or to blocks.c. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "crypto/errors.h"
@@ -136,6 +137,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
         fs_lease_space(&call->name, &lease.space);
         spaces_renew_lease(fs->spaces, &lease, lease_renewed, call);
     } else if (request->op == FS_POLL && request->lease != 0) {
+        (void)snprintf(call->caller, sizeof(call->caller), "%s", params->caller);
         fs_poll_begin(call);
     } else if (request->op == FS_READ) {
         fs_blocks_begin(call, (struct space_bytes){0});

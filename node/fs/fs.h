@@ -27,6 +27,7 @@ struct fs_call_params {
     const struct fs_request *request; /* copied; of any operation */
     struct idempotency_key key;       /* of a change */
     bool is_limited;                  /* the client must learn nothing about the chunks of other buckets */
+    const char *caller;               /* of a FS_POLL: the client's name in the log; copied */
     struct staleness staleness;       /* of a FS_READ */
     fs_cb *done;
     void *ctx;

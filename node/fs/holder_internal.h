@@ -11,8 +11,10 @@ struct fs_holder {
     uint64_t tree;     /* its position; 0 for the holder of an earlier leader, until it polls */
     uint64_t until_ms; /* the mount uses no lease after this time */
     uint64_t polled_ms, delivered_ms;
-    uint64_t barred_until_ms; /* it gets no term until then, because it has delayed other clients */
-    struct peers_call *poll;  /* it waits for a recall */
+    uint64_t awaited_ms;                 /* since when it has open recalls within its term, or 0 */
+    char description[2 * FS_CALLER_MAX]; /* for the log; empty until it polls */
+    uint64_t barred_until_ms;            /* it gets no term until then, because it has delayed other clients */
+    struct peers_call *poll;             /* it waits for a recall */
     struct lease_word *leases;
 
     /* The recalls that the mount has not acknowledged. The first `delivered` of them were sent with `token`. */

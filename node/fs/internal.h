@@ -43,6 +43,7 @@ struct fs_call {
     struct timer timer;
     int status; /* that the timer reports */
     uint32_t attempts;
+    char caller[FS_CALLER_MAX + 1]; /* of a FS_POLL */
 
     /* FS_READ and FS_STORE */
     enum fs_slot slot;

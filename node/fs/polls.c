@@ -1,4 +1,6 @@
 /* Passes a mount's FS_POLL to the leader, and begins or ends its registration; see LEASES.md. */
+#include <string.h>
+
 #include "node/fs/internal.h"
 
 struct lease_name fs_registration(const struct fs *fs, uint32_t group, uint64_t holder) {
@@ -55,6 +57,9 @@ void fs_poll_begin(struct fs_call *call) {
     struct query query = {.kind = QUERY_FS_POLL, .name = call->name, .fs = call->request};
     query.fs.holder = registration.lease;
     query.leases = fs_bytes_of(&leases);
+    if (groups_has_feature(call->fs->params.groups, FEATURE_FS_READERS)) {
+        query.fs.name = (struct space_bytes){(const uint8_t *)call->caller, strlen(call->caller)};
+    }
     call->attempts++;
     groups_query(call->fs->params.groups, group_of(call), &query, FILES_TIMEOUT_MS, poll_ended, call);
     buf_release(&leases);

@@ -1,44 +1,17 @@
-/* The leader's part in read leases: it grants and recalls them, and holds each response about a tree back until no
- * mount can return anything older from its cache. See LEASES.md. */
+/* The leader's part in read leases: it grants and recalls them, and serves the polls. See LEASES.md. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "crypto/check.h"
-#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
-#include <uthash.h>
 
-#include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
-#include "node/fs/holder_internal.h"
+#include "node/fs/leader_internal.h"
 
-#define HOLDERS_MAX 2048                  /* on the node; further mounts work without a cache */
-#define TREE_HOLDERS_MAX 1024             /* so that the clients of one bucket cannot take them all */
-#define HELD_BYTES_MAX ((size_t)16 << 20) /* on the node; further requests are retried */
-#define RECENT_CHANGES 512
-#define UNKNOWN_HOLDERS 0 /* an id that stands for the registrations that could not be read */
-
-struct held_response {
-    TAILQ_ENTRY(held_response) link;
-    struct peers_call *call;
-    uint64_t tree, index;
-    int status;
-    size_t size;
-    uint8_t body[];
-};
-
-/* A group for which this node has served a tree. */
-struct led_trees {
-    uint32_t group;
-    UT_hash_handle hh;
-    struct fs *fs;
-    struct timer timer;
-    bool knows_holders;              /* the registrations have been read in this leadership */
-    bool is_reading, is_read_stale;  /* the second: the leadership has changed since that read began */
-    uint64_t applied;                /* the effects up to this entry have been handled */
-    uint64_t recent[RECENT_CHANGES]; /* by inode number: no later entry has changed it */
-    LIST_HEAD(, fs_holder) holders;
-    TAILQ_HEAD(, held_response) held;
-};
+#define HOLDERS_MAX 2048      /* on the node; further mounts work without a cache */
+#define TREE_HOLDERS_MAX 1024 /* so that the clients of one bucket cannot take them all */
+#define UNKNOWN_HOLDERS 0     /* an id that stands for the registrations that could not be read */
+#define LOGGED_DELAY_MS 1000
 
 static uint64_t now_of(const struct led_trees *led) {
     return clock_now_ms(led->fs->params.clock);
@@ -70,70 +43,30 @@ static void remove_holder(struct fs_holder *holder) {
     holder_free(holder);
 }
 
-/* ---- holding responses ---- */
-
-/* Returns the first log entry that some mount's cache of this tree may still contradict. */
-static uint64_t first_unsettled(const struct led_trees *led, uint64_t tree) {
-    const uint64_t now_ms = now_of(led);
-    const struct fs_holder *holder;
-    if (!led->knows_holders) {
-        return 0;
-    }
-    uint64_t index = led->applied + 1;
-    LIST_FOREACH(holder, &led->holders, link) {
-        if (tree != 0 && holder->tree != 0 && holder->tree != tree) {
-            continue;
-        }
-        if (holder->count > 0 && now_ms < holder->until_ms) {
-            index = MIN(index, holder->first_index);
-        }
-    }
-    return index;
-}
+/* ---- waiting for holders ---- */
 
 bool fs_admits(const struct fs *fs, uint32_t group, uint64_t tree) {
-    if (fs->held_bytes < HELD_BYTES_MAX) {
-        return true;
-    }
     const struct led_trees *led = led_find(fs, group);
-    return !led || TAILQ_EMPTY(&led->held) || led->applied < first_unsettled(led, tree);
+    return !led || held_admits(led, tree);
 }
 
-/* The retry of a change would add a log entry (I14), so fs_admits limits changes before they are proposed. */
-static void send_or_hold(struct led_trees *led, const struct groups_response *response) {
-    struct held_response *held = NULL;
-    if (response->last_index < first_unsettled(led, response->tree)) {
-        peers_reply(response->call, response->status, response->body.bytes, response->body.size);
+static void log_delay(struct fs_holder *holder, uint64_t now_ms) {
+    if (holder->count > 0 && now_ms < holder->until_ms) {
+        holder->awaited_ms = holder->awaited_ms != 0 ? holder->awaited_ms : now_ms;
         return;
     }
-    if (!response->query || led->fs->held_bytes < HELD_BYTES_MAX) {
-        held = malloc(sizeof(*held) + response->body.size);
+    const uint64_t delay_ms = holder->awaited_ms != 0 ? now_ms - holder->awaited_ms : 0;
+    holder->awaited_ms = 0;
+    if (delay_ms >= LOGGED_DELAY_MS) {
+        log_event(holder->fs->params.log, LOG_CLIENT, LOG_FIELDS({"delay_ms", delay_ms}),
+                  "%s has delayed other clients by %" PRIu64 " ms, because it was slow to drop its cache",
+                  holder->description[0] != '\0' ? holder->description : "a mount from before an election", delay_ms);
     }
-    if (!held) {
-        peers_reply(response->call, ERR_TIMEOUT, NULL, 0);
-        return;
-    }
-    *held = (struct held_response){.call = response->call,
-                                   .tree = response->tree,
-                                   .index = response->last_index,
-                                   .status = response->status,
-                                   .size = response->body.size};
-    if (held->size > 0) {
-        memcpy(held->body, response->body.bytes, held->size);
-    }
-    led->fs->held_bytes += sizeof(*held) + held->size;
-    TAILQ_INSERT_TAIL(&led->held, held, link);
-}
-
-static void held_free(struct led_trees *led, struct held_response *held) {
-    CHECK(led->fs->held_bytes >= sizeof(*held) + held->size);
-    led->fs->held_bytes -= sizeof(*held) + held->size;
-    TAILQ_REMOVE(&led->held, held, link);
-    free(held);
 }
 
 /* Ends the holder's poll or forgets the holder, if that is due. Returns the time of its next event. */
 static uint64_t tend_holder(struct fs_holder *holder, uint64_t now_ms) {
+    log_delay(holder, now_ms);
     if (holder->count > 0 || now_ms >= holder->polled_ms + FS_POLL_MS) {
         holder_end_poll(holder);
     }
@@ -162,20 +95,7 @@ static void advance(struct led_trees *led) {
     if (next_ms != UINT64_MAX) {
         timer_start(led->fs->params.timers, &led->timer, next_ms);
     }
-
-    uint64_t tree = 0;
-    uint64_t unsettled = first_unsettled(led, tree);
-    for (struct held_response *held = TAILQ_FIRST(&led->held), *next; held; held = next) {
-        next = TAILQ_NEXT(held, link);
-        if (held->tree != tree) {
-            tree = held->tree;
-            unsettled = first_unsettled(led, tree);
-        }
-        if (held->index < unsettled) {
-            peers_reply(held->call, held->status, held->body, held->size);
-            held_free(led, held);
-        }
-    }
+    held_release(led);
 }
 
 static void advance_due(struct timer *timer) {
@@ -291,6 +211,16 @@ static bool has_space_for_holder(const struct led_trees *led, uint64_t tree) {
     return count < TREE_HOLDERS_MAX && led->fs->holders < HOLDERS_MAX;
 }
 
+static void describe_holder(struct fs_holder *holder, const struct query *query, uint32_t node) {
+    char caller[NAME_SHOWN_SIZE] = "a client";
+    if (query->fs.name.size > 0) {
+        name_show((const char *)query->fs.name.bytes, query->fs.name.size, caller);
+    }
+    (void)snprintf(holder->description, sizeof(holder->description),
+                   "the mount of bucket %.63s by %.*s on node %" PRIu32, query->name.bucket, FS_CALLER_MAX, caller,
+                   node);
+}
+
 static void serve_poll(struct led_trees *led, const struct query *query, const struct groups_response *response) {
     struct fs_holder *holder = find_holder(led, query->fs.holder);
     if (!led->knows_holders) {
@@ -310,6 +240,9 @@ static void serve_poll(struct led_trees *led, const struct query *query, const s
     }
     if (!holder) {
         holder = add_holder(led, query->fs.holder);
+    }
+    if (holder->tree == 0) {
+        describe_holder(holder, query, response->call->from);
     }
     holder->tree = response->tree;
     if (!is_registered(response)) {
@@ -354,7 +287,7 @@ void fs_respond(struct fs *fs, const struct groups_response *response) {
         read_holders(led);
     }
     if (!query) {
-        send_or_hold(led, response); /* fs_applied follows. */
+        held_add(led, response); /* fs_applied follows. */
         return;
     }
 
@@ -368,7 +301,7 @@ void fs_respond(struct fs *fs, const struct groups_response *response) {
     if (response->status == 0 && query->kind == QUERY_FS_POLL) {
         serve_poll(led, query, response);
     } else {
-        send_or_hold(led, response);
+        held_add(led, response);
     }
     advance(led);
 }
@@ -408,6 +341,7 @@ void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effe
             inode_changed(led, &effects[i]);
         }
     }
+    held_note_effects(led, effects, count);
     groups_info(fs->params.groups, group, &info);
     led->applied = info.applied;
     advance(led);
@@ -415,10 +349,7 @@ void fs_applied(struct fs *fs, uint32_t group, const struct machine_effect *effe
 
 /* The requests that wait get no response. */
 static void led_clear(struct led_trees *led) {
-    for (struct held_response *held = TAILQ_FIRST(&led->held), *next; held; held = next) {
-        next = TAILQ_NEXT(held, link);
-        held_free(led, held);
-    }
+    held_clear(led, false);
     for (struct fs_holder *holder = LIST_FIRST(&led->holders), *next; holder; holder = next) {
         next = LIST_NEXT(holder, link);
         holder_free(holder);
@@ -432,14 +363,11 @@ static void led_clear(struct led_trees *led) {
 /* ERR_TIMEOUT leaves the outcome of a change open, so its node retries with the next leader. */
 void fs_recalls_reset(struct fs *fs, uint32_t group) {
     struct led_trees *led = led_find(fs, group);
-    const struct held_response *held;
     struct fs_holder *holder;
     if (!led) {
         return;
     }
-    TAILQ_FOREACH(held, &led->held, link) {
-        peers_reply(held->call, ERR_TIMEOUT, NULL, 0);
-    }
+    held_clear(led, true);
     LIST_FOREACH(holder, &led->holders, link) {
         holder_end_poll(holder);
     }

@@ -42,6 +42,7 @@ struct groups_response {
     struct space_bytes body;
     uint64_t first_index, last_index; /* It shows the state after an entry in this range. */
     const struct query *query;        /* NULL for a command, whose effects are reported next. */
+    const struct buf *inodes;         /* With a query: see machine_query_at. After an error, it lacks some. */
     uint64_t applied;                 /* With a query: the last entry whose effects have been reported. */
 };
 

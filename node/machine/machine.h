@@ -55,8 +55,9 @@ enum machine_effect_kind {
      * read leases that has made the change, or 0 (8). */
     EFFECT_INODE_CHANGED,
     EFFECT_INODE_CREATED,
-    EFFECT_TXN,   /* an intent or a decision was stored */
-    EFFECT_EXPIRY /* `version` begins with the stamp (8) at which an old version may expire */
+    EFFECT_INODE_READ, /* likewise, without a holder. Each COMMAND_FS that has run has at least one. */
+    EFFECT_TXN,        /* an intent or a decision was stored */
+    EFFECT_EXPIRY      /* `version` begins with the stamp (8) at which an old version may expire */
 };
 #define EFFECT_DOUBTED (UINT64_C(1) << 63)
 struct machine_effect {
@@ -123,9 +124,10 @@ bool machine_expected_result(const struct machine_arc *arc, struct machine_time 
  * a storage error. Outcomes such as ERR_NOT_FOUND are inside the response, as its status. */
 int machine_query(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out);
 /* Like machine_query, for a replica whose last applied entry has the time `applied`. Only QUERY_VERSION_TIMES needs
- * that, to convert the group's time to the wall clock. */
+ * that, to convert the group's time to the wall clock. A query of a file system appends to `inodes`, unless that is
+ * NULL, the number (8) of each inode whose rows it has read. */
 int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
-                     size_t size, struct buf *out);
+                     size_t size, struct buf *inodes, struct buf *out);
 /* Writes the name of the file in whose row the transaction has last found corruption, or else "". */
 void machine_show_corrupt_name(const struct txn *txn, char out[NAME_SHOWN_SIZE]);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have

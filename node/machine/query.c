@@ -22,7 +22,7 @@ struct query_context {
     const struct machine_arc *arc;
     struct machine_time applied;
     const struct query *query;
-    struct buf *out;
+    struct buf *inodes, *out;
 };
 
 struct query_row {
@@ -540,7 +540,7 @@ static bool feed_belongs(const struct machine_arc *arc, const struct query *quer
 /* ---- file systems ---- */
 
 static int response_of_fs(const struct query_context *context) {
-    return fs_query(context->txn, context->query, context->out);
+    return fs_query(context->txn, context->query, context->inodes, context->out);
 }
 
 static int fill_fs_due(const struct query_context *context, struct page *page) {
@@ -695,9 +695,12 @@ static const struct field fs_fields[] = {F_OWN(struct query, name, field_name),
 static const struct field fs_leased_fields[] = {F_OWN(struct query, name, field_name),
                                                 F_PART(struct query, fs, fs_request_schema),
                                                 F_UINT(struct query, fs.holder), F_STRING(struct query, fs.scope)};
-static const struct field fs_poll_fields[] = {F_OWN(struct query, name, field_name), F_NONZERO(struct query, fs.holder),
-                                              F_UINT(struct query, fs.flags), F_UINT(struct query, fs.offset),
-                                              F_BYTES(struct query, leases.bytes, leases.size, MACHINE_ROW_MAX)};
+static const struct field fs_poll_fields[] = {F_OWN(struct query, name, field_name),
+                                              F_NONZERO(struct query, fs.holder),
+                                              F_UINT(struct query, fs.flags),
+                                              F_UINT(struct query, fs.offset),
+                                              F_BYTES(struct query, leases.bytes, leases.size, MACHINE_ROW_MAX),
+                                              F_BYTES(struct query, fs.name.bytes, fs.name.size, FS_CALLER_MAX)};
 
 static bool fs_valid(const struct query *query) {
     return fs_is_query(&query->fs) && fs_is_name_of_blocks(&query->name);
@@ -777,7 +780,10 @@ static const struct query_row rows[QUERY_KINDS] = {
                        .is_flat = true},
     [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
     [QUERY_FS_LEASED] = {FIELDS(fs_leased_fields), fs_valid, name_belongs, .response = response_of_fs},
-    [QUERY_FS_POLL] = {FIELDS(fs_poll_fields), renew_valid, renew_belongs, .response = leases_left},
+    [QUERY_FS_POLL] = {{SCHEMA(struct query, fs_poll_fields), .later = 1},
+                       renew_valid,
+                       renew_belongs,
+                       .response = leases_left},
     [QUERY_FS_DUE] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_fs_due},
     [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                              .response = page_of_old_versions, .reads_heads = true, .is_flat = true},
@@ -790,9 +796,10 @@ void query_encode(const struct query *query, struct buf *out) {
     const struct schema *schema = &rows[query->kind].schema;
     CHECK(query->kind != QUERY_FS || !fs_has_scope(&query->fs)); /* The query would escape from it. */
     CHECK(!query->plain_only || rows[query->kind].is_flat);
-    cbor_put_array(out, 1u + schema_items(schema) + (query->plain_only ? 1u : 0u));
+    const unsigned omitted = schema_omitted(schema, query);
+    cbor_put_array(out, 1u + schema_items(schema) - omitted + (query->plain_only ? 1u : 0u));
     cbor_put_uint(out, query->kind);
-    schema_put(schema, query, out);
+    schema_put_without(schema, query, omitted, out);
     if (query->plain_only) {
         cbor_put_bool(out, true);
     }
@@ -807,9 +814,11 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
     const struct query_row *row = &rows[query.kind];
     const uint64_t required = 1u + schema_items(&row->schema);
     query.plain_only = row->is_flat && count == required + 1;
-    cbor_require(&reader, count == required || query.plain_only);
+    const unsigned omitted =
+        count < required && required - count <= row->schema.later ? (unsigned)(required - count) : 0;
+    cbor_require(&reader, count + omitted == required || query.plain_only);
 
-    schema_get(&row->schema, &reader, &query);
+    schema_get_without(&row->schema, &reader, omitted, &query);
     if (query.plain_only) {
         cbor_require(&reader, cbor_get_bool(&reader));
     }
@@ -873,7 +882,7 @@ static bool belongs(const struct machine_arc *arc, const struct query *query) {
 }
 
 int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
-                     size_t size, struct buf *out) {
+                     size_t size, struct buf *inodes, struct buf *out) {
     struct query decoded;
     CHECK(arc->root || arc->first <= arc->last);
     if (query_decode(query, size, &decoded) != 0) {
@@ -884,7 +893,8 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
         return ERR_INVALID;
     }
 
-    const struct query_context context = {.txn = txn, .arc = arc, .applied = applied, .query = &decoded, .out = out};
+    const struct query_context context = {
+        .txn = txn, .arc = arc, .applied = applied, .query = &decoded, .inodes = inodes, .out = out};
     txn_bound_scans(txn, arc->root ? UINT64_MAX : arc->last);
     int rc = check_flat(&context, row);
     if (rc == 0) {
@@ -898,7 +908,7 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
 }
 
 int machine_query(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out) {
-    return machine_query_at(txn, arc, (struct machine_time){0}, query, size, out);
+    return machine_query_at(txn, arc, (struct machine_time){0}, query, size, NULL, out);
 }
 
 /* ---- conflicts with prepared transactions ---- */

@@ -62,6 +62,7 @@ static void start(struct service_request *r) {
                                           .request = &w->request,
                                           .key = r->channel->key,
                                           .is_limited = rights_have_prefixes(&r->channel->principal->rights),
+                                          .caller = r->channel->caller,
                                           .done = call_ended,
                                           .ctx = r};
     w->request.data = fs_bytes_of(&w->body);

@@ -29,6 +29,7 @@
 #define FS_TERM_MARGIN_MS 100 /* the leader waits this much longer, because its clock may be faster */
 #define FS_POLL_MS 1000       /* a poll waits this long for a recall */
 #define FS_RECALLS_MAX 512    /* in one response */
+#define FS_CALLER_MAX 112     /* bytes of the name of its client that a node adds to a poll (FEATURE_FS_READERS) */
 #define FS_ALL_INODES 0       /* in a recall */
 #define FS_PATH_LEASE (UINT64_C(1) << 63) /* in a recall; see fs_path_lease */
 

@@ -220,6 +220,8 @@ void scenario_mount_new_leader(struct script *s) {
         cache_absence(&b, name);
         fixture_crash(d, leader, SIM_CRASH_PROCESS);
         (void)fixture_other_leader(d, group, leader, CALL_MS);
+        (void)start_call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_USAGE}); /* The leader now reads its holders. */
+        fixture_run_for(d, FS_POLL_MS / 8);
         const bool has_waited = make_waits(&a, name);
         script_expect(s, is_cut_off || !has_waited, "a new leader waits although every holder has responded");
         script_expect(s, !seems_absent(&b, name), "a new leader ignores the leases of the old one");

@@ -13,7 +13,7 @@
 #include "rules.pml"
 
 #define RULE_CHANGE_RECALLS 1          /* inode_changed */
-#define RULE_RESPONSE_AWAITS_RECALLS 2 /* first_unsettled */
+#define RULE_RESPONSE_AWAITS_RECALLS 2 /* awaits_holder */
 #define RULE_OVERTAKEN_READ_RECALLED 3 /* lease_inode */
 #define RULE_NEW_LEADER_WAITS 4        /* adopt_holders */
 #define RULE_NEW_HOLDER_DROPS_ALL 5    /* holder_new */

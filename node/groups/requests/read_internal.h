@@ -18,6 +18,7 @@ struct read {
     struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
     uint64_t age_ms;             /* Of the state, for a stale query; otherwise 0. */
     struct buf query, response;
+    struct buf inodes; /* See machine_query_at. */
     struct {
         struct buf command; /* Empty unless the query is the guard of this proposal. */
         bool again;

@@ -134,14 +134,16 @@ done:
 
 /* ---- queries --------------------------------------------------------------------------------------------------- */
 
+#define READ_INODES_MAX 1024
+
 static int query_run(struct txn *txn, struct disk_op *op) {
     struct read *read = (struct read *)op;
     const bool is_stale = read->age_ms != 0;
     if (read->call && !is_stale) {
         TRY(machine_query_waits(txn, &read->arc, read->query.bytes, read->query.size));
     }
-    const int rc =
-        machine_query_at(txn, &read->arc, read->applied, read->query.bytes, read->query.size, &read->response);
+    const int rc = machine_query_at(txn, &read->arc, read->applied, read->query.bytes, read->query.size, &read->inodes,
+                                    &read->response);
     if (rc != 0) {
         machine_show_corrupt_name(txn, read->corrupt_name);
         return rc;
@@ -208,6 +210,7 @@ static void respond_through(void (*hook)(void *ctx, const struct groups_response
                                              .last_index =
                                                  r->apply == APPLY_RUNNING ? replica_applicable_index(r) : r->applied,
                                              .query = query,
+                                             .inodes = &read->inodes,
                                              .applied = r->applied};
     hook(g->params.hooks.ctx, &response);
 }
@@ -285,6 +288,7 @@ struct read *read_new(struct groups *g, uint32_t group) {
     }
     buf_init(&read->query, PEER_BODY_MAX);
     buf_init(&read->response, QUERY_RESPONSE_MAX);
+    buf_init(&read->inodes, READ_INODES_MAX * sizeof(uint64_t));
     buf_init(&read->guarded.command, PEER_BODY_MAX);
     return read;
 }

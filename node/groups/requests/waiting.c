@@ -94,6 +94,7 @@ void pending_fail(struct replica *r, int status) {
 void read_free(struct read *read) {
     buf_release(&read->query);
     buf_release(&read->response);
+    buf_release(&read->inodes);
     buf_release(&read->guarded.command);
     free(read);
 }

@@ -73,6 +73,7 @@ struct fs_tree {
     struct buf data;     /* of the response, unless the handler sets that itself */
     struct buf patches;  /* of the block that fs_block_get has read */
     struct buf record;   /* the latest one that records.c has made */
+    struct buf *reads;   /* NULL, or the inodes whose rows it has read; see node/fs/LEASES.md */
     bool has_records;    /* FEATURE_FS_RECORDS */
     size_t listing_work; /* in seeks */
     uint8_t cursor[FS_NAME_MAX + 1];
@@ -107,6 +108,13 @@ void fs_key_add(struct row_key *key, const void *bytes, size_t size);
 void fs_key_add_number(struct row_key *key, uint64_t number);
 /* Whether a key from the disk leaves space for the keys that are derived from it, as every valid one does. */
 bool fs_key_can_grow(const struct row_key *key);
+
+/* fs_row_seek and fs_row_get call the first. The second drops the later notes, on which the result does not depend. */
+void fs_note_read(const struct fs_tree *tree, uint64_t inode);
+void fs_keep_reads(const struct fs_tree *tree, size_t size);
+static inline size_t fs_reads_size(const struct fs_tree *tree) {
+    return tree->reads ? tree->reads->size : 0;
+}
 
 /* A cursor is a row with the key at which a walk continues. Without an intact one, *out is the key of that row itself,
  * and so has a tag that no walk visits. ERR_NOT_FOUND. */

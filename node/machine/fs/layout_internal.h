@@ -16,7 +16,7 @@ int fs_holds_reference(struct txn *txn, const struct name *name, const struct ve
 int fs_row_check(struct slice key, struct slice value);
 
 /* QUERY_FS and QUERY_FS_DUE */
-int fs_query(struct txn *txn, const struct query *query, struct buf *out);
+int fs_query(struct txn *txn, const struct query *query, struct buf *inodes, struct buf *out);
 int fs_fill_due(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
 
 #endif

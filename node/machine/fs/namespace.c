@@ -121,6 +121,9 @@ static int entry_add(struct fs_tree *tree, struct fs_inode *directory, struct sp
         directory->links++;
         TRY(fs_directory_named(tree, inode, name));
     }
+    if (fs_is_directory(inode) && inode->moves > 0) {
+        TRY(fs_inode_report(tree, fs_path_lease(name)));
+    }
     entry_key(tree, directory->number, name, fs_is_directory(inode), &key);
     fs_note_entry(tree, directory->number, name, fs_is_directory(inode));
     return fs_entry_put(tree, &key, inode->number);

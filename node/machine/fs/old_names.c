@@ -39,6 +39,7 @@ static int prepend(struct reversed_path *path, const uint8_t *name, size_t size,
 
 int fs_path_of(const struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory,
                struct reversed_path *out) {
+    const size_t reads_size = fs_reads_size(tree);
     out->start = out->end;
     TRY(prepend(out, name.bytes, name.size, of_directory));
     while (directory != FS_ROOT) {
@@ -51,6 +52,7 @@ int fs_path_of(const struct fs_tree *tree, uint64_t directory, struct space_byte
         TRY(fs_inode_find(tree, directory, &inode));
         directory = inode.parent;
     }
+    fs_keep_reads(tree, reads_size); /* No mount caches a key. */
     return 0;
 }
 

@@ -8,6 +8,8 @@
 #include "node/machine/fs/layout_internal.h"
 #include "node/wire/fs_path.h"
 
+#define COMMAND_READS_MAX 128 /* inodes; a command that reads more depends on all */
+
 static int bucket_get(struct fs_tree *tree) {
     tree->partition.value.settings = BUCKET_SETTINGS_DEFAULT;
     return ignore_not_found(bucket_value_get(tree->txn, row_key_slice(&tree->base), &tree->partition.value));
@@ -43,6 +45,7 @@ static const struct {
     bool adds_bytes, keeps_bytes;
     bool minds_history; /* it changes no file, or calls history.c itself */
     bool runs_in_rollback;
+    bool shows_no_inode; /* its result depends on nothing that a mount caches, although it may read many inodes */
 } operations[FS_CHANGES_END] = {
     [FS_LOOKUP] = {.run = fs_lookup},
     [FS_GETATTR] = {.run = fs_getattr},
@@ -74,10 +77,10 @@ static const struct {
     [FS_PREEMPT] = {.run = fs_lock, .minds_history = true},
     [FS_LOCK] = {.run = fs_lock, .minds_history = true},
     [FS_NARROW] = {.run = fs_lock, .minds_history = true},
-    [FS_KEEP] = {.run = fs_keep, .minds_history = true},
+    [FS_KEEP] = {.run = fs_keep, .minds_history = true, .shows_no_inode = true},
     [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true, .minds_history = true},
     [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove, .runs_in_rollback = true, .minds_history = true},
-    [FS_REAP] = {.run = fs_reap, .runs_in_rollback = true, .minds_history = true},
+    [FS_REAP] = {.run = fs_reap, .runs_in_rollback = true, .minds_history = true, .shows_no_inode = true},
     [FS_PATH_CHANGE] = {.run = fs_path_change, .minds_history = true},
     [FS_SET_ACL] = {.run = fs_set_acl, .keeps_bytes = true},
     [FS_INDEX] = {.run = fs_index, .adds_bytes = true, .minds_history = true},
@@ -157,9 +160,10 @@ static int serve_query(struct fs_tree *tree, struct buf *out) {
     return respond(tree, out);
 }
 
-int fs_query(struct txn *txn, const struct query *query, struct buf *out) {
+int fs_query(struct txn *txn, const struct query *query, struct buf *inodes, struct buf *out) {
     struct fs_tree tree;
     TRY(fs_tree_init(&tree, txn, &query->name, &query->fs));
+    tree.reads = inodes;
     const int rc = serve_query(&tree, out);
     fs_tree_release(&tree);
     return rc;
@@ -279,6 +283,29 @@ static int run_change(struct fs_tree *tree, bool starts_history) {
     return 0;
 }
 
+static int report_read(struct fs_tree *tree, uint64_t inode) {
+    struct digest position = {0};
+    struct version which = {0};
+    put_u64(position.bytes, name_position(tree->name));
+    put_u64(which.bytes, inode);
+    return apply_add_effect(tree->context, EFFECT_INODE_READ, &position, &which);
+}
+
+/* A command without any effect would pass for a repeated one, so it reports a number that nothing changes. */
+static int report_reads(struct fs_tree *tree) {
+    const struct buf *reads = tree->reads;
+    if (operations[tree->request->op].shows_no_inode || (reads->size == 0 && !reads->error)) {
+        return report_read(tree, FS_PATH_LEASE);
+    }
+    if (reads->error) {
+        return report_read(tree, FS_ALL_INODES);
+    }
+    for (size_t at = 0; at < reads->size; at += sizeof(uint64_t)) {
+        TRY(report_read(tree, get_u64(reads->bytes + at)));
+    }
+    return 0;
+}
+
 static int serve_change(struct fs_tree *tree, bool starts_history, struct command_result *result) {
     const struct name *name = tree->name;
     TRY(check_layout(tree, &result->status));
@@ -293,6 +320,7 @@ static int serve_change(struct fs_tree *tree, bool starts_history, struct comman
         return 0;
     }
     TRY(rc);
+    TRY(report_reads(tree));
     TRY(respond(tree, &tree->context->row));
     result->response = fs_bytes_of(&tree->context->row); /* The caller encodes it before the buffer is reused. */
     result->live = tree->response.more;
@@ -301,13 +329,17 @@ static int serve_change(struct fs_tree *tree, bool starts_history, struct comman
 
 static int fs_apply(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct fs_tree tree;
+    struct buf reads;
     CHECK(command->kind == COMMAND_FS);
     result->status = context->phase != APPLY_STANDALONE ? ERR_INVALID : 0;
     TRY(fs_tree_init(&tree, context->txn, &command->u.fs.name, &command->u.fs.request));
+    buf_init(&reads, COMMAND_READS_MAX * sizeof(uint64_t));
+    tree.reads = &reads;
     tree.context = context;
     tree.has_records = command->u.fs.has_records;
     const int rc = serve_change(&tree, command->u.fs.starts_history, result);
     fs_tree_release(&tree);
+    buf_release(&reads);
     return rc;
 }
 

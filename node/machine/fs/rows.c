@@ -9,6 +9,8 @@
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
 
+#define RECENT_READS 4 /* are not noted again */
+
 static const struct field head_fields[] = {
     F_NONZERO(struct fs_head, next_inode),  F_UINT(struct fs_head, first_inode),
     F_UINT(struct fs_head, patch_bytes),    F_UINT(struct fs_head, orphanings),
@@ -95,6 +97,27 @@ void fs_tree_release(struct fs_tree *tree) {
     buf_release(&tree->record);
 }
 
+void fs_note_read(const struct fs_tree *tree, uint64_t inode) {
+    const size_t count = fs_reads_size(tree) / sizeof(inode);
+    uint8_t number[sizeof(inode)];
+    for (size_t i = saturating_sub(count, RECENT_READS); i < count; i++) {
+        if (get_u64(tree->reads->bytes + i * sizeof(inode)) == inode) {
+            return;
+        }
+    }
+    if (tree->reads) {
+        put_u64(number, inode);
+        buf_append(tree->reads, number, sizeof(number));
+    }
+}
+
+void fs_keep_reads(const struct fs_tree *tree, size_t size) {
+    CHECK(size <= fs_reads_size(tree));
+    if (tree->reads) {
+        tree->reads->size = size;
+    }
+}
+
 /* ---- plain rows ---- */
 
 int fs_plain_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at, struct slice *ret_value) {
@@ -161,9 +184,16 @@ static bool is_kept_by_snapshots(const struct fs_tree *tree, const struct row_ke
            tag == FS_TAG_BACKLINK;
 }
 
+/* Each of their keys has an inode after the tag. */
+static void note_row(const struct fs_tree *tree, const struct row_key *key, size_t prefix_size) {
+    const size_t at = tree->base.size + 1;
+    fs_note_read(tree, prefix_size >= at + sizeof(uint64_t) ? get_u64(key->bytes + at) : FS_ALL_INODES);
+}
+
 int fs_row_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at) {
     struct row_key past;
     CHECK(is_kept_by_snapshots(tree, at));
+    note_row(tree, at, prefix_size);
     if (tree->request->snapshot == 0) {
         return fs_plain_seek(tree, prefix_size, at, NULL);
     }
@@ -210,6 +240,7 @@ static int current_get(const struct fs_tree *tree, const struct row_key *key, st
 int fs_row_get(const struct fs_tree *tree, const struct row_key *key, struct slice *ret_value) {
     struct row_key past;
     CHECK(is_kept_by_snapshots(tree, key));
+    note_row(tree, key, key->size);
     const int rc = current_get(tree, key, ret_value);
     if (rc != ERR_NOT_FOUND || tree->request->snapshot == 0) {
         return rc;

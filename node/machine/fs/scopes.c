@@ -9,6 +9,7 @@
 
 #define SCOPE_ROWS_MAX (2 * FS_LINKS_MAX) /* that one request reads for this */
 
+/* The result depends on the names of the path, and not on the other entries of its directories. */
 static int resolve(struct fs_tree *tree) {
     struct fs_inode at = {.number = FS_ROOT};
     for (const char *name = tree->request->scope; name[0] != '\0';) {
@@ -19,7 +20,10 @@ static int resolve(struct fs_tree *tree) {
         }
         fs_key_of(tree, FS_TAG_ENTRY, at.number, &key);
         fs_key_add(&key, name, size + 1);
+        fs_note_read(tree, fs_path_lease((struct space_bytes){(const uint8_t *)name, size}));
+        const size_t reads_size = fs_reads_size(tree);
         TRY(fs_entry_get(tree, &key, &at));
+        fs_keep_reads(tree, reads_size);
         name += size + 1;
     }
     if (tree->head.backlinks != FS_BACKLINKS_ALL) {

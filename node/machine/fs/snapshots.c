@@ -81,6 +81,7 @@ int fs_snapshot(struct fs_tree *tree) {
         return ERR_FS_NO_SPACE;
     }
 
+    fs_note_read(tree, FS_ALL_INODES);
     memcpy(snapshot.name, name.bytes, name.size);
     tree->response.number = snapshot.epoch;
     tree->head.newest_snapshot = snapshot.epoch;
