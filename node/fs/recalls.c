@@ -190,8 +190,8 @@ static void lease_response(struct led_trees *led, const struct query *query, con
     lease_path(led, holder, query->fs.scope, response->first_index);
     lease_inode(led, holder, found.inode.number, response->first_index);
     lease_inode(led, holder, found.directory.number, response->first_index);
-    struct rows_reader rows = fs_rows(&fs_entry_schema, found.data, query->fs.op == FS_READDIR ? found.number : 0);
-    while (rows_next(&rows, &entry) == 0) {
+    struct rows_reader rows = fs_rows(&fs_entry_schema, found.data, query->fs.op == FS_READDIR ? FS_PAGE_MAX : 0);
+    while (rows.offset < rows.size && rows_next(&rows, &entry) == 0) {
         lease_inode(led, holder, entry.inode.number, response->first_index);
     }
 }

@@ -78,8 +78,9 @@ static const struct field response_fields[] = {F_RANGE(struct fs_response, refus
 const struct schema fs_response_schema = {SCHEMA(struct fs_response, response_fields)};
 
 static const struct field entry_fields[] = {F_DATA(struct fs_entry, name, FS_NAME_MAX),
-                                            F_STRUCT(struct fs_entry, inode, fs_inode_schema)};
-const struct schema fs_entry_schema = {SCHEMA(struct fs_entry, entry_fields)};
+                                            F_STRUCT(struct fs_entry, inode, fs_inode_schema),
+                                            F_DATA(struct fs_entry, xattr_names, FS_ENTRY_XATTR_NAMES_MAX)};
+const struct schema fs_entry_schema = {SCHEMA(struct fs_entry, entry_fields), .later = 1};
 
 static const struct field content_fields[] = {F_UINT(struct fs_content, inode), F_UINT(struct fs_content, change),
                                               F_DATA(struct fs_content, patches, FS_ROW_BYTES_MAX)};

@@ -52,9 +52,12 @@
 /* The numbers are stored in logs, so add new operations at the end of their kind. The comments name the fields of the
  * request, and after the arrow those of the response. A response has `inode` wherever an inode was found or changed. */
 enum fs_op {
-    FS_LOOKUP,    /* inode, name. With a holder -> directory, also for a missing name */
-    FS_GETATTR,   /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
-    FS_READDIR,   /* inode, name: the cursor -> data, number: struct fs_entry; more, name: the next cursor */
+    FS_LOOKUP,  /* inode, name. With a holder or a snapshot -> directory, also for a missing name */
+    FS_GETATTR, /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
+    /* inode, name: the cursor; FS_WITH_XATTR_NAMES -> data, number: struct fs_entry; more, name: the next cursor.
+     * With FS_WITH_SUBTREES, and further directories in to_name, whole directories fill the rest of `data`, depth
+     * first. Each begins with its own inode under an empty name. A leader of release 0.5.0 ignores both flags. */
+    FS_READDIR,
     FS_BLOCK_ROW, /* inode, offset: a block's index -> data: struct fs_block, which is blank for a hole */
     FS_SEEK,      /* inode, offset, FS_TO_HOLE -> number: the offset */
     FS_GETXATTR,  /* inode, name -> data */
@@ -63,8 +66,7 @@ enum fs_op {
     FS_USAGE,     /* -> data, unless FS_NO_COUNTS: struct fs_usage; number: the start of the history */
     FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
-    /* name: inodes -> data, number: struct fs_content of some of those that are small plain files (FEATURE_FS_LEASES)
-     */
+    /* name: inodes -> data, number: struct fs_content of some of those that are plain files (FEATURE_FS_LEASES) */
     FS_CONTENTS,
     FS_QUERIES,
 
@@ -121,6 +123,8 @@ enum fs_flag {
     FS_NO_COUNTS = 256,
     FS_WAITS = 512,
     FS_RETURNS = 1024, /* the holder has given up all its leases, and its registration ends */
+    FS_WITH_XATTR_NAMES = 2048,
+    FS_WITH_SUBTREES = 4096,
     FS_NO_INHERITANCE = 65536
 };
 
@@ -271,16 +275,19 @@ struct fs_response {
 };
 extern const struct schema fs_response_schema;
 
+#define FS_SUBTREES_MAX (FS_NAME_MAX / 8) /* directories in `to_name` */
+#define FS_ENTRY_XATTR_NAMES_MAX 256      /* bytes */
 struct fs_entry {
     struct space_bytes name;
     struct fs_inode inode;
+    struct space_bytes xattr_names; /* as from FS_LISTXATTR; empty also if they are too long */
 };
 extern const struct schema fs_entry_schema;
 
 #define FS_CONTENTS_MAX ((FS_NAME_MAX + 1) / 8) /* inodes in one request */
 struct fs_content {
     uint64_t inode, change;
-    struct space_bytes patches;
+    struct space_bytes patches; /* empty unless they are the whole content */
 };
 extern const struct schema fs_content_schema;
 

@@ -337,6 +337,64 @@ void scenario_mount_moved_path(struct script *s) {
     fixture_end(d);
 }
 
+static void list_directory(struct mounted *m, uint64_t directory) {
+    m->handle = call(m, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = directory}).handle;
+    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_READDIR, .length = FS_PAGE_MAX});
+    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
+    m->handle = NULL;
+}
+
+/* Returns the number of lookups that need a request, in a directory of several pages that the mount has not listed. */
+static unsigned count_missed_lookups(struct mounted *writer, struct mounted *m) {
+    enum { FILES = 3 * FS_PAGE_MAX };
+    char name[8];
+    struct shoal_fs_call c = on_name(SHOAL_FS_MAKE, name);
+    unsigned misses = 0;
+    c.inode = make_directory(writer, SHOAL_FS_ROOT, "large");
+    for (int i = 0; i < FILES; i++) {
+        (void)snprintf(name, sizeof(name), "%03d", i);
+        (void)call(writer, c);
+    }
+    cache_absence(m, "absent");
+    c.kind = SHOAL_FS_LOOKUP;
+    for (int i = 0; i < FILES; i++) {
+        (void)snprintf(name, sizeof(name), "%03d", i);
+        struct client_op *op = start_call(m, c);
+        misses += !has_ended(op);
+        script_expect(m->d->script, fixture_run_until(m->d, CALL_MS, has_ended, op) && mount_result(op)->error == 0,
+                      "a lookup fails");
+        client_op_free(op);
+    }
+    return misses;
+}
+
+void scenario_mount_listed_ahead(struct script *s) {
+    enum { SIBLINGS = 5 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    uint64_t siblings[SIBLINGS];
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    for (int i = 0; i < SIBLINGS; i++) {
+        siblings[i] = make_directory(&a, SHOAL_FS_ROOT, (const char[]){(char)('a' + i), '\0'});
+    }
+    struct shoal_fs_call deep = on_name(SHOAL_FS_LOOKUP, "new");
+    deep.inode = make_directory(&a, siblings[SIBLINGS - 1], "deep");
+    cache_absence(&b, "absent");
+    list_directory(&b, SHOAL_FS_ROOT);
+    for (int i = 0; i < 3; i++) {
+        script_expect(s, call_cached(&b, deep) == EINPROGRESS, "a mount lists ahead after %d listings", i);
+        list_directory(&b, siblings[i]);
+    }
+    script_expect(s, call_cached(&b, deep) == ENOENT, "the third listing fetches no later subtree");
+    (void)make_directory(&a, deep.inode, deep.name);
+    script_expect(s, call(&b, deep).error == 0, "a directory that was listed ahead is stale");
+
+    const unsigned misses = count_missed_lookups(&a, &b);
+    script_expect(s, misses <= 8, "%u lookups in a large directory need a request", misses);
+    fixture_end(d);
+}
+
 void scenario_mount_racing_create(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);

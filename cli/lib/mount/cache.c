@@ -210,6 +210,7 @@ static void slot_evict(struct mount *mount, struct mount_slot *slot) {
         lease_drop(mount, slot->inode.number);
     }
     names_drop(mount, slot);
+    xattr_names_drop(mount, slot);
     *slot =
         (struct mount_slot){.dropped_tick = slot->dropped_tick, .was_open = slot->was_open, .had_acl = slot->had_acl};
 }
@@ -254,7 +255,9 @@ struct fs_inode call_learn(struct mount_call *call, const struct fs_inode *inode
         call->sent.holder != 0 && is_undropped(mount, &mount->slots[inode->number % MOUNT_SLOTS], call->sent_tick);
     const struct fs_inode newest = mount_learn(mount, inode, 0);
     struct mount_slot *slot = slot_find(mount, newest.number);
-    if (slot && mount_is_read_only(mount)) {
+    if (slot && mount->options.snapshot != 0) {
+        slot->valid_until_ms = UINT64_MAX;
+    } else if (slot && mount->flat) {
         slot->valid_until_ms = MAX(call->sent_ms + MOUNT_VALID_MS, slot->valid_until_ms);
     } else if (slot && is_leased && newest.change == inode->change) {
         slot->leased_tick = ++mount->leases.tick;

@@ -53,28 +53,53 @@ static void pass_page(struct shoal_fs_handle *handle) {
     }
 }
 
-uint64_t call_learn_page(struct mount_call *call, uint64_t names_tick) {
-    const struct fs_response *response = call->response;
-    struct rows_reader rows = fs_rows(&fs_entry_schema, response->data, response->number);
-    struct fs_entry entry;
-    (void)call_learn(call, &response->inode);
-    struct cached_names *names = names_get(call->mount, &response->inode);
-    if (names && call->sent.name.size == 0) {
-        names_tick = names->tick;
-    }
-    while (rows.left > 0) {
-        if (rows_next(&rows, &entry) != 0 || !fs_name_valid(entry.name)) {
-            return 0;
+/* Caches a directory and its entries, up to the head of the next one. Returns its names if it had space for all. */
+static struct cached_names *learn_entries(struct mount_call *call, const struct fs_inode *directory,
+                                          struct rows_reader *rows) {
+    struct mount *mount = call->mount;
+    (void)call_learn(call, directory);
+    struct cached_names *names = names_get(mount, directory);
+    const uint64_t tick = names ? names->tick : 0;
+    for (struct rows_reader next = *rows; rows->offset < rows->size; *rows = next) {
+        struct fs_entry entry;
+        if (rows_next(&next, &entry) != 0 || (entry.name.size > 0 && !fs_name_valid(entry.name))) {
+            rows->offset = rows->size;
+            return NULL;
+        }
+        if (entry.name.size == 0) {
+            break;
         }
         (void)call_learn(call, &entry.inode);
-        names_set(call->mount, &response->inode, entry.name, &entry.inode);
+        names_set(mount, directory, entry.name, &entry.inode);
+        xattr_names_keep(mount, &entry.inode, entry.xattr_names);
+        struct mount_slot *slot = slot_find(mount, entry.inode.number);
+        if (slot) {
+            slot->directory = directory->number;
+        }
+    }
+    names = names_get(mount, directory);
+    return names && names->tick == tick ? names : NULL;
+}
+
+uint64_t call_learn_page(struct mount_call *call, uint64_t names_tick) {
+    const struct fs_response *response = call->response;
+    struct rows_reader rows = fs_rows(&fs_entry_schema, response->data, UINT64_MAX);
+    const bool is_first = call->sent.name.size == 0;
+    struct cached_names *names = learn_entries(call, &response->inode, &rows);
+    names_tick = names && (is_first || names->tick == names_tick) ? names->tick : 0;
+    if (names) {
+        names->is_large |= response->more || !is_first;
+        names->is_complete |= names_tick != 0 && !response->more;
     }
 
-    names = names_get(call->mount, &response->inode);
-    if (!names || names->tick != names_tick) {
-        return 0;
+    struct fs_entry head;
+    while (rows.offset < rows.size && rows_next(&rows, &head) == 0) {
+        names = learn_entries(call, &head.inode, &rows);
+        if (names) {
+            names->is_complete = true;
+            names->misses[MISS_LISTING] = names->misses[MISS_OPEN] = AHEAD_MISSES; /* A walk is under way. */
+        }
     }
-    names->is_complete |= !response->more;
     return names_tick;
 }
 
@@ -97,8 +122,7 @@ static void take_cached_names(const struct mount *mount, struct shoal_fs_handle 
 
 /* Returns false while it waits, and after a failure. */
 static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
-    const struct fs_request request = {
-        .op = FS_READDIR, .inode = handle->directory.number, .name = fs_bytes_of(&handle->cursor)};
+    const struct fs_request request = listing_request(call, handle->directory.number, fs_bytes_of(&handle->cursor));
     if (!call_get(call, &request)) {
         return false;
     }

@@ -150,10 +150,10 @@ void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_n
         return;
     }
 
-    out->valid_ms = (uint32_t)(slot->valid_until_ms - now);
+    out->valid_ms = (uint32_t)MIN(slot->valid_until_ms - now, MOUNT_VALID_MS);
     if (is_named && ((current.mode & FS_TYPE) != FS_FILE || now >= mount->unnamed_until_ms)) {
         out->name_valid_ms = out->valid_ms;
-        slot->named_until_ms = slot->valid_until_ms + NAMED_MARGIN_MS;
+        slot->named_until_ms = now + out->valid_ms + NAMED_MARGIN_MS;
     }
 }
 

@@ -316,7 +316,8 @@ static int read_folder(struct flat_query *q) {
         const struct page_entry *entry = &entries[q->decided];
         const bool is_folder = (entry->inode.mode & FS_TYPE) == FS_DIRECTORY;
         const size_t slash_size = is_folder ? 1 : 0;
-        const struct fs_entry row = {{(const uint8_t *)entry->name, strlen(entry->name) - slash_size}, entry->inode};
+        const struct fs_entry row = {.name = {(const uint8_t *)entry->name, strlen(entry->name) - slash_size},
+                                     .inode = entry->inode};
         bool hidden = false;
         if (!is_folder) {
             TRY(is_hidden(q, entry, entries + count, &hidden));

@@ -8,8 +8,8 @@
 #include "cli/lib/mount/mount.h"
 #include "node/wire/fs_patches.h"
 
-#define MOUNT_VALID_MS 1000 /* for the attributes and names of a snapshot or a flat bucket, which have no leases */
-#define MOUNT_SLOTS 65536
+#define MOUNT_VALID_MS 1000 /* the caller may cache a snapshot or a flat bucket for so long */
+#define MOUNT_SLOTS 131072  /* find(1) lists 100,000 names before it looks them up */
 #define MOUNT_ACLS 4096
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
@@ -22,7 +22,7 @@ struct mount_slot {
     uint64_t paged;             /* `content` of the pages that the caller may have */
     uint64_t page_losses;       /* the mount's count when the file was last closed */
     uint64_t opened;            /* `change` when an open found that the file is not encrypted */
-    uint64_t unprivileged;      /* `change` when it had no attribute security.capability */
+    struct xattr_names *xattrs; /* may be NULL */
     uint64_t acl_reported;      /* 1 + `change` when a lookup last set is_acl_changed, or 0 */
     struct cached_names *names; /* of a directory; may be NULL */
     uint64_t directory;         /* in which it was last seen */
@@ -38,7 +38,7 @@ struct mount_slot {
     uint32_t recalls; /* in the period that ends then */
 
     /* In a snapshot or a flat bucket. */
-    uint64_t valid_until_ms;
+    uint64_t valid_until_ms; /* without an end in a snapshot */
     uint64_t named_until_ms; /* the caller may have a name of it until then */
 };
 
@@ -63,15 +63,19 @@ struct cached_name {
     uint8_t name[];
 };
 
+/* The calls in a directory that may need a request: lookups, listings of its subdirectories, and opens. */
+enum miss_kind { MISS_LOOKUP, MISS_LISTING, MISS_OPEN, MISS_KINDS };
+
 struct cached_names {
     TAILQ_ENTRY(cached_names) link; /* of the mount, oldest first */
     struct mount_slot *slot;
     uint64_t tick;      /* of its creation */
     struct buf entries; /* pointers to struct cached_name, sorted */
     size_t bytes;
-    uint32_t misses;  /* lookups that have needed a request */
-    uint32_t opens;   /* of small files that have needed one */
-    bool is_complete; /* any other name is absent */
+    size_t found_at;            /* the result of the last search by inode */
+    int32_t misses[MISS_KINDS]; /* see read_ahead.c */
+    bool is_complete;           /* any other name is absent */
+    bool is_large;              /* it has several pages */
 };
 
 /* Small files that are read ahead with one FS_CONTENTS. */
@@ -197,7 +201,7 @@ struct shoal_fs_handle {
 };
 
 struct mount_stats {
-    size_t dirty_bytes, cached_bytes, name_bytes;
+    size_t dirty_bytes, cached_bytes, name_bytes, xattr_bytes;
     uint32_t files, stores, blocks_ahead;
 };
 
@@ -216,7 +220,6 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
-    uint64_t opens_ahead; /* of files in those, since the last one that was in none */
     uint64_t page_losses; /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
@@ -429,12 +432,36 @@ void batch_clear(struct mount_file *file, struct write_batch *batch);
 struct fs_inode file_inode(const struct mount_file *file);
 uint64_t file_stored(const struct mount_file *file);
 
+/* ---- read_ahead.c ---- */
+
+#define AHEAD_MISSES 3
+bool count_miss(struct cached_names *names, enum miss_kind kind); /* returns whether to read ahead; accepts NULL */
+/* The request for a page of a directory. Unless the call has sent it, this counts as a miss, and uses call->data. */
+struct fs_request listing_request(struct mount_call *call, uint64_t directory, struct space_bytes cursor);
+void lookup_hit(struct cached_names *names);
+bool call_list_ahead(struct mount_call *call); /* for a lookup; returns false while it waits */
+
+/* Visits the cached inodes in the order of a depth-first walk. A change of the cache makes it invalid. */
+struct cache_walk {
+    struct cached_names *names; /* NULL at the end */
+    size_t at;
+    uint32_t steps;
+};
+struct cache_walk cache_walk_from(const struct mount *mount, const struct mount_slot *slot); /* which it visits first */
+struct mount_slot *cache_walk_next(const struct mount *mount, struct cache_walk *walk);      /* NULL at the end */
+
+/* ---- xattrs.c ---- */
+
+void xattr_names_keep(struct mount *mount, const struct fs_inode *inode, struct space_bytes names);
+void xattr_names_drop(struct mount *mount, struct mount_slot *slot);
+mount_step read_xattr_step, change_xattr_step;
+
 /* ---- small_files.c ---- */
 
 bool call_read_ahead(struct mount_call *call); /* before an open; returns false while it waits */
 void small_files_step(struct mount *mount);
 void small_file_missed(const struct mount_file *file); /* when a read must load a block */
-/* Finds the content of a file that was read ahead, and so is not encrypted. */
+/* Finds a file that was read ahead, and so is not encrypted. Only a small one has patches. */
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches);
 
 /* ---- read.c ---- */
@@ -466,7 +493,7 @@ mount_step write_step, punch_step, copy_step, seek_step;                        
 mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename_step; /* names.c */
 mount_step opendir_step, readdir_step;                                                 /* directories.c */
 mount_step lock_step, test_lock_step, close_step, release_step;                        /* locks.c */
-mount_step read_xattr_step, change_xattr_step, usage_step, history_step, snapshot_step, snapshots_step; /* plain.c */
+mount_step usage_step, history_step, snapshot_step, snapshots_step;                    /* plain.c */
 
 mount_step attach_step, rollback_step; /* long_changes.c */
 

@@ -93,12 +93,16 @@ static void mount_stop(struct client_op *op) {
 }
 
 static void mount_release(struct client_op *op) {
-    acls_release((struct mount *)op);
-    flat_release((struct mount *)op);
-    names_drop_all((struct mount *)op);
-    free(((struct mount *)op)->slots);
-    free(((struct mount *)op)->incomplete);
-    free(((struct mount *)op)->grants.table);
+    struct mount *mount = (struct mount *)op;
+    acls_release(mount);
+    flat_release(mount);
+    names_drop_all(mount);
+    for (size_t i = 0; i < MOUNT_SLOTS && mount->now.xattr_bytes > 0; i++) {
+        xattr_names_drop(mount, &mount->slots[i]);
+    }
+    free(mount->slots);
+    free(mount->incomplete);
+    free(mount->grants.table);
 }
 
 static bool set_scope(struct mount *mount, const char *directory) {
@@ -121,6 +125,9 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
     TAILQ_INIT(&mount->cached);
     TAILQ_INIT(&mount->names);
     mount->options = *options;
+    if (options->snapshot != 0 && options->caches) {
+        mount->leases.until_ms = UINT64_MAX; /* It never changes, and so needs no holder. */
+    }
     mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
     mount->incomplete = calloc(MOUNT_SLOTS, sizeof(*mount->incomplete));
     bool has_memory = mount->slots && mount->incomplete;

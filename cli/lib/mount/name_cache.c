@@ -8,7 +8,7 @@
 #include "crypto/minmax.h"
 
 #define NAMES_BYTES_MAX ((size_t)16 << 20) /* of the mount */
-#define DIRECTORY_NAMES_MAX 32768
+#define DIRECTORY_NAMES_MAX MOUNT_SLOTS
 #define NAME_OVERHEAD 32
 
 static struct cached_name **entries_of(const struct cached_names *names) {
@@ -144,7 +144,8 @@ uint64_t names_encode(const struct cached_names *names, struct buf *out) {
     CHECK(names->is_complete);
     for (size_t i = 0; i < names_count(names); i++) {
         const struct cached_name *name = entries_of(names)[i];
-        const struct fs_entry entry = {{name->name, name->size}, {.number = name->inode, .mode = name->type}};
+        const struct fs_entry entry = {.name = {name->name, name->size},
+                                       .inode = {.number = name->inode, .mode = name->type}};
         if (name->inode != 0) {
             schema_encode(&fs_entry_schema, &entry, out);
             count++;

@@ -3,8 +3,6 @@
 
 #include "cli/lib/mount/internal.h"
 
-#define LISTING_MISSES 2 /* after the first name of a directory; more lookups are then likely to follow */
-
 /* Records a change that has given the name to the inode of its response. */
 static void name_added(struct mount_call *call, const char *name) {
     (void)mount_learn(call->mount, &call->response->directory, 1);
@@ -32,7 +30,7 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
 
 /* Returns true if it has ended the call. */
 static bool look_up_cached(struct mount_call *call) {
-    const struct cached_names *names = names_current(call->mount, call->in.inode, call->in.name);
+    struct cached_names *names = names_current(call->mount, call->in.inode, call->in.name);
     const struct space_bytes name = space_bytes_from(call->in.name);
     uint64_t number;
     if (!names || !fs_name_valid(name) || !names_find(names, name, &number)) {
@@ -47,28 +45,8 @@ static bool look_up_cached(struct mount_call *call) {
         call->shuns_lease = !lease_is_wanted(call->mount, number);
         return false;
     }
+    lookup_hit(names);
     finish_named(call, &slot->inode);
-    return true;
-}
-
-/* Counts a miss, and returns whether the directory should be listed. */
-static bool count_miss(const struct mount_call *call) {
-    struct cached_names *names = names_current(call->mount, call->in.inode, NULL);
-    if (!names || call->shuns_lease) {
-        return false;
-    }
-    names->misses++;
-    return names->misses == LISTING_MISSES;
-}
-
-/* Returns true when the listing has ended. It may fail, as at a corrupt entry, without failing the lookup. */
-static bool list_ahead(struct mount_call *call) {
-    if (!call_try(call, &(const struct fs_request){.op = FS_READDIR, .inode = call->in.inode})) {
-        return false;
-    }
-    if (call->response) {
-        (void)call_learn_page(call, 0);
-    }
     return true;
 }
 
@@ -92,10 +70,10 @@ void lookup_step(struct mount_call *call) {
         if (look_up_cached(call)) {
             return;
         }
-        call->stage = count_miss(call) ? LISTING : LOOKING_UP;
+        call->stage = LISTING;
     }
     if (call->stage == LISTING) {
-        if (!list_ahead(call) || look_up_cached(call)) {
+        if (!call_list_ahead(call) || (call->response && look_up_cached(call))) {
             return;
         }
         call->stage = LOOKING_UP;

@@ -1,9 +1,7 @@
-/* Reads small files ahead. A program that opens several in one directory is likely to open the others too. The
- * contents need no lease, because each is used only with the `change` counter at which it was read. */
+/* Reads small files ahead, by the rule of read_ahead.c. The contents need no lease, because each is used only with the
+ * `change` counter at which it was read. */
 #include "cli/lib/mount/internal.h"
 
-#define SINGLE_OPENS 2 /* in a directory, before it is read ahead */
-#define STREAK_OPENS 8 /* of files that were read ahead, after which the next directory is read ahead at once */
 #define AHEAD_BYTES_MAX (128 * 1024)
 #define CHOSEN_BYTES_MAX (FS_CONTENTS_MAX * sizeof(uint64_t))
 
@@ -44,36 +42,49 @@ static bool is_ahead(const struct mount *mount, const struct mount_slot *slot) {
     return slot->ahead != 0 && slot->ahead + MOUNT_BATCHES_AHEAD > mount->batches_ahead;
 }
 
+/* The open of a larger file needs a request only if its attributes may say that it is encrypted. */
 static bool is_unread(const struct mount *mount, const struct mount_slot *slot) {
-    return is_small(&slot->inode) && !seems_paged(mount, slot) && !is_ahead(mount, slot);
+    const bool may_be_encrypted = (slot->inode.mode & FS_TYPE) == FS_FILE && slot->inode.xattr_bytes != 0;
+    return (is_small(&slot->inode) || may_be_encrypted) && !seems_paged(mount, slot) && !is_ahead(mount, slot);
 }
 
-/* Chooses the first unread files from this one on, and assigns them to the next batch. Returns the size of `out`. */
-static size_t choose_files(struct mount *mount, const struct cached_names *names, uint64_t inode,
-                           uint8_t out[CHOSEN_BYTES_MAX]) {
-    const size_t count = names_count(names);
-    uint64_t bytes = 0;
-    size_t first = 0, size = 0;
-    while (first < count && names_at(names, first)->inode != inode) {
-        first++;
+struct choice {
+    uint8_t inodes[CHOSEN_BYTES_MAX];
+    size_t size;
+    uint64_t bytes;
+};
+
+/* Assigns the file to the next batch, if it is unread. Returns false once that is full. Accepts NULL. */
+static bool choose(struct mount *mount, struct mount_slot *slot, struct choice *choice) {
+    if (slot && is_unread(mount, slot)) {
+        put_u64(choice->inodes + choice->size, slot->inode.number);
+        choice->size += sizeof(uint64_t);
+        choice->bytes += is_small(&slot->inode) ? slot->inode.size : 0;
+        slot->ahead = mount->batches_ahead + 1;
     }
-    for (size_t i = 0; i < count && bytes < AHEAD_BYTES_MAX && size < CHOSEN_BYTES_MAX; i++) {
-        struct mount_slot *slot = slot_find(mount, names_at(names, (first + i) % count)->inode);
-        if (slot && is_unread(mount, slot)) {
-            put_u64(out + size, slot->inode.number);
-            size += sizeof(uint64_t);
-            bytes += slot->inode.size;
-            slot->ahead = mount->batches_ahead + 1;
+    return choice->bytes < AHEAD_BYTES_MAX && choice->size < CHOSEN_BYTES_MAX;
+}
+
+/* The files of the same directory come first, because a program may take them in any order. */
+static void choose_files(struct mount *mount, const struct mount_slot *first, struct choice *choice) {
+    struct cache_walk walk = cache_walk_from(mount, first);
+    const size_t count = walk.names ? names_count(walk.names) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!choose(mount, slot_find(mount, names_at(walk.names, (walk.at + i) % count)->inode), choice)) {
+            return;
         }
     }
-    return size;
+    struct mount_slot *slot = cache_walk_next(mount, &walk);
+    while (slot && choose(mount, slot, choice)) {
+        slot = cache_walk_next(mount, &walk);
+    }
 }
 
 /* If the request fails, each of its files is opened singly. */
-static void begin_batch(struct mount *mount, const struct cached_names *names, uint64_t inode) {
-    uint8_t chosen[CHOSEN_BYTES_MAX];
-    const size_t size = choose_files(mount, names, inode, chosen);
-    if (size == 0) {
+static void begin_batch(struct mount *mount, const struct mount_slot *first) {
+    struct choice choice = {0};
+    choose_files(mount, first, &choice);
+    if (choice.size == 0) {
         return;
     }
     mount->batches_ahead++;
@@ -82,7 +93,7 @@ static void begin_batch(struct mount *mount, const struct cached_names *names, u
         mount_wake(mount);
     }
     client_op_free(batch->request);
-    const struct fs_request request = {.op = FS_CONTENTS, .name = {chosen, size}};
+    const struct fs_request request = {.op = FS_CONTENTS, .name = {choice.inodes, choice.size}};
     *batch = (struct ahead_batch){.request = mount_request(mount, &mount->op, &request)};
     batch->is_loading = batch->request && batch->request->status == CLIENT_PENDING;
 }
@@ -101,41 +112,25 @@ void small_files_step(struct mount *mount) {
     }
 }
 
-/* A program that has used one batch well is likely to read the next directory too. */
-static void open_missed(struct mount *mount, struct cached_names *names, uint64_t inode) {
-    names->opens++;
-    if (names->opens > SINGLE_OPENS || mount->opens_ahead >= STREAK_OPENS) {
-        begin_batch(mount, names, inode);
-    }
-    mount->opens_ahead = 0;
-}
-
-/* The next batch loads while the program reads this one. More at a time would delay the polls on a slow link. */
-static void open_hit(struct mount *mount, const struct cached_names *names, const struct mount_slot *slot) {
-    struct ahead_batch *batch = &mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD];
-    mount->opens_ahead++;
-    batch->opens++;
-    if (batch->opens == SINGLE_OPENS) {
-        begin_batch(mount, names, slot->inode.number);
-    }
-}
-
 bool call_read_ahead(struct mount_call *call) {
     struct mount *mount = call->mount;
     const struct mount_slot *slot = slot_current(mount, call->in.inode);
     if (!slot || (call->in.flags & SHOAL_FS_WRITES)) {
         return true;
     }
-    struct cached_names *names = names_current(mount, slot->directory, NULL);
-    if (names && is_unread(mount, slot)) {
-        open_missed(mount, names, call->in.inode);
+    if (is_unread(mount, slot) && count_miss(names_current(mount, slot->directory, NULL), MISS_OPEN)) {
+        begin_batch(mount, slot);
     }
     if (!is_ahead(mount, slot)) {
         return true;
     }
-    call->waits = mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD].is_loading;
-    if (names && !call->waits && !seems_paged(mount, slot)) {
-        open_hit(mount, names, slot);
+
+    /* The misses that a batch has saved count too, so the next one loads while the program reads this one. More at a
+     * time would delay the polls on a slow link. */
+    struct ahead_batch *batch = &mount->ahead[slot->ahead % MOUNT_BATCHES_AHEAD];
+    call->waits = batch->is_loading;
+    if (!call->waits && !seems_paged(mount, slot) && ++batch->opens == AHEAD_MISSES) {
+        begin_batch(mount, slot);
     }
     return !call->waits;
 }

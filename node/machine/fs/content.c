@@ -51,18 +51,20 @@ int fs_getattr(struct fs_tree *tree) {
 
 static int add_content(struct fs_tree *tree, uint64_t number) {
     struct fs_inode inode;
-    struct fs_block block;
+    struct fs_block block = {0};
     bool encrypted;
     TRY(fs_file_get(tree, number, &inode));
     TRY(find_encryption(tree, &inode, &encrypted));
-    if (encrypted || inode.size > FS_PATCH_BYTES) {
+    if (encrypted) {
         return 0;
     }
-    TRY(fs_block_get(tree, number, 0, &block));
-    if (block.chunk.size == 0) {
-        schema_encode(&fs_content_schema, &(const struct fs_content){number, inode.change, block.patches}, &tree->data);
-        tree->response.number++;
+    if (inode.size <= FS_PATCH_BYTES) {
+        TRY(fs_block_get(tree, number, 0, &block));
     }
+    const struct fs_content content = {number, inode.change,
+                                       block.chunk.size == 0 ? block.patches : (struct space_bytes){0}};
+    schema_encode(&fs_content_schema, &content, &tree->data);
+    tree->response.number++;
     return 0;
 }
 

@@ -200,7 +200,8 @@ int fs_scope_keep(struct fs_tree *tree, struct fs_inode *orphan);
 
 /* ---- the handlers ---- */
 
-fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
+fs_handler fs_lookup, fs_create, fs_link, fs_remove, fs_rename;                         /* namespace.c */
+fs_handler fs_readdir;                                                                  /* readdir.c */
 fs_handler fs_getattr, fs_block_row, fs_seek, fs_setattr, fs_write, fs_punch, fs_clone; /* content.c */
 fs_handler fs_contents;                                                                 /* content.c */
 fs_handler fs_getxattr, fs_listxattr, fs_setxattr, fs_removexattr;                      /* xattrs.c */
@@ -220,6 +221,7 @@ static inline bool fs_is_rolling_back(const struct fs_tree *tree) {
 int fs_xattr_get(const struct fs_tree *tree, const struct fs_inode *inode, struct space_bytes name, struct slice *out);
 int fs_xattr_put(struct fs_tree *tree, struct fs_inode *inode, struct space_bytes name, struct space_bytes value);
 int fs_xattr_delete(struct fs_tree *tree, struct fs_inode *inode, struct space_bytes name);
+int fs_xattr_names(const struct fs_tree *tree, uint64_t inode, struct buf *out); /* appends them, each terminated */
 
 /* acls.c. The caller writes the inode. `masked` has the permissions that a umask has removed from its mode. */
 int fs_acls_inherit(struct fs_tree *tree, const struct fs_inode *directory, uint32_t masked, struct fs_inode *inode);
@@ -231,6 +233,7 @@ int fs_entry_put(struct fs_tree *tree, const struct row_key *key, uint64_t inode
 int fs_entry_delete(struct fs_tree *tree, const struct row_key *key, uint64_t inode);
 
 /* namespace.c */
+int fs_directory_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out); /* refuses a removed one too */
 int fs_entry_get(const struct fs_tree *tree, const struct row_key *key, struct fs_inode *out); /* ERR_NOT_FOUND */
 int fs_is_empty(const struct fs_tree *tree, const struct fs_inode *directory, bool *ret_empty);
 bool fs_is_link_target(struct space_bytes target);

@@ -6,8 +6,7 @@
 #include "node/machine/fs/fs_internal.h"
 #include "crypto/check.h"
 
-#define DEPTH_MAX 16384       /* of a directory into which another is moved */
-#define READDIR_ROWS_MAX 4096 /* a snapshot's page skips the entries that were added later */
+#define DEPTH_MAX 16384 /* of a directory into which another is moved */
 
 /* The special file types of stat(2). */
 #define TYPE_FIFO 0010000u
@@ -65,7 +64,7 @@ int fs_is_empty(const struct fs_tree *tree, const struct fs_inode *directory, bo
     return ignore_not_found(rc);
 }
 
-static int directory_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out) {
+int fs_directory_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out) {
     TRY(fs_inode_get(tree, number, out));
     if (!fs_is_directory(out)) {
         return ERR_FS_NOT_DIRECTORY;
@@ -82,7 +81,7 @@ static int link_get(struct fs_tree *tree, uint64_t directory, struct space_bytes
     if (!fs_name_valid(name)) {
         return ERR_FS_INVALID;
     }
-    TRY(directory_get(tree, directory, &out->directory));
+    TRY(fs_directory_get(tree, directory, &out->directory));
     entry_key(tree, directory, name, false, &key);
     int rc = fs_entry_get(tree, &key, &out->inode);
     if (rc == ERR_NOT_FOUND) {
@@ -162,51 +161,11 @@ int fs_lookup(struct fs_tree *tree) {
         return fs_find_user(tree);
     }
     const int rc = link_expect_present(tree, &link);
-    if (tree->request->holder != 0) {
+    if (tree->request->holder != 0 || tree->request->snapshot != 0) {
         tree->response.directory = link.directory;
     }
     tree->response.inode = link.inode;
     return rc;
-}
-
-int fs_readdir(struct fs_tree *tree) {
-    struct fs_response *response = &tree->response;
-    struct row_key at;
-    TRY(directory_get(tree, tree->request->inode, &response->inode));
-    fs_key_of(tree, FS_TAG_ENTRY, tree->request->inode, &at);
-    const size_t prefix = at.size;
-    fs_key_add(&at, tree->request->name.bytes, tree->request->name.size);
-
-    for (uint32_t rows = 0; rows < READDIR_ROWS_MAX && response->number < FS_PAGE_MAX; rows++) {
-        fs_key_add(&at, "\1", 1); /* the least later name */
-        int rc = fs_row_seek(tree, prefix, &at);
-        if (rc != 0) {
-            return ignore_not_found(rc);
-        }
-        struct fs_entry entry = {.name = {at.bytes + prefix, at.size - prefix}};
-        if (entry.name.size > sizeof(tree->cursor)) {
-            return ERR_CORRUPT;
-        }
-
-        if (at.bytes[at.size - 1] == '/') {
-            entry.name.size--;
-        }
-        rc = fs_entry_get(tree, &at, &entry.inode);
-        if (rc == ERR_NOT_FOUND) {
-            continue;
-        }
-        if (rc != 0) {
-            return rc;
-        }
-        schema_encode(&fs_entry_schema, &entry, &tree->data);
-        response->number++;
-    }
-
-    CHECK(at.size - prefix <= sizeof(tree->cursor));
-    memcpy(tree->cursor, at.bytes + prefix, at.size - prefix);
-    response->name = (struct space_bytes){tree->cursor, at.size - prefix};
-    response->more = true;
-    return 0;
 }
 
 /* ---- adding names ---- */
@@ -307,7 +266,7 @@ int fs_link(struct fs_tree *tree) {
 int fs_entry_link(struct fs_tree *tree, uint64_t directory, struct space_bytes name, struct fs_inode *inode) {
     struct fs_inode parent;
     CHECK(inode->links > 0);
-    TRY(directory_get(tree, directory, &parent));
+    TRY(fs_directory_get(tree, directory, &parent));
     TRY(entry_add(tree, &parent, name, inode));
     TRY(fs_inode_changed(tree, inode));
     return directory_changed(tree, &parent);
@@ -349,7 +308,7 @@ static int remove_corrupt_entry(struct fs_tree *tree) {
     struct fs_inode *directory = &tree->response.directory;
     CHECK(tree->context->effects->alone);
 
-    TRY(directory_get(tree, tree->request->inode, directory));
+    TRY(fs_directory_get(tree, tree->request->inode, directory));
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
         struct fs_inode unknown = {.mode = types[i]};
         struct row_key key;

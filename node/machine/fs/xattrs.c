@@ -87,11 +87,10 @@ int fs_getxattr(struct fs_tree *tree) {
     return 0;
 }
 
-int fs_listxattr(struct fs_tree *tree) {
+int fs_xattr_names(const struct fs_tree *tree, uint64_t inode, struct buf *out) {
     struct row_key at;
     struct slice value;
-    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
-    fs_key_of(tree, FS_TAG_XATTR, tree->request->inode, &at);
+    fs_key_of(tree, FS_TAG_XATTR, inode, &at);
     const size_t prefix = at.size;
     for (uint32_t rows = 0; rows < LIST_ROWS_MAX; rows++) {
         fs_key_add(&at, "\1", 1); /* the least later name */
@@ -109,10 +108,16 @@ int fs_listxattr(struct fs_tree *tree) {
         if (rc != 0) {
             return rc;
         }
-        buf_append(&tree->data, at.bytes + prefix, at.size - prefix);
-        buf_append(&tree->data, "", 1);
+        buf_append(out, at.bytes + prefix, at.size - prefix);
+        buf_append(out, "", 1);
+        TRY(out->error);
     }
     return ERR_FS_TOO_LARGE;
+}
+
+int fs_listxattr(struct fs_tree *tree) {
+    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
+    return fs_xattr_names(tree, tree->request->inode, &tree->data);
 }
 
 /* A client of release 0.4.0 takes an ACL for an ordinary attribute, as do the replicas before protocol 11. */

@@ -162,6 +162,10 @@ TEST(no_request_reaches_beyond_its_scope, tree_setup, world_teardown) {
             assert_int_equal(scoped(w, others[k]).refusal, FS_NO_INODE);
         }
         assert_int_equal(scoped(w, (struct fs_request){FS_CONTENTS, .name = {list, sizeof(list)}}).number, 0);
+        const struct fs_request further = {FS_READDIR, FS_WITH_SUBTREES, .inode = given,
+                                           .to_name = {list, sizeof(list)}};
+        const struct fs_response listing = scoped(w, further);
+        assert_true(listing.refusal == FS_OK && listing.data.size == 0);
         assert_int_equal(scoped(w, (struct fs_request){FS_KEEP, .data = {list, sizeof(list)}}).number, 0);
     }
     assert_true(same_digest(before, world_digest(w)));
