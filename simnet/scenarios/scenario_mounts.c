@@ -395,6 +395,26 @@ void scenario_mount_listed_ahead(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_reader_keeps(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted writer = mount_through(d, 2, true);
+    const uint64_t inode = create_file(&writer);
+    struct mounted reader = mount_bucket(d, remote_reader_new(d), BUCKET, true);
+    set_bucket(&writer, (struct bucket_settings){.changed_ms = 1}); /* It keeps no removed files. */
+    script_require(s, write_byte(&writer) == 0, "a file is written");
+    reader.handle = call(&reader, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode}).handle;
+    writer.handle = NULL;
+    (void)call(&writer, on_name(SHOAL_FS_UNLINK, "file"));
+    sim_driver_free(writer.driver);
+    script_require(s, call(&reader, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR}).error == 0, "the file is open");
+    fixture_run_for(d, 4 * FS_ORPHAN_MS);
+    script_expect(s, call(&reader, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR}).error == 0,
+                  "a removed file is deleted while a reader has it open");
+    sim_driver_free(reader.driver);
+    fixture_end(d);
+}
+
 void scenario_mount_racing_create(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);

@@ -91,13 +91,14 @@ static struct client_op *put_small(struct sim_fixture *d, struct sim_driver *c, 
     return send_file(d, c, CLIENT_PUT, name, "x", 1);
 }
 
-/* Logs in through node 1, with write access. */
-static struct login *log_in(struct sim_fixture *d, const char *name, const char *prefixes) {
+/* Logs in through node 1. */
+static struct login *log_in_as(struct sim_fixture *d, const char *name, enum access_class access,
+                               const char *prefixes) {
     const struct client_message invite = {.kind = CLIENT_INVITE_CLIENT,
                                           .u.grant = {.expires_ms = RESPONSE_MS,
                                                       .uses = 1,
                                                       .name = {"", 0},
-                                                      .access = ACCESS_WRITE,
+                                                      .access = access,
                                                       .prefixes = client_text_of(prefixes)}};
     struct login *login = fixture_alloc(d, sizeof(*login));
     const struct client_message *m;
@@ -114,6 +115,14 @@ static struct login *log_in(struct sim_fixture *d, const char *name, const char 
     login->credentials.login = (struct access_hello){0};
     sim_driver_free(c);
     return login;
+}
+
+static struct login *log_in(struct sim_fixture *d, const char *name, const char *prefixes) {
+    return log_in_as(d, name, ACCESS_WRITE, prefixes);
+}
+
+struct sim_driver *remote_reader_new(struct sim_fixture *d) {
+    return remote_client(d, log_in_as(d, "reader", ACCESS_READ, ""), 1);
 }
 
 struct sim_driver *remote_client_new(struct sim_fixture *d, const char *prefixes) {

@@ -493,6 +493,7 @@
     X(mount_idle_reader, "mount-idle-reader", "removals of the files that a distant mount has looked up")              \
     X(mount_bystanders, "mount-bystanders", "requests beside, and behind, changes that a stopped mount holds")         \
     X(mount_listed_ahead, "mount-listed-ahead", "a mount lists directories ahead, and another changes one")            \
+    X(mount_reader_keeps, "mount-reader-keeps", "a login with read access has a removed file open")                    \
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \
     X(mount_reclaim, "mount-reclaim", "a mount with a lock pauses, without and with a rival")                          \

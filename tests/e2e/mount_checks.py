@@ -255,6 +255,18 @@ def exclusive_creation(a, b, rounds):
     assert not first & second and len(first | second) == rounds
 
 
+def create_and_remove(top, _number, barrier, count):
+    barrier.wait(60)
+    for _ in range(count):
+        (top / "file").write_text("mine")
+        (top / "file").unlink(missing_ok=True)
+
+
+def racing_creation(a, b, rounds):
+    """The kernel's repetition of an open can lose the race again."""
+    on_both(create_and_remove, a, b, 10 * rounds)
+
+
 def insert_rows(top, number, barrier, count):
     database = sqlite3.connect(top / "db", timeout=120, isolation_level=None)
     barrier.wait(60)

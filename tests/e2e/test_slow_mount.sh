@@ -7,7 +7,7 @@ rounds=${ROUNDS:-30}
 (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1 || skip 'mounting needs fuse3 and access to /dev/fuse'
 
 at_end() {
-    for name in a b c; do
+    for name in a b c below readonly; do
         fusermount3 -uzq "$work/$name" 2>/dev/null
     done
 }
@@ -37,8 +37,9 @@ shoal 1 bucket create home layout=fs || fail 'no bucket'
 mount_at a 1 home
 mount_at b 2 home
 
-for check in names content shortened lengthened fresh_reads exclusive_creation sqlite crossing_renames \
-    maildir fresh_names other_routes followers read_ahead locks appends reopened_lock buffered_stat upgrades lost_lock; do
+for check in names content shortened lengthened fresh_reads exclusive_creation racing_creation sqlite \
+    crossing_renames maildir fresh_names other_routes followers read_ahead locks appends reopened_lock buffered_stat \
+    upgrades lost_lock; do
     MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
     ok "$check"
 done
@@ -111,15 +112,20 @@ mkdir "$work/c"
 echo $! >"$work/c.pid"
 pids="$pids $!"
 wait_for 30 'mount c' serves c
-python3 "$e2e/mount_differential.py" "${SEED:-1}" $((rounds * 100)) "$work/local" "$work/a" "$work/b" "$work/c" ||
-    fail 'the mounts differ from a local directory'
+mkdir -p "$work/a/live/www"
+mount_at below 3 home/live/www
+mount_at readonly 2 home/live --read-only
+python3 "$e2e/mount_differential.py" "${SEED:-1}" $((rounds * 100)) "$work/local" "$work/a" "$work/a/live/www" \
+    "$work/b/live/www" "$work/c/live/www" "$work/below" "$work/readonly/www" || fail 'the mounts differ from a local directory'
+unmount below
+unmount readonly
 mkdir "$work/a/sidecar"
 for check in lengthened fresh_reads; do
     python3 "$e2e/mount_checks.py" "$check" "$work/a/sidecar" "$work/c/sidecar" "$rounds" || fail "$check in mount C"
 done
 unmount b
 unmount c
-ok 'random calls on three mounts equal those on a local directory'
+ok 'random calls on five mounts equal those on a local directory'
 
 # The flush at this exec waits for the quorum, while the process holds its exec lock.
 mkfifo "$work/go"
