@@ -1,7 +1,7 @@
 """Measures Shoal beside its peers on this machine, and prints the medians and the project's targets as Markdown.
 
     cmake --build build/release --target shoal bench_s3 bench_router bench_hard_disk hang_disk
-    apt-get install e2fsprogs fuse3 git golang-go golang-etcd-server-dev iproute2 python3-matplotlib rsync
+    apt-get install e2fsprogs fuse3 git golang-go golang-etcd-server-dev iproute2 npm python3-matplotlib rsync
     micromamba create -y -p build/peers -c conda-forge minio-server garage seaweedfs
     # These two need the release of Go that tests/etcd/go.mod names, such as conda-forge's. Debian's is too old.
     go -C tests/etcd build -o "$PWD/build/peers/bin/etcd" go.etcd.io/etcd/server/v3

@@ -29,7 +29,7 @@ BARS = (
     ("S3: large put, coded", "large", "Put, s/GiB", "Shoal, coded"),
     ("S3: large get", "large", "Warm get, s/GiB", "Shoal"),
     ("S3: large get, coded", "large", "Warm get, s/GiB", "Shoal, coded"),
-    ("Mount: creating small files", "mount", "`tar x` of 2,000 files of 4 kB, s", "Shoal"),
+    ("Mount: creating small files", "mount", "`tar x` of npm's source, s", "Shoal"),
     ("Mount: reading small files", "mount", "Cold `grep -r` of it, s", "Shoal"),
     ("Mount: large write", "mount", "Synced write, s/GiB", "Shoal"),
     ("Mount: large read", "mount", "Cold read, s/GiB", "Shoal"),

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import random
+import shutil
 import sqlite3
 import subprocess
 import time
@@ -15,6 +16,7 @@ from workload import KIB, MIB, Plan, Rows, random_file, timed
 SYNCED_WRITES = 500
 INSERTS = 100
 RANDOM_READS = 50
+NAMES = 100_000
 SLOW_KBIT_S = 2000
 
 
@@ -23,6 +25,14 @@ def make_tree(top: Path, folders: int, files: int, size: int) -> None:
         (top / str(folder)).mkdir(parents=True)
         for file in range(files):
             (top / str(folder) / str(file)).write_bytes(os.urandom(size))
+
+
+def source_tree() -> Path:
+    """The source of npm has small directories, and files of all sizes."""
+    program = shutil.which("npm")
+    if not program:
+        raise Failure("the cases of the mount need npm; see --help")
+    return Path(program).resolve().parents[1]
 
 
 def drop_caches() -> None:
@@ -36,13 +46,14 @@ def local(system: System, plan: Plan) -> Rows:
         return timed(lambda: system.run(*command))
 
     top, archive = system.mount(), system.folder / "tree.tar"
-    make_tree(system.folder / "tree", 20, 100, 4000)
-    system.run("tar", "-C", system.folder, "-cf", archive, "tree")
-    yield "`tar x` of 2,000 files of 4 kB, s", seconds("tar", "-C", top, "-xf", archive)
+    system.run("tar", "-C", source_tree(), "-cf", archive, ".")
+    (top / "tree").mkdir()
+    yield "`tar x` of npm's source, s", seconds("tar", "-C", top / "tree", "-xf", archive)
     yield "`mv` of that directory, s", seconds("mv", top / "tree", top / "moved")
+    stored = system.put_into_mount(source_tree())
     drop_caches()
-    yield "Cold `ls -lR` of it, s", seconds("ls", "-lR", top / "moved")
-    yield "Cold `grep -r` of it, s", seconds("grep", "-rc", "x", top / "moved")
+    yield "Cold `ls -lR` of a stored copy, s", seconds("ls", "-lR", stored)
+    yield "Cold `grep -r` of it, s", seconds("grep", "-rc", "x", stored)
 
     (top / "synced").write_bytes(os.urandom(64 * MIB))
     write = "dd", "if=/dev/urandom", f"of={top}/synced", "bs=4k", f"count={SYNCED_WRITES}", "conv=notrunc"
@@ -97,16 +108,25 @@ def longest_stat_s(folder: Path, *command: object) -> float:
 
 def distant(system: Shoal, plan: Plan) -> Rows:
     top = system.mount()
-    git = "git", "-C", top / "repo", "-c", "user.name=bench", "-c", "user.email=bench@example.org"
-    make_tree(top / "repo/src", 5, 40, 2000)
+    source = system.put_into_mount(source_tree())
+    git = "git", "-C", source, "-c", "user.name=bench", "-c", "user.email=bench@example.org"
+    make_tree(system.folder / "many", 1, int(NAMES * plan.scale), 0)
+    many = system.put_into_mount(system.folder / "many")
     make_tree(top / "names", 1, 300, 0)
     (top / "large").write_bytes(os.urandom(64 * MIB))
     time.sleep(1)  # Git reads the files that are as new as its index.
     for command in "init", "add .", "commit -m first":
         system.run(*git, *command.split())
+    system.command("snapshot", "create", "files", "first")
 
-    yield from first_and_repeated(system, "`git status` of 200 files", *git, "status")
-    yield from first_and_repeated(system, "`grep -r` of them", "grep", "-rc", "x", top / "repo/src")
+    grep = "grep", "-rc", "--exclude-dir=.git", "x", source
+    system.mount_remotely(options=("--snapshot", "first"))
+    yield "`grep -r` of npm's source in a snapshot, requests", count_requests(system, lambda: system.run(*grep))
+    yield from first_and_repeated(system, "`grep -r` of it", *grep)
+    yield from first_and_repeated(system, "`ls -lR` of it", "ls", "-lR", source)
+    yield from first_and_repeated(system, "`git status` of it", *git, "status")
+    requests = count_requests(system, lambda: system.run("find", many, "-size", "+1"))
+    yield "`find -size` in one large directory, requests for 100 names", 100 * requests / (NAMES * plan.scale)
     yield "Insert into SQLite, requests", count_requests(system, lambda: insert_rows(top / "database")) / INSERTS
 
     before = system.link_received_bytes()

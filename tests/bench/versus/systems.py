@@ -147,6 +147,10 @@ class System:
         """Mounts an empty file system, with the default caches."""
         raise NotImplementedError
 
+    def put_into_mount(self, folder: Path) -> Path:
+        """Stores a tree in that file system with the system's own client, and returns its path in the mount."""
+        raise NotImplementedError
+
     def serve_etcd(self) -> list[str]:
         """Returns the address at which each server offers etcd's API."""
         raise NotImplementedError
@@ -236,7 +240,11 @@ class Shoal(System):
         self.command("bucket", "create", "files", "layout=fs", "versions=0")
         return self.spawn_mount("mount", "-f", "-d", self.data / "1", "files", self.mount_point)
 
-    def mount_remotely(self, kbit_s: int = 0) -> None:
+    def put_into_mount(self, folder: Path) -> Path:
+        self.command("put", "-r", f"{folder}/", f"files/{folder.name}/")
+        return self.mount_point / folder.name
+
+    def mount_remotely(self, kbit_s: int = 0, options: tuple[str, ...] = ()) -> None:
         """Replaces the mount by that of a login, with empty caches. 0 is an unlimited rate."""
         self.run("umount", self.mount_point)
         self.servers.pop().wait()
@@ -249,7 +257,7 @@ class Shoal(System):
             self.link_log = log
             ticket = self.command("invite", "--client", "--prefix", "files/")
             self.run(self.program, "login", "--as", "bench", stdin=ticket)
-        self.spawn_mount("mount", "-f", "-s", "bench", "files", self.mount_point)
+        self.spawn_mount("mount", "-f", "-s", "bench", *options, "files", self.mount_point)
 
     def link_received_bytes(self) -> int:
         assert self.link_log
@@ -419,6 +427,10 @@ class Seaweed(System):
     def mount(self) -> Path:
         filer = "-filer=127.0.0.1:19320"
         return self.spawn_mount("mount", filer, f"-dir={self.mount_point}", f"-cacheDir={self.folder}")
+
+    def put_into_mount(self, folder: Path) -> Path:
+        self.run(self.program, "filer.copy", folder, "http://127.0.0.1:19320/")
+        return self.mount_point / folder.name
 
 
 class Etcd(System):
