@@ -21,8 +21,8 @@ extern "C" {
 #define SHOAL_FS_INODES_MAX 10000000
 #define SHOAL_FS_APPLY_MS 1000 /* see `drop_attributes` */
 
-/* Forgets the inode's attributes and ACLs, including those that SHOAL_FS_GETATTR has returned but the caller has not
- * yet applied. It runs inside the library, and must neither call it nor wait for it. */
+/* Forgets the inode's attributes and ACLs, including those that a call has returned but the caller has not yet
+ * applied. It runs inside the library, and must neither call it nor wait for it. */
 typedef void shoal_fs_drop(void *context, uint64_t inode);
 
 struct shoal_fs_options {
@@ -41,10 +41,14 @@ struct shoal_fs_options {
     /* NULL, or the path of a directory, such as "a/b". Calls then need rights only on that prefix, and inodes outside
      * it give ESTALE. Begin with SHOAL_FS_ATTACH. Not for a flat bucket. */
     const char *directory;
-    /* With `caches` and this function, results may let the caller cache names and attributes too. The caller must apply
-     * such a result within SHOAL_FS_APPLY_MS of the call's end, and before the next call with the same `thread`. */
+    /* With `caches` and this function, results may let the caller cache attributes too. The caller must apply such a
+     * result within SHOAL_FS_APPLY_MS of the call's end. */
     shoal_fs_drop *drop_attributes;
     void *context; /* for that function */
+    /* Locks need only read access, and protocol 12. To other mounts they are all shared. A writer that they have
+     * refused for 30 seconds ends them. */
+    bool is_reader;
+    uint8_t padding_3[7];
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
@@ -119,8 +123,11 @@ enum shoal_fs_flag {
     SHOAL_FS_RAW = 128,
     SHOAL_FS_DURABLE = 256,
     SHOAL_FS_NO_INHERITANCE = 512, /* a new inode ignores the default ACL of its directory */
-    SHOAL_FS_CACHE_ENTRIES = 1024, /* the caller would cache the names and attributes of a listing */
-    SHOAL_FS_UNMOVED = 2048        /* a lookup fails once with ESTALE if the thread may still use the file's old name */
+    SHOAL_FS_CACHE_ENTRIES = 1024, /* it has no effect */
+    SHOAL_FS_UNMOVED = 2048,       /* a lookup fails once with ESTALE if the thread may still use the file's old name */
+    /* SHOAL_FS_CREATE opens a file that has the name, if its mode surely lets the user in `to` read and write it. */
+    SHOAL_FS_OR_OPEN = 4096,
+    SHOAL_FS_TRUNCATES = 8192 /* it also empties that file */
 };
 
 enum shoal_fs_part {

@@ -78,8 +78,9 @@ static const struct field response_fields[] = {F_RANGE(struct fs_response, refus
 const struct schema fs_response_schema = {SCHEMA(struct fs_response, response_fields)};
 
 static const struct field entry_fields[] = {F_DATA(struct fs_entry, name, FS_NAME_MAX),
-                                            F_STRUCT(struct fs_entry, inode, fs_inode_schema)};
-const struct schema fs_entry_schema = {SCHEMA(struct fs_entry, entry_fields)};
+                                            F_STRUCT(struct fs_entry, inode, fs_inode_schema),
+                                            F_DATA(struct fs_entry, xattr_names, FS_ENTRY_XATTR_NAMES_MAX)};
+const struct schema fs_entry_schema = {SCHEMA(struct fs_entry, entry_fields), .later = 1};
 
 static const struct field content_fields[] = {F_UINT(struct fs_content, inode), F_UINT(struct fs_content, change),
                                               F_DATA(struct fs_content, patches, FS_ROW_BYTES_MAX)};
@@ -148,6 +149,12 @@ bool fs_name_valid(struct space_bytes name) {
     }
     const bool is_dot_or_dot_dot = name.size <= 2 && memcmp(name.bytes, "..", name.size) == 0;
     return !is_dot_or_dot_dot;
+}
+
+uint64_t fs_path_lease(struct space_bytes name) {
+    struct digest digest;
+    digest_of(name.bytes, name.size, &digest);
+    return get_u64(digest.bytes) | FS_PATH_LEASE;
 }
 
 int fs_name_of(const char *bucket, size_t size, struct name *out) {

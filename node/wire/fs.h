@@ -29,7 +29,9 @@
 #define FS_TERM_MARGIN_MS 100 /* the leader waits this much longer, because its clock may be faster */
 #define FS_POLL_MS 1000       /* a poll waits this long for a recall */
 #define FS_RECALLS_MAX 512    /* in one response */
+#define FS_CALLER_MAX 112     /* bytes of the name of its client that a node adds to a poll (FEATURE_FS_READERS) */
 #define FS_ALL_INODES 0       /* in a recall */
+#define FS_PATH_LEASE (UINT64_C(1) << 63) /* in a recall; see fs_path_lease */
 
 #define FS_BLOCK ((uint32_t)CHUNK_PLAIN_MAX)
 #define FS_PATCH_BYTES (32 * 1024)    /* a larger change of a block is stored as a chunk */
@@ -50,9 +52,12 @@
 /* The numbers are stored in logs, so add new operations at the end of their kind. The comments name the fields of the
  * request, and after the arrow those of the response. A response has `inode` wherever an inode was found or changed. */
 enum fs_op {
-    FS_LOOKUP,    /* inode, name. With a holder -> directory, also for a missing name */
-    FS_GETATTR,   /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
-    FS_READDIR,   /* inode, name: the cursor -> data, number: struct fs_entry; more, name: the next cursor */
+    FS_LOOKUP,  /* inode, name. With a holder or a snapshot -> directory, also for a missing name */
+    FS_GETATTR, /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
+    /* inode, name: the cursor; FS_WITH_XATTR_NAMES -> data, number: struct fs_entry; more, name: the next cursor.
+     * With FS_WITH_SUBTREES, and further directories in to_name, whole directories fill the rest of `data`, depth
+     * first. Each begins with its own inode under an empty name. A leader of release 0.5.0 ignores both flags. */
+    FS_READDIR,
     FS_BLOCK_ROW, /* inode, offset: a block's index -> data: struct fs_block, which is blank for a hole */
     FS_SEEK,      /* inode, offset, FS_TO_HOLE -> number: the offset */
     FS_GETXATTR,  /* inode, name -> data */
@@ -61,8 +66,7 @@ enum fs_op {
     FS_USAGE,     /* -> data, unless FS_NO_COUNTS: struct fs_usage; number: the start of the history */
     FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
-    /* name: inodes -> data, number: struct fs_content of some of those that are small plain files (FEATURE_FS_LEASES)
-     */
+    /* name: inodes -> data, number: struct fs_content of some of those that are plain files (FEATURE_FS_LEASES) */
     FS_CONTENTS,
     FS_QUERIES,
 
@@ -91,6 +95,9 @@ enum fs_op {
     FS_ROLLBACK,        /* name: a snapshot -> more: continue with the next (FEATURE_FS_ROLLBACK) */
     FS_ROLLBACK_STEP,   /* -> more: repeat; number: the corrupt rows that the last rollback has skipped */
     FS_NARROW,          /* inode, lock: a wide one; data: the struct fs_lock that replace it (FEATURE_FS_LEASES) */
+    FS_READER_SESSION,  /* as FS_SESSION, for a lease with FS_READER_LEASE (FEATURE_FS_READERS, like the next two) */
+    FS_READER_RECLAIM,  /* as FS_RECLAIM, for such a lease */
+    FS_PREEMPT,         /* as FS_LOCK, but it ends the leases of the readers whose locks conflict */
     FS_CHANGES_END,
 
     /* A node serves these itself. */
@@ -116,6 +123,8 @@ enum fs_flag {
     FS_NO_COUNTS = 256,
     FS_WAITS = 512,
     FS_RETURNS = 1024, /* the holder has given up all its leases, and its registration ends */
+    FS_WITH_XATTR_NAMES = 2048,
+    FS_WITH_SUBTREES = 4096,
     FS_NO_INHERITANCE = 65536
 };
 
@@ -212,6 +221,12 @@ static inline bool fs_lock_is_wide(const struct fs_lock *lock) {
     return lock->mode >= FS_WIDE_SHARED;
 }
 
+/* The locks under a lease with this bit need only read access. To other leases, all of them are shared. */
+#define FS_READER_LEASE (UINT64_C(1) << 63)
+static inline bool fs_is_reader_lease(uint64_t lease) {
+    return lease & FS_READER_LEASE;
+}
+
 struct fs_request {
     uint8_t op; /* enum fs_op */
     uint32_t flags;
@@ -260,16 +275,19 @@ struct fs_response {
 };
 extern const struct schema fs_response_schema;
 
+#define FS_SUBTREES_MAX (FS_NAME_MAX / 8) /* directories in `to_name` */
+#define FS_ENTRY_XATTR_NAMES_MAX 256      /* bytes */
 struct fs_entry {
     struct space_bytes name;
     struct fs_inode inode;
+    struct space_bytes xattr_names; /* as from FS_LISTXATTR; empty also if they are too long */
 };
 extern const struct schema fs_entry_schema;
 
 #define FS_CONTENTS_MAX ((FS_NAME_MAX + 1) / 8) /* inodes in one request */
 struct fs_content {
     uint64_t inode, change;
-    struct space_bytes patches;
+    struct space_bytes patches; /* empty unless they are the whole content */
 };
 extern const struct schema fs_content_schema;
 
@@ -324,6 +342,9 @@ static inline struct rows_reader fs_rows(const struct schema *row, struct space_
 
 /* Whether it is a name in a directory: 1 to FS_NAME_MAX bytes without NUL or a slash, other than "." and "..". */
 bool fs_name_valid(struct space_bytes name);
+/* The number that stands for all directories with this name. A mount with a scope has a lease on it for each name of
+ * its path, and loses all its leases at that recall. A lease on those inodes would be recalled at each new sibling. */
+uint64_t fs_path_lease(struct space_bytes name);
 /* The name under which the bucket's blocks refer to their chunks. Its partition holds the tree. ERR_INVALID. */
 int fs_name_of(const char *bucket, size_t size, struct name *out);
 bool fs_is_name_of_blocks(const struct name *n);

@@ -1,118 +1,19 @@
 /* Situations of a mount (cli/lib/mount) that the workload of swarm/mounts.h seldom reaches. */
-#include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "crypto/check.h"
 #include "crypto/minmax.h"
-#include "cli/lib/core/files.h"
-#include "cli/lib/mount/mount.h"
-#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/mounted_internal.h"
 #include "simnet/scenarios/remote_internal.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
 #include "simnet/world/stores.h"
 
-#define NODES 3
-#define BUCKET "tree"
-#define CALL_MS 300000
 #define SLOW_BLOCKS 200
 #define SLOW_BLOCK_BYTES (40 * 1024)
 #define SLOW_BYTES_PER_MS 400
 #define SETTLE_MS 6000 /* One round of stores takes less time, and all of them much more. */
-
-/* A mount through one node, with one open file. */
-struct mounted {
-    struct sim_fixture *d;
-    struct sim_driver *driver;
-    struct client_op *mount;
-    struct shoal_fs_handle *handle;
-};
-
-static void ignore_progress(void *ctx, struct client_op *op) {
-    (void)ctx;
-    (void)op;
-}
-
-static bool has_ended(const void *op) {
-    return ((const struct client_op *)op)->status != CLIENT_PENDING;
-}
-
-static struct client_op *start_call(struct mounted *m, struct shoal_fs_call c) {
-    (void)sim_driver_client(m->driver);
-    c.handle = m->handle;
-    struct client_op *op = mount_call(m->mount, &c);
-    CHECK(op);
-    return op;
-}
-
-/* The result has no pointers other than the handle. Its error is ETIMEDOUT if the call does not end. */
-static struct shoal_fs_result call(struct mounted *m, struct shoal_fs_call c) {
-    struct client_op *op = start_call(m, c);
-    const struct shoal_fs_result r = fixture_run_until(m->d, CALL_MS, has_ended, op)
-                                         ? *mount_result(op)
-                                         : (struct shoal_fs_result){.error = ETIMEDOUT};
-    client_op_free(op);
-    return r;
-}
-
-static struct mounted mount_bucket(struct sim_fixture *d, struct sim_driver *driver, const char *bucket, bool waits) {
-    struct mounted m = {.d = d, .driver = driver};
-    m.mount =
-        mount_new(sim_driver_client(driver), bucket, &(const struct shoal_fs_options){.waits = waits, .caches = true});
-    CHECK(m.mount);
-    return m;
-}
-
-static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool waits) {
-    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
-    return mount_bucket(d, sim_driver_new(d->stage.swarm.sim, &p), BUCKET, waits);
-}
-
-static void change_bucket(struct mounted *m, const char *bucket, enum bucket_action action) {
-    struct client_message request = {.kind = CLIENT_BUCKET_CHANGE,
-                                     .u.bucket = {.bucket = client_text_of(bucket), .change.action = (uint8_t)action}};
-    if (action == BUCKET_CREATE) {
-        request.u.bucket.change.kind.layout = LAYOUT_FS;
-    }
-    struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
-    CHECK(op);
-    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
-}
-
-static void set_bucket(struct mounted *m, struct bucket_settings settings) {
-    const struct client_message request = {.kind = CLIENT_BUCKET_SET,
-                                           .u.bucket = {.bucket = client_text_of(BUCKET), .settings = settings}};
-    struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
-    CHECK(op);
-    (void)fixture_run_until(m->d, CALL_MS, has_ended, op);
-}
-
-/* Creates the bucket and a file, and returns its inode. */
-static uint64_t create_file(struct mounted *m) {
-    change_bucket(m, BUCKET, BUCKET_CREATE);
-    const struct shoal_fs_result r =
-        call(m, (struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = SHOAL_FS_ROOT, .name = "file"});
-    script_require(m->d->script, r.error == 0, "a file is created");
-    m->handle = r.handle;
-    return r.stat.inode;
-}
-
-static void open_file(struct mounted *m, uint64_t inode) {
-    m->handle = call(m, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .flags = SHOAL_FS_WRITES, .inode = inode}).handle;
-}
-
-static int write_byte(struct mounted *m) {
-    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_WRITE, .data = "x", .data_size = 1});
-    return call(m, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC}).error;
-}
-
-static int lock_byte(struct mounted *m, uint64_t offset) {
-    const struct shoal_fs_lock lock = {.first = offset, .last = offset, .mode = SHOAL_FS_EXCLUSIVE};
-    return call(m, (struct shoal_fs_call){.kind = SHOAL_FS_LOCK, .lock = lock}).error;
-}
 
 void scenario_mount_allocate(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
@@ -183,6 +84,29 @@ void scenario_mount_quota(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_mount_mode(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    const struct shoal_fs_call stat = {.kind = SHOAL_FS_GETATTR, .inode = create_file(&a)};
+    const struct shoal_fs_call append = {.kind = SHOAL_FS_WRITE, .flags = SHOAL_FS_APPEND, .data = "x", .data_size = 1};
+    struct shoal_fs_call chmod = {.kind = SHOAL_FS_SETATTR, .inode = stat.inode, .parts = SHOAL_FS_MODE};
+    script_require(s, write_byte(&a) == 0, "the file has content");
+    for (uint32_t mode = 0600; mode <= 0601; mode++) { /* The quota refuses the second append. */
+        (void)call(&a, append);
+        chmod.to.mode = mode;
+        script_expect(s, call(&a, chmod).error == 0, "a change of mode fails under a writer");
+        script_expect(s, call(&b, stat).stat.mode == (FS_FILE | mode), "a change of mode waits for buffered writes");
+        chmod.to.mode = 0400;
+        (void)call(&b, chmod);
+        (void)call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+        script_expect(s, call(&b, stat).stat.mode == (FS_FILE | 0400), "a commit overrides a later change of mode");
+        set_bucket(&a, (struct bucket_settings){.changed_ms = 1, .bytes_max = 2});
+    }
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
 static void limit_uplink(struct sim_fixture *d, uint32_t bytes_per_ms) {
     for (uint32_t to = 2; to <= NODES; to++) {
         struct sim_link link;
@@ -213,18 +137,6 @@ void scenario_mount_slow_uplink(struct script *s) {
 
 /* ---- read leases ------------------------------------------------------------------------------------------------- */
 
-static struct shoal_fs_call on_name(enum shoal_fs_kind kind, const char *name) {
-    return (struct shoal_fs_call){.kind = kind, .inode = SHOAL_FS_ROOT, .name = name, .to.mode = FS_FILE};
-}
-
-/* Returns the error of a call that needs no request, and otherwise EINPROGRESS. */
-static int call_cached(struct mounted *m, struct shoal_fs_call c) {
-    struct client_op *op = start_call(m, c);
-    const int error = has_ended(op) ? mount_result(op)->error : EINPROGRESS;
-    client_op_free(op);
-    return error;
-}
-
 static bool seems_absent(struct mounted *m, const char *name) {
     return call_cached(m, on_name(SHOAL_FS_LOOKUP, name)) == ENOENT;
 }
@@ -244,20 +156,6 @@ static bool make_waits(struct mounted *m, const char *name) {
     const uint64_t waited_ms = (sim_now_us(m->d->stage.swarm.sim) - since_us) / SIM_MS;
     script_expect(m->d->script, waited_ms < 2 * FS_TERM_MS, "a change waits for more than one term");
     return waited_ms > FS_TERM_MS / 2;
-}
-
-static void suspend(struct mounted *m, uint64_t ms) {
-    sim_driver_suspend(m->driver, sim_now_us(m->d->stage.swarm.sim) + ms * SIM_MS);
-}
-
-/* Creates the bucket, and returns the group of its tree. */
-static uint32_t create_tree(struct sim_fixture *d) {
-    struct mounted m = mount_through(d, 1, true);
-    (void)call(&m, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
-    (void)create_file(&m);
-    sim_driver_free(m.driver);
-    fixture_run_for(d, 2 * FS_LEASE_MS); /* A new swarm moves its leaders, which recalls all leases. */
-    return fixture_group(d, BUCKET "/(blocks)");
 }
 
 void scenario_mount_recall(struct script *s) {
@@ -324,6 +222,8 @@ void scenario_mount_new_leader(struct script *s) {
         cache_absence(&b, name);
         fixture_crash(d, leader, SIM_CRASH_PROCESS);
         (void)fixture_other_leader(d, group, leader, CALL_MS);
+        (void)start_call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_USAGE}); /* The leader now reads its holders. */
+        fixture_run_for(d, FS_POLL_MS / 8);
         const bool has_waited = make_waits(&a, name);
         script_expect(s, is_cut_off || !has_waited, "a new leader waits although every holder has responded");
         script_expect(s, !seems_absent(&b, name), "a new leader ignores the leases of the old one");
@@ -415,100 +315,136 @@ void scenario_mount_busy_inode(struct script *s) {
     fixture_end(d);
 }
 
-/* ---- the kernel's caches ----------------------------------------------------------------------------------------- */
-
-#define THREAD 7
-#define LOOKUPS 20
-
-static void note_drop(void *last_dropped, uint64_t inode) {
-    *(uint64_t *)last_dropped = inode;
-}
-
-static struct mounted mount_with_kernel(struct sim_fixture *d, uint32_t node, void *last_dropped) {
-    const struct sim_driver_params p = {.hosts = &node, .host_count = 1, .ready = ignore_progress};
-    const struct shoal_fs_options options = {
-        .waits = true, .caches = true, .drop_attributes = note_drop, .context = last_dropped};
-    struct mounted m = {.d = d, .driver = sim_driver_new(d->stage.swarm.sim, &p)};
-    m.mount = mount_new(sim_driver_client(m.driver), BUCKET, &options);
-    CHECK(m.mount);
-    return m;
-}
-
-static uint64_t now_ms(const struct sim_fixture *d) {
-    return sim_now_us(d->stage.swarm.sim) / SIM_MS;
-}
-
-/* Returns the last result of many lookups. */
-static struct shoal_fs_stat look_up_often(struct mounted *m, const char *name, uint32_t thread) {
-    struct shoal_fs_call lookup = on_name(SHOAL_FS_LOOKUP, name);
-    struct shoal_fs_stat stat = {0};
-    lookup.thread = thread;
-    for (int i = 0; i < LOOKUPS; i++) {
-        stat = call(m, lookup).stat;
-    }
-    return stat;
-}
-
-/* A creates the name. Returns the time for which B's kernel may cache it. */
-static uint32_t cache_name(struct mounted *a, struct mounted *b, const char *name) {
-    (void)make_waits(a, name);
-    cache_absence(b, "absent");
-    const uint32_t valid_ms = look_up_often(b, name, THREAD).name_valid_ms;
-    script_require(a->d->script, valid_ms > 0, "a kernel may cache a name that is used often");
-    return valid_ms;
-}
-
-static uint64_t removal_ms(struct mounted *m, const char *name, uint32_t thread) {
-    struct shoal_fs_call removal = on_name(SHOAL_FS_UNLINK, name);
-    const uint64_t since_ms = now_ms(m->d);
-    removal.thread = thread;
-    script_require(m->d->script, call(m, removal).error == 0, "a name is removed");
-    return now_ms(m->d) - since_ms;
-}
-
-void scenario_mount_kernel_names(struct script *s) {
+void scenario_mount_moved_path(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
-    const struct shoal_fs_call next_call = {.kind = SHOAL_FS_GETATTR, .inode = SHOAL_FS_ROOT, .thread = THREAD};
-    uint64_t dropped = 0;
+    const struct shoal_fs_call attach = {.kind = SHOAL_FS_ATTACH};
     (void)create_tree(d);
-    struct mounted a = mount_through(d, 1, true), b = mount_with_kernel(d, 2, &dropped);
-    set_bucket(&a, (struct bucket_settings){.changed_ms = 1}); /* It keeps no removed files. */
-    const uint32_t valid_ms = cache_name(&a, &b, "late"), latest_ms = SHOAL_FS_APPLY_MS + valid_ms;
-    script_expect(s, removal_ms(&a, "late", 0) >= latest_ms, "a removal returns before a late thread's name expires");
-    script_expect(s, look_up_often(&b, "file", THREAD).name_valid_ms == 0, "writers can wait for names all the time");
+    struct mounted a = mount_through(d, 1, true);
+    struct mounted b = mount_with(d, 2, (struct shoal_fs_options){.directory = "live/www"});
+    const uint64_t live = make_directory(&a, SHOAL_FS_ROOT, "live"), old_top = make_directory(&a, live, "www");
+    const uint64_t new_top = make_directory(&a, make_directory(&a, SHOAL_FS_ROOT, "next"), "www");
+    cache_result(&b, attach);
+    (void)make_directory(&a, live, "sibling");
+    script_expect(s, call_cached(&b, attach) == 0, "a change beside a path recalls the leases below it");
 
-    (void)cache_name(&a, &b, "applied");
-    (void)call(&b, next_call);
-    const uint64_t waited_ms = removal_ms(&a, "applied", 0);
-    script_expect(s, waited_ms >= valid_ms, "a removal returns before the name expires");
-    script_expect(s, waited_ms < latest_ms, "a removal waits for a thread that has applied its result");
-
-    (void)cache_name(&a, &b, "own");
-    script_expect(s, removal_ms(&b, "own", THREAD) >= valid_ms, "a mount removes a name that its kernel still uses");
-
-    (void)cache_name(&a, &b, "returned");
-    script_expect(s, look_up_often(&b, "returned", 0).name_valid_ms == 0, "an unknown thread may cache a name");
-    (void)start_call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_UNCACHE});
-    script_expect(s, removal_ms(&a, "returned", 0) >= valid_ms, "a mount returns a lease that its kernel still uses");
+    (void)call(&a, renaming(SHOAL_FS_ROOT, "live", SHOAL_FS_ROOT, "previous"));
+    script_expect(s, call(&b, attach).error == ENOENT, "a mount keeps a directory that has lost its path");
+    (void)call(&a, renaming(SHOAL_FS_ROOT, "next", SHOAL_FS_ROOT, "live"));
+    script_expect(s, call(&b, attach).stat.inode == new_top, "a mount does not find the new directory of its path");
+    script_expect(s, call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = old_top}).error == ESTALE,
+                  "a mount serves the old directory of its path");
     sim_driver_free(a.driver);
     sim_driver_free(b.driver);
     fixture_end(d);
 }
 
-/* Returns the attributes of the root's first entry. */
-static struct shoal_fs_stat list_first(struct mounted *m) {
-    m->handle = call(m, on_name(SHOAL_FS_OPENDIR, NULL)).handle;
-    struct client_op *op = start_call(
-        m, (struct shoal_fs_call){
-               .kind = SHOAL_FS_READDIR, .flags = SHOAL_FS_CACHE_ENTRIES, .offset = 2, .length = 1, .thread = THREAD});
-    const bool has_entry = fixture_run_until(m->d, CALL_MS, has_ended, op) && mount_result(op)->number == 1;
-    script_require(m->d->script, has_entry, "the root is listed");
-    const struct shoal_fs_stat stat = has_entry ? mount_result(op)->entries[0].stat : (struct shoal_fs_stat){0};
-    client_op_free(op);
-    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .thread = THREAD});
+static void list_directory(struct mounted *m, uint64_t directory) {
+    m->handle = call(m, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = directory}).handle;
+    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_READDIR, .length = FS_PAGE_MAX});
+    (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
     m->handle = NULL;
-    return stat;
+}
+
+/* Returns the number of lookups that need a request, in a directory of several pages that the mount has not listed. */
+static unsigned count_missed_lookups(struct mounted *writer, struct mounted *m) {
+    enum { FILES = 3 * FS_PAGE_MAX };
+    char name[8];
+    struct shoal_fs_call c = on_name(SHOAL_FS_MAKE, name);
+    unsigned misses = 0;
+    c.inode = make_directory(writer, SHOAL_FS_ROOT, "large");
+    for (int i = 0; i < FILES; i++) {
+        (void)snprintf(name, sizeof(name), "%03d", i);
+        (void)call(writer, c);
+    }
+    cache_absence(m, "absent");
+    c.kind = SHOAL_FS_LOOKUP;
+    for (int i = 0; i < FILES; i++) {
+        (void)snprintf(name, sizeof(name), "%03d", i);
+        struct client_op *op = start_call(m, c);
+        misses += !has_ended(op);
+        script_expect(m->d->script, fixture_run_until(m->d, CALL_MS, has_ended, op) && mount_result(op)->error == 0,
+                      "a lookup fails");
+        client_op_free(op);
+    }
+    return misses;
+}
+
+void scenario_mount_listed_ahead(struct script *s) {
+    enum { SIBLINGS = 5 };
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    uint64_t siblings[SIBLINGS];
+    (void)create_tree(d);
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    for (int i = 0; i < SIBLINGS; i++) {
+        siblings[i] = make_directory(&a, SHOAL_FS_ROOT, (const char[]){(char)('a' + i), '\0'});
+    }
+    struct shoal_fs_call deep = on_name(SHOAL_FS_LOOKUP, "new");
+    deep.inode = make_directory(&a, siblings[SIBLINGS - 1], "deep");
+    cache_absence(&b, "absent");
+    list_directory(&b, SHOAL_FS_ROOT);
+    for (int i = 0; i < 3; i++) {
+        script_expect(s, call_cached(&b, deep) == EINPROGRESS, "a mount lists ahead after %d listings", i);
+        list_directory(&b, siblings[i]);
+    }
+    script_expect(s, call_cached(&b, deep) == ENOENT, "the third listing fetches no later subtree");
+    (void)make_directory(&a, deep.inode, deep.name);
+    script_expect(s, call(&b, deep).error == 0, "a directory that was listed ahead is stale");
+
+    const unsigned misses = count_missed_lookups(&a, &b);
+    script_expect(s, misses <= 8, "%u lookups in a large directory need a request", misses);
+    fixture_end(d);
+}
+
+void scenario_mount_reader_keeps(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
+    struct mounted writer = mount_through(d, 2, true);
+    const uint64_t inode = create_file(&writer);
+    struct mounted reader = mount_bucket(d, remote_reader_new(d), BUCKET, true);
+    set_bucket(&writer, (struct bucket_settings){.changed_ms = 1}); /* It keeps no removed files. */
+    script_require(s, write_byte(&writer) == 0, "a file is written");
+    reader.handle = call(&reader, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode}).handle;
+    writer.handle = NULL;
+    (void)call(&writer, on_name(SHOAL_FS_UNLINK, "file"));
+    sim_driver_free(writer.driver);
+    script_require(s, call(&reader, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR}).error == 0, "the file is open");
+    fixture_run_for(d, 4 * FS_ORPHAN_MS);
+    script_expect(s, call(&reader, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR}).error == 0,
+                  "a removed file is deleted while a reader has it open");
+    sim_driver_free(reader.driver);
+    fixture_end(d);
+}
+
+void scenario_mount_racing_create(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    const uint64_t inode = create_file(&a);
+    struct shoal_fs_call create = on_name(SHOAL_FS_CREATE, "file");
+    const struct shoal_fs_call chmod = {
+        .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_MODE, .to.mode = 0606};
+    script_require(s, write_byte(&a) == 0 && call(&a, chmod).error == 0, "the winner writes");
+    script_expect(s, call(&b, create).error == EEXIST, "an exclusive creation opens a file");
+
+    create.flags = SHOAL_FS_OR_OPEN;
+    struct shoal_fs_result r = call(&b, create);
+    script_expect(s, r.handle && r.stat.inode == inode && r.stat.size == 1, "the loser of a race gets no file");
+    create.flags |= SHOAL_FS_TRUNCATES;
+    create.to = (struct shoal_fs_stat){.uid = 7, .gid = 7};
+    script_expect(s, call(&b, create).error == EEXIST, "a user opens a file that one of their groups may not");
+    create.to.uid = 0;
+    r = call(&b, create);
+    script_expect(s, r.handle && r.stat.size == 0, "the loser of a race does not truncate");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
+/* ---- the kernel's caches ----------------------------------------------------------------------------------------- */
+
+static void note_drop(void *last_dropped, uint64_t inode) {
+    *(uint64_t *)last_dropped = inode;
 }
 
 /* Returns the time for which the kernel may cache the attributes of an inode that has been quiet. */
@@ -537,16 +473,22 @@ void scenario_mount_kernel_attributes(struct script *s) {
         sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
     uint64_t dropped = 0;
     (void)create_tree(d);
-    struct mounted a = mount_through(d, 1, true), b = mount_with_kernel(d, 2, &dropped);
+    struct mounted a = mount_through(d, 1, true),
+                   b = mount_with(d, 2, (struct shoal_fs_options){.drop_attributes = note_drop, .context = &dropped});
     cache_absence(&b, "absent");
-    const struct shoal_fs_stat listed = list_first(&b);
-    const uint64_t inode = listed.inode;
+    const struct shoal_fs_stat found = call(&b, on_name(SHOAL_FS_LOOKUP, "file")).stat;
+    const uint64_t inode = found.inode;
     const struct shoal_fs_call set = {.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_UID};
     const struct shoal_fs_call get = {.kind = SHOAL_FS_GETATTR, .inode = inode};
-    script_expect(s, listed.valid_ms > 0 && listed.name_valid_ms > 0, "a kernel may not cache a listing");
+    script_expect(s, found.valid_ms > 0 && found.name_valid_ms == 0, "a lookup grants a name, or no attributes");
     (void)call(&a, set);
     script_expect(s, dropped == inode, "a change returns before the kernel has dropped the attributes");
     script_expect(s, call(&b, get).stat.valid_ms == 0, "two drops can hide the size from one open");
+    dropped = 0;
+    b.handle = call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = inode}).handle;
+    script_expect(s, dropped == inode, "an open keeps the attributes of a lookup that was applied after their drop");
+    (void)call(&b, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE});
+    b.handle = NULL;
 
     dropped = 0;
     script_require(s, cache_attributes(&b, inode) > 0, "a kernel may cache attributes");
@@ -771,78 +713,6 @@ void scenario_mount_lost_pages(struct script *s) {
         m.handle = NULL;
     }
     script_expect(s, single_reads <= SINGLE_READS_MAX, "%u reads need a request of their own", single_reads);
-    fixture_end(d);
-}
-
-/* ---- wide locks -------------------------------------------------------------------------------------------------- */
-
-static struct shoal_fs_call on_range(enum shoal_fs_lock_mode mode, uint64_t first, uint64_t last) {
-    return (struct shoal_fs_call){.kind = SHOAL_FS_LOCK,
-                                  .lock = {.first = first, .last = last, .mode = (uint16_t)mode}};
-}
-
-static void unlock_all(struct mounted *m) {
-    script_expect(m->d->script, call(m, on_range(SHOAL_FS_UNLOCKED, 0, INT64_MAX)).error == 0, "an unlock fails");
-}
-
-/* Leaves the bytes 0 and 2 locked, under a wide lock. */
-static void lock_widely(struct mounted *m, enum shoal_fs_lock_mode mode) {
-    for (int round = 0; round < 2; round++) { /* After a pause, the first call only registers a new holder. */
-        fixture_run_for(m->d, FS_LEASE_MS);
-        (void)call(m, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR});
-    }
-    (void)call(m, on_range(mode, 0, 0));
-    (void)call(m, on_range(mode, 2, 2));
-    unlock_all(m);
-    (void)call(m, on_range(mode, 0, 1));
-    script_expect(m->d->script, call_cached(m, on_range(mode, 2, 2)) == 0, "a lock of a series needs a request");
-    script_expect(m->d->script, call_cached(m, on_range(SHOAL_FS_UNLOCKED, 1, 1)) == 0, "an unlock needs a request");
-}
-
-static void expect_free_byte(struct mounted *holder, struct mounted *rival, enum shoal_fs_kind kind) {
-    struct shoal_fs_call c = on_range(SHOAL_FS_EXCLUSIVE, 1, 1);
-    struct script *s = rival->d->script;
-    c.kind = kind;
-    lock_widely(holder, SHOAL_FS_EXCLUSIVE);
-    const struct client_op *op = start_call(rival, c);
-    script_expect(s, fixture_run_until(rival->d, FS_POLL_MS * 3 / 4, has_ended, op), "a rival recalls no wide lock");
-    const struct shoal_fs_result *r = mount_result(op);
-    script_expect(s, r->error == 0 && r->lock.mode == SHOAL_FS_UNLOCKED, "a wide lock refuses a free byte");
-}
-
-void scenario_mount_wide_lock(struct script *s) {
-    struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .near = true});
-    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
-    open_file(&b, create_file(&a));
-    expect_free_byte(&a, &b, SHOAL_FS_TEST_LOCK);
-    expect_free_byte(&a, &b, SHOAL_FS_LOCK);
-    script_expect(s, lock_byte(&b, 2) == EAGAIN, "narrowing loses a lock");
-    unlock_all(&b);
-
-    lock_widely(&a, SHOAL_FS_SHARED);
-    script_expect(s, call(&b, on_range(SHOAL_FS_SHARED, 2, 2)).error == 0, "a shared lock excludes another");
-    script_expect(s, lock_byte(&a, 2) == EAGAIN, "a wide shared lock grants an exclusive one");
-    unlock_all(&b);
-
-    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
-    struct shoal_fs_call rival = on_range(SHOAL_FS_SHARED, 2, 2);
-    rival.lock.owner = 1;
-    script_expect(s, call(&a, rival).error == EAGAIN, "two owners share a wide lock");
-
-    lock_widely(&a, SHOAL_FS_SHARED);
-    (void)write_byte(&b);
-    script_expect(s, call(&a, on_range(SHOAL_FS_SHARED, 3, 3)).stat.size == 1, "a lock does not refresh its file");
-
-    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
-    suspend(&a, 3 * FS_LEASE_MS);
-    script_expect(s, write_byte(&a) == 0, "a pause loses a wide lock without a rival");
-    script_expect(s, lock_byte(&b, 2) == EAGAIN, "a reclaimed wide lock does not hold");
-
-    lock_widely(&a, SHOAL_FS_EXCLUSIVE);
-    suspend(&a, 3 * FS_LEASE_MS);
-    script_expect(s, lock_byte(&b, 2) == 0, "a wide lock outlasts its lease");
-    script_expect(s, write_byte(&a) == EIO, "a write under a lost wide lock succeeds");
     fixture_end(d);
 }
 

@@ -491,8 +491,15 @@
     X(mount_busy_inode, "mount-busy-inode", "a mount reads an inode that another one changes often")                   \
     X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
     X(mount_recall, "mount-recall", "changes of names that a running, a stopped and an ended mount have cached")       \
-    X(mount_kernel_names, "mount-kernel-names", "removals of names that a kernel caches, and may apply late")          \
     X(mount_kernel_attributes, "mount-kernel-attributes", "changes of attributes that a kernel caches")                \
+    X(mount_mode, "mount-mode", "changes of the mode of a file that has buffered writes")                              \
+    X(mount_racing_create, "mount-racing-create", "an open with O_CREAT of a file that another mount has made")        \
+    X(mount_moved_path, "mount-moved-path", "a directory above a mounted subdirectory is replaced")                    \
+    X(mount_reader_locks, "mount-reader-locks", "read-only mounts lock a file that a writer wants")                    \
+    X(mount_idle_reader, "mount-idle-reader", "removals of the files that a distant mount has looked up")              \
+    X(mount_bystanders, "mount-bystanders", "requests beside, and behind, changes that a stopped mount holds")         \
+    X(mount_listed_ahead, "mount-listed-ahead", "a mount lists directories ahead, and another changes one")            \
+    X(mount_reader_keeps, "mount-reader-keeps", "a login with read access has a removed file open")                    \
     X(mount_new_leader, "mount-new-leader", "a change of a name that a mount has cached under the leader before")      \
     X(mount_own_change, "mount-own-change", "a mount's cache while the response to its change is late or lost")        \
     X(mount_reclaim, "mount-reclaim", "a mount with a lock pauses, without and with a rival")                          \

@@ -23,7 +23,7 @@ struct invalidator {
 };
 
 struct timed_reply {
-    void (*clear)(void *bytes, size_t size); /* sets its timeouts to zero */
+    void (*clear)(void *bytes); /* sets its timeout to zero */
     void *bytes;
     size_t size;
 };
@@ -48,7 +48,6 @@ struct kernel_request {
     size_t size; /* of the reply, or of the write */
     uint64_t offset;
     bool with_attributes, truncates;
-    bool checks_top; /* it reads the attributes of a mounted subdirectory */
     pid_t pid;
     uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
@@ -79,6 +78,10 @@ struct fuse_adapter {
 /* The kernel calls the mounted directory FUSE_ROOT_ID. No name leads to it, so replies need no conversion. */
 static inline uint64_t adapter_inode(const struct fuse_adapter *adapter, fuse_ino_t id) {
     return id == FUSE_ROOT_ID ? adapter->top : id;
+}
+
+static inline bool adapter_has_leases(const struct fuse_adapter *adapter) {
+    return !adapter->params->is_flat && adapter->params->snapshot == 0;
 }
 
 /* invalidator.c. The first returns false with errno set. */
@@ -119,7 +122,6 @@ bool reply_timer_start(struct reply_timer *timer);
 void reply_timer_stop(struct reply_timer *timer);
 void send_timed_entry(const struct kernel_request *request, const struct fuse_entry_param *entry);
 void send_timed_attr(const struct kernel_request *request, const struct fuse_entry_param *entry);
-void send_timed_listing(const struct kernel_request *request, void *bytes, size_t size); /* with attributes */
 
 /* operations.c */
 void operations_get(struct fuse_lowlevel_ops *out, bool with_locks);

@@ -45,6 +45,9 @@ static void on_init(void *ctx, struct fuse_conn_info *conn) {
     if (adapter->has_acls) {
         conn->want |= FUSE_CAP_POSIX_ACL;
     }
+    if (adapter_has_leases(adapter)) { /* The kernel may then cache nothing of a listing. */
+        conn->want &= ~(unsigned)(FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO);
+    }
     conn->max_write = SHOAL_FS_BLOCK;
     conn->max_background = BACKGROUND_REQUESTS_MAX;
     conn->time_gran = 1;
@@ -75,9 +78,11 @@ static void on_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 }
 
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *file) {
-    request_start(
-        adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file},
-        &(struct shoal_fs_call){.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)});
+    struct shoal_fs_call call = {.kind = SHOAL_FS_CREATE, .inode = parent, .name = name, .to = of_caller(req, mode, 0)};
+    if (!(file->flags & O_EXCL)) {
+        call.flags = SHOAL_FS_OR_OPEN | (file->flags & O_TRUNC ? SHOAL_FS_TRUNCATES : 0);
+    }
+    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_open, .file = *file}, &call);
 }
 
 static void on_link(fuse_req_t req, fuse_ino_t inode, fuse_ino_t parent, const char *name) {
@@ -119,7 +124,6 @@ static void read_directory(fuse_req_t req, size_t size, off_t offset, struct fus
         .req = req, .reply = reply_directory, .size = size, .offset = (uint64_t)offset, .with_attributes = plus};
     request_start(adapter, &request,
                   &(struct shoal_fs_call){.kind = SHOAL_FS_READDIR,
-                                          .flags = plus ? SHOAL_FS_CACHE_ENTRIES : 0,
                                           .handle = handle_of(file),
                                           .offset = request.offset,
                                           .length = 1 + size / (plus ? ENTRY_PLUS_SIZE_MIN : ENTRY_SIZE_MIN)});
@@ -137,11 +141,20 @@ static void on_readdirplus(fuse_req_t req, fuse_ino_t inode, size_t size, off_t 
 
 /* ---- attributes ---- */
 
+static void reply_top(struct kernel_request *request, const struct shoal_fs_result *result) {
+    adapter->top = result->stat.inode;
+    reply_attr(request, result);
+}
+
+/* Another directory may have taken the mounted path. The kernel reads the attributes of its root for each path that it
+ * resolves, so no other request needs this check. */
 static void on_getattr(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
     (void)file;
-    const bool checks_top = inode == FUSE_ROOT_ID && adapter->params->subdirectory;
-    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_attr, .checks_top = checks_top},
-                  &(struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = inode});
+    if (inode == FUSE_ROOT_ID && adapter->params->subdirectory) {
+        CALL(req, reply_top, .kind = SHOAL_FS_ATTACH);
+    } else {
+        CALL(req, reply_attr, .kind = SHOAL_FS_GETATTR, .inode = inode);
+    }
 }
 
 /* Times are limited to the years 1678 to 2262. */

@@ -43,8 +43,8 @@ void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle
                   &(struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = handle});
 }
 
-/* A create without O_EXCL must not fail because another machine has just created the file. ESTALE makes the kernel
- * repeat the open, which then finds that file. A mounted subdirectory that is missing is stale too. */
+/* If another machine has just created a file that the caller may lack the right to open, ESTALE makes the kernel repeat
+ * the open, and check that. A mounted subdirectory that is missing is stale too. */
 static int error_of(const struct kernel_request *request, int error) {
     if (request->kind == SHOAL_FS_CREATE && error == EEXIST && !(request->file.flags & O_EXCL)) {
         return ESTALE;
@@ -82,29 +82,12 @@ static int take_result(struct kernel_request *request, const struct shoal_fs_res
     return result->error;
 }
 
-/* Another directory may have taken the mounted path, as after a restore. The kernel reads the attributes of its root
- * for each path that it resolves, so no other request needs this check. */
-static bool has_lost_top(const struct kernel_request *request, int error, const struct shoal_fs_result *result) {
-    if (!request->checks_top || !request->req) {
-        return false;
-    }
-    return error == ESTALE || (error == 0 && result->stat.links == 0);
-}
-
-static void reply_new_top(struct kernel_request *request, const struct shoal_fs_result *result) {
-    request->adapter->top = result->stat.inode;
-    reply_attr(request, result);
-}
-
 static void request_end(struct kernel_request *request) {
     struct fuse_adapter *adapter = request->adapter;
     const struct shoal_fs_result *result = NULL;
     const int error = take_result(request, &result);
     metrics_count(request, error, result);
-    if (has_lost_top(request, error, result)) {
-        request_start(adapter, &(const struct kernel_request){.req = request->req, .reply = reply_new_top},
-                      &(struct shoal_fs_call){.kind = SHOAL_FS_ATTACH});
-    } else if (request->req && (error != 0 || !request->reply)) {
+    if (request->req && (error != 0 || !request->reply)) {
         adapter->fuse.reply_err(request->req, error_of(request, error));
     } else if (request->req) {
         request->reply(request, result);
@@ -129,7 +112,8 @@ static bool awaits_invalidator(const struct kernel_request *request, const struc
     if (request->after <= request->adapter->invalidator.done) {
         return false;
     }
-    if ((request->reply == reply_entry || request->reply == reply_attr) && !request->truncates) {
+    const bool has_size = request->reply == reply_entry || request->reply == reply_attr;
+    if ((has_size && !request->truncates) || request->kind == SHOAL_FS_CREATE) {
         return result->error == 0 && (result->is_changed || is_delayed(request->adapter, result->stat.inode));
     }
     return request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK;
@@ -236,7 +220,7 @@ static bool ends_at_once(const struct kernel_request *request) {
     return is_alone && shoal_fs_result(shoal_op_set_wait(request->op, 0), &result) != SHOAL_PENDING;
 }
 
-/* Whether such a request proves that its thread has applied its last reply. Reads and writes may have been queued
+/* Whether such a request shows that its thread has ended its last lookup. Reads and writes may have been queued
  * earlier, and a security module reads attributes in the middle of a lookup. */
 static bool follows_last_reply(enum shoal_fs_kind kind) {
     return kind != SHOAL_FS_READ && kind != SHOAL_FS_WRITE && kind != SHOAL_FS_GETXATTR;

@@ -8,12 +8,11 @@
 #include "cli/lib/mount/mount.h"
 #include "node/wire/fs_patches.h"
 
-#define MOUNT_VALID_MS 1000 /* for the attributes and names of a snapshot or a flat bucket, which have no leases */
-#define MOUNT_SLOTS 65536
+#define MOUNT_VALID_MS 1000 /* the caller may cache a snapshot or a flat bucket for so long */
+#define MOUNT_SLOTS 131072  /* find(1) lists 100,000 names before it looks them up */
 #define MOUNT_ACLS 4096
 #define MOUNT_FILE_BUCKETS 1024
 #define MOUNT_BATCHES_AHEAD 32
-#define MOUNT_THREADS 16
 #define MOUNT_LAST_LOOKUPS 64
 #define MOUNT_MESSAGE_SIZE 256
 
@@ -23,11 +22,13 @@ struct mount_slot {
     uint64_t paged;             /* `content` of the pages that the caller may have */
     uint64_t page_losses;       /* the mount's count when the file was last closed */
     uint64_t opened;            /* `change` when an open found that the file is not encrypted */
-    uint64_t unprivileged;      /* `change` when it had no attribute security.capability */
+    struct xattr_names *xattrs; /* may be NULL */
     uint64_t acl_reported;      /* 1 + `change` when a lookup last set is_acl_changed, or 0 */
     struct cached_names *names; /* of a directory; may be NULL */
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
+    uint64_t refused_ms;        /* since when the locks of readers refuse a lock, or 0 */
+    uint64_t refused_byte;      /* of the last such lock */
     bool was_open;              /* this inode, or another that has had the slot */
     bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 
@@ -37,25 +38,16 @@ struct mount_slot {
     uint32_t recalls; /* in the period that ends then */
 
     /* In a snapshot or a flat bucket. */
-    uint64_t valid_until_ms;
+    uint64_t valid_until_ms; /* without an end in a snapshot */
     uint64_t named_until_ms; /* the caller may have a name of it until then */
 };
 
-/* The caller's permission to cache an inode, with the latest time at which each part expires. */
+/* The caller's permission to cache the attributes of an inode. */
 struct grant {
     uint64_t inode;
-    uint64_t attributes_until_ms, name_until_ms;
-    uint64_t dropped_until_ms; /* a drop of its attributes may make the caller ignore a result until then */
-    uint64_t busy_until_ms;
-    uint64_t name_hash; /* of the last granted name, with its directory */
-    uint64_t counted_until_ms;
-    uint32_t lookups; /* in the period that ends then */
-};
-
-/* A thread that may not yet have applied the names in its last result. */
-struct granted_thread {
-    uint32_t thread;
-    uint64_t until_ms;
+    uint64_t until_ms;         /* it has expired then */
+    uint64_t dropped_until_ms; /* a drop may make the caller ignore a result until then */
+    bool may_have_missed;      /* that drop may have come before the caller had the inode */
 };
 
 /* The file that a thread has found with its last call. */
@@ -71,15 +63,19 @@ struct cached_name {
     uint8_t name[];
 };
 
+/* The calls in a directory that may need a request: lookups, listings of its subdirectories, and opens. */
+enum miss_kind { MISS_LOOKUP, MISS_LISTING, MISS_OPEN, MISS_KINDS };
+
 struct cached_names {
     TAILQ_ENTRY(cached_names) link; /* of the mount, oldest first */
     struct mount_slot *slot;
     uint64_t tick;      /* of its creation */
     struct buf entries; /* pointers to struct cached_name, sorted */
     size_t bytes;
-    uint32_t misses;  /* lookups that have needed a request */
-    uint32_t opens;   /* of small files that have needed one */
-    bool is_complete; /* any other name is absent */
+    size_t found_at;            /* the result of the last search by inode */
+    int32_t misses[MISS_KINDS]; /* see read_ahead.c */
+    bool is_complete;           /* any other name is absent */
+    bool is_large;              /* it has several pages */
 };
 
 /* Small files that are read ahead with one FS_CONTENTS. */
@@ -182,6 +178,7 @@ struct mount_file {
 
     LIST_HEAD(, lock_owner) owners;
     uint64_t lease;               /* of their locks; 0 without any */
+    uint64_t locked_content;      /* a reader's lease is known to have outlasted this `content` */
     uint32_t series, last_series; /* the locks taken since it had none, and in the period before */
     struct wide_lock *wide;       /* NULL until its first use */
 };
@@ -204,7 +201,7 @@ struct shoal_fs_handle {
 };
 
 struct mount_stats {
-    size_t dirty_bytes, cached_bytes, name_bytes;
+    size_t dirty_bytes, cached_bytes, name_bytes, xattr_bytes;
     uint32_t files, stores, blocks_ahead;
 };
 
@@ -212,6 +209,7 @@ struct mount {
     struct client_op op;
     char bucket[NAME_BUCKET_MAX + 1];
     char scope[FS_SCOPE_MAX + 1];
+    uint64_t top, top_tick; /* the inode of that path, and the request that has leased the path, or 0 */
     struct shoal_fs_options options;
     struct cached_acl *acls[MOUNT_ACLS];
     LIST_HEAD(, mount_call) calls;
@@ -222,7 +220,6 @@ struct mount {
     TAILQ_HEAD(, cached_names) names;
     struct ahead_batch ahead[MOUNT_BATCHES_AHEAD];
     uint64_t batches_ahead;
-    uint64_t opens_ahead; /* of files in those, since the last one that was in none */
     uint64_t page_losses; /* how often the caller was found to have dropped its pages */
     struct mount_stats now;
     struct flat_inodes *flat;         /* NULL unless the bucket is flat */
@@ -250,18 +247,15 @@ struct mount {
         uint64_t token;
         uint64_t abandoned;                 /* the holder before, until its leases can be returned */
         struct client_op *poll, *last_poll; /* the second returns the leases of the holder before */
-        uint64_t polled_ms, due_ms, wanted_until_ms;
+        uint64_t polled_ms, due_ms, called_ms;
         uint64_t until_ms;     /* the end of the term */
         uint64_t tick;         /* orders requests and drops */
         uint64_t dropped_tick; /* of the last drop of all leases */
     } leases;                  /* the read leases */
     struct {
         struct grant *table; /* MOUNT_SLOTS, by inode number; NULL unless the caller caches */
-        struct granted_thread threads[MOUNT_THREADS];
-        uint64_t until_ms;           /* all have expired then */
-        uint64_t confirmed_until_ms; /* the names that the threads are known to have applied have expired then */
-        uint64_t paused_until_ms;    /* no name is granted until then */
-        uint32_t changes;            /* the calls that block grants */
+        uint64_t until_ms;   /* all have expired then */
+        uint32_t changes;    /* the calls that block grants */
     } grants;
     struct {
         struct last_lookup ring[MOUNT_LAST_LOOKUPS];
@@ -285,14 +279,15 @@ struct mount_call {
     uint32_t stage;
     bool waits; /* for mount_wake */
     bool is_interrupted;
-    bool blocks_grants, awaits_grants;
+    bool blocks_grants;
     bool is_sequential; /* a read */
     bool has_sent_wide; /* it has caused a request for the wide lock */
+    bool preempts;      /* a lock that readers have refused for too long */
     bool commits;       /* a write that waits for its commit */
     int dropped_error;  /* of writes to its file that were dropped while it ran */
     uint64_t batch;     /* that it waits for; 0: none yet */
     uint64_t done;      /* bytes, or a count of its own */
-    uint64_t started_ms, resume_ms;
+    uint64_t resume_ms;
     uint64_t preceding_inode; /* that its thread has just found under another name */
 
     struct client_op *request;
@@ -369,28 +364,23 @@ mount_step uncache_step;
 
 /* ---- moved_names.c ---- */
 
-uint64_t name_hash(uint64_t directory, const char *name);
 void moved_names_begin(struct mount_call *call); /* at each call */
 /* Returns false if the lookup that has found this inode must fail with ESTALE. */
 bool moved_names_check(struct mount_call *call, const struct fs_inode *inode);
 
+/* ---- racing_creates.c ---- */
+
+mount_step create_step;
+bool create_has_lost_race(struct mount_call *call); /* after FS_CREATE; if so, the call runs again */
+
 /* ---- grants.c ---- */
 
-/* These may set `valid_ms` and `name_valid_ms`: in the result of SHOAL_FS_GETATTR or SHOAL_FS_LOOKUP, or in an entry.
- */
-void grant_attributes(struct mount_call *call);
-void grant_name(struct mount_call *call);
-void grant_entry(struct mount_call *call, uint64_t directory, struct shoal_fs_entry *entry);
-void grants_confirm(struct mount *mount, uint32_t thread); /* at each call */
-void grants_recall(struct mount *mount, uint64_t number);  /* also FS_ALL_INODES */
-/* The caller has nothing that was recalled from this time on. A later call may bring it forward. */
-uint64_t grants_recalled_ms(const struct mount *mount);
-/* Whether another name of the inode was granted when the lookup started, and has been recalled and has expired since.
- */
-bool grant_expired_during(const struct mount_call *call, uint64_t number);
+void grant_attributes(struct mount_call *call);           /* may set `valid_ms` for the described inode */
+void grants_recall(struct mount *mount, uint64_t number); /* also FS_ALL_INODES */
+/* Repeats a recent drop, which misses an inode whose first lookup the caller has not yet applied. */
+void grants_open(struct mount *mount, uint64_t number);
 /* Before a change of this mount, which the leader does not recall. Nothing is granted until the call ends. */
 void call_recall_grants(struct mount_call *call);
-bool call_awaits_grants(struct mount_call *call); /* if it returns true, the call runs again later */
 
 /* ---- name_cache.c ---- */
 
@@ -442,12 +432,36 @@ void batch_clear(struct mount_file *file, struct write_batch *batch);
 struct fs_inode file_inode(const struct mount_file *file);
 uint64_t file_stored(const struct mount_file *file);
 
+/* ---- read_ahead.c ---- */
+
+#define AHEAD_MISSES 3
+bool count_miss(struct cached_names *names, enum miss_kind kind); /* returns whether to read ahead; accepts NULL */
+/* The request for a page of a directory. Unless the call has sent it, this counts as a miss, and uses call->data. */
+struct fs_request listing_request(struct mount_call *call, uint64_t directory, struct space_bytes cursor);
+void lookup_hit(struct cached_names *names);
+bool call_list_ahead(struct mount_call *call); /* for a lookup; returns false while it waits */
+
+/* Visits the cached inodes in the order of a depth-first walk. A change of the cache makes it invalid. */
+struct cache_walk {
+    struct cached_names *names; /* NULL at the end */
+    size_t at;
+    uint32_t steps;
+};
+struct cache_walk cache_walk_from(const struct mount *mount, const struct mount_slot *slot); /* which it visits first */
+struct mount_slot *cache_walk_next(const struct mount *mount, struct cache_walk *walk);      /* NULL at the end */
+
+/* ---- xattrs.c ---- */
+
+void xattr_names_keep(struct mount *mount, const struct fs_inode *inode, struct space_bytes names);
+void xattr_names_drop(struct mount *mount, struct mount_slot *slot);
+mount_step read_xattr_step, change_xattr_step;
+
 /* ---- small_files.c ---- */
 
 bool call_read_ahead(struct mount_call *call); /* before an open; returns false while it waits */
 void small_files_step(struct mount *mount);
 void small_file_missed(const struct mount_file *file); /* when a read must load a block */
-/* Finds the content of a file that was read ahead, and so is not encrypted. */
+/* Finds a file that was read ahead, and so is not encrypted. Only a small one has patches. */
 bool small_file_find(const struct mount *mount, const struct fs_inode *inode, struct space_bytes *ret_patches);
 
 /* ---- read.c ---- */
@@ -468,6 +482,9 @@ void call_report_growth(struct mount_call *call); /* sets is_changed for the des
 void handle_free(struct shoal_fs_handle *handle);
 int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */
+/* Changes attributes after the buffered writes, and describes the inode. Returns false while it waits, or has failed.
+ */
+bool call_set(struct mount_call *call, const struct fs_set *set);
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */
@@ -476,7 +493,7 @@ mount_step write_step, punch_step, copy_step, seek_step;                        
 mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename_step; /* names.c */
 mount_step opendir_step, readdir_step;                                                 /* directories.c */
 mount_step lock_step, test_lock_step, close_step, release_step;                        /* locks.c */
-mount_step read_xattr_step, change_xattr_step, usage_step, history_step, snapshot_step, snapshots_step; /* plain.c */
+mount_step usage_step, history_step, snapshot_step, snapshots_step;                    /* plain.c */
 
 mount_step attach_step, rollback_step; /* long_changes.c */
 
@@ -496,6 +513,8 @@ uint64_t lease_step(struct mount *mount);
 bool lease_reclaim(struct mount *mount, uint64_t lease);
 /* Forgets an owner that has no lock left, so that the end of the lease does not fail the file's later writes. */
 void owner_unlocked(struct mount_file *file, const struct fs_lock *range);
+/* Returns true when the file's content is known to be that which its locks protect. A writer may have ended them. */
+bool call_confirm_locks(struct mount_call *call);
 /* Whether a call has a FS_LOCK for this file. Without a file: whether any call has sent one. */
 bool mount_is_locking(const struct mount *mount, const struct mount_file *file);
 

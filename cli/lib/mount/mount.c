@@ -93,12 +93,16 @@ static void mount_stop(struct client_op *op) {
 }
 
 static void mount_release(struct client_op *op) {
-    acls_release((struct mount *)op);
-    flat_release((struct mount *)op);
-    names_drop_all((struct mount *)op);
-    free(((struct mount *)op)->slots);
-    free(((struct mount *)op)->incomplete);
-    free(((struct mount *)op)->grants.table);
+    struct mount *mount = (struct mount *)op;
+    acls_release(mount);
+    flat_release(mount);
+    names_drop_all(mount);
+    for (size_t i = 0; i < MOUNT_SLOTS && mount->now.xattr_bytes > 0; i++) {
+        xattr_names_drop(mount, &mount->slots[i]);
+    }
+    free(mount->slots);
+    free(mount->incomplete);
+    free(mount->grants.table);
 }
 
 static bool set_scope(struct mount *mount, const char *directory) {
@@ -121,6 +125,9 @@ struct client_op *mount_new(struct client *client, const char *bucket, const str
     TAILQ_INIT(&mount->cached);
     TAILQ_INIT(&mount->names);
     mount->options = *options;
+    if (options->snapshot != 0 && options->caches) {
+        mount->leases.until_ms = UINT64_MAX; /* It never changes, and so needs no holder. */
+    }
     mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
     mount->incomplete = calloc(MOUNT_SLOTS, sizeof(*mount->incomplete));
     bool has_memory = mount->slots && mount->incomplete;
@@ -167,7 +174,7 @@ static const struct {
     [SHOAL_FS_SETATTR] = {setattr_step, NEEDS_RECALL},
     [SHOAL_FS_READLINK] = {readlink_step, 0},
     [SHOAL_FS_MAKE] = {make_step, NEEDS_RECALL},
-    [SHOAL_FS_CREATE] = {make_step, NEEDS_RECALL},
+    [SHOAL_FS_CREATE] = {create_step, NEEDS_RECALL},
     [SHOAL_FS_LINK] = {link_step, NEEDS_RECALL},
     [SHOAL_FS_UNLINK] = {remove_step, NEEDS_RECALL},
     [SHOAL_FS_RMDIR] = {remove_step, NEEDS_RECALL},
@@ -259,7 +266,7 @@ static void call_run(struct client_op *op) {
     call->waits = false;
     if (lacks_locks(&call->in)) {
         call_finish(call, EIO);
-    } else if (!call_awaits_grants(call)) {
+    } else {
         kinds[call->in.kind].step(call);
     }
     if (call->has_late_root) {
@@ -345,9 +352,11 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
         call_finish(c, rc);
     } else {
         leases_want(m);
-        grants_confirm(m, call->thread);
         call_take(c, call);
         moved_names_begin(c);
+        if (call->kind == SHOAL_FS_OPEN || call->kind == SHOAL_FS_OPENDIR) {
+            grants_open(m, call->inode);
+        }
         if (needs(call, NEEDS_RECALL) || (call->flags & SHOAL_FS_WRITES)) {
             call_recall_grants(c);
         }

@@ -3,8 +3,6 @@
 
 #include "cli/lib/mount/internal.h"
 
-#define LISTING_MISSES 2 /* after the first name of a directory; more lookups are then likely to follow */
-
 /* Records a change that has given the name to the inode of its response. */
 static void name_added(struct mount_call *call, const char *name) {
     (void)mount_learn(call->mount, &call->response->directory, 1);
@@ -24,7 +22,7 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
     mount_describe(call->mount, inode, true, &call->result.stat);
     if (call->in.kind == SHOAL_FS_LOOKUP) {
         call_report_acl_change(call);
-        grant_name(call);
+        grant_attributes(call);
     }
     call_report_growth(call);
     call_finish(call, 0);
@@ -32,7 +30,7 @@ static void finish_named(struct mount_call *call, const struct fs_inode *inode) 
 
 /* Returns true if it has ended the call. */
 static bool look_up_cached(struct mount_call *call) {
-    const struct cached_names *names = names_current(call->mount, call->in.inode, call->in.name);
+    struct cached_names *names = names_current(call->mount, call->in.inode, call->in.name);
     const struct space_bytes name = space_bytes_from(call->in.name);
     uint64_t number;
     if (!names || !fs_name_valid(name) || !names_find(names, name, &number)) {
@@ -47,28 +45,8 @@ static bool look_up_cached(struct mount_call *call) {
         call->shuns_lease = !lease_is_wanted(call->mount, number);
         return false;
     }
+    lookup_hit(names);
     finish_named(call, &slot->inode);
-    return true;
-}
-
-/* Counts a miss, and returns whether the directory should be listed. */
-static bool count_miss(const struct mount_call *call) {
-    struct cached_names *names = names_current(call->mount, call->in.inode, NULL);
-    if (!names || call->shuns_lease) {
-        return false;
-    }
-    names->misses++;
-    return names->misses == LISTING_MISSES;
-}
-
-/* Returns true when the listing has ended. It may fail, as at a corrupt entry, without failing the lookup. */
-static bool list_ahead(struct mount_call *call) {
-    if (!call_try(call, &(const struct fs_request){.op = FS_READDIR, .inode = call->in.inode})) {
-        return false;
-    }
-    if (call->response) {
-        (void)call_learn_page(call, 0);
-    }
     return true;
 }
 
@@ -92,10 +70,10 @@ void lookup_step(struct mount_call *call) {
         if (look_up_cached(call)) {
             return;
         }
-        call->stage = count_miss(call) ? LISTING : LOOKING_UP;
+        call->stage = LISTING;
     }
     if (call->stage == LISTING) {
-        if (!list_ahead(call) || look_up_cached(call)) {
+        if (!call_list_ahead(call) || (call->response && look_up_cached(call))) {
             return;
         }
         call->stage = LOOKING_UP;
@@ -138,7 +116,11 @@ void make_step(struct mount_call *call) {
     request.flags = call->in.flags & SHOAL_FS_NO_INHERITANCE ? FS_NO_INHERITANCE : 0;
     request.offset = call->in.to.device;
     request.data = (struct space_bytes){call->in.data, call->in.data_size};
-    if (!call_get(call, &request)) {
+    if (!call_send(call, &request) || (opens && create_has_lost_race(call))) {
+        return;
+    }
+    if (call->response->refusal != FS_OK) {
+        call_finish(call, mount_errno(0, call->response->refusal));
         return;
     }
 
@@ -177,11 +159,19 @@ void link_step(struct mount_call *call) {
     }
 }
 
+/* Records an inode that only the response has identified. It may be blank. */
+static void name_lost(struct mount_call *call, const struct fs_inode *inode) {
+    if (inode->number != 0) {
+        (void)mount_learn(call->mount, inode, 0);
+        grants_recall(call->mount, inode->number);
+    }
+}
+
 void remove_step(struct mount_call *call) {
     struct fs_request request = call_request(call, FS_REMOVE);
     request.flags = call->in.kind == SHOAL_FS_RMDIR ? FS_OF_DIRECTORY : 0;
     if (call_get(call, &request)) {
-        (void)mount_learn(call->mount, &call->response->inode, 0);
+        name_lost(call, &call->response->inode);
         (void)mount_learn(call->mount, &call->response->directory, 1);
         names_set(call->mount, &call->response->directory, request.name, NULL);
         call_finish(call, 0);
@@ -190,8 +180,8 @@ void remove_step(struct mount_call *call) {
 
 static void name_moved(struct mount_call *call) {
     const struct fs_response *response = call->response;
-    (void)mount_learn(call->mount, &response->inode, 0);
-    (void)mount_learn(call->mount, &response->replaced, 0);
+    name_lost(call, &response->inode);
+    name_lost(call, &response->replaced);
     name_added(call, call->in.to_name);
     if (call->in.inode != call->in.to_inode) {
         lease_drop(call->mount, call->in.inode); /* the response has only the target directory */

@@ -3,6 +3,7 @@
 #include "cli/lib/mount/internal.h"
 
 #define IDLE_MS 60000   /* without a call; the mount then returns its leases */
+#define QUIET_MS 500    /* without a call; it then returns them at the next recall */
 #define REFUSED_MS 2000 /* until the next poll, as in a swarm before protocol 11 */
 #define HOT_RECALLS 4   /* so many within HOT_MS leave an inode without a lease for the rest of that time */
 #define HOT_MS 1000
@@ -54,7 +55,7 @@ static uint64_t end_holder(struct mount *mount) {
     grants_recall(mount, FS_ALL_INODES);
     client_op_free(mount->leases.poll);
     mount->leases.poll = NULL;
-    mount->leases.holder = mount->leases.token = mount->leases.until_ms = mount->leases.wanted_until_ms = 0;
+    mount->leases.holder = mount->leases.token = mount->leases.until_ms = 0;
     return holder;
 }
 
@@ -78,10 +79,6 @@ void uncache_step(struct mount_call *call) {
         call->stage++;
         call->mount->options.caches = false;
         call->done = end_holder(call->mount);
-        call->awaits_grants = true;
-    }
-    if (call_awaits_grants(call)) {
-        return;
     }
     const struct fs_request request = return_request(call->done);
     if (request.lease == 0 || call_get(call, &request)) {
@@ -98,7 +95,13 @@ void leases_want(struct mount *mount) {
         mount->leases.holder |= 1;
         client_op_schedule(&mount->op);
     }
-    mount->leases.wanted_until_ms = mount_now_ms(mount) + IDLE_MS;
+    mount->leases.called_ms = mount_now_ms(mount);
+}
+
+/* A new holder begins with a recall, which delays nobody. */
+static bool is_quiet(const struct mount *mount) {
+    const bool has_term = mount->leases.until_ms != 0;
+    return has_term && LIST_EMPTY(&mount->calls) && mount_now_ms(mount) >= mount->leases.called_ms + QUIET_MS;
 }
 
 /* The term counts from the sending of the poll, so it ends before the one that the leader counts. */
@@ -114,7 +117,12 @@ static void poll_responded(struct mount *mount) {
         return;
     }
     for (size_t at = 0; at + sizeof(uint64_t) <= response->data.size; at += sizeof(uint64_t)) {
-        lease_recalled(mount, get_u64(response->data.bytes + at));
+        const uint64_t number = get_u64(response->data.bytes + at);
+        lease_recalled(mount, number & FS_PATH_LEASE ? FS_ALL_INODES : number);
+    }
+    if (response->data.size > 0 && is_quiet(mount)) { /* Each further recall would cost a writer a round trip. */
+        leases_abandon(mount, mount->leases.holder);
+        return;
     }
     mount->leases.token = response->number;
     if (!response->more) {
@@ -129,12 +137,8 @@ uint64_t leases_step(struct mount *mount) {
         client_op_free(mount->leases.poll);
         mount->leases.poll = NULL;
     }
-    if (now >= mount->leases.wanted_until_ms) {
+    if (now >= mount->leases.called_ms + IDLE_MS) {
         leases_abandon(mount, mount->leases.holder);
-    }
-    /* Each poll, and the return of the leases, acknowledges the recalls so far. */
-    if (now < grants_recalled_ms(mount)) {
-        return grants_recalled_ms(mount);
     }
     if (mount->leases.abandoned != 0) {
         return_abandoned(mount);
@@ -143,7 +147,7 @@ uint64_t leases_step(struct mount *mount) {
         return CLIENT_NEVER;
     }
     if (mount->leases.poll) {
-        return mount->leases.wanted_until_ms;
+        return mount->leases.called_ms + IDLE_MS;
     }
     if (now < mount->leases.due_ms) {
         return mount->leases.due_ms;

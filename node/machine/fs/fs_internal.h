@@ -73,6 +73,7 @@ struct fs_tree {
     struct buf data;     /* of the response, unless the handler sets that itself */
     struct buf patches;  /* of the block that fs_block_get has read */
     struct buf record;   /* the latest one that records.c has made */
+    struct buf *reads;   /* NULL, or the inodes whose rows it has read; see node/fs/LEASES.md */
     bool has_records;    /* FEATURE_FS_RECORDS */
     size_t listing_work; /* in seeks */
     uint8_t cursor[FS_NAME_MAX + 1];
@@ -107,6 +108,13 @@ void fs_key_add(struct row_key *key, const void *bytes, size_t size);
 void fs_key_add_number(struct row_key *key, uint64_t number);
 /* Whether a key from the disk leaves space for the keys that are derived from it, as every valid one does. */
 bool fs_key_can_grow(const struct row_key *key);
+
+/* fs_row_seek and fs_row_get call the first. The second drops the later notes, on which the result does not depend. */
+void fs_note_read(const struct fs_tree *tree, uint64_t inode);
+void fs_keep_reads(const struct fs_tree *tree, size_t size);
+static inline size_t fs_reads_size(const struct fs_tree *tree) {
+    return tree->reads ? tree->reads->size : 0;
+}
 
 /* A cursor is a row with the key at which a walk continues. Without an intact one, *out is the key of that row itself,
  * and so has a tag that no walk visits. ERR_NOT_FOUND. */
@@ -192,7 +200,8 @@ int fs_scope_keep(struct fs_tree *tree, struct fs_inode *orphan);
 
 /* ---- the handlers ---- */
 
-fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
+fs_handler fs_lookup, fs_create, fs_link, fs_remove, fs_rename;                         /* namespace.c */
+fs_handler fs_readdir;                                                                  /* readdir.c */
 fs_handler fs_getattr, fs_block_row, fs_seek, fs_setattr, fs_write, fs_punch, fs_clone; /* content.c */
 fs_handler fs_contents;                                                                 /* content.c */
 fs_handler fs_getxattr, fs_listxattr, fs_setxattr, fs_removexattr;                      /* xattrs.c */
@@ -212,6 +221,7 @@ static inline bool fs_is_rolling_back(const struct fs_tree *tree) {
 int fs_xattr_get(const struct fs_tree *tree, const struct fs_inode *inode, struct space_bytes name, struct slice *out);
 int fs_xattr_put(struct fs_tree *tree, struct fs_inode *inode, struct space_bytes name, struct space_bytes value);
 int fs_xattr_delete(struct fs_tree *tree, struct fs_inode *inode, struct space_bytes name);
+int fs_xattr_names(const struct fs_tree *tree, uint64_t inode, struct buf *out); /* appends them, each terminated */
 
 /* acls.c. The caller writes the inode. `masked` has the permissions that a umask has removed from its mode. */
 int fs_acls_inherit(struct fs_tree *tree, const struct fs_inode *directory, uint32_t masked, struct fs_inode *inode);
@@ -223,6 +233,7 @@ int fs_entry_put(struct fs_tree *tree, const struct row_key *key, uint64_t inode
 int fs_entry_delete(struct fs_tree *tree, const struct row_key *key, uint64_t inode);
 
 /* namespace.c */
+int fs_directory_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out); /* refuses a removed one too */
 int fs_entry_get(const struct fs_tree *tree, const struct row_key *key, struct fs_inode *out); /* ERR_NOT_FOUND */
 int fs_is_empty(const struct fs_tree *tree, const struct fs_inode *directory, bool *ret_empty);
 bool fs_is_link_target(struct space_bytes target);
