@@ -95,12 +95,13 @@ static void describe_node(const struct client_member *member, const struct facts
     memcpy(out->id, member->id, sizeof(out->id));
 }
 
-/* The nodes work in parallel, so the slowest decides. A paused rebuild has no end. */
+/* The nodes work in parallel, so the slowest decides. A paused rebuild has no end, and recoding stores more than
+ * the bytes that are left. */
 static void describe_repair(const struct facts *facts, struct shoal_swarm *out) {
     const struct fact sum = facts_sum(facts, FACT_REPAIR);
     out->repair_left_bytes = sum.value;
     out->repair_bytes_per_second = sum.other;
-    if (sum.other == 0 || facts_find(facts, FACT_REBUILD_PAUSED, 0)) {
+    if (sum.other == 0 || facts_find(facts, FACT_REBUILD_PAUSED, 0) || facts_find(facts, FACT_DECODING, 0)) {
         return;
     }
     uint64_t seconds = sum.value / sum.other;

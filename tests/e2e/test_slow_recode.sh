@@ -76,6 +76,7 @@ pids="$pids $client_pid"
 expect 0 "the count is set to 6" shoal 1 set swarm replicas=6
 wait_for 120 "status shows the progress" shows \
     'any(.verdict.reasons[]; .name == "replicas" and (.what | test("changing to 6: [1-9][0-9]* of")))'
+shows '.repair.eta_ms == null' || fail "status extrapolates a rate that includes temporary copies"
 until_true "$seconds" is_done || fail "the change does not end: $(shoal 1 status -l)"
 : >"$work/stop"
 wait "$client_pid"
