@@ -89,13 +89,17 @@ static int read_afresh(struct mounted *m) {
     return call(m, (struct shoal_fs_call){.kind = SHOAL_FS_READ, .length = 1}).error;
 }
 
-/* Like SQLite, the writer takes another lock at each try. The reader takes its lock anew in between. */
+/* Like SQLite, the writer takes another lock at each try. The reader takes its lock anew in between, and briefly
+ * holds the other one. */
 static uint64_t try_until_granted_ms(struct mounted *writer, struct mounted *reader) {
     const uint64_t since_ms = now_ms(writer->d);
     while (lock_byte(writer, 5) == 0 && lock_byte(writer, 0) == EAGAIN && now_ms(writer->d) < since_ms + CALL_MS) {
         unlock_all(writer);
         unlock_all(reader);
         (void)call(reader, on_range(SHOAL_FS_SHARED, 0, 0));
+        (void)call(reader, on_range(SHOAL_FS_SHARED, 5, 5));
+        (void)lock_byte(writer, 5);
+        (void)call(reader, on_range(SHOAL_FS_UNLOCKED, 5, 5));
         fixture_run_for(writer->d, FS_POLL_MS);
     }
     return now_ms(writer->d) - since_ms;
@@ -117,6 +121,8 @@ void scenario_mount_reader_locks(struct script *s) {
     script_expect(s, call(&other, exclude).error == EAGAIN, "an exclusive lock does not hold on its own machine");
     script_expect(s, write_byte(&writer) == 0 && read_afresh(&reader) == 0, "a write without a lock fails a reader");
 
+    script_expect(s, lock_byte(&writer, 0) == EAGAIN, "a writer ignores the lock of a reader");
+    fixture_run_for(d, 21 * READERS_MS);
     uint64_t waited_ms = try_until_granted_ms(&writer, &reader);
     script_expect(s, waited_ms >= READERS_MS && waited_ms < 2 * READERS_MS, "readers have %" PRIu64 " ms", waited_ms);
     script_expect(s, write_byte(&writer) == 0 && read_afresh(&reader) == EIO, "a reader reads beyond its lock");

@@ -84,6 +84,47 @@ void scenario_mount_quota(struct script *s) {
     fixture_end(d);
 }
 
+static struct shoal_fs_call mode_change(uint64_t inode, uint32_t mode) {
+    return (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_MODE, .to.mode = mode};
+}
+
+/* The first writes of a file take several commits, or the quota refuses them. */
+void scenario_mount_first_mode(struct script *s) {
+    static const uint8_t patch[30000];
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);
+    const struct shoal_fs_call stat = {.kind = SHOAL_FS_GETATTR, .inode = create_file(&a)};
+    struct shoal_fs_call write = {.kind = SHOAL_FS_WRITE, .data = patch, .data_size = sizeof(patch)};
+    fixture_run_for(d, 2 * FS_LEASE_MS); /* A new swarm moves its leaders, which recalls all leases. */
+    cache_result(&a, stat);
+    for (uint64_t block = 0; block < 20; block++) {
+        write.offset = block * FS_BLOCK;
+        (void)call(&a, write);
+    }
+    script_require(s, call_cached(&a, mode_change(stat.inode, 0666)) == 0, "the mode waits for the first writes");
+    struct client_op *sync = start_call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC});
+    fixture_run_for(d, 1);
+    suspend(&a, FS_POLL_MS);
+    fixture_run_for(d, FS_POLL_MS / 2);
+    const uint64_t size = call(&b, stat).stat.size;
+    script_require(s, size > 0 && size < write.offset, "a part of the writes is committed");
+    (void)call(&b, mode_change(stat.inode, 0440));
+    (void)fixture_run_until(d, CALL_MS, has_ended, sync);
+    client_op_free(sync);
+    script_expect(s, call(&b, stat).stat.mode == (FS_FILE | 0440), "the later commits repeat the mode");
+
+    (void)call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = stat.inode, .parts = SHOAL_FS_SIZE});
+    set_bucket(&a, (struct bucket_settings){.changed_ms = 1, .bytes_max = 2});
+    cache_result(&a, stat);
+    (void)call(&a, write);
+    script_expect(s, call(&a, mode_change(stat.inode, 0400)).error == 0, "a change of mode fails under a writer");
+    script_require(s, call(&a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC}).error == EDQUOT, "the quota is full");
+    script_expect(s, call(&b, stat).stat.mode == (FS_FILE | 0400), "a refused commit gives a permission back");
+    sim_driver_free(a.driver);
+    sim_driver_free(b.driver);
+    fixture_end(d);
+}
+
 void scenario_mount_mode(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct mounted a = mount_through(d, 1, true), b = mount_through(d, 2, true);

@@ -492,6 +492,7 @@
     X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
     X(mount_recall, "mount-recall", "changes of names that a running, a stopped and an ended mount have cached")       \
     X(mount_kernel_attributes, "mount-kernel-attributes", "changes of attributes that a kernel caches")                \
+    X(mount_first_mode, "mount-first-mode", "changes of the mode of an empty file that has buffered writes")           \
     X(mount_mode, "mount-mode", "changes of the mode of a file that has buffered writes")                              \
     X(mount_racing_create, "mount-racing-create", "an open with O_CREAT of a file that another mount has made")        \
     X(mount_moved_path, "mount-moved-path", "a directory above a mounted subdirectory is replaced")                    \

@@ -227,8 +227,12 @@ static void set_with_writes(struct mount_file *file, const struct fs_set *set, i
     file->dirty->now_ns = now_ns;
 }
 
-/* Other clients must not read any content under an old mode or owner, so only a new file saves this request. */
-static bool may_set_with_writes(const struct mount_file *file) {
+/* Other clients must not read any content under an old mode or owner, so only an empty file saves this request. A
+ * failed commit drops the change, so it must not take a permission away. */
+static bool may_set_with_writes(const struct mount_file *file, const struct fs_set *set) {
+    if ((set->parts & FS_SET_MODE) && (file->inode.mode & ~set->mode & FS_PERMISSIONS)) {
+        return false;
+    }
     const bool is_current = !file->mount->options.caches || slot_current(file->mount, file->inode.number);
     return file->dirty->count > 0 && file->flushing->count == 0 && file->inode.size == 0 && is_current;
 }
@@ -262,7 +266,7 @@ bool call_set(struct mount_call *call, const struct fs_set *set) {
 void setattr_step(struct mount_call *call) {
     const struct fs_set set = set_of(call);
     const bool is_open = call_holds(call, call->in.inode);
-    if (is_open && !(set.parts & FS_SET_SIZE) && !call->request && may_set_with_writes(call->file)) {
+    if (is_open && !(set.parts & FS_SET_SIZE) && !call->request && may_set_with_writes(call->file, &set)) {
         set_with_writes(call->file, &set, call->in.now_ns);
         call_describe(call, &call->file->inode);
         call_finish(call, 0);

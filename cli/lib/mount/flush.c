@@ -418,6 +418,8 @@ static void commit_succeeded(struct mount_file *file, const struct fs_response *
         dirty_block_free(file, file->flushing, block);
     }
 
+    /* The rest of the batch must not undo another mount's change of the mode or the owner. */
+    file->flushing->set.parts &= (uint8_t) ~(FS_SET_MODE | FS_SET_UID | FS_SET_GID);
     if (file->flushing->count == 0) {
         file->ended++;
     }

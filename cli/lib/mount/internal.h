@@ -28,7 +28,7 @@ struct mount_slot {
     uint64_t directory;         /* in which it was last seen */
     uint64_t ahead;             /* the batch that has read it ahead, or 0 */
     uint64_t refused_ms;        /* since when the locks of readers refuse a lock, or 0 */
-    uint64_t refused_byte;      /* of the last such lock */
+    uint64_t refused_byte;      /* of the first such lock */
     bool was_open;              /* this inode, or another that has had the slot */
     bool had_acl;               /* the caller has read one, also of another inode that has had the slot */
 

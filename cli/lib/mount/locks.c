@@ -10,7 +10,8 @@
 #define RENEW_AGAIN_MS 250
 #define POLL_LEAST_MS 4 /* a waiter tests the lock again after this time, which doubles */
 #define POLL_DOUBLINGS 6
-#define READERS_MS 30000 /* for which their locks may refuse a writer */
+#define READERS_MS 30000         /* for which their locks may refuse a writer */
+#define STARVATION_MAX_MS 600000 /* after which a writer that has not tried again counts as gone */
 
 /* ---- the lease ---- */
 
@@ -258,11 +259,12 @@ static bool is_starved(const struct mount_call *call) {
     if (!slot) {
         return false;
     }
-    if (slot->refused_ms == 0) {
-        slot->refused_ms = mount_now_ms(mount);
+    const uint64_t now_ms = mount_now_ms(mount);
+    if (slot->refused_ms == 0 || now_ms > slot->refused_ms + STARVATION_MAX_MS) {
+        slot->refused_ms = now_ms;
+        slot->refused_byte = MAX(held->first, call->in.lock.first);
     }
-    slot->refused_byte = MAX(held->first, call->in.lock.first);
-    return mount_now_ms(mount) >= slot->refused_ms + READERS_MS;
+    return now_ms >= slot->refused_ms + READERS_MS;
 }
 
 static void end_starvation(const struct mount_call *call, const struct fs_lock *lock) {

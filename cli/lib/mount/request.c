@@ -191,7 +191,8 @@ void call_finish(struct mount_call *call, int error) {
         buf_append(&call->out, call->mount->message, strlen(call->mount->message) + 1);
         call->result.message = call->out.error ? err_text(call->result.status) : (const char *)call->out.bytes;
     } else if (call->in.handle && call->in.handle->has_lost_locks) {
-        call->result.message = "the locks of an open file were lost in an outage or a rollback; open it again";
+        call->result.message =
+            "the locks of an open file were lost to an outage, a rollback or a waiting writer; open it again";
     }
     client_op_finish(&call->op);
 }
