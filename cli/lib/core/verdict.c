@@ -4,97 +4,12 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cli/lib/core/verdict_members_internal.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
 #define LOST_NAMES_MAX 3
 #define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
-
-struct swarm_seen {
-    const struct client_message *status;
-    const struct client_member *members;
-    size_t count;
-    const struct facts *facts;
-};
-typedef bool member_is(const struct client_member *m);
-
-/* ---- members ---------------------------------------------------------------------------------------------------- */
-
-static bool serves(const struct client_member *member) {
-    return member->state == MEMBER_UP;
-}
-static bool serves_now(const struct client_member *member) {
-    return member->state == MEMBER_UP && member->alive;
-}
-static bool is_unreachable(const struct client_member *member) {
-    return (member->state == MEMBER_UP || member->state == MEMBER_DRAINING) && !member->alive;
-}
-static bool in_maintenance(const struct client_member *member) {
-    return member->state == MEMBER_UP && member->away_ms > 0;
-}
-static bool is_part_time_away(const struct client_member *member) {
-    return member->state == MEMBER_UP && member->role == MEMBER_PART_TIME && !member->alive;
-}
-static bool is_excused(const struct client_member *member) {
-    return is_part_time_away(member) || (in_maintenance(member) && !member->alive);
-}
-static bool is_witness(const struct client_member *member) {
-    return serves(member) && member->role == MEMBER_WITNESS && member->replicas > 0;
-}
-static bool is_data_node(const struct client_member *member) {
-    return serves(member) && member->role != MEMBER_WITNESS;
-}
-static bool is_idle_witness(const struct client_member *member) {
-    return serves(member) && member->role == MEMBER_WITNESS && member->replicas == 0;
-}
-static bool is_unexpectedly_down(const struct client_member *member) {
-    return is_unreachable(member) && !is_excused(member);
-}
-static bool is_out(const struct client_member *member) {
-    return member->state == MEMBER_OUT;
-}
-/* A member that is out still votes in the groups that had no quorum to replace it. */
-static bool is_absent(const struct client_member *member) {
-    return is_unreachable(member) || (is_out(member) && !member->alive);
-}
-static bool drains(const struct client_member *member) {
-    return member->state == MEMBER_DRAINING;
-}
-static bool disk_is_lost(const struct client_member *member) {
-    return member->alive && member->disk == DISK_LOST;
-}
-static bool disk_hangs(const struct client_member *member) {
-    return member->alive && member->disk == DISK_HUNG;
-}
-static bool disk_is_full(const struct client_member *member) {
-    return member->alive && member->disk == DISK_FULL;
-}
-static bool disk_is_unfit(const struct client_member *member) {
-    return member->alive && member->disk != DISK_WORKS;
-}
-static bool clock_is_off(const struct client_member *member) {
-    return member->clock_off;
-}
-static bool has_corruption(const struct client_member *member) {
-    return member->damage.found > member->damage.mended;
-}
-static bool had_corruption(const struct client_member *member) {
-    return !has_corruption(member) && (member->damage.found > 0 || member->scrub.found > 0);
-}
-
-static struct node_list list_members(const struct swarm_seen *s, member_is *is) {
-    struct node_list list = {0};
-    for (size_t i = 0; i < s->count; i++) {
-        if (is(&s->members[i])) {
-            node_list_append(&list, s->members[i].node);
-        }
-    }
-    return list;
-}
-
-static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
-    return list_members(s, is).count;
-}
 
 /* ---- texts ------------------------------------------------------------------------------------------------------ */
 
