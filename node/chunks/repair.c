@@ -275,8 +275,21 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
 }
 
 /* A chunk that no replica could supply is lost, or belongs to a failed put. */
+static bool may_arrive(const struct repair_item *it) {
+    return it->supply != SUPPLY_NOWHERE && it->presence != PRESENCE_LOST;
+}
+
 static bool awaits_pull(const struct repair_item *it) {
-    return it->state == ITEM_MISSING && it->supply != SUPPLY_NOWHERE && it->presence != PRESENCE_LOST;
+    return it->state == ITEM_MISSING && may_arrive(it);
+}
+
+static bool is_pulling(const struct repair *r) {
+    for (const struct pull *p = r->pulls; p < r->pulls + REPAIR_PULLS; p++) {
+        if (p->item && may_arrive(p->item)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool queue_has_waited(const struct repair *r, uint64_t ms) {
@@ -304,7 +317,7 @@ static bool has_queued_chunk(const struct repair_group *g) {
 bool chunks_are_missing(const struct chunks *c, uint32_t group) {
     const struct repair *r = c->repair;
     if (group == GROUPS_ROOT) {
-        return r->missing_count > 0 || queue_has_waited(r, 0);
+        return r->missing_count > 0 || queue_has_waited(r, 0) || is_pulling(r);
     }
     if (group >= r->group_count) {
         return false;
