@@ -24,6 +24,10 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     out->takes_keys = reports_keys && disk_takes_keys(r->params.disk, 0);
     out->has_slow_disk =
         groups_has_feature(r->params.groups, FEATURE_SLOW_DISKS) && slow_disk_commit_ms(r->params.chunks) > 0;
+    out->usable_bytes = 0;
+    if (groups_has_feature(r->params.groups, FEATURE_RECODING)) {
+        out->usable_bytes = disk_space(r->params.disk).usable_bytes;
+    }
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = scrub.ended_ms,

@@ -125,6 +125,7 @@ struct peer_ping {
     uint32_t majority_ms;  /* the sender's round trip to a majority; 0: unknown; needs FEATURE_DISTANCES */
     bool is_far;           /* the sender finds that much longer than another node's; needs FEATURE_DISTANCES */
     bool has_slow_disk;    /* the sender's commits of chunks are slow; needs FEATURE_SLOW_DISKS */
+    uint64_t usable_bytes; /* of chunks that still fit there; 0: none, or unknown; needs FEATURE_RECODING */
 };
 struct peer_usage {
     uint32_t node;

@@ -72,8 +72,9 @@ static const struct field ping_fields[] = {
     F_UINT(struct peer_ping, majority_ms),
     F_BOOL(struct peer_ping, is_far),
     F_BOOL(struct peer_ping, has_slow_disk),
+    F_UINT(struct peer_ping, usable_bytes),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 6};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 7};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};

@@ -207,12 +207,16 @@ void scenario_recode_undone(struct script *s) {
     fixture_end(r.sim_fixture);
 }
 
-/* Other programs take all but `usable_bytes` of each disk, which the forecast cannot see, and later return it. */
-static void check_pause(struct recoded_swarm *r, uint32_t replicas, uint64_t usable_bytes, const char *reason) {
+/* Other programs take all but `usable_bytes` of each disk, or of that of `only_host`. The forecast cannot see that.
+ * They later return it. */
+static void check_pause(struct recoded_swarm *r, uint32_t replicas, uint32_t only_host, uint64_t usable_bytes,
+                        const char *reason) {
     struct sim_fixture *d = r->sim_fixture;
     d->stage.swarm.low_on_disk = true;
     for (uint32_t host = 1; host <= 6; host++) {
-        sim_disk_fill(fixture_host(d, host), disk_budget_reserve(r->capacity) + usable_bytes);
+        if (only_host == 0 || host == only_host) {
+            sim_disk_fill(fixture_host(d, host), disk_budget_reserve(r->capacity) + usable_bytes);
+        }
     }
     set_replicas(r, replicas);
     for (uint64_t ms = 0; ms < PAUSED_MS; ms += LOOK_MS) {
@@ -228,7 +232,19 @@ static void check_pause(struct recoded_swarm *r, uint32_t replicas, uint64_t usa
 void scenario_recode_paused(struct script *s) {
     struct recoded_swarm r;
     fill_swarm(s, (struct fixture_options){.nodes = 6, .bits = 1, .replicas = 6}, FILES, &r);
-    check_pause(&r, 3, 7 * MIB / 4, "decoding");
+    check_pause(&r, 3, 0, 7 * MIB / 4, "decoding");
+    await_files(&r, 3);
+    fixture_end(r.sim_fixture);
+}
+
+void scenario_recode_paused_follower(struct script *s) {
+    struct recoded_swarm r;
+    uint32_t host = 1;
+    fill_swarm(s, (struct fixture_options){.nodes = 6, .bits = 1, .replicas = 6}, FILES, &r);
+    while (host == fixture_leader(r.sim_fixture, 1) || host == fixture_leader(r.sim_fixture, 2)) {
+        host++;
+    }
+    check_pause(&r, 3, host, 7 * MIB / 4, "decoding");
     await_files(&r, 3);
     fixture_end(r.sim_fixture);
 }
@@ -247,6 +263,6 @@ void scenario_recode_replicated(struct script *s) {
     script_expect(s, rc == ERR_NO_SPACE, "a change that cannot fit gets %s", err_name(rc));
     set_capacities(&r, 2 * CAPACITY);
     fixture_run_for(r.sim_fixture, 3000);
-    check_pause(&r, 6, 3 * MIB, "copies");
+    check_pause(&r, 6, 0, 3 * MIB, "copies");
     fixture_end(r.sim_fixture);
 }

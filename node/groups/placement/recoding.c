@@ -14,7 +14,6 @@
 #include "node/groups/placement/rebuild_space.h"
 #include "node/groups/placement/slots.h"
 #include "node/machine/files/marks.h"
-#include "node/store/disk_budget.h"
 
 #define SPACE_PARTS 4 /* A batch may take this part of the free space, and so may all turns but the first. */
 #define BATCH_BYTES_MAX ((uint64_t)256 << 20)
@@ -144,17 +143,15 @@ struct recoding_outlook {
 };
 
 static void consider_node(const struct groups *g, uint32_t node, uint64_t needed_bytes, struct recoding_outlook *out) {
-    const struct member *member = members_find(g->members, node);
     const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
     uint64_t space_bytes = UINT64_MAX;
     enum disk_state disk = DISK_WORKS;
     if (node == g->self) {
         disk = groups_disk_state(g);
         space_bytes = rebuild_space_of(disk_used_bytes(g->params.disk), disk_space(g->params.disk).usable_bytes);
-    } else if (member && ping) {
-        const uint64_t limit_bytes = member->capacity - disk_budget_reserve(member->capacity);
+    } else if (ping) {
         disk = ping->disk;
-        space_bytes = rebuild_space_of(ping->used, limit_bytes - MIN(ping->used, limit_bytes));
+        space_bytes = ping->usable_bytes > 0 ? rebuild_space_of(ping->used, ping->usable_bytes) : UINT64_MAX;
     }
 
     if (disk == DISK_FULL || needed_bytes > space_bytes) {

@@ -130,7 +130,8 @@ static inline void sample_pings(struct samples *s) {
                              false,
                              0,
                              false,
-                             false};
+                             false,
+                             0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -153,7 +154,8 @@ static inline void sample_pings(struct samples *s) {
                               false,
                               0,
                               false,
-                              false};
+                              false,
+                              0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
