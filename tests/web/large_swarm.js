@@ -49,7 +49,10 @@ const EXPANSIONS = {
         ...real,
         status: expandStatus(real.status),
         capacity: { total: 464 * TIB, used: 232 * TIB },
-        repair: { arcs_left: 102, arcs_total: 160, chunks_waiting: 4200, bytes_left: 48e11, bytes_per_second: 8e8, eta_ms: 6e6 },
+        repair: {
+            arcs_left: 102, arcs_total: 160, chunks_waiting: 4200,
+            bytes_left: 48e11, bytes_per_second: 8e8, eta_ms: 6e6,
+        },
     }),
     ring: real => ({ ...real, arcs, shares }),
     nodes: real => ({
