@@ -588,6 +588,7 @@ void swarm_remove_parts(struct swarm *w, uint32_t number, unsigned envs, bool ke
 void swarm_unmount_chunks(struct swarm *w, uint32_t number) {
     struct swarm_node *n = swarm_node(w, number);
     sim_disk_lose(n->host, DISK_CHUNKS);
+    checker_lost(w->raft_checker);
     n->unfit = n->has_bare_chunks = true;
     n->refused = 0;
 }
