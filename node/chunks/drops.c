@@ -63,6 +63,7 @@ static struct drop *drops_find(const struct drops *d, const struct digest *diges
 static void forget(struct drops *d, struct drop *it) {
     struct drop_file *file = it->file;
     struct drop_list *list = file ? &file->drops : &d->unplaced;
+    CHECK(d->waiting);
     TAILQ_REMOVE(list, it, link);
     HASH_DEL(d->waiting, it);
     free(it);
