@@ -7,6 +7,7 @@
 /* Since store_open_span(). */
 struct span_counts {
     uint64_t opens;            /* of files with chunks */
+    uint64_t lookups;          /* of a given chunk in such a file */
     uint64_t deletion_commits; /* of such files other than the target */
 };
 struct span_counts store_span_counts(const struct store *base);

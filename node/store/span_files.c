@@ -158,7 +158,7 @@ static int open_file(struct span_store *s, struct span_file *f, enum span_access
 
 struct span_counts store_span_counts(const struct store *base) {
     const struct span_store *s = (const struct span_store *)base;
-    return (struct span_counts){atomic_load(&s->opens), atomic_load(&s->deletion_commits)};
+    return (struct span_counts){atomic_load(&s->opens), atomic_load(&s->lookups), atomic_load(&s->deletion_commits)};
 }
 
 /* The file may be removed during a wait. */

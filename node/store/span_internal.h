@@ -96,7 +96,7 @@ struct span_store {
     _Atomic uint64_t moves;  /* commits that put chunks into one file and deleted some in another */
     _Atomic uint64_t used_bytes, spare_bytes, unusable_bytes; /* sums over the files */
     atomic_uint count;
-    _Atomic uint64_t opens, deletion_commits;
+    _Atomic uint64_t opens, lookups, deletion_commits;
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;       /* a file has been opened, or has lost its last user */

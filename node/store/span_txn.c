@@ -195,6 +195,7 @@ static int try_file(struct span_txn *t, uint32_t number) {
     if (is_holder(t, number) || is_deleted_in(t, number)) {
         return 0;
     }
+    atomic_fetch_add(&t->store->lookups, 1);
     int rc = begin_reading(t, number, &visit);
     if (rc == 0) {
         rc = weigh_copy(t, &visit);

@@ -225,8 +225,12 @@ void scenario_idle_start(struct script *s) {
     fixture_crash(d, node, SIM_CRASH_POWER);
     fixture_start(d, node);
     const uint64_t before = count_opens(d, node);
+    const uint64_t lookups_before = sim_disk_work(fixture_host(d, node), DISK_CHUNKS).lookups;
     fixture_run_for(d, CODED_PASSES_MS);
     expect_few_opens(d, node, before, "a start");
+    const uint64_t lookups = sim_disk_work(fixture_host(d, node), DISK_CHUNKS).lookups - lookups_before;
+    script_log(s, "a start makes %" PRIu64 " lookups in files", lookups);
+    script_expect(s, lookups < SPREAD_FILES / 2, "a start looks for most chunks in their files");
     fixture_end(d);
 }
 
@@ -294,7 +298,8 @@ void scenario_idle_scrub_hidden(struct script *s) {
     struct sim_fixture *d = with_chunk_files(s, &node);
     struct digest chunk;
     bool is_hidden = false;
-    for (uint32_t byte = 0; byte < UINT8_MAX && !is_hidden && !s->failed; byte++) {
+    /* The index is checked against the first chunk of each file, so this takes a high digest. */
+    for (uint32_t byte = UINT8_MAX - 8; byte > 0 && !is_hidden && !s->failed; byte--) {
         if (copies_find_expendable(&d->stage.swarm, node, &(const struct digest){{(uint8_t)byte}}, &chunk)) {
             is_hidden = sim_hide_chunk(fixture_host(d, node), &chunk);
         }

@@ -124,12 +124,18 @@ static int guard_seek(struct txn *t, enum txn_table table, struct slice key, str
     return rc == 0 && on_page(g, *ret_key) ? ERR_CORRUPT : rc;
 }
 
+static uint64_t count_lookups(const struct sim_host *h, enum disk_env env) {
+    return sim_stores_has_span(h, env) ? sim_chunk_file_counts(h).lookups : 0;
+}
+
 int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     static const struct txn_ops ops = {.get = guard_get, .put = guard_put, .del = guard_del, .seek = guard_seek};
     h->work[op->env].operations++;
     if (op->env != DISK_CHUNKS || !h->page.broken) {
         const uint64_t before = txn->read_bytes;
+        const uint64_t lookups_before = count_lookups(h, op->env);
         const int rc = op->run(txn, op);
+        h->work[op->env].lookups += count_lookups(h, op->env) - lookups_before;
         h->work[op->env].read_bytes += txn->read_bytes - before;
         return rc;
     }

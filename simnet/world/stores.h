@@ -23,6 +23,7 @@ void sim_disk_slow_views(struct sim_host *h, uint64_t latency_us);
 struct sim_disk_work {
     uint64_t operations;
     uint64_t read_bytes; /* Of keys and values. */
+    uint64_t lookups;    /* In files of chunks. */
 };
 struct sim_disk_work sim_disk_work(const struct sim_host *h, enum disk_env env);
 /* The work on the host's files of chunks since its last crash. It needs sim_use_lmdb. */
