@@ -107,6 +107,9 @@ void scenario_rebuild_space(struct script *s) {
     script_expect(s, fixture_remedy(d, "copies") == REMEDY_ADD_CAPACITY,
                   "the status hides that snapshots wait for space");
 
+    /* A slow node stretches the rebuild, so that the periodic check of the space limit sees it. */
+    struct pace *pace = groups_pace(node_groups(swarm_node(&d->stage.swarm, 2)->node));
+    pace->limit.rate = MIB / 2;
     leave_free(d, RESERVE + 8 * MIB);
     fixture_run_for(d, 2 * SOON_MS);
     script_expect(s, metrics_of(d, 1).chunks_repaired > 0, "the rebuild does not use the space that it may");
@@ -114,6 +117,7 @@ void scenario_rebuild_space(struct script *s) {
     script_expect(s, metrics_of(d, 1).repair_paused_arcs > 0, "the metrics show no paused arc");
     script_expect(s, fixture_remedy(d, "copies") == REMEDY_ADD_CAPACITY, "the status hides that chunks wait for space");
 
+    pace->limit.rate = 0;
     leave_free(d, SIM_DISK_EMPTY);
     fixture_run_for(d, 2 * SOON_MS);
     script_expect(s, fixture_remedy(d, "copies") == REMEDY_NONE, "the rebuild does not resume");
