@@ -17,7 +17,7 @@ void scenario_mount_idle_reader(struct script *s) {
     (void)create_tree(d);
     struct mounted a = mount_through(d, 1, true);
     struct mounted reader = mount_bucket(d, remote_client_new(d, BUCKET "/\n"), BUCKET, true);
-    char names[FILES][8];
+    char names[FILES][16];
     set_bucket(&a, (struct bucket_settings){.changed_ms = 1}); /* It keeps no removed files. */
     for (uint32_t node = 1; node <= NODES; node++) {
         sim_client_link_set(fixture_host(d, node), TRIP_MS / 2 * SIM_MS, 0);

@@ -390,7 +390,7 @@ static void list_directory(struct mounted *m, uint64_t directory) {
 /* Returns the number of lookups that need a request, in a directory of several pages that the mount has not listed. */
 static unsigned count_missed_lookups(struct mounted *writer, struct mounted *m) {
     enum { FILES = 3 * FS_PAGE_MAX };
-    char name[8];
+    char name[16];
     struct shoal_fs_call c = on_name(SHOAL_FS_MAKE, name);
     unsigned misses = 0;
     c.inode = make_directory(writer, SHOAL_FS_ROOT, "large");
