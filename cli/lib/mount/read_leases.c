@@ -98,7 +98,7 @@ void leases_want(struct mount *mount) {
     mount->leases.called_ms = mount_now_ms(mount);
 }
 
-/* A new holder begins with a recall, which delays nobody. */
+/* A new holder begins with a recall, which delays no other client. */
 static bool is_quiet(const struct mount *mount) {
     const bool has_term = mount->leases.until_ms != 0;
     return has_term && LIST_EMPTY(&mount->calls) && mount_now_ms(mount) >= mount->leases.called_ms + QUIET_MS;
