@@ -22,6 +22,7 @@
 #define NO_CHUNKS (150 * MIB)
 #define ONLY_KEYS (62 * MIB)
 #define NO_NAMES (56 * MIB)
+#define NO_REPLICATION (48 * MIB)
 #define NO_LOGS (24 * MIB)
 #define NO_PURGES (16 * MIB)
 #define PROTOCOL_WITHOUT_LEVELS 10
@@ -30,6 +31,7 @@
 #define OVERFLOW_FILES 700
 #define BURST_FILES 100
 #define BURST_SIZE 32000
+#define TRICKLE_STEPS 20
 #define HEAP_FILES 300
 #define HEAP_FILE_SIZE 12000
 #define HOLES_FILES 26 /* Of 2 MiB each: fewer spare bytes than a store keeps on a disk with free space. */
@@ -629,6 +631,36 @@ void scenario_full_lagging(struct script *s) {
     rc = fixture_put(d, leader, "a", SMALL);
     script_expect(s, rc == ERR_NO_SPACE, "a put that only a reserve can hold returns %s", err_name(rc));
     script_expect(s, remove_one(d, leader, name) == 0, "nothing can be removed from full disks");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* A full follower is far behind, and finds space for one more entry a few times a second. */
+void scenario_full_trickle(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    fixture_run_for(d, SOON_MS);
+    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group), full = leader % 3 + 1;
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), NO_REPLICATION);
+    fixture_run_for(d, 2000); /* The stores return their spare pages. */
+    sim_disk_fill(fixture_host(d, full), NO_REPLICATION);
+    for (int i = 0, number = 0; i < BURST_FILES; i++) {
+        next_name_in(d, group, &number, name);
+        script_expect(s, fixture_put(d, leader, name, BURST_SIZE) == 0, "a put fails although a majority has space");
+    }
+
+    const uint64_t commit = fixture_info(d, full, group).commit;
+    const struct fixture_call *put = NULL;
+    for (int step = 0; step < TRICKLE_STEPS; step++) {
+        sim_disk_fill(fixture_host(d, full), NO_REPLICATION + 4 * (uint64_t)BURST_SIZE);
+        fixture_run_for(d, 300);
+        if (step == TRICKLE_STEPS / 2) {
+            put = fixture_send(d, leader, USER_PUT, "a", SMALL, CLIENT_ANY);
+        }
+    }
+    script_require(s, fixture_info(d, full, group).commit > commit, "the full follower takes some entries");
+    script_expect(s, fixture_wait_response(d, put, 0) && put->result.status == 0, "a put waits for a full follower");
     fill_all(d, SIM_DISK_EMPTY);
     fixture_end(d);
 }

@@ -71,6 +71,10 @@ bool replica_held_up(struct replica *r) {
     if (!progress || !misses_most(&status, progress->match)) {
         return false;
     }
+    /* A full follower takes an entry whenever a little space returns. That is progress, but it never catches up. */
+    if (admission_level_of(g, progress->node) != DISK_LEVEL_NORMAL) {
+        return false;
+    }
     return makes_progress(r, progress, GROUPS_CATCH_UP_MS);
 }
 
