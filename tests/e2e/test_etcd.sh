@@ -114,6 +114,13 @@ check 'a full space refuses a put' '.code == 8 and (.message | test("space excee
     /kv/put "{\"key\": \"large\", \"value\": \"$large\"}"
 check 'nothing of that put is visible' '.count == null' /kv/range '{"key": "large"}'
 
+expect 0 "Python can shut down the socket of a watch, as Patroni does" python3 -c '
+import http.client, socket, sys
+connection = http.client.HTTPConnection(sys.argv[1])
+connection.request("POST", "/v3/watch", """{"create_request": {"key": "AA=="}}""")
+assert b"created" in connection.getresponse().readline()
+connection.sock.shutdown(socket.SHUT_RDWR)' "${url#http://}"
+
 term=$(call /maintenance/status '{}' | jq -r .raftTerm)
 watch_all 0 1
 wait_for 30 'a watch is created' grep -q created "$work/events"

@@ -184,6 +184,7 @@ static const struct grpc_handlers unary_handlers = {.received = request_received
         function                                                                                                 \
     }
 #define STREAM(message, functions) .request = &pb__##message##__descriptor, .streams = true, .handlers = &(functions)
+#define ENDLESS(message, functions) STREAM(message, functions), .is_endless = true
 
 static const struct grpc_method methods[] = {
     {"/etcdserverpb.KV/Range", {"/kv/range"}, UNARY(range_request, etcd_serve_range)},
@@ -191,7 +192,7 @@ static const struct grpc_method methods[] = {
     {"/etcdserverpb.KV/DeleteRange", {"/kv/deleterange"}, UNARY(delete_request, etcd_serve_delete)},
     {"/etcdserverpb.KV/Txn", {"/kv/txn"}, UNARY(txn_request, etcd_serve_txn)},
     {"/etcdserverpb.KV/Compact", {"/kv/compaction"}, UNARY(compact_request, etcd_serve_compact)},
-    {"/etcdserverpb.Watch/Watch", {"/watch"}, STREAM(watch_request, etcd_watch_handlers)},
+    {"/etcdserverpb.Watch/Watch", {"/watch"}, ENDLESS(watch_request, etcd_watch_handlers)},
     {"/etcdserverpb.Lease/LeaseGrant", {"/lease/grant"}, UNARY(grant_request, etcd_serve_grant)},
     {"/etcdserverpb.Lease/LeaseRevoke", {"/lease/revoke", "/kv/lease/revoke"}, UNARY(lease_id, etcd_serve_revoke)},
     {"/etcdserverpb.Lease/LeaseKeepAlive", {"/lease/keepalive"}, STREAM(lease_id, etcd_keep_alive_handlers)},
@@ -207,10 +208,10 @@ static const struct grpc_method methods[] = {
     {"/v3electionpb.Election/Campaign", {"/election/campaign"}, UNARY(campaign_request, etcd_serve_campaign)},
     {"/v3electionpb.Election/Proclaim", {"/election/proclaim"}, UNARY(proclaim_request, etcd_serve_proclaim)},
     {"/v3electionpb.Election/Leader", {"/election/leader"}, UNARY(leader_request, etcd_serve_leader)},
-    {"/v3electionpb.Election/Observe", {"/election/observe"}, STREAM(leader_request, etcd_observe_handlers)},
+    {"/v3electionpb.Election/Observe", {"/election/observe"}, ENDLESS(leader_request, etcd_observe_handlers)},
     {"/v3electionpb.Election/Resign", {"/election/resign"}, UNARY(resign_request, etcd_serve_resign)},
     {"/grpc.health.v1.Health/Check", {NULL}, UNARY(health_request, etcd_serve_health)},
-    {"/grpc.health.v1.Health/Watch", {NULL}, STREAM(health_request, etcd_health_handlers)}};
+    {"/grpc.health.v1.Health/Watch", {NULL}, ENDLESS(health_request, etcd_health_handlers)}};
 
 const struct grpc_method *etcd_methods(size_t *ret_count) {
     *ret_count = COUNT_OF(methods);

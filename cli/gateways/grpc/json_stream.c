@@ -10,8 +10,7 @@
 #include "crypto/minmax.h"
 #include "node/system/system.h"
 
-#define HEAD \
-    "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
+#define HEAD "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n"
 #define LAST_CHUNK "0\r\n\r\n"
 #define FRAMING_SIZE_MAX 32 /* around one piece of a chunk */
 
@@ -95,6 +94,16 @@ void grpc_json_stream_resume(struct grpc_json_stream *stream) {
     (void)uv_poll_start(&stream->poll, UV_WRITABLE, socket_writable);
 }
 
+/* Python's http.client hides the socket of a response with "Connection: close". Patroni needs that socket to restart
+ * its watch after an election, and demotes its primary if it cannot. */
+static void write_head(const struct grpc_method *method, struct buf *out) {
+    grpc_write_text(HEAD, out);
+    if (!method->is_endless) {
+        grpc_write_text("Connection: close\r\n", out);
+    }
+    grpc_write_text("\r\n", out);
+}
+
 struct grpc_json_stream *grpc_json_stream_open(struct grpc_exchange *x, struct http_request *request) {
     struct grpc_json_stream *stream = calloc(1, sizeof(*stream));
     const int fd = fcntl(http_request_socket(request), F_DUPFD_CLOEXEC, 0);
@@ -108,7 +117,7 @@ struct grpc_json_stream *grpc_json_stream_open(struct grpc_exchange *x, struct h
     stream->fd = fd;
     stream->poll.data = stream;
     buf_init(&stream->pending, 2 * (GRPC_BATCH_SIZE + FRAMING_SIZE_MAX));
-    grpc_write_text(HEAD, &stream->pending);
+    write_head(x->call.method, &stream->pending);
     grpc_json_stream_resume(stream);
     return stream;
 }

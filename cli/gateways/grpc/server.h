@@ -61,6 +61,7 @@ struct grpc_method {
     bool streams; /* in both directions */
     const struct grpc_handlers *handlers;
     const void *data; /* for the application */
+    bool is_endless;  /* The stream runs until it fails, or until its client leaves. */
 };
 
 struct grpc_page {

@@ -154,10 +154,10 @@ static inline struct grpc_options service_options(void) {
     static const struct grpc_handlers range = {.received = range_received}, echo = {.received = echo_received};
     static const struct grpc_handlers stream = {stream_received, stream_input_ended, flood, call_cancelled};
     static const struct grpc_method methods[] = {
-        {"/t/Put", {"/put", "/kv/put"}, &pb__put_request__descriptor, false, &put, NULL},
-        {"/t/Range", {"/range"}, &pb__range_request__descriptor, false, &range, NULL},
-        {"/t/Txn", {"/txn"}, &pb__txn_request__descriptor, false, &echo, NULL},
-        {"/t/Stream", {"/stream"}, &pb__lease_id__descriptor, true, &stream, NULL}};
+        {"/t/Put", {"/put", "/kv/put"}, &pb__put_request__descriptor, false, &put, NULL, false},
+        {"/t/Range", {"/range"}, &pb__range_request__descriptor, false, &range, NULL, false},
+        {"/t/Txn", {"/txn"}, &pb__txn_request__descriptor, false, &echo, NULL, false},
+        {"/t/Stream", {"/stream"}, &pb__lease_id__descriptor, true, &stream, NULL, false}};
     static const char *const prefixes[] = {"/v3", "/v3beta", NULL};
     return (struct grpc_options){.listen = "127.0.0.1:0",
                                  .methods = methods,
