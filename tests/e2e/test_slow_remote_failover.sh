@@ -34,9 +34,9 @@ connect_laptop() {
         ip -n "$laptop" addr add 10.78.0.100/24 dev eth0 && ip -n "$laptop" link set eth0 up
 }
 
-# A slow link keeps the transfers in progress until the fault.
+# A slow link keeps the transfers in progress until the fault. The get has its direction to itself, so that one is slower.
 throttle() {
-    tc qdisc add dev nodes root tbf rate "${MIB}mbit" burst 256kb latency 50ms &&
+    tc qdisc add dev nodes root tbf rate "$((MIB * 250))kbit" burst 256kb latency 50ms &&
         tc -n "$laptop" qdisc add dev eth0 root tbf rate "${MIB}mbit" burst 256kb latency 50ms
 }
 
@@ -117,7 +117,7 @@ start_jobs() { # SIGNAL VICTIM SURVIVOR
     spawn put put "$work/upload" "files/$1"
     spawn get get files/first "$work/download"
     wait_for "$TRANSFER_LIMIT" "a part of the put" has_moved put "$2" bytes_acked $((MIB * 1048576 / 8))
-    wait_for "$TRANSFER_LIMIT" "a part of the get" has_moved get "$2" bytes_received $((MIB * 1048576 / 8))
+    wait_for "$TRANSFER_LIMIT" "a part of the get" has_moved get "$2" bytes_received $((MIB * 1048576 / 32))
     spawn sync sync "$work/tree" trees/one
     wait_for "$TRANSFER_LIMIT" "a part of the sync" has_moved sync "$2" bytes_acked $((MIB * 1048576 / 32))
     for job in put get lock watch; do
