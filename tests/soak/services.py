@@ -48,6 +48,8 @@ class Services:
             retry_until(f"{path} is mounted", lambda path=path: os.path.ismount(path))
         mirror = machines[4].shoal.words("sync", "--watch", "--delete", "--back", MIRROR, "plain/")
         self.daemons += [start_etcd("etcd", machines[3].shoal, ETCD_PORT), Daemon("mirror", *mirror)]
+        # The etcd route never compacts, and the default history of 512 MiB would fill the disks within the hour.
+        machines[3].shoal("space", "set", "etcd", "history-size=16MiB")
 
     def stop(self):
         while self.daemons:
