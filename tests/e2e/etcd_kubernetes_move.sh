@@ -49,6 +49,11 @@ has_all_secrets() {
         cmp -s - "$work/secret"
 }
 
+stop_api_server() {
+    signal KILL "$api_server"
+    wait "$api_server" 2>/dev/null
+}
+
 reconciles() { # PODS AFTER
     scale "$1"
     wait_for 180 "the Secrets after $2" has_all_secrets
@@ -86,8 +91,7 @@ background mirror etcdctl --endpoints "$etcd_address" make-mirror "$(address_of 
 mirror=$!
 await_copy 1
 scale 3
-signal KILL "$api_server"
-wait "$api_server" 2>/dev/null
+stop_api_server
 await_copy 2
 signal TERM "$mirror" "$etcd_pid"
 for prefix in /registry/events/ /registry/masterleases/; do
@@ -108,9 +112,11 @@ fill_disks
 reconciles 4 'files have filled the disks'
 expect 0 'the removal of those files' shoal 1 rm --now -r filler/
 
+stop_api_server
 for n in 1 2 3; do stop_node g$n; done
 wait_for 120 'a restore of the space' shoal 1 restore --space etcd --overwrite "$work/backup"
 for n in 1 2 3; do start_gateway $n; done
+start_api_server "$endpoints"
 wait_for 180 'the pods of the backup' holds "$objects/pods" '.items | length == 1'
 reconciles 6 'a restore'
 for n in 1 2 3; do
