@@ -12,7 +12,7 @@ from cases import CASES
 from systems import Failure
 
 DETAILS = "busiest thread", "dirtied", "/mib", "read/byte"  # rows that only the targets and a developer need
-BLOCK = re.compile(r"<!-- versus: ([a-z0-9 ]+) -->.*?<!-- end -->", re.DOTALL)
+BLOCK = re.compile(r"<!-- versus: ([a-z0-9 -]+) -->.*?<!-- end -->", re.DOTALL)
 AHEAD, BEHIND = "#2b6cb0", "#c05621"
 
 # The label, the case, the row and Shoal's column. More is better in a row that ends with "/s".
