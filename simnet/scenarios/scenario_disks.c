@@ -245,6 +245,49 @@ static bool lags(const void *ctx) {
     return info.here && info.commit > info.applied;
 }
 
+static void cut_all_power(struct sim_fixture *d) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_crash(d, node, SIM_CRASH_POWER);
+    }
+}
+
+/* No replica can get these entries from another one, so each journal must still have them. */
+static void crash_before_saving(struct sim_fixture *d, uint32_t group) {
+    struct script *s = d->script;
+    struct groups_info info = {0};
+    for (int i = 0; i < 50 && info.applied < info.saved + 3; i++) {
+        script_expect(s, fixture_put(d, 1, "unsaved", 40) == 0, "a put fails");
+        info = fixture_info(d, 1, group);
+    }
+    script_require(s, s->failed || info.applied > info.saved, "the state has entries that are not durable");
+    cut_all_power(d);
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_start(d, node);
+    }
+    fixture_run_for(d, 5000);
+    const int rc = fixture_get(d, 1, "unsaved");
+    script_expect(s, rc == 0, "after all nodes have lost power, a get returns %s", err_name(rc));
+}
+
+static bool is_loaded(const void *ctx) {
+    const struct lag *l = ctx;
+    return fixture_info(l->sim_fixture, l->node, l->group).here;
+}
+
+/* A replica that resumes at an earlier index would apply some entries twice. */
+static void crash_after_saving(struct sim_fixture *d, uint32_t group) {
+    struct script *s = d->script;
+    script_expect(s, fixture_put(d, 1, "saved", 40) == 0, "a put fails");
+    fixture_run_for(d, 5000);
+    const uint64_t saved = fixture_info(d, 1, group).saved;
+    cut_all_power(d);
+    fixture_start(d, 1);
+    script_require(s, fixture_run_until(d, 5000, is_loaded, &(const struct lag){d, 1, group}), "the node starts");
+    script_expect(s, fixture_info(d, 1, group).saved >= saved, "a state is ahead of its applied index");
+    fixture_start(d, 2);
+    fixture_start(d, 3);
+}
+
 void scenario_applied_apart(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 0});
     uint32_t group = fixture_group(d, "a"), hit = 0;
@@ -266,6 +309,9 @@ void scenario_applied_apart(struct script *s) {
     }
     fixture_slow(d, DISK_META, 1);
     script_require(s, hit >= 10, "replicas crashed between commit and application, %" PRIu32 " times", hit);
+    fixture_run_for(d, 5000);
+    crash_before_saving(d, group);
+    crash_after_saving(d, group);
     fixture_end(d);
 }
 

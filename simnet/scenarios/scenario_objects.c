@@ -1,5 +1,6 @@
 /* Versions that a bucket with versioning retains, early responses to puts, and kept or locked versions under wrong
  * clocks. */
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -85,6 +86,18 @@ static void fill_two_disks(struct sim_fixture *d, uint64_t free_bytes) {
     sim_disk_fill(fixture_host(d, 3), free_bytes);
 }
 
+/* A leader looks for expired versions only in an arc where some version can expire. */
+static void add_undo_version(struct sim_fixture *d, uint32_t group) {
+    char name[USER_NAME_SIZE];
+    int number = 0;
+    do {
+        snprintf(name, sizeof(name), "replaced %d", number++);
+    } while (!d->script->failed && fixture_group(d, name) != group);
+    for (int i = 0; i < 2; i++) {
+        script_expect(d->script, fixture_put(d, 2, name, INLINE_SIZE) == 0, "a put fails");
+    }
+}
+
 /* Each version is replaced before its references are confirmed, because the node that stored it crashes. */
 void scenario_old_versions_retained(struct script *s) {
     struct sim_fixture *d =
@@ -98,6 +111,7 @@ void scenario_old_versions_retained(struct script *s) {
         fixture_start(d, 1);
         fixture_run_for(d, SETTLED_MS);
     }
+    add_undo_version(d, fixture_group(d, NAME));
     fill_two_disks(d, FREE_BYTES);
     fixture_run_for(d, SETTLED_MS);
     struct client_message m = {.kind = CLIENT_RM, .u.put.name = client_text_of(NAME)};

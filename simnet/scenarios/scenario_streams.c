@@ -39,9 +39,10 @@ void scenario_narrow_put(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3, .unique = true});
     narrow(d, NARROW_BYTES_PER_MS);
     struct fixture_call *put = fixture_send(d, 1, USER_PUT, "large", SIZE + SIZE / 4, CLIENT_ANY);
-    fixture_run_for(d, 20000); /* The large put's window has shrunk. */
+    fixture_run_for(d, 10000); /* The large put's window has shrunk. */
     struct fixture_call *small = fixture_send(d, 1, USER_PUT, "small", SMALL, CLIENT_ANY);
     script_expect(s, succeeds(d, small, 8000), "a small file waits behind more than three chunks of a large one");
+    script_require(s, !fixture_wait_response(d, put, 0), "the large put outlasts the small one");
     script_expect(s, succeeds(d, put, RESPONSE_MS), "a file cannot be stored over narrow links");
     uint64_t sent = bulk_bytes(d);
     script_expect(s, sent < 3 * SIZE, "chunks are resent repeatedly: %" PRIu64 " bytes", sent);
