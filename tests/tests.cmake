@@ -41,6 +41,8 @@ target_link_libraries(test_runner PUBLIC shoal_crypto PkgConfig::CMOCKA PRIVATE 
 function(shoal_test name sources library)
   add_executable(${name} ${sources})
   target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
+  # Test code takes longer to optimize than to run.
+  target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
   add_test_in_time(${name} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}>)
   set_tests_properties(${name} PROPERTIES LABELS "${ARGN}" TIMEOUT 600)
   if("threads" IN_LIST ARGN)
@@ -230,11 +232,11 @@ endforeach()
 
 # Besides test_slow_*.sh, the default run leaves out these tests, most of which take over 15 seconds.
 set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce test_sim_repair test_sim_swarm
-             e2e_addresses e2e_bench e2e_build e2e_captured_member e2e_compat_backup_kinds e2e_compat_data e2e_crowd
-             e2e_damaged_stores e2e_founding e2e_full_disk e2e_hostile e2e_hosts e2e_large_file e2e_last_byte e2e_lives
-             e2e_lost_chunks e2e_lost_disk e2e_manual e2e_membership e2e_memory_large e2e_power_cuts e2e_recipes
-             e2e_reference e2e_renumbering e2e_s3 e2e_service_records e2e_services e2e_space e2e_spaces e2e_supervisor
-             e2e_web
+             e2e_addresses e2e_backup_merge e2e_bench e2e_build e2e_captured_member e2e_compat_backup_kinds
+             e2e_compat_data e2e_compat_layouts e2e_crowd e2e_damaged_stores e2e_founding e2e_full_disk e2e_hostile
+             e2e_hosts e2e_large_file e2e_last_byte e2e_lives e2e_lost_chunks e2e_lost_disk e2e_manual e2e_membership
+             e2e_memory_large e2e_power_cuts e2e_recipes e2e_reference e2e_renumbering e2e_s3 e2e_service_records
+             e2e_services e2e_space e2e_spaces e2e_supervisor e2e_tree_folders e2e_web
              APPEND PROPERTY LABELS slow)
 set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
 set_property(TEST ${long_tests} previous_s3 PROPERTY COST 200)
