@@ -32,6 +32,7 @@
 #define BURST_FILES 100
 #define BURST_SIZE 32000
 #define TRICKLE_STEPS 20
+#define SUCCESSOR_PUTS 24 /* They outlast the interval between reviews of leadership. */
 #define HEAP_FILES 300
 #define HEAP_FILE_SIZE 12000
 #define HOLES_FILES 26 /* Of 2 MiB each: fewer spare bytes than a store keeps on a disk with free space. */
@@ -661,6 +662,35 @@ void scenario_full_trickle(struct script *s) {
     }
     script_require(s, fixture_info(d, full, group).commit > commit, "the full follower takes some entries");
     script_expect(s, fixture_wait_response(d, put, 0) && put->result.status == 0, "a put waits for a full follower");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* The preferred leader is full and lacks a few entries. Then its successor runs out of space for chunks. */
+void scenario_full_successor(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    int number = 0;
+    fixture_run_for(d, SOON_MS);
+    const uint32_t group = fixture_group(d, "a"), preferred = fixture_leader(d, group);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, preferred), NO_REPLICATION);
+    fixture_run_for(d, 2000); /* The stores return their spare pages. */
+    sim_disk_fill(fixture_host(d, preferred), NO_REPLICATION);
+    script_expect(s, fixture_put(d, preferred, "a", SMALL) == 0, "a put fails although a majority has space");
+    const uint32_t leader = fixture_leader(d, group);
+    script_require(s, leader != preferred, "the full node gives up the group");
+
+    sim_disk_fill(fixture_host(d, leader), NO_CHUNKS);
+    for (int i = 0; i < SUCCESSOR_PUTS && !s->failed; i++) {
+        next_name_in(d, group, &number, name);
+        const struct fixture_call *put = fixture_send(d, leader, USER_PUT, name, SMALL, CLIENT_ANY);
+        fixture_run_for(d, 500);
+        const bool is_stored = fixture_wait_response(d, put, 0) && put->result.status == 0;
+        script_expect(s, is_stored, "a put waits for a transfer of leadership to a node that cannot catch up");
+    }
+    const bool lags = fixture_info(d, preferred, group).commit < fixture_info(d, leader, group).commit;
+    script_require(s, s->failed || lags, "the full node lacks entries");
     fill_all(d, SIM_DISK_EMPTY);
     fixture_end(d);
 }

@@ -78,6 +78,7 @@
     X(full_overrun, "full-overrun", "puts that can never fit on the followers block no removal (I21)")                 \
     X(full_in_turn, "full-in-turn", "a full follower catches up when the other one becomes even fuller (I21)")         \
     X(full_trickle, "full-trickle", "no put waits for a full follower that takes an entry now and then (I21)")         \
+    X(full_successor, "full-successor", "a leader does not hand over to a full follower that lacks entries (I21)")     \
     X(full_lagging, "full-lagging", "no put waits for a follower whose snapshot does not fit (I21)")                   \
     X(full_keys, "full-keys", "small keys and leases work on disks that refuse files (I21)")                           \
     X(full_retry, "full-retry", "the disks fill up between two attempts of a put, which reports its outcome")          \

@@ -50,7 +50,14 @@ static bool is_eligible(const struct groups *g, const struct raft_replica *row) 
 /* Returns whether an eligible voter has been reachable for long enough, and has caught up. */
 static bool is_ready(const struct groups *g, const struct raft_status *status, const struct raft_replica *row) {
     bool steady = clock_now_ms(g->params.clock) >= raft_nodes_since_ms(g->nodes, row->node) + GROUPS_STEADY_MS;
-    return steady && replica_caught_up(status, row->id);
+    if (!steady || !replica_caught_up(status, row->id)) {
+        return false;
+    }
+    /* A transfer stops all proposals, removals too, until the voter has every entry. A full disk may refuse them. */
+    if (admission_level_of(g, row->node) != DISK_LEVEL_NORMAL) {
+        return replica_progress_of(status, row->id)->match == status->last;
+    }
+    return true;
 }
 
 /* Returns any voter that can take over now, or 0. */
