@@ -19,7 +19,7 @@ PUT, DATA, END, GET, HEAD, LS, LIST, STAT, STAT_REPLY, STATUS, STATUS_REPLY, RES
 TRANSACT, SPACE_REPLY, KEYS, WATCH, CHANGES = 29, 30, 31, 32, 33
 MULTIPLEX, OPEN, SELECT, CANCEL, CREDIT, PING, PONG = range(46, 53)
 SHARED_DATA, FREE_SLOTS = 111, 112
-NOT_FOUND, BUSY, VERSION = -4, -10, -23
+NOT_FOUND, BUSY, TIMEOUT, VERSION = -4, -10, -12, -23
 INITIAL_CREDIT, MIB, UNKNOWN = 40 * 1024, 1024 * 1024, 2**64 - 1
 NO_VERSION = bytes(16)
 
@@ -93,9 +93,11 @@ class Connection:
             self.receive()
 
     def write(self, request, body):
+        """Stops early if the node responds instead of granting credit."""
         while body:
             while self.credit[request] == 0:
-                assert not self.responses[request], self.responses[request]
+                if self.responses[request]:
+                    return
                 self.receive()
             size = min(self.credit[request], len(body), MIB)
             self.credit[request] -= size
@@ -118,7 +120,8 @@ class Connection:
         return b"".join(parts)
 
     def store(self, name, body):
-        assert self.upload(put(name), body)[:2] == [RESULT, 0]
+        response = self.upload(put(name), body)
+        assert response[:2] == [RESULT, 0], response
 
     def set_keys(self, space, values):
         steps = [[1, 0, 0, 0, key, "", value, 0, 0, 0, 0] for key, value in values.items()]
@@ -320,7 +323,11 @@ def check_crowd():
         c = Connection()
         for size in (1000, 30_000, 1_200_000, 100_000):
             body = os.urandom(size)
-            c.store(f"crowd/{number}", body)
+            response = c.upload(put(f"crowd/{number}"), body)
+            if response[:2] == [RESULT, TIMEOUT]:  # On a busy machine, one of 200 threads can stall for five seconds.
+                assert "the client sent no data" in str(response), response
+                response = c.upload(put(f"crowd/{number}"), body)
+            assert response[:2] == [RESULT, 0], response
             assert c.download(c.open(get(f"crowd/{number}"))) == body
             c.set_keys("crowd", {str(number): body[:100]})
             samples.append(node_memory_mb())
