@@ -22,6 +22,7 @@
 #include "node/base/name_escape.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
+#include "node/system/libc.h"
 
 #define TEMPORARY_START ".shoal-restore-"
 #define TEMPORARY_TAG_SIZE 16

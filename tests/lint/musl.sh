@@ -1,5 +1,5 @@
 #!/bin/sh
-# musl.sh ROOT BUILD [COUNT]: the product compiles with the headers of musl. With COUNT, it checks a sample of the files.
+# musl.sh ROOT BUILD: the product compiles with the headers of musl.
 set -eu
 build=$(cd "$2" && pwd)
 cd "$1"
@@ -19,7 +19,7 @@ for directory in /usr/include "/usr/include/$triplet"; do
     printf '%s\n' "$directory"/* | grep -vxFf "$headers/glibc" | xargs ln -s -t "$headers/${directory##*/}"
 done
 
-find crypto dht node cli -name '*.c' ! -path 'cli/packaging/*' | sort | sh tests/sample.sh pick "${3:-100000}" musl |
+find crypto dht node cli -name '*.c' ! -path 'cli/packaging/*' | sort |
     xargs gcc -fsyntax-only -std=c17 -Wall -Werror -D_GNU_SOURCE -DSHOAL_VERSION='""' -I. -Icli/lib -I"$build/generated" -nostdinc \
         -isystem "$musl" -isystem "$(gcc -print-file-name=include)" -isystem "$headers/include" \
         -isystem "$headers/$triplet" -isystem /usr/include/fuse3
