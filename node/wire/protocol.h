@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 12
+#define PROTOCOL_NEWEST 13
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
@@ -86,7 +86,8 @@
     X(CLIENT_TOKENS, 12, "tokens that clients sign")                       \
     X(SPACE_NUMBERS, 12, "the raised revisions and the term of a space")   \
     X(FS_READERS, 12, "locks of read-only mounts")                         \
-    X(RESCUE, 12, "a rescue of a running swarm")
+    X(RESCUE, 12, "a rescue of a running swarm")                           \
+    X(RIVALS, 13, "choosing between two histories")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

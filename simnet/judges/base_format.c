@@ -11,6 +11,7 @@
 #define VERSION_9_KINDS 45
 #define VERSION_10_KINDS 49
 #define VERSION_11_KINDS 51
+#define VERSION_12_KINDS 56
 #define NAME_PUT 0
 #define VERSION_10_PUT_ITEMS 19
 #define FS 46
@@ -75,6 +76,11 @@ bool version_11_entry(const uint8_t *bytes, size_t size) {
     return !read_head(bytes, size, &kind, &items) ||
            (kind < VERSION_11_KINDS && (kind != FS || items <= VERSION_11_FS_ITEMS) &&
             (kind != SPACE_TXN || items <= items_max[kind]));
+}
+
+bool version_12_entry(const uint8_t *bytes, size_t size) {
+    size_t kind = 0, items = 0;
+    return !read_head(bytes, size, &kind, &items) || kind < VERSION_12_KINDS;
 }
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {

@@ -10,11 +10,12 @@
 bool base_format_entry(const uint8_t *bytes, size_t size);
 /* The same for release 0.2.0, but only by the kind of the command. */
 bool version_7_entry(const uint8_t *bytes, size_t size);
-/* The same for protocol versions 8 to 11. */
+/* The same for protocol versions 8 to 12. */
 bool version_8_entry(const uint8_t *bytes, size_t size);
 bool version_9_entry(const uint8_t *bytes, size_t size);
 bool version_10_entry(const uint8_t *bytes, size_t size);
 bool version_11_entry(const uint8_t *bytes, size_t size);
+bool version_12_entry(const uint8_t *bytes, size_t size);
 /* Checks the times that precede the command, which are the same in all versions up to 10. */
 bool version_10_stamp(const uint8_t *bytes, size_t size);
 bool version_11_stamp(const uint8_t *bytes, size_t size);
