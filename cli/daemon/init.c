@@ -14,6 +14,7 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "node/daemon/datadir.h"
+#include "node/daemon/disk_needs.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
@@ -67,6 +68,10 @@ static int dir_failed(const struct init *init, int error) {
 static int open_dir(struct init *init) {
     struct parts seen;
     char why[INIT_WHY_MAX];
+    if (!datadir_is_node(init->args->dir) && disk_needs_refuse_node(init->args->dir, why, sizeof(why))) {
+        cli_error("%s", why);
+        return ERR_REFUSED;
+    }
     int rc = datadir_open(&init->dir, init->args->dir, true);
     if (rc != 0) {
         return dir_failed(init, rc);

@@ -16,6 +16,7 @@
 #include "cli/term/command.h"
 #include "node/system/power.h"
 #include "node/daemon/datadir.h"
+#include "node/daemon/disk_needs.h"
 #include "node/daemon/descriptors.h"
 #include "cli/term/format.h"
 #include "cli/lib/system_dir.h"
@@ -313,6 +314,16 @@ static void host_warn_if_exposed(struct host *h) {
     }
 }
 
+/* An existing node calls this only to explain a failure, so a trial never stops a node that would work. */
+static int host_check_file_systems(const char *path) {
+    char why[DATADIR_ERROR_MAX];
+    if (disk_needs_refuse_node(path, why, sizeof(why))) {
+        cli_error("%s", why);
+        return ERR_REFUSED;
+    }
+    return 0;
+}
+
 static bool may_start_empty(const struct node_options *o) {
     return o->joining || o->enrol.peer_count > 0;
 }
@@ -327,6 +338,9 @@ static int host_open_dir(struct host *h, const char *path) {
     if (h->options.enrol.peer_count > 0 && access(path, F_OK) != 0) { /* An empty node would replace its member. */
         cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
         return ERR_NOT_FOUND;
+    }
+    if (aim == PARTS_JOIN && !datadir_is_node(path)) {
+        TRY(host_check_file_systems(path));
     }
 
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
@@ -354,6 +368,9 @@ static int host_open_identity(struct host *h) {
         rc = datadir_create_identity(&h->dir, h->key, seed, &h->identity);
     } else {
         rc = datadir_load_identity(&h->dir, h->key, &h->identity);
+    }
+    if (rc == ERR_REFUSED) {
+        TRY(host_check_file_systems(h->dir.path));
     }
     if (rc != 0) {
         cli_error("%s", h->dir.error);
@@ -487,6 +504,9 @@ static int host_open_disk(struct host *h) {
                                             .checks_in_background = true,
                                             .is_only_copy = groups_state_votes_alone};
     int rc = uv_disk_open(h->world.loop, &options, &h->disk);
+    if (rc == ERR_IO) {
+        TRY(host_check_file_systems(h->dir.path));
+    }
     if (rc == ERR_DAMAGED && failed == DISK_LOG) {
         cli_error("%s. No other node can replace this data, so it is left unchanged; %s", reason,
                   remedy_template(REMEDY_RETRY_OR_REPAIR));

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/daemon/disk_needs.h"
 #include "node/daemon/datadir.h"
 #include "cli/daemon/rescue_internal.h"
 #include "cli/term/command.h"
@@ -74,6 +75,10 @@ static int empty_store(const struct merge_run *r, enum disk_env env) {
 
 static int open_target(struct merge_run *r) {
     struct parts seen;
+    if (disk_needs_refuse_store(r->options->target, r->dir.error, sizeof(r->dir.error))) {
+        cli_error("%s", r->dir.error);
+        return ERR_REFUSED;
+    }
     int rc = datadir_open(&r->dir, r->options->target, true);
     if (rc != 0) {
         cli_error("%s", r->dir.error);

@@ -11,6 +11,7 @@
 
 #include "cli/term/options.h"
 #include "node/daemon/datadir.h"
+#include "node/daemon/disk_needs.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
 #include "node/daemon/machine_id.h"
@@ -529,6 +530,15 @@ static bool check_disk(struct setup *s) {
     return true;
 }
 
+static bool suits_node(const char *dir) {
+    char why[DATADIR_ERROR_MAX];
+    if (!datadir_is_node(dir) && disk_needs_refuse_node(dir, why, sizeof(why))) {
+        cli_error("%s", why);
+        return false;
+    }
+    return true;
+}
+
 /* Chooses the directory, and decides between keeping, joining and founding. */
 static bool plan(struct setup *s) {
     if (!setup_system_open(&s->system, s->instance)) {
@@ -539,6 +549,9 @@ static bool plan(struct setup *s) {
         return false;
     }
     if (!choose_dir(s)) {
+        return false;
+    }
+    if (!suits_node(s->dir)) {
         return false;
     }
     if (s->disk && !check_disk(s)) {
@@ -581,6 +594,20 @@ static bool set_up(struct setup *s) {
 
 /* ---- several disks ---------------------------------------------------------------------------------------------- */
 
+/* A disk that was set up with an SSD keeps it without --ssd. */
+static bool suits_disk(const struct setup *s, const struct setup_disk *disk) {
+    char why[DATADIR_ERROR_MAX];
+    const bool may_have_ssd = s->ssd || s->replaces || access(disk->chunks, F_OK) == 0;
+    if (!may_have_ssd) {
+        return suits_node(disk->data);
+    }
+    if (disk_needs_refuse_store(disk->chunks, why, sizeof(why))) {
+        cli_error("%s", why);
+        return false;
+    }
+    return true;
+}
+
 static bool examine_disks(struct setup *s) {
     if (s->ssd && (s->ssd[0] != '/' || access(s->ssd, F_OK) != 0)) {
         cli_error("--ssd %s: expected the absolute path of an existing directory", s->ssd);
@@ -588,6 +615,9 @@ static bool examine_disks(struct setup *s) {
     }
     for (size_t i = 0; i < s->disk_count; i++) {
         if (!setup_disk_examine(s->disks, i, s->mount_points[i])) {
+            return false;
+        }
+        if (!suits_disk(s, &s->disks[i])) {
             return false;
         }
     }

@@ -19,6 +19,21 @@
 
 #define PATH_AND_NAME (PATH_MAX + SETUP_NAME_SIZE)
 
+/* A directory that cannot be read may have some. */
+static bool has_files(const char *dir) {
+    DIR *list = opendir(dir);
+    if (!list) {
+        return errno != ENOENT;
+    }
+    const struct dirent *entry = readdir(list);
+    while (entry && entry->d_name[0] == '.') {
+        entry = readdir(list);
+    }
+    const bool found = entry != NULL;
+    (void)closedir(list);
+    return found;
+}
+
 /* ---- the mount point -------------------------------------------------------------------------------------------- */
 
 /* Returns NULL, or the cause and the remedy. */
@@ -43,15 +58,56 @@ static const char *read_mount_point(const char *given, struct setup_disk *out) {
     }
     (void)snprintf(out->data, sizeof(out->data), "%.*s/shoal", (int)strlen(path), out->chunks);
     memcpy(out->name, name, strlen(name) + 1);
-    out->device = st.st_dev;
+    out->storage = sys_storage_of(AT_FDCWD, path);
     return NULL;
+}
+
+/* Finds a disk of this command, or of an earlier one, that has the same space as disks[count], and writes its name. */
+static bool find_sharing_disk(const struct setup_disk *disks, size_t count, char out[SETUP_NAME_SIZE]) {
+    const struct setup_disk *disk = &disks[count];
+    for (size_t i = 0; i < count; i++) {
+        if (sys_storage_is_shared(&disks[i].storage, &disk->storage)) {
+            (void)snprintf(out, SETUP_NAME_SIZE, "%s", disks[i].name);
+            return true;
+        }
+    }
+
+    glob_t stores = {0};
+    bool is_found = false;
+    (void)glob(SYSTEM_NODE_DISKS "/*/chunks", 0, NULL, &stores);
+    for (size_t i = 0; !is_found && i < stores.gl_pathc; i++) {
+        const struct sys_storage other = sys_storage_of(AT_FDCWD, stores.gl_pathv[i]);
+        const char *name = stores.gl_pathv[i] + strlen(SYSTEM_NODE_DISKS "/");
+        (void)snprintf(out, SETUP_NAME_SIZE, "%.*s", (int)strcspn(name, "/"), name);
+        is_found = strcmp(out, disk->name) != 0 && sys_storage_is_shared(&other, &disk->storage);
+    }
+    globfree(&stores);
+    return is_found;
+}
+
+/* An earlier release may have put a node there. Its setup must stay repeatable, also on a new system disk. */
+static bool check_own_space(const struct setup_disk *disks, size_t count, const char *mount_point) {
+    char other[SETUP_NAME_SIZE];
+    if (!find_sharing_disk(disks, count, other)) {
+        return true;
+    }
+    if (has_files(disks[count].data) || has_files(disks[count].chunks)) {
+        cli_error("warning: --disk %s is on the same file system or pool as the disk %s, so their nodes fill up and "
+                  "fail together",
+                  mount_point, other);
+        return true;
+    }
+    cli_error("--disk %s: it is on the same file system or pool as the disk %s, so it adds neither space nor safety; "
+              "leave it out",
+              mount_point, other);
+    return false;
 }
 
 bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *mount_point) {
     struct setup_disk *disk = &disks[count];
     const char *problem = read_mount_point(mount_point, disk);
     for (size_t i = 0; !problem && i < count; i++) {
-        if (disks[i].device == disk->device) {
+        if (strcmp(disks[i].data, disk->data) == 0) {
             problem = "an earlier --disk is the same file system; give each disk once";
         } else if (strcmp(disks[i].name, disk->name) == 0) {
             problem = "an earlier --disk ends with the same name; rename one of the mount points";
@@ -61,25 +117,13 @@ bool setup_disk_examine(struct setup_disk *disks, size_t count, const char *moun
         cli_error("--disk %s: %s", mount_point, problem);
         return false;
     }
+    if (!check_own_space(disks, count, mount_point)) {
+        return false;
+    }
     return setup_system_check_dir(disk->chunks);
 }
 
 /* ---- the directories -------------------------------------------------------------------------------------------- */
-
-/* A directory that cannot be read may have some. */
-static bool has_files(const char *dir) {
-    DIR *list = opendir(dir);
-    if (!list) {
-        return errno != ENOENT;
-    }
-    const struct dirent *entry = readdir(list);
-    while (entry && entry->d_name[0] == '.') {
-        entry = readdir(list);
-    }
-    const bool found = entry != NULL;
-    (void)closedir(list);
-    return found;
-}
 
 static bool is_apart(const struct setup_disk *disk, const char *dir) {
     return strcmp(dir, disk->data) != 0;

@@ -263,7 +263,8 @@ static bool take_over(const struct setup_system *s, const char *dir, DIR *list) 
         return false;
     }
     if (!give_to_user(fd, dir, &s->user)) {
-        cli_error("cannot give %s to user " SYSTEM_NODE_USER ": %s", dir, strerror(errno));
+        cli_error("cannot give %s to user " SYSTEM_NODE_USER ": %s; use a file system that has owners, such as ext4",
+                  dir, strerror(errno));
         return false;
     }
     return true;
@@ -273,6 +274,7 @@ bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
     if (!make_parents(dir)) {
         return false;
     }
+    const bool is_new = access(dir, F_OK) != 0;
     DIR *list = NULL;
     if (sys_make_directory(AT_FDCWD, dir, S_IRWXU)) {
         list = opendir(dir);
@@ -284,6 +286,9 @@ bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
 
     bool ok = take_over(s, dir, list);
     (void)closedir(list);
+    if (!ok && is_new) {
+        (void)rmdir(dir);
+    }
     if (!ok) {
         return false;
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/daemon/dir_lock.h"
 #include "node/daemon/format_check.h"
 #include "node/daemon/datadir.h"
 #include "node/daemon/held_socket.h"
@@ -183,6 +184,11 @@ void advice_not_running(const char *dir, char *out, size_t size) {
     char running[RUNNING_TEXT_MAX];
     if (running_holds_lock(dir)) {
         snprintf(out, size, "the node in %s is not serving yet: wait for its 'ready:' line, or read its log", dir);
+        return;
+    }
+    if (dir_lock_test(dir) == DIR_LOCK_HIDDEN) {
+        snprintf(out, size,
+                 "no node is running in %s, or it is not serving yet: run this command as its user to see which", dir);
         return;
     }
     if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {

@@ -4,15 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
+#include <sys/un.h>
 
 #include "crypto/check.h"
-#include "node/daemon/datadir.h"
+#include "node/daemon/dir_lock.h"
+#include "node/system/system.h"
 
 #define UNIX_LIST "/proc/net/unix"
-#define LOCK_LIST "/proc/locks"
-#define FILE_ID_SIZE 64
 #define LINE_SIZE 512
 #define SOCKET_END "/" NODE_SOCKET_NAME
 #define ACCEPTING 0x10000ul /* __SO_ACCEPTCON */
@@ -95,24 +95,19 @@ void running_describe(const struct running *r, char *out, size_t size) {
     }
 }
 
-bool running_holds_lock(const char *dir) {
-    char path[PATH_MAX], file_id[FILE_ID_SIZE], line[LINE_SIZE];
-    struct stat st;
-    (void)snprintf(path, sizeof(path), "%s/" DATADIR_LOCK_NAME, dir);
-    if (stat(path, &st) != 0) {
-        return false;
-    }
-    FILE *list = fopen(LOCK_LIST, "re");
-    if (!list) {
-        return false;
-    }
+static bool accepts_clients(const char *dir) {
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s" SOCKET_END, dir);
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const bool accepts = fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
+    sys_close(fd);
+    return accepts;
+}
 
-    (void)snprintf(file_id, sizeof(file_id), " %02x:%02x:%ju ", major(st.st_dev), minor(st.st_dev),
-                   (uintmax_t)st.st_ino);
-    bool is_listed = false;
-    while (!is_listed && fgets(line, sizeof(line), list)) {
-        is_listed = strstr(line, file_id) != NULL;
+bool running_holds_lock(const char *dir) {
+    const enum dir_lock_state state = dir_lock_test(dir);
+    if (state == DIR_LOCK_HIDDEN) {
+        return accepts_clients(dir);
     }
-    fclose(list);
-    return is_listed;
+    return state == DIR_LOCK_HELD;
 }

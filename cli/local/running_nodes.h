@@ -23,8 +23,8 @@ void running_find(struct running *out);
 void running_read(const char *list_path, struct running *out);
 /* Writes "a node is running in A", "nodes are running in A, B, C and 4 more", or "" if there is none. */
 void running_describe(const struct running *r, char *out, size_t size);
-/* Whether a process holds the lock of this data directory, as a node does before it has a socket. It reads /proc/locks,
- * because trying the lock could make a starting node fail. */
+/* Whether a node holds the lock of this data directory, as it does before it has a socket. A member of the node's group
+ * sees only a node that has its socket. */
 bool running_holds_lock(const char *dir);
 
 #endif

@@ -183,7 +183,7 @@ static bool explain_disabled(const struct system_service *service, char *out, si
     struct running others = {0};
     char running[RUNNING_TEXT_SIZE];
     struct stat st;
-    if (strcmp(service->unit, "shoal") != 0 || lstat(DEFAULT_UNIT_LINK, &st) == 0 || running_holds_lock(service->dir)) {
+    if (strcmp(service->unit, "shoal") != 0 || lstat(DEFAULT_UNIT_LINK, &st) == 0) {
         return false;
     }
     system_services_running(add_running, &others);
@@ -210,7 +210,7 @@ bool system_node_explain(const char *dir, int error, char *out, size_t size) {
                        dir);
         return true;
     }
-    if (!is_service) {
+    if (!is_service || running_holds_lock(dir)) {
         return false;
     }
     if (explain_disabled(&service, out, size)) {

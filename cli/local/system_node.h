@@ -29,7 +29,8 @@ bool system_services_explain_held(const char *except_dir, char *out, size_t size
 void system_service_explain_empty(const struct system_service *service, char *out, size_t size);
 /* Whether `dir` holds a node or any part of one, in any state. */
 bool system_node_dir_used(const char *dir);
-/* If `dir` belongs to a service, explains why connecting to it failed with `error` (an errno) and returns true. */
+/* If `dir` belongs to a service that is stopped or forbidden, explains why connecting to it failed with `error` (an
+ * errno) and returns true. */
 bool system_node_explain(const char *dir, int error, char *out, size_t size);
 
 #endif

@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/base/remedy.h"
+#include "node/daemon/dir_lock.h"
 #include "node/daemon/format_check.h"
 #include "node/daemon/held_socket.h"
 #include "node/system/system.h"
@@ -353,7 +353,10 @@ static int datadir_lock(struct datadir *d) {
     if (d->lock_fd < 0) {
         return datadir_fail_io(d, LOCK_NAME);
     }
-    if (flock(d->lock_fd, LOCK_EX | LOCK_NB) != 0) {
+    if (!dir_lock_take(d->lock_fd)) {
+        if (errno != EWOULDBLOCK) {
+            return datadir_fail_io(d, LOCK_NAME);
+        }
         ssize_t got = pread(d->lock_fd, text, sizeof(text) - 1, 0);
         if (got > 0) {
             text[strspn(text, "0123456789")] = '\0';

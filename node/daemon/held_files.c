@@ -4,16 +4,17 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "node/daemon/dir_lock.h"
 #include "node/runtime/parts.h"
 #include "node/store/store.h"
 #include "node/system/system.h"
+#include "node/system/storage.h"
 
 #define PART_NAME "copy.part"
 #define STAT_BLOCK 512
@@ -25,13 +26,10 @@ void held_files_init(struct held_files *h, const struct datadir *dir, const stru
     h->identity = identity;
     h->lock_fd = -1;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        struct stat st;
         if (readlinkat(dir->fd, parts_env_name(env), h->links[env], sizeof(h->links[env]) - 1) < 0) {
             h->links[env][0] = '\0';
         }
-        if (fstatat(dir->fd, parts_env_name(env), &st, 0) == 0) {
-            h->devices[env] = st.st_dev;
-        }
+        h->file_systems[env] = sys_storage_of(dir->fd, parts_env_name(env)).file_system;
     }
 }
 
@@ -116,8 +114,7 @@ static int make_store(struct held_files *h, const struct held_target *t, enum di
 
 /* Files in a bare mount point would fill the wrong disk, and the next mount would hide them. */
 static bool is_mounted(struct held_files *h, int store, enum disk_env env) {
-    struct stat st;
-    if (fstat(store, &st) == 0 && st.st_dev == h->devices[env]) {
+    if (sys_storage_of(store, ".").file_system == h->file_systems[env]) {
         return true;
     }
     (void)snprintf(h->error, sizeof(h->error), "%s/ is now on another file system; check that its disk is mounted",
@@ -199,7 +196,7 @@ static bool lock_target(struct held_files *h, int dir) {
     }
     sys_close(h->lock_fd);
     h->lock_fd = openat(dir, DATADIR_LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (h->lock_fd >= 0 && flock(h->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+    if (h->lock_fd >= 0 && dir_lock_take(h->lock_fd)) {
         return true;
     }
     (void)snprintf(h->error, sizeof(h->error), "cannot lock the directory: %s",

@@ -23,7 +23,7 @@ struct held_files {
     const struct datadir *dir;
     const struct identity *identity;
     char links[DISK_ENVS][PATH_MAX]; /* the target of each store that is a symbolic link, or "" */
-    dev_t devices[DISK_ENVS];
+    uint64_t file_systems[DISK_ENVS];
     bool lacks_rows[DISK_ENVS]; /* the caller sets it if the store has the marker STORE_LOST_NAME */
     struct held_file {
         enum disk_env env;

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -35,12 +34,10 @@ static const struct {
 
 struct file_system_space file_system_space(const char *dir) {
     struct statvfs fs;
-    struct stat st;
-    if (statvfs(dir, &fs) != 0 || stat(dir, &st) != 0) {
+    if (statvfs(dir, &fs) != 0) {
         return (struct file_system_space){0};
     }
-    return (struct file_system_space){.device = st.st_dev,
-                                      .total_bytes = (uint64_t)fs.f_blocks * fs.f_frsize,
+    return (struct file_system_space){.total_bytes = (uint64_t)fs.f_blocks * fs.f_frsize,
                                       .free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize};
 }
 

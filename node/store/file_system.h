@@ -6,7 +6,6 @@
 #include <stdint.h>
 
 struct file_system_space {
-    uint64_t device;
     uint64_t total_bytes;
     uint64_t free_bytes; /* for an unprivileged user */
 };

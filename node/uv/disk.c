@@ -9,6 +9,7 @@
 
 #include "crypto/minmax.h"
 #include "node/store/repair/originals.h"
+#include "node/system/storage.h"
 #include "node/uv/address_space_internal.h"
 #include "node/uv/disk_internal.h"
 #include "node/uv/fingerprint_internal.h"
@@ -416,7 +417,11 @@ static int locate_stores(struct disk *d) {
         if (stat(w->dir, &st) != 0) {
             existing = d->dir;
         }
-        w->device = file_system_space(existing).device;
+        const struct sys_storage storage = sys_storage_of(AT_FDCWD, existing);
+        w->device = storage.file_system;
+        if (env == DISK_CHUNKS) {
+            d->file_system = file_system_fingerprint(storage.pools[0]);
+        }
         w->file_limit = INT64_MAX;
         if (!d->read_only[env]) {
             w->file_limit = file_system_file_limit(existing); /* The probe writes. */
@@ -605,7 +610,6 @@ void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) 
 /* After an error, the caller runs shut_down(). */
 static int start_up(struct disk *d, const struct uv_disk_options *options, uint64_t total_bytes) {
     int rc = locate_stores(d);
-    d->file_system = file_system_fingerprint(d->writers[DISK_CHUNKS].device);
     d->kernel = kernel_fingerprint();
     if (rc != 0) {
         return rc;

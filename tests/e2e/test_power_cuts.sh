@@ -326,11 +326,11 @@ forget_guest() {
     mkdir "$work/9"
 }
 
-# The founding dies at one of its 72 changes and syncs, and is repeated; what is there then is started, dies at one of
+# The founding dies at one of its 75 changes and syncs, and is repeated; what is there then is started, dies at one of
 # the 32 up to where it serves, or soon after, and is started again.
 cut_founding() {
     forget_guest
-    draw 72
+    draw 75
     local change=$((drawn + 1))
     record 9 "$change"
     "$SHOAL" init -d "$work/9" --arcs 16 >"$work/stdout" 2>"$work/stderr"

@@ -5,6 +5,8 @@
 . "$(dirname "$0")/isolated.sh"
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/mounts_lib.sh
+. "$(dirname "$0")/mounts_lib.sh"
 
 # --- the machine ------------------------------------------------------------------------------------------------------
 
@@ -62,6 +64,7 @@ at_end() {
     for file in /run/units/*.pid; do
         systemctl stop "$(basename "$file" .pid)"
     done
+    unmount_all
     [ "$status" -eq 0 ] || tail -n 20 /run/units/*.log
 }
 
@@ -94,6 +97,28 @@ refused 1 'existing directory' "a missing SSD" shoal setup --disk /mnt/d1 --ssd 
 refused 2 'need --disk' "an SSD alone" shoal setup --ssd /mnt/ssd
 refused 2 'omit --instance' "a disk and an instance" shoal setup --disk /mnt/d1 --instance x
 [ ! -e /etc/shoal ] || fail "a refused setup has written a configuration"
+
+mkdir /mnt/bound /mnt/layered /mnt/other/d1/up /mnt/other/d1/work
+mount --bind /mnt/other/d1/up /mnt/bound
+refused 1 'same file system or pool as the disk d1' "a bind mount" shoal setup --disk /mnt/other/d1 --disk /mnt/bound
+if mount -t overlay -o lowerdir=/mnt/bare,upperdir=/mnt/other/d1/up,workdir=/mnt/other/d1/work none /mnt/layered; then
+    refused 1 'same file system or pool' "an overlay" shoal setup --disk /mnt/other/d1 --disk /mnt/layered
+    umount /mnt/layered
+fi
+if mount_btrfs /mnt/pool s1 s2; then
+    refused 1 'same file system or pool' "two subvolumes" shoal setup --disk /mnt/pool/s1 --disk /mnt/pool/s2
+fi
+if mount_mergerfs /mnt/union /mnt/d2:/mnt/d3 partial; then
+    refused 1 'same file system or pool' "a branch of mergerfs" shoal setup --disk /mnt/union --disk /mnt/d3
+fi
+if mount_exfat /mnt/stick; then
+    refused 1 'lacks file permissions' "a second disk with exFAT" shoal setup --disk /mnt/d1 --disk /mnt/stick
+    refused 1 'lacks file permissions' "an SSD with exFAT" shoal setup --disk /mnt/d1 --ssd /mnt/stick
+    refused 1 'lacks file permissions' "a directory on exFAT" shoal setup -d /mnt/stick/node
+    wait_for 10 "nothing stays on exFAT" is_empty /mnt/stick
+fi
+unmount_all
+is_empty /etc/shoal || fail "a refused file system has got a configuration"
 [ -z "$(ls -A /mnt/d1)" ] || fail "a refused setup has written to a disk"
 
 # --- three disks and an SSD -------------------------------------------------------------------------------------------
@@ -125,6 +150,16 @@ for line in 'RequiresMountsFor="/mnt/d2/shoal-chunks"' 'ReadWritePaths="-/mnt/d2
     'ReadWritePaths="-/mnt/ssd/shoal-d2"'; do
     grep -qxF "$line" /etc/systemd/system/shoal@d2.service.d/setup.conf || fail "the unit lacks $line"
 done
+
+mkdir /mnt/d2/part
+mount --bind /mnt/d2/part /mnt/bound
+refused 1 'same file system or pool as the disk d2' "a part of an earlier disk" shoal setup --disk /mnt/bound
+mkdir /mnt/bound/chunks
+ln -s /mnt/bound /etc/shoal/disks/older
+expect 0 "an existing node may share its disk" shoal setup --disk /mnt/d2
+said_once 'warning: .* as the disk older' "its setup" "$work/stderr"
+rm /etc/shoal/disks/older
+umount /mnt/bound
 
 # --- deleted files under two nodes ------------------------------------------------------------------------------------
 

@@ -126,7 +126,7 @@ TEST(nothing_is_written_to_another_file_system) {
     struct stopped *s = stopped_new();
     (void)state;
     scratch_remove("node");
-    s->files.held.devices[DISK_CHUNKS]++;
+    s->files.held.file_systems[DISK_CHUNKS]++;
     expect_obstacle(s, "chunks/ is now on another file system");
     stopped_free(s);
 }

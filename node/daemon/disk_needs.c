@@ -1,0 +1,162 @@
+/* The features of a file system that a node needs, each with its trial. */
+#include "node/daemon/disk_needs.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "crypto/count_of.h"
+#include "node/runtime/parts.h"
+#include "node/system/system.h"
+
+/* A leftover is hidden, so its directory still counts as empty. The socket's name is as long as that of a node. */
+#define TRIAL_NAME ".tXXXXXX"
+#define SOCKET_SUFFIX ".s"
+#define TRIAL_PATH_SIZE (PATH_MAX + NAME_MAX)
+#define LIST_SIZE 256
+
+enum { FOR_TOP = 1, FOR_STORE = 2 };
+
+struct trial_file {
+    char path[TRIAL_PATH_SIZE];
+    int fd;
+};
+
+/* ---- the trials, which return 0 or an errno ---- */
+
+static int try_modes(const struct trial_file *file) {
+    struct stat st;
+    if (fchmod(file->fd, S_IRUSR | S_IWUSR) != 0 || fstat(file->fd, &st) != 0) {
+        return errno;
+    }
+    return st.st_mode & (S_IRWXG | S_IRWXO) ? EOPNOTSUPP : 0;
+}
+
+static int try_socket(const struct trial_file *file) {
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const int size = snprintf(address.sun_path, sizeof(address.sun_path), "%s" SOCKET_SUFFIX, file->path);
+    if ((size_t)size >= sizeof(address.sun_path)) {
+        return ENAMETOOLONG;
+    }
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return 0; /* This is no fault of the file system. */
+    }
+    const int rc = bind(fd, (const struct sockaddr *)&address, sizeof(address));
+    const int error = rc == 0 ? 0 : errno;
+    sys_close(fd);
+    const bool was_created = unlink(address.sun_path) == 0;
+    return was_created && error == EIO ? EOPNOTSUPP : error; /* exFAT through FUSE creates a regular file instead. */
+}
+
+static int try_locks(const struct trial_file *file) {
+    if (flock(file->fd, LOCK_SH | LOCK_NB) != 0) {
+        return errno;
+    }
+    if (fcntl(file->fd, F_SETLK, &(struct flock){.l_type = F_RDLCK}) != 0) {
+        return errno;
+    }
+    return 0;
+}
+
+static int try_map(const struct trial_file *file) {
+    void *map = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, file->fd, 0);
+    if (map == MAP_FAILED) {
+        return errno;
+    }
+    (void)munmap(map, 1);
+    return 0;
+}
+
+static int try_directory_sync(const struct trial_file *file) {
+    if (!sys_sync_parent(AT_FDCWD, file->path)) {
+        return errno;
+    }
+    return 0;
+}
+
+static const struct {
+    unsigned places;
+    int (*attempt)(const struct trial_file *file);
+    const char *name, *remedy;
+} needs[] = {
+    {FOR_TOP, try_modes, "file permissions", NULL},
+    {FOR_TOP, try_socket, "Unix sockets", NULL},
+    {FOR_TOP | FOR_STORE, try_locks, "file locks", NULL},
+    {FOR_TOP | FOR_STORE, try_directory_sync, "fsync of directories", NULL},
+    {FOR_STORE, try_map, "shared memory maps (mmap)", "; for mergerfs, mount it with cache.files=partial"},
+};
+
+/* ---- directories ---- */
+
+static bool means_unsupported(int error) {
+    return error == EOPNOTSUPP || error == ENOSYS || error == ENODEV || error == ENOLCK || error == EINVAL ||
+           error == EPERM;
+}
+
+static bool create_trial_file(const char *dir, struct trial_file *out) {
+    char copy[PATH_MAX];
+    struct stat st;
+    if (dir[0] == '\0' || (size_t)snprintf(copy, sizeof(copy), "%s", dir) >= sizeof(copy)) {
+        return false;
+    }
+    char *existing = copy;
+    while (strcmp(existing, ".") != 0 && lstat(existing, &st) != 0 && errno == ENOENT) {
+        existing = dirname(existing);
+    }
+    (void)snprintf(out->path, sizeof(out->path), "%s/" TRIAL_NAME, existing);
+    out->fd = mkostemp(out->path, O_CLOEXEC);
+    return out->fd >= 0;
+}
+
+static bool refuse(const char *dir, unsigned places, char *out, size_t size) {
+    struct trial_file file;
+    char missing[LIST_SIZE] = "";
+    const char *remedy = "";
+    if (!create_trial_file(dir, &file)) {
+        return false;
+    }
+    for (size_t i = 0; i < COUNT_OF(needs); i++) {
+        if ((needs[i].places & places) && means_unsupported(needs[i].attempt(&file))) {
+            const size_t used = strlen(missing);
+            (void)snprintf(missing + used, sizeof(missing) - used, "%s%s", used > 0 ? " and " : "", needs[i].name);
+            remedy = needs[i].remedy ? needs[i].remedy : remedy;
+        }
+    }
+    sys_close(file.fd);
+    (void)unlink(file.path);
+
+    if (missing[0] == '\0') {
+        return false;
+    }
+    (void)snprintf(out, size, "%s: its file system lacks %s, which a node needs: use ext4, XFS, btrfs or ZFS%s", dir,
+                   missing, remedy);
+    return true;
+}
+
+bool disk_needs_refuse_store(const char *dir, char *out, size_t size) {
+    return refuse(dir, FOR_STORE, out, size);
+}
+
+bool disk_needs_refuse_node(const char *dir, char *out, size_t size) {
+    unsigned places = FOR_TOP;
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        char store[TRIAL_PATH_SIZE];
+        (void)snprintf(store, sizeof(store), "%s/%s", dir, parts_env_name(env));
+        if (access(store, F_OK) != 0) {
+            places |= FOR_STORE;
+        } else if (disk_needs_refuse_store(store, out, size)) {
+            return true;
+        }
+    }
+    return refuse(dir, places, out, size);
+}
