@@ -203,15 +203,18 @@ static void restart(struct directory_follower *f) {
 static void file_changed(struct directory_follower *f, const char *path, uint32_t mask) {
     struct pacing *pacing = &f->mirror->pacing;
     struct stat st = {0};
-    if (mask & (IN_MODIFY | IN_CREATE | IN_MOVED_TO)) {
+    if (mask & (IN_MODIFY | IN_CREATE | IN_MOVED_TO | IN_CLOSE_WRITE)) {
         st = status_of(f, path);
     }
+    const struct file_sample sample = {(uint64_t)st.st_size, (int64_t)metadata_time_of(&st.st_mtim)};
     const bool is_begun = (mask & IN_CREATE) && S_ISREG(st.st_mode) && st.st_size == 0 && st.st_nlink == 1;
     const bool is_written = is_begun || (mask & IN_MODIFY);
 
     dirty_add(mirror_lock(f->mirror), is_written ? MARK_WRITING : MARK_ENTRY, path);
+    if (mask & (IN_CLOSE_WRITE | IN_MOVED_TO)) {
+        closed_files_add(&f->mirror->closed, st.st_ino, sample, sys_boot_ms());
+    }
     if (is_written && S_ISREG(st.st_mode)) {
-        const struct file_sample sample = {(uint64_t)st.st_size, (int64_t)metadata_time_of(&st.st_mtim)};
         pacing_written(pacing, path, sample, sys_boot_ms());
     } else if (mask & IN_CLOSE_WRITE) {
         pacing_closed(pacing, path);

@@ -27,6 +27,12 @@ struct mirror_source_id {
     uint64_t cursor_due_ms;
 };
 
+/* Two periods of PACING_IDLE_MS. An older close needs no proof. */
+struct closed_files {
+    struct file_set recent, earlier;
+    uint64_t began_ms;
+};
+
 struct mirror {
     struct tree_options *options;
     const struct tree *source, *target;
@@ -45,6 +51,7 @@ struct mirror {
     pthread_mutex_t mutex; /* guards the rest */
     struct dirty_paths dirty;
     struct pacing pacing;
+    struct closed_files closed;
     uint64_t copied, bytes, removed, whole_passes, failed_passes;
 };
 
@@ -58,6 +65,11 @@ void mirror_confirm(struct mirror *mirror, uint64_t time_ms);
  * they could not begin. */
 int follow_directory(struct mirror *mirror);
 int follow_folder(struct mirror *mirror);
+
+/* closed_files.c */
+void closed_files_add(struct closed_files *closed, uint64_t inode, struct file_sample sample, uint64_t now_ms);
+bool closed_files_has(struct closed_files *closed, uint64_t inode, struct file_sample sample);
+void closed_files_release(struct closed_files *closed);
 
 /* hooks.c */
 struct tree_hooks mirror_hooks(struct mirror *mirror);

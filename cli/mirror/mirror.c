@@ -287,6 +287,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     tree->hooks = (struct tree_hooks){0};
     compared_close(&mirror.compared);
     hold_close(&mirror.hold);
+    closed_files_release(&mirror.closed);
     pacing_release(&mirror.pacing);
     dirty_release(&mirror.dirty);
     mirror_disks_release(&mirror);

@@ -170,10 +170,16 @@ static enum pacing_verdict wait_for_close(struct paced_file *file, uint64_t sinc
     return begins ? PACING_BEGIN_WAIT_FOR_CLOSE : verdict;
 }
 
+static bool may_be_open(const struct paced_file *file, const struct paced_change *change) {
+    if (change->writer != WRITER_UNKNOWN) {
+        return change->writer == WRITER_PRESENT;
+    }
+    return (file && file->is_open) || !change->seems_complete;
+}
+
 enum pacing_verdict pacing_judge(struct pacing *p, const struct paced_change *change, uint64_t now_ms) {
     struct paced_file *file = find(p, change->path);
-    const bool is_open = change->writer == WRITER_UNKNOWN ? file && file->is_open : change->writer == WRITER_PRESENT;
-    if (is_open && pacing_has_shrunk(p, change)) {
+    if (may_be_open(file, change) && pacing_has_shrunk(p, change)) {
         if (!file) {
             file = add(p, change->path);
         }

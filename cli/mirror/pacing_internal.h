@@ -1,7 +1,8 @@
 /* Decides when a changed local file may replace its copy. Pure; times in milliseconds are monotonic.
  *
  * A file that keeps changing is copied at growing intervals. An open file that has shrunk is probably being written
- * anew, so its complete copy stays until it is closed (I23). */
+ * anew, so its complete copy stays until it is closed (I23). A file whose writers are unknown counts as open until
+ * there is a sign of its end. */
 #ifndef SHOAL_MIRROR_PACING_H
 #define SHOAL_MIRROR_PACING_H
 
@@ -10,6 +11,8 @@
 
 #define PACING_DELAY_MAX_MS 600000
 #define PACING_CLOSE_WAIT_HOURS 6 /* A truncated log may never be closed. */
+#define PACING_IDLE_MINUTES 10
+#define PACING_IDLE_MS ((uint64_t)PACING_IDLE_MINUTES * 60000)
 
 struct pacing { /* It starts as all zeros. */
     struct paced_file *files;
@@ -37,6 +40,7 @@ struct paced_change {
     struct file_sample copy;
     enum file_writer writer; /* matters only if pacing_has_shrunk */
     uint64_t since_ms;       /* the change is no older */
+    bool seems_complete;     /* with WRITER_UNKNOWN: its close was seen, or it is unchanged for PACING_IDLE_MS */
 };
 enum pacing_verdict { PACING_COPY, PACING_WAIT, PACING_BEGIN_WAIT_FOR_CLOSE };
 

@@ -170,8 +170,7 @@ static int open_regular(struct tree_file *file) {
         return fail_to_open(file, errno);
     }
     warn_of_database(file);
-    const bool was_rewritten = upload->opened.st_ino != entry->inode || (uint64_t)upload->opened.st_size < entry->size;
-    if (options->hooks.repeats && was_rewritten && live_find_writer(file->side->root, entry->path) == WRITER_PRESENT) {
+    if (options->hooks.repeats && live_is_rewritten(file->side->root, entry, &upload->opened)) {
         return fail_file(file, "it is being written anew, so it is not stored yet");
     }
     uint32_t mode = upload->opened.st_mode;

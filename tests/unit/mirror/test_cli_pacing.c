@@ -10,6 +10,7 @@ struct paced_model {
     struct pacing pacing;
     struct file_sample file, copy;
     enum file_writer writer;
+    bool seems_complete;
     uint64_t now_ms;
     unsigned copies;
 };
@@ -21,7 +22,7 @@ static void resize(struct paced_model *m, uint64_t size) {
 }
 
 static bool is_copied(struct paced_model *m) {
-    const struct paced_change change = {"f", m->file.size, m->copy, m->writer, m->now_ms};
+    const struct paced_change change = {"f", m->file.size, m->copy, m->writer, m->now_ms, m->seems_complete};
     if (pacing_judge(&m->pacing, &change, m->now_ms) != PACING_COPY) {
         return false;
     }
@@ -61,6 +62,7 @@ TEST(a_dump_waits_for_its_close_although_it_outgrows_its_copy) {
         assert_int_equal(pacing_lag_ms(&m.pacing, m.now_ms), i * SECOND_MS);
     }
     pacing_closed(&m.pacing, "f");
+    m.seems_complete = true;
     assert_true(is_copied(&m));
     assert_int_equal(pacing_lag_ms(&m.pacing, m.now_ms), 0);
     pacing_release(&m.pacing);
@@ -80,6 +82,21 @@ TEST(a_file_that_is_never_closed_is_marked_and_copied_in_the_end) {
     pacing_mark_due(&m.pacing, &dirty, 2 * m.now_ms);
     assert_null(m.pacing.files);
     dirty_release(&dirty);
+}
+
+TEST(a_shrunk_file_with_unknown_writers_waits_until_it_seems_complete) {
+    struct paced_model m = {.file.size = 8, .copy.size = LARGE};
+    assert_false(is_copied(&m));
+    m.seems_complete = true;
+    assert_true(is_copied(&m));
+    pacing_release(&m.pacing);
+}
+
+TEST(an_observed_writer_outweighs_an_idle_file) {
+    struct paced_model m = {.copy.size = LARGE, .seems_complete = true};
+    resize(&m, 8);
+    assert_false(is_copied(&m));
+    pacing_release(&m.pacing);
 }
 
 TEST(a_rotated_log_does_not_wait) {

@@ -1,0 +1,34 @@
+/* Remembers the files whose close the follower has seen. Without a lease, nothing else proves that a file is complete.
+ */
+#include "cli/mirror/internal.h"
+#include "node/base/codec.h"
+
+#define CLOSED_MAX ((size_t)1 << 20) /* in one period; further files wait until they are idle */
+
+/* A later write changes the key, even if it causes no event. A rename does not. */
+static uint64_t key_of(uint64_t inode, struct file_sample sample) {
+    const uint64_t numbers[] = {inode, sample.size, (uint64_t)sample.mtime_ns};
+    struct digest digest;
+    digest_of(numbers, sizeof(numbers), &digest);
+    return get_u64(digest.bytes);
+}
+
+void closed_files_add(struct closed_files *closed, uint64_t inode, struct file_sample sample, uint64_t now_ms) {
+    if (now_ms - closed->began_ms >= PACING_IDLE_MS) {
+        file_set_clear(&closed->earlier);
+        *closed = (struct closed_files){.earlier = closed->recent, .began_ms = now_ms};
+    }
+    if (closed->recent.count < CLOSED_MAX) {
+        file_set_add(&closed->recent, key_of(inode, sample));
+    }
+}
+
+bool closed_files_has(struct closed_files *closed, uint64_t inode, struct file_sample sample) {
+    const uint64_t key = key_of(inode, sample);
+    return file_set_has(&closed->recent, key) || file_set_has(&closed->earlier, key);
+}
+
+void closed_files_release(struct closed_files *closed) {
+    file_set_clear(&closed->recent);
+    file_set_clear(&closed->earlier);
+}
