@@ -267,16 +267,7 @@ static int hash_bytes(void *hasher, const uint8_t *bytes, size_t size) {
     return CLI_DONE;
 }
 
-/* The saved digest covers neither holes nor the plain text of an object with server-side encryption. The digest of such
- * a file costs a second reading, which is needed only if the directory has a file of its size. */
 static void complete_digest(struct tree_side *side, struct tree_entry *entry) {
-    char path[PATH_MAX + SHOAL_NAME_MAX];
-    struct stat st;
-    (void)snprintf(path, sizeof(path), "%s/%s", side->transfer->to, entry->path);
-    if (lstat(path, &st) != 0 || (uint64_t)st.st_size != entry->size) {
-        return;
-    }
-
     struct saved_file saved;
     struct tree_file file = {.side = side, .entry = entry, .size = entry->size, .ctx = &saved};
     struct shoal_digest digest;
@@ -287,21 +278,30 @@ static void complete_digest(struct tree_side *side, struct tree_entry *entry) {
     memcpy(entry->digest.bytes, digest.bytes, DIGEST_SIZE);
 }
 
+/* The saved digest covers neither holes nor the plain text of an object with server-side encryption. The digest of such
+ * a file costs a second reading, which is needed only if the directory has a file of its size. */
+static void complete_digests(void *ctx, struct transfer *t) {
+    (void)ctx;
+    for (size_t i = 0; i < t->source.count; i++) {
+        struct tree_entry *entry = t->source.all[i];
+        if (entry->is_directory || entry->has_digest) {
+            continue;
+        }
+        const struct tree_entry *local = entries_find(&t->destination, entry->path, false);
+        if (local && local->size == entry->size) {
+            complete_digest(&t->source_side, entry);
+        }
+    }
+}
+
 static int list_files(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
     const struct partial_params *params = side->tree->ctx;
     struct extraction extraction = {.side = side, .entries = out};
     CHECK(scope_is_whole(scope));
     catalog_each_version(params->catalog, add_entry, &extraction);
     entries_finish(out);
-    if (side->transfer->options->plan.direction != PLAN_RESTORE) {
-        return CLI_DONE;
-    }
-
-    remote_index_make_restorable(out);
-    for (size_t i = 0; i < out->count; i++) {
-        if (!out->all[i]->is_directory && !out->all[i]->has_digest) {
-            complete_digest(side, out->all[i]);
-        }
+    if (side->transfer->options->plan.direction == PLAN_RESTORE) {
+        remote_index_make_restorable(out);
     }
     return CLI_DONE;
 }
@@ -313,6 +313,7 @@ static int extract(const struct partial_params *params, struct tree target) {
     tree_options_init(&options, params->args, target.swarm ? PLAN_COPY : PLAN_RESTORE);
     options.plan.skip_unchanged = options.plan.checksum = true;
     options.plan.keep_existing = !params->overwrite;
+    options.hooks.listed = complete_digests;
     options.dry_run = params->dry_run;
     options.json = params->json;
 

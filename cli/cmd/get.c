@@ -41,6 +41,7 @@ struct get {
     struct tree_options options;
     char stored[NAMES_TEXT_SIZE]; /* the name or folder in its stored form */
     char into[NAMES_TEXT_SIZE];   /* its last part, as a local name */
+    char substitute[NAME_MAX + 1];
     struct shoal_get_options request;
     struct shoal *shoal;
     struct shoal_op *op;
@@ -300,6 +301,7 @@ static const char *get_local_path(struct get *g, const struct shoal_attributes *
         name_unescape(g->into);
         g->base = g->into;
     }
+    g->base = output_choose_name(is_default ? "." : g->path, g->base, g->substitute);
     return is_default ? g->base : g->path;
 }
 

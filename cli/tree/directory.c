@@ -8,6 +8,7 @@
 #include "cli/tree/directory_internal.h"
 #include "cli/tree/live_files.h"
 #include "cli/tree/metadata_io.h"
+#include "cli/tree/remote_index.h"
 #include "cli/tree/scan.h"
 #include "cli/tree/sse.h"
 #include "crypto/check.h"
@@ -42,10 +43,14 @@ static int refuse_data_directory(const struct tree_side *side, int directory) {
     return fail_root(side, "inside the data directory of a Shoal node: restore elsewhere");
 }
 
-static int check_parent(const struct tree_side *side) {
+int directory_open_parent(const struct tree_side *side, int flags) {
     char copy[PATH_MAX];
     (void)snprintf(copy, sizeof(copy), "%s", side->tree->root);
-    const int parent = open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    return open(dirname(copy), flags | O_DIRECTORY | O_CLOEXEC);
+}
+
+static int check_parent(const struct tree_side *side) {
+    const int parent = directory_open_parent(side, O_PATH);
     if (parent < 0 && side->transfer->options->dry_run) {
         return CLI_DONE;
     }
@@ -87,6 +92,10 @@ static int open_root(struct tree_side *side) {
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
+static struct tree_entries *other_listing(const struct tree_side *side) {
+    return is_source(side) ? &side->transfer->destination : &side->transfer->source;
+}
+
 static struct scan_params scan_params_of(const struct tree_side *side) {
     const struct transfer *t = side->transfer;
     struct tree_options *options = t->options;
@@ -96,6 +105,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
                                .prefix = other->kind == &tree_folder_kind ? other->root : NULL,
                                .filter = &options->filter,
                                .guard = side->tree->is_scratch ? NULL : &side->guard,
+                               .stored = other_listing(side),
                                .policy = options->policy,
                                .one_file_system = options->one_file_system,
                                .interrupt_fd = t->interrupt_fd};
@@ -104,7 +114,7 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
         scan.accepts_vanished = options->plan.skip_unchanged;
         scan.drops_acls = !options->policy.xattrs;
     } else {
-        scan.only = options->plan.delete_extra ? NULL : &t->source;
+        scan.only_stored = !options->plan.delete_extra;
         scan.policy.xattrs &= options->plan.skip_unchanged && !options->policy.nothing;
     }
     return scan;
@@ -112,6 +122,9 @@ static struct scan_params scan_params_of(const struct tree_side *side) {
 
 static int list_directory(struct tree_side *side, const struct tree_scope *scope, struct tree_entries *out) {
     const struct scan_params scan = scan_params_of(side);
+    if (!side->tree->is_scratch && !scope->needs_one_file) {
+        directory_fit(side, scope, other_listing(side));
+    }
     if (side->root >= 0) {
         scan_tree(&scan, scope, out);
     } else {
@@ -130,6 +143,9 @@ int directory_compare(const struct tree_side *side, struct tree_entries *local, 
         metadata_fit(&local->all[i]->metadata, &options->pairs);
     }
     scan_digests(&scan, local, stored, &options->filter, &options->plan);
+    if (!options->plan.checksum) {
+        TRY(remote_index_find_composed(side->transfer, stored, local));
+    }
     return sse_compare(side->transfer, side->root, local, stored);
 }
 
@@ -201,6 +217,23 @@ static int open_link(struct tree_file *file) {
     return CLI_DONE;
 }
 
+/* A file system without modes invents them, so a changed file keeps the mode and the owner of its stored copy. */
+static void keep_stored_access(struct tree_entry *entry) {
+    const struct tree_entry *stored = entry->counterpart;
+    struct file_metadata *m = &entry->metadata;
+    if (!stored || !(stored->volume.limits & VOLUME_NO_MODES) || ((stored->metadata.mode ^ m->mode) & S_IFMT)) {
+        return;
+    }
+    m->mode = metadata_mode_without_acl(&stored->metadata);
+    if (!entry->is_directory) {
+        m->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
+    }
+    if ((stored->volume.limits & VOLUME_NO_OWNERS) && (stored->metadata.flags & METADATA_OWNER)) {
+        m->uid = stored->metadata.uid;
+        m->gid = stored->metadata.gid;
+    }
+}
+
 static int open_file(struct tree_file *file) {
     struct tree_entry *entry = file->entry;
     struct upload *upload = &file->upload;
@@ -221,6 +254,7 @@ static int open_file(struct tree_file *file) {
     } else if (!entry->is_directory) {
         TRY(open_link(file));
     }
+    keep_stored_access(entry);
     return upload_describe(upload, &file->space, &file->attributes);
 }
 

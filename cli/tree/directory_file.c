@@ -80,12 +80,14 @@ static int receive(struct file_restoring *f) {
     return CLI_DONE;
 }
 
-/* With --update and --no-clobber, a file that was created or edited since the scan must stay too. */
+/* With --update and --no-clobber, a file that was created or edited since the scan must stay too. So must one that
+ * a new name leads to by a rule that volume.h lacks, such as the short names of FAT. */
 static bool was_edited(const struct tree_restoring *tree, const struct tree_entry *entry, int parent,
                        const char *base) {
     struct stat st;
     const struct plan_options *plan = &tree->transfer->options->plan;
-    const bool keeps_files = plan->keeps_newer || plan->no_clobber;
+    const bool may_be_alias = !entry->counterpart && (entry->volume.limits & VOLUME_MERGES_NAMES);
+    const bool keeps_files = plan->keeps_newer || plan->no_clobber || may_be_alias;
     if (!keeps_files || fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return false;
     }
@@ -103,12 +105,11 @@ static int check_not_edited(struct file_restoring *f) {
 static int date_for_update(struct file_restoring *f) {
     const struct transfer *t = f->tree->transfer;
     const struct file_metadata *metadata = &f->source.metadata;
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
-                                      metadata_timespec(metadata_original_ns(0, 0, f->entry->stored_ms))};
+    const uint64_t time_ns = metadata_original_ns(0, 0, f->entry->stored_ms);
     const bool keeps_times =
         t->options->plan.keeps_newer || (!t->options->policy.nothing && !t->target_side.tree->is_scratch);
     const bool needs_date = keeps_times && metadata->mode == 0 && metadata->mtime_ns == 0;
-    if (needs_date && futimens(f->temp.fd, times) != 0 && t->options->plan.keeps_newer) {
+    if (needs_date && metadata_set_time(f->temp.fd, NULL, time_ns) != 0 && t->options->plan.keeps_newer) {
         return fail_with(f, errno);
     }
     return CLI_DONE;
@@ -131,7 +132,8 @@ static int write_link(struct file_restoring *f, uint64_t size) {
 
     f->temp.is_named = true;
     (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer->to, restore_path(f->tree, f->entry->parent, path));
-    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &f->source.metadata);
+    const struct file_metadata held = volume_reduce(&f->entry->volume, &f->source.metadata);
+    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &held);
     TRY(check_not_edited(f));
     if (renameat(f->parent, f->temp.name, f->parent, f->base) != 0) {
         return fail_with(f, errno);
@@ -142,7 +144,9 @@ static int write_link(struct file_restoring *f, uint64_t size) {
 
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
-    bool keeps_mode = f->source.metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
+    const struct volume *volume = &f->entry->volume;
+    const bool had_mode = replaced && S_ISREG(replaced->metadata.mode) && !(volume->limits & VOLUME_NO_MODES);
+    const bool keeps_mode = f->source.metadata.mode == 0 && had_mode;
     const bool starts_private = f->source.metadata.mode != 0 || keeps_mode;
     int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
     if (error) {
@@ -157,14 +161,16 @@ static int write_file(struct file_restoring *f, uint64_t size) {
         const struct stat st = {.st_uid = replaced->metadata.uid, .st_gid = replaced->metadata.gid};
         metadata_inherit_owner(&f->source.metadata, &st);
     }
-    f->failure = metadata_apply(f->temp.fd, &f->source.metadata);
+    const struct file_metadata held = volume_reduce(volume, &f->source.metadata);
+    f->failure = metadata_apply(f->temp.fd, &held);
     if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
         return fail_with(f, errno);
     }
     TRY(date_for_update(f));
     /* Sync before replacing a file, so that a crash cannot lose both versions. New files share one syncfs at the
      * end. */
-    const bool needs_sync = replaced || !sys_syncfs_reports_errors();
+    const bool misses_syncfs = (volume->limits & VOLUME_NO_SYNCFS) && plan_is_destructive(&f->tree->transfer->plan);
+    const bool needs_sync = replaced || misses_syncfs || !sys_syncfs_reports_errors();
     if (needs_sync && !f->tree->transfer->target_side.tree->is_scratch && fsync(f->temp.fd) != 0) {
         return fail_with(f, errno);
     }
@@ -183,6 +189,7 @@ static int write_entry(struct file_restoring *f) {
     if (metadata_restrict(&f->source.metadata, false, &f->tree->transfer->options->policy)) {
         f->tree->withheld = true;
     }
+    f->tree->dropped |= volume_losses(&f->entry->volume, &f->source.metadata);
     if (S_ISLNK(f->source.metadata.mode)) {
         return write_link(f, size);
     }

@@ -1,6 +1,7 @@
 /* Executes a plan whose target is a local directory.
  *
- *   unlock and create directories -> files -> hard links -> syncfs -> delete, swap -> directory metadata -> syncfs */
+ *   unlock and create directories -> files -> hard links -> syncfs -> delete, swap -> directory metadata -> syncfs
+ *   -> new spellings */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +13,7 @@
 #include "cli/tree/directory_internal.h"
 #include "cli/tree/file_time.h"
 #include "cli/tree/metadata_io.h"
+#include "cli/tree/omissions.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/scan.h"
 #include "crypto/check.h"
@@ -133,7 +135,9 @@ static void finish_directories(struct tree_restoring *r) {
         }
 
         (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, entry->path);
-        const struct metadata_failure failure = metadata_apply(fd, &entry->metadata);
+        const struct file_metadata held = volume_reduce(&entry->volume, &entry->metadata);
+        const struct metadata_failure failure = metadata_apply(fd, &held);
+        r->dropped |= volume_losses(&entry->volume, &entry->metadata);
         if (metadata_report_failure(shown, failure) != CLI_DONE) {
             transfer_fail(t, entry);
         }
@@ -181,12 +185,11 @@ static bool has_changed(const struct tree_entry *scanned, const struct stat *st)
 }
 
 static int set_stored_time(int parent, const char *base, const struct tree_entry *stored) {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec((uint64_t)entry_modified_ns(stored))};
     struct stat st;
     if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0 || has_changed(stored->counterpart, &st)) {
         return 0;
     }
-    return utimensat(parent, base, times, AT_SYMLINK_NOFOLLOW);
+    return metadata_set_time(parent, base, (uint64_t)entry_modified_ns(stored));
 }
 
 /* A file that only its digest has shown to be equal gets the time of a download. The next run then need not read it. */
@@ -210,8 +213,7 @@ static int remove_entry(int parent, const char *base, const struct tree_entry *e
     return unlinkat(parent, base, entry->is_directory ? AT_REMOVEDIR : 0);
 }
 
-/* Fails with ESTALE if the file is not the one that the scan saw. It may have been written since, or, on a file system
- * that ignores case, it may be a file that this run has just restored under another spelling. */
+/* Fails with ESTALE if the file is not the one that the scan saw. */
 static int remove_if_unchanged(int parent, const char *base, const struct tree_entry *entry) {
     struct stat st;
     if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -275,6 +277,41 @@ static void discard_staged(struct tree_restoring *r) {
     }
 }
 
+/* ---- spellings --------------------------------------------------------------------------------------------------- */
+
+/* It takes two steps, because rename(2) does nothing if both names lead to one file. */
+static int rename_to_own(int parent, const char *base, const struct tree_entry *entry) {
+    char temp[TEMP_NAME_SIZE];
+    struct stat before;
+    temp_name(temp);
+    if (fstat(parent, &before) != 0 || renameat(parent, base, parent, temp) != 0) {
+        return -1;
+    }
+    if (renameat(parent, temp, parent, sys_base_name(entry->stored_path)) != 0) {
+        const int error = errno;
+        (void)renameat(parent, temp, parent, base);
+        errno = error;
+        return -1;
+    }
+    (void)metadata_set_time(parent, ".", metadata_time_of(&before.st_mtim)); /* or the next run sets it */
+    return 0;
+}
+
+/* After a failure, the old spellings make the next run compare the content again. So does a crash that undoes this. */
+static void respell(struct tree_restoring *r) {
+    const struct transfer *t = r->transfer;
+    if (t->failed > t->plan.failures || t->gave_up != CLI_DONE) {
+        return;
+    }
+    for (size_t i = t->source.count; i-- > 0;) {
+        struct tree_entry *entry = t->source.all[i];
+        const bool is_in_place = entry->plan.taken && !entry->plan.blocked && (!entry->staged || r->swapped);
+        if (entry->naming == NAMING_OLD_SPELLING && is_in_place) {
+            fail_if(r, entry, at_parent(r, entry->path, rename_to_own, entry));
+        }
+    }
+}
+
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
 static void execute(struct tree_restoring *r) {
@@ -297,6 +334,9 @@ static void execute(struct tree_restoring *r) {
     relock_directories(r);
     finish_directories(r);
     sync_file_systems(r);
+    respell(r);
+    omissions_warn_of_volume(t->to, r->dropped & ~t->options->reported_losses);
+    t->options->reported_losses |= r->dropped;
     if (r->withheld) {
         cli_error("warning: set-user-ID bits, capabilities or privileged extended attributes were not restored%s",
                   !t->source_side.tree->swarm ? "" : "; if you trust the stored tree, restore as root with --setuid");
@@ -369,6 +409,7 @@ static bool is_blank_root(const struct transfer *t) {
 }
 
 int directory_examine(struct transfer *t) {
+    directory_report_names(t);
     TRY(remote_index_load_records(t, &t->source, &t->destination));
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
@@ -380,9 +421,8 @@ int directory_examine(struct transfer *t) {
     }
 
     t->destination.all[0]->is_implied = is_blank_root(t);
-    TRY(directory_compare(&t->target_side, &t->destination, &t->source));
     if (t->options->plan.skip_unchanged) {
         scan_precision(t->target_side.root, &t->destination, &t->source);
     }
-    return CLI_DONE;
+    return directory_compare(&t->target_side, &t->destination, &t->source);
 }

@@ -1,12 +1,18 @@
 /* The entries of a local or stored tree, sorted so that each directory precedes its content. */
 #include "cli/tree/entries.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "crypto/check.h"
 
 #define FIRST_CAPACITY 256
+
+bool entry_fits(const struct tree_entry *entry, const struct volume *volume) {
+    return entry->is_directory || !S_ISLNK(entry->metadata.mode) || !(volume->limits & VOLUME_NO_SYMLINKS);
+}
 
 static void append(struct tree_entries *entries, struct tree_entry *entry) {
     if (entries->count == entries->capacity) {
@@ -81,7 +87,7 @@ static struct tree_entry *add_implied(struct tree_entries *entries, const char *
 }
 
 void entries_finish(struct tree_entries *entries) {
-    struct tree_entries sorted = {.is_incomplete = entries->is_incomplete};
+    struct tree_entries sorted = {.is_incomplete = entries->is_incomplete, .has_moved = entries->has_moved};
     struct tree_entry *directory = NULL;
 
     if (entries->count > 0) {
@@ -114,6 +120,34 @@ void entries_finish(struct tree_entries *entries) {
     }
     free((void *)entries->all);
     *entries = sorted;
+}
+
+void entries_move(struct tree_entries *entries, char **paths) {
+    CHECK(!entries->has_moved);
+    for (size_t i = 0; i < entries->count; i++) {
+        if (!paths[i]) {
+            continue;
+        }
+        const size_t size = strlen(paths[i]) + 1;
+        char *stored_path = strdup(entries->all[i]->path);
+        struct tree_entry *entry = realloc(entries->all[i], sizeof(*entry) + size);
+        CHECK(stored_path && entry);
+        entry->stored_path = stored_path;
+        memcpy(entry->path, paths[i], size);
+        free(paths[i]);
+        entries->all[i] = entry;
+        entries->has_moved = true;
+    }
+    free((void *)paths);
+    if (entries->has_moved) {
+        entries_finish(entries);
+    }
+}
+
+char *entries_join(const char *directory, const char *name) {
+    char *path;
+    CHECK(asprintf(&path, "%s%s%s", directory, directory[0] != '\0' ? "/" : "", name) >= 0);
+    return path;
 }
 
 size_t entries_position(const struct tree_entries *entries, const char *path, bool is_directory) {
@@ -154,6 +188,7 @@ void entries_release(struct tree_entries *entries) {
     for (size_t i = 0; i < entries->count; i++) {
         metadata_release(&entries->all[i]->metadata);
         free(entries->all[i]->name);
+        free(entries->all[i]->stored_path);
         free(entries->all[i]);
     }
     free((void *)entries->all);

@@ -3,20 +3,28 @@
 #define SHOAL_ENTRIES_H
 
 #include "cli/term/parse.h"
-#include "cli/tree/metadata.h"
+#include "cli/tree/volume.h"
 #include "crypto/digest.h"
 
 /* Except for ENTRY_PRESENT, the listing does not show what is below the entry, and nothing there may be deleted. */
 enum entry_state {
     ENTRY_PRESENT,
-    ENTRY_NOT_WALKED, /* a directory below which the filter takes nothing */
-    ENTRY_MOUNT,      /* a directory on another file system, with --one-file-system */
-    ENTRY_SPECIAL,    /* a device, socket or named pipe */
-    ENTRY_NODE,       /* the data directory of a node */
-    ENTRY_SECRET,     /* a local file with one of Shoal's own secrets */
-    ENTRY_VANISHED,   /* it was removed from the source during the run */
-    ENTRY_UNREADABLE, /* see `error` */
-    ENTRY_UNNAMEABLE  /* a local path that is too long for a name, or a name that leads out of the tree */
+    ENTRY_NOT_WALKED,  /* a directory below which the filter takes nothing */
+    ENTRY_MOUNT,       /* a directory on another file system, with --one-file-system */
+    ENTRY_SPECIAL,     /* a device, socket or named pipe */
+    ENTRY_UNSUPPORTED, /* a stored symbolic link that the local file system cannot hold */
+    ENTRY_NODE,        /* the data directory of a node */
+    ENTRY_SECRET,      /* a local file with one of Shoal's own secrets */
+    ENTRY_VANISHED,    /* it was removed from the source during the run */
+    ENTRY_UNREADABLE,  /* see `error` */
+    ENTRY_UNNAMEABLE   /* a local path that is too long for a name, or a name that leads out of the tree */
+};
+
+/* The last component of a stored entry's local path. */
+enum entry_naming {
+    NAMING_OWN,
+    NAMING_SUBSTITUTE,  /* its own name is forbidden or taken */
+    NAMING_OLD_SPELLING /* the file system takes it for the entry's own name, which it gets at the end of the run */
 };
 
 struct tree_entry {
@@ -30,18 +38,21 @@ struct tree_entry {
     struct file_metadata metadata;
     uint64_t size;
     struct digest digest;
+    char *stored_path; /* owned; NULL unless the local file system has made `path` differ from it */
 
     /* Local entries. */
     uint64_t device, inode, link_count, ctime_ns;
-    uint64_t precision_ns; /* of times on its file system; 0 means exact */
 
     /* Stored entries. */
     char *name;      /* owned; with its bucket */
     const char *key; /* the part of `name` below the root */
     uint64_t stored_ms;
     struct shoal_version version;
+    struct volume volume; /* of its local copy */
+    enum entry_naming naming;
     struct {
         bool has_sse;      /* its `digest` then stands for its ETag; see sse.h */
+        bool is_composed;  /* its `digest` is not that of its content; see remote_index_find_composed */
         bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
         bool is_hard_link; /* its record will have METADATA_LINKED */
         bool is_respelled; /* a backup has its name with a second layer of escapes */
@@ -53,7 +64,7 @@ struct tree_entry {
         bool is_unlisted;     /* the rights of this client hide its name, so the source may have it */
         bool has_other_files; /* the filter takes a file below it, which the listing may not show */
         bool is_equal;        /* the folder that is the destination has an equal copy */
-        bool is_marked;       /* a pass has named it or a directory above it, so an equal size and time prove nothing */
+        bool is_marked;       /* a pass has named it, or its spelling changes: an equal size and time prove nothing */
         bool is_new;          /* an earlier pass has just created its copy, so a file may have moved here */
         bool is_deferred;     /* it is being written, so this run keeps its copy */
     } hints;
@@ -88,10 +99,19 @@ static inline bool entry_is_lost(const struct tree_entry *entry) {
     return !entry->is_directory && !entry->plan.is_protected && !entry->moved_to;
 }
 
+/* Patterns and stored names refer to this path. */
+static inline const char *entry_stored_path(const struct tree_entry *entry) {
+    return entry->stored_path ? entry->stored_path : entry->path;
+}
+
+/* Whether the volume can hold an entry of this type. */
+bool entry_fits(const struct tree_entry *entry, const struct volume *volume);
+
 struct tree_entries {
     struct tree_entry **all;
     size_t count, capacity;
     bool is_incomplete; /* a listing of a past time that may lack files */
+    bool has_moved;     /* entries_move has changed a path */
 };
 
 /* Appends a zeroed entry to a listing that started as all zeros. */
@@ -99,6 +119,11 @@ struct tree_entry *entries_add(struct tree_entries *entries, const char *path, b
 /* Sorts the listing, adds implied directories and sets `parent`. Each directory then directly precedes everything below
  * it, and follows a file of the same path. Several stored names can have one path; the shortest name comes first. */
 void entries_finish(struct tree_entries *entries);
+/* Gives each entry of a finished listing the path with its index, unless that is NULL, and keeps the old one as
+ * `stored_path`. Frees the paths and their array. Pointers to entries become invalid. */
+void entries_move(struct tree_entries *entries, char **paths);
+/* Returns the path of a name in a directory, from malloc. */
+char *entries_join(const char *directory, const char *name);
 /* Returns the index at which a finished listing has, or would have, this entry. */
 size_t entries_position(const struct tree_entries *entries, const char *path, bool is_directory);
 /* Searches a finished listing. Returns NULL if there is no such entry. */

@@ -14,8 +14,8 @@ static inline int64_t entry_modified_ns(const struct tree_entry *entry) {
     return (int64_t)metadata_original_ns(entry->metadata.mode, entry->metadata.mtime_ns, entry->stored_ms);
 }
 
-static inline bool entries_have_same_time(const struct tree_entry *a, const struct tree_entry *b) {
-    return entry_modified_ns(a) == entry_modified_ns(b);
+static inline bool entries_have_same_time(const struct tree_entry *stored, const struct tree_entry *local) {
+    return volume_same_time(&stored->volume, entry_modified_ns(stored), entry_modified_ns(local));
 }
 
 static inline struct shoal_attributes attributes_of_copy(struct shoal_attributes original, uint64_t stored_ms) {

@@ -91,7 +91,7 @@ void hard_links_record(struct tree_entries *local) {
 
 static bool stored_key(const struct tree_entry *entry, struct digest *out) {
     const struct file_metadata *metadata = &entry->metadata;
-    if (!(metadata->flags & METADATA_LINKED)) {
+    if (!(metadata->flags & METADATA_LINKED) || (entry->volume.limits & VOLUME_NO_HARD_LINKS)) {
         return false;
     }
     const struct tree_entry *folder = entry;

@@ -116,6 +116,19 @@ int metadata_read(struct metadata_file file, const struct stat *st, const struct
 
 /* ---- applying ---------------------------------------------------------------------------------------------------- */
 
+/* It repeats the access time, because some FUSE drivers silently ignore a call with UTIME_OMIT. */
+int metadata_set_time(int fd, const char *name, uint64_t time_ns) {
+    struct stat st;
+    if (fstatat(fd, name ? name : "", &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0) {
+        return -1;
+    }
+    const struct timespec times[2] = {st.st_atim, metadata_timespec(time_ns)};
+    if (!name) {
+        return futimens(fd, times);
+    }
+    return utimensat(fd, name, times, AT_SYMLINK_NOFOLLOW);
+}
+
 /* Keeps the first failure, with the current errno. */
 static void note_failure(struct metadata_failure *failure, int rc, const char *what, const char *remedy) {
     if (rc != 0 && failure->error == 0) {
@@ -182,7 +195,6 @@ static void replace_xattrs(int fd, const struct file_metadata *m, struct metadat
 
 /* The order matters: chown clears set-ID bits and capabilities, and the mode may forbid writing attributes. */
 struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
     struct metadata_failure failure = {0};
 
     apply_owner(fd, m, &failure);
@@ -198,14 +210,13 @@ struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
         note_failure(&failure, fchmod(fd, permissions), "mode", "--no-metadata");
     }
     if (m->mode != 0 || m->mtime_ns != 0) {
-        note_failure(&failure, futimens(fd, times), "modification time", "--no-metadata");
+        note_failure(&failure, metadata_set_time(fd, NULL, m->mtime_ns), "modification time", "--no-metadata");
     }
     return failure;
 }
 
 struct metadata_failure metadata_apply_link(int parent, const char *parent_path, const char *name,
                                             const struct file_metadata *m) {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
     struct metadata_failure failure = {0};
     struct stat st;
 
@@ -219,8 +230,7 @@ struct metadata_failure metadata_apply_link(int parent, const char *parent_path,
     note_failure(&failure, !is_link, "metadata", "--no-metadata");
     if (failure.error == 0) {
         apply_owner(fd, m, &failure);
-        note_failure(&failure, utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW), "modification time",
-                     "--no-metadata");
+        note_failure(&failure, metadata_set_time(parent, name, m->mtime_ns), "modification time", "--no-metadata");
     }
     if (failure.error == 0 && m->xattrs_size > 0) {
         char path[2 * PATH_MAX];

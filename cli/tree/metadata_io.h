@@ -28,6 +28,9 @@ int metadata_read(struct metadata_file file, const struct stat *st, const struct
 uint32_t metadata_narrow_mode(struct metadata_file file, uint32_t mode);
 /* The part of metadata_read that sets the extended attributes and METADATA_NO_XATTRS. */
 int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m);
+/* Sets the modification time of `name` in a directory, or with NULL that of `fd` itself. Returns 0, or -1 with errno.
+ */
+int metadata_set_time(int fd, const char *name, uint64_t time_ns);
 /* Applies the owner, extended attributes, mode and time of restricted metadata to an open file or directory. */
 struct metadata_failure metadata_apply(int fd, const struct file_metadata *m);
 /* The same for the symbolic link `name` in the directory `parent`, whose path is `parent_path`. */

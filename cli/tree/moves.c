@@ -25,6 +25,14 @@ static int by_size_and_time(const void *left, const void *right) {
     return compare_numbers(a->metadata.mtime_ns, b->metadata.mtime_ns);
 }
 
+static int by_size_and_rounded_time(const void *left, const void *right) {
+    const struct tree_entry *a = entry_at(left), *b = entry_at(right);
+    if (a->size != b->size) {
+        return compare_numbers(a->size, b->size);
+    }
+    return compare_numbers(a->metadata.mtime_ns / VOLUME_COARSEST_NS, b->metadata.mtime_ns / VOLUME_COARSEST_NS);
+}
+
 static int by_size_and_base_name(const void *left, const void *right) {
     const struct tree_entry *a = entry_at(left), *b = entry_at(right);
     if (a->size != b->size) {
@@ -79,6 +87,7 @@ static uint64_t pair_by(entry_order *order, bool with_mode, const struct tree_en
 
 /* A file without a mode, such as an S3 object, gets a new time when it moves. A local file has no listed digest. */
 uint64_t moves_find(const struct tree_entries *source, struct tree_entries *destination, bool both_are_stored) {
-    const uint64_t with_mode = pair_by(by_size_and_time, true, source, destination);
+    const bool rounds = source->all[0]->volume.basis == VOLUME_PROBED && source->all[0]->volume.time_unit_ns > 1;
+    const uint64_t with_mode = pair_by(rounds ? by_size_and_rounded_time : by_size_and_time, true, source, destination);
     return with_mode + pair_by(both_are_stored ? by_digest : by_size_and_base_name, false, source, destination);
 }

@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "cli/tree/folder_internal.h"
+#include "crypto/count_of.h"
+#include "node/system/libc.h"
 
 #define NAMED_MAX 10 /* files in one run */
 
@@ -13,6 +15,34 @@ void omissions_warn_of_xattrs(const char *name) {
     cli_error("warning: %s: some extended attributes are left out: a copy holds 2000 bytes of them, and no ACL from a "
               "mount; 'cp -a' through a mount keeps all",
               name);
+}
+
+void omissions_warn_of_name(const struct volume *volume, const char *folder, const char *name, const char *substitute) {
+    const bool is_allowed = volume_allows_name(volume, sys_base_name(name));
+    cli_error("warning: %s%s: %s; its path is %s", folder, name,
+              is_allowed ? "the name collides with another one on this disk" : "this disk does not allow the name",
+              substitute);
+}
+
+void omissions_warn_of_volume(const char *path, uint32_t losses) {
+    static const struct {
+        enum volume_limit limit;
+        const char *text;
+    } parts[] = {{VOLUME_NO_MODES, "modes"},
+                 {VOLUME_NO_OWNERS, "owners"},
+                 {VOLUME_NO_TIMES, "times"},
+                 {VOLUME_NO_HARD_LINKS, "hard links"},
+                 {VOLUME_NO_XATTRS, "extended attributes"}};
+    char list[128];
+    size_t used = 0;
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        if (losses & parts[i].limit) {
+            used += (size_t)snprintf(list + used, sizeof(list) - used, "%s%s", used > 0 ? ", " : "", parts[i].text);
+        }
+    }
+    if (used > 0) {
+        cli_error("warning: %s: restored without the metadata that the disk cannot hold: %s", path, list);
+    }
 }
 
 static const char *name_of(const struct transfer *t, const struct tree_entry *entry, char out[PATH_MAX]) {

@@ -33,12 +33,13 @@ struct tree_options {
     struct tree_bucket bucket;
     struct tree_hooks hooks;
     _Atomic bool has_warned_of_database;
+    uint32_t reported_losses; /* see volume_losses */
     struct metadata_policy policy;
     bool dry_run, verbose, quiet, json, one_file_system;
     bool warns_of_newer;
-    bool decrypts;      /* an encrypted bucket may be copied into a plain one */
-    bool has_odd_names; /* set by a run: a name is restored under another path, so later passes must be whole */
-    bool if_absent;     /* cp and mv: the node refuses to replace a file */
+    bool decrypts;                 /* an encrypted bucket may be copied into a plain one */
+    bool has_odd_names;            /* set by a run: a name has another local path, so later passes must be whole */
+    bool if_absent;                /* cp and mv: the node refuses to replace a file */
     struct shoal_attributes pairs; /* from --meta */
     uint64_t at_ms;                /* since 1970, or LISTING_NOW */
     /* For error messages: the last option given that needs -r, and the last that applies only to a restore. */

@@ -13,6 +13,10 @@
 #include <unistd.h>
 
 #include "cli/term/parse.h"
+#include "cli/tree/local_names.h"
+#include "cli/tree/omissions.h"
+#include "cli/tree/scan.h"
+#include "cli/tree/volume_probe.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
@@ -85,16 +89,24 @@ static int open_directory(struct output *o, const struct node_guard *guard) {
     return 0;
 }
 
+/* For a call that has just failed: one download is not worth a probe beforehand. It keeps errno. */
+static bool has_limit(const struct output *o, enum volume_limit limit) {
+    const int error = errno;
+    const struct volume volume = volume_probe(o->directory, NULL);
+    errno = error;
+    return volume.limits & limit;
+}
+
 /* A file that root replaces stays with its owner. Other users cannot give a file away, but may keep its group. */
 static int take_over(struct output *o, const struct stat *replaced) {
     int rc = fchown(o->fd, replaced->st_uid, replaced->st_gid);
     if (rc != 0) {
         rc = fchown(o->fd, (uid_t)-1, replaced->st_gid);
     }
-    if (rc != 0 && errno != EPERM && errno != EINVAL) {
+    if (rc != 0 && errno != EPERM && errno != EINVAL && !has_limit(o, VOLUME_NO_OWNERS)) {
         return output_fail_errno(o);
     }
-    if (fchmod(o->fd, replaced->st_mode & ACCESSPERMS) != 0) {
+    if (fchmod(o->fd, replaced->st_mode & ACCESSPERMS) != 0 && !has_limit(o, VOLUME_NO_MODES)) {
         return output_fail_errno(o);
     }
     return 0;
@@ -104,7 +116,7 @@ static int set_permissions(struct output *o, const struct stat *replaced) {
     if (replaced) {
         return take_over(o, replaced);
     }
-    if (fchmod(o->fd, less_umask(0666)) != 0) {
+    if (fchmod(o->fd, less_umask(0666)) != 0 && !has_limit(o, VOLUME_NO_MODES)) {
         return output_fail_errno(o);
     }
     return 0;
@@ -156,6 +168,34 @@ static int descriptor_of(const char *path) {
         return -1;
     }
     return (int)fd;
+}
+
+const char *output_choose_name(const char *directory, const char *base, char substitute[NAME_MAX + 1]) {
+    struct local_directory local = {0};
+    struct local_name name = {.stored = base, .is_written = true};
+    struct stat st;
+    if (descriptor_of(directory) >= 0) {
+        return base;
+    }
+    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return base;
+    }
+    if (!volume_is_portable_name(base) || fstatat(fd, base, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+        local.volume = volume_probe(fd, NULL);
+    }
+    if (volume_limits_names(&local.volume) && scan_names(fd, &local.existing) == 0) {
+        local_names_assign(&local, &name, 1);
+    }
+    if (name.naming == NAMING_SUBSTITUTE) {
+        (void)snprintf(substitute, NAME_MAX + 1, "%s", name.local);
+        omissions_warn_of_name(&local.volume, "", base, substitute);
+        base = substitute;
+    }
+    free(name.local);
+    entries_release(&local.existing);
+    sys_close(fd);
+    return base;
 }
 
 bool output_would_replace(const char *path, const char *base) {
@@ -314,7 +354,18 @@ struct metadata_failure output_restore(struct output *o, struct file_metadata *s
         stored->mode = 0;
         stored->flags &= ~(uint32_t)METADATA_OWNER;
     }
-    return metadata_apply(o->fd, stored);
+    const struct metadata_failure failure = metadata_apply(o->fd, stored);
+    if (failure.error == 0) {
+        return failure;
+    }
+    const struct volume volume = volume_probe(o->directory, NULL);
+    const struct file_metadata held = volume_reduce(&volume, stored);
+    const uint32_t losses = volume_losses(&volume, stored);
+    if (losses == 0) {
+        return failure;
+    }
+    omissions_warn_of_volume(o->path, losses);
+    return metadata_apply(o->fd, &held);
 }
 
 /* Syncs the file, and gives it its final name. Returns 0 or an errno. */

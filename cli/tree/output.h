@@ -29,6 +29,9 @@ struct output {
     char error[OUTPUT_ERROR_MAX];
 };
 
+/* If `directory` is one, and forbids the name `base` or has another spelling of it, this warns and writes a substitute.
+ * Returns the name to use. */
+const char *output_choose_name(const char *directory, const char *base, char substitute[NAME_MAX + 1]);
 /* Whether output_open with these arguments would replace a file or a dangling link. */
 bool output_would_replace(const char *path, const char *base);
 /* `path` is "-" for standard output; a directory receives a file named `base`. A path that `guard` recognizes is

@@ -9,8 +9,11 @@
 #include "cli/tree/hard_links.h"
 #include "cli/tree/moves.h"
 #include "crypto/check.h"
+#include "node/base/time_units.h"
 
 #define FIRST_CAPACITY 64
+#define BUSY_FILE_MS 5000 /* between the change of a file and its upload */
+#define BUSY_FILE_SIZE_MAX (1 << 20)
 
 struct planner {
     struct tree_entries *source, *destination;
@@ -43,7 +46,7 @@ bool plan_keeps_names(const struct plan_options *options) {
 /* ---- what is taken, and what must stay --------------------------------------------------------------------------- */
 
 bool plan_selects(struct filter *filter, const struct tree_entry *entry) {
-    if (filter_judge(filter, entry->path, entry->is_directory) != FILTER_TAKEN) {
+    if (filter_judge(filter, entry_stored_path(entry), entry->is_directory) != FILTER_TAKEN) {
         return false;
     }
     if (entry->is_directory) {
@@ -60,12 +63,13 @@ bool plan_takes_file(struct filter *filter, const struct tree_entry *entry) {
 static void apply_filter(struct tree_entries *entries, struct filter *filter, bool takes_parents) {
     for (size_t i = 0; i < entries->count; i++) {
         struct tree_entry *entry = entries->all[i];
-        bool may_hide_taken =
-            entry->state == ENTRY_UNREADABLE && entry->is_directory && filter_descends(filter, entry->path);
+        bool may_hide_taken = entry->state == ENTRY_UNREADABLE && entry->is_directory &&
+                              filter_descends(filter, entry_stored_path(entry));
         entry->plan.taken = plan_selects(filter, entry) || may_hide_taken;
         for (struct tree_entry *above = entry->parent;
              takes_parents && entry->plan.taken && above && !above->plan.taken; above = above->parent) {
-            above->plan.taken = above->is_implied || filter_judge(filter, above->path, true) != FILTER_EXCLUDED;
+            above->plan.taken =
+                above->is_implied || filter_judge(filter, entry_stored_path(above), true) != FILTER_EXCLUDED;
         }
     }
 }
@@ -91,6 +95,9 @@ static void pair_entries(struct planner *p) {
 
 /* Returns true if the source does not show what is at or below the path of a destination entry. */
 static bool is_hidden_in_source(const struct planner *p, const struct tree_entry *entry) {
+    if (!entry_fits(entry, &entry->volume) && entry->parent->counterpart && !find_either(p->source, entry)) {
+        return true;
+    }
     for (const struct tree_entry *at = entry; at; at = at->parent) {
         const struct tree_entry *other = find_either(p->source, at);
         if (!other) {
@@ -173,8 +180,26 @@ static bool has_only_content(const struct tree_entry *destination) {
     return destination->listed.has_sse && destination->metadata.mode == 0;
 }
 
+/* Two versions within one unit of a coarse clock look alike. Reading every file would cost too much, so this selects
+ * the small ones that were stored as soon as they had changed. */
+static bool rounding_may_hide_change(const struct tree_entry *stored, const struct tree_entry *local) {
+    if (stored->volume.time_unit_ns < NS_PER_MS || entry_modified_ns(stored) == entry_modified_ns(local)) {
+        return false;
+    }
+    if (stored->size > BUSY_FILE_SIZE_MAX || stored->listed.is_composed || stored->listed.has_sse) {
+        return false;
+    }
+    return stored->stored_ms < (uint64_t)entry_modified_ns(stored) / NS_PER_MS + BUSY_FILE_MS;
+}
+
+static bool loses_time(const struct tree_entry *stored) {
+    return !volume_holds_time(&stored->volume, entry_modified_ns(stored));
+}
+
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options) {
+    const bool restores = options->direction == PLAN_RESTORE;
+    const struct tree_entry *stored = restores ? source : destination, *local = restores ? destination : source;
     uint32_t mode = source->metadata.mode;
     if (!options->skip_unchanged || source->is_directory || source->size != destination->size) {
         return false;
@@ -182,16 +207,21 @@ bool plan_compares_digests(const struct tree_entry *source, const struct tree_en
     if (options->checksum || S_ISLNK(mode)) {
         return true;
     }
-    if (entries_have_same_time(source, destination)) {
-        return source->hints.is_marked;
+    if (entries_have_same_time(stored, local)) {
+        return source->hints.is_marked || rounding_may_hide_change(stored, local);
     }
-    return mode == 0 || has_only_content(destination); /* Such a file has another time than its local original. */
+    /* Such a file has another time than its local copy. */
+    return mode == 0 || has_only_content(destination) || loses_time(stored);
 }
 
-static bool same_time(const struct tree_entry *source, const struct tree_entry *destination) {
-    uint64_t a = (uint64_t)entry_modified_ns(source), b = (uint64_t)entry_modified_ns(destination);
-    /* The differences are unsigned: the negative one wraps around, so only the other can be below the precision. */
-    return a == b || a - b < destination->precision_ns || b - a < destination->precision_ns;
+/* Returns the source entry or its counterpart, whichever is stored. */
+static const struct tree_entry *stored_of(const struct planner *p, const struct tree_entry *entry) {
+    return is_restore(p) ? entry : entry->counterpart;
+}
+
+static bool same_time(const struct planner *p, const struct tree_entry *entry) {
+    const struct tree_entry *stored = stored_of(p, entry);
+    return loses_time(stored) || entries_have_same_time(stored, stored == entry ? entry->counterpart : entry);
 }
 
 static bool same_owner(const struct planner *p, const struct file_metadata *from, const struct file_metadata *to) {
@@ -224,6 +254,13 @@ static bool same_metadata(const struct planner *p, const struct file_metadata *f
     return same_mode && same_owner(p, from, to) && metadata_has_xattrs_of(to, from);
 }
 
+static bool same_held_metadata(const struct planner *p, const struct tree_entry *entry) {
+    const struct volume *volume = &stored_of(p, entry)->volume;
+    const struct file_metadata from = volume_reduce(volume, &entry->metadata);
+    const struct file_metadata to = volume_reduce(volume, &entry->counterpart->metadata);
+    return same_metadata(p, &from, &to);
+}
+
 static bool same_content(const struct tree_entry *a, const struct tree_entry *b) {
     return a->has_digest && b->has_digest && digest_equal(&a->digest, &b->digest);
 }
@@ -233,7 +270,7 @@ static bool same_content(const struct tree_entry *a, const struct tree_entry *b)
 static bool is_copy_of_object(const struct planner *p, const struct tree_entry *entry) {
     const struct tree_entry *other = entry->counterpart;
     return p->options->keeps_newer && !is_restore(p) && S_ISREG(entry->metadata.mode) && other->metadata.mode == 0 &&
-           same_time(other, entry);
+           same_time(p, entry);
 }
 
 static bool is_unchanged(const struct planner *p, const struct tree_entry *entry) {
@@ -248,17 +285,17 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *entry
     if (ignores_metadata && entry->is_directory) {
         return true;
     }
-    if (!ignores_metadata && !is_copy_of_object(p, entry) && !same_metadata(p, &entry->metadata, &other->metadata)) {
+    if (!ignores_metadata && !is_copy_of_object(p, entry) && !same_held_metadata(p, entry)) {
         return false;
     }
     if (entry->is_directory) {
         return (is_restore(p) || entry->is_mount == other->is_mount) &&
-               (entry->metadata.mode == 0 || same_time(entry, other));
+               (entry->metadata.mode == 0 || same_time(p, entry));
     }
     if (plan_compares_digests(entry, other, p->options)) {
-        return same_content(entry, other) && (!S_ISLNK(entry->metadata.mode) || same_time(entry, other));
+        return same_content(entry, other) && (!S_ISLNK(entry->metadata.mode) || same_time(p, entry));
     }
-    return entry->size == other->size && same_time(entry, other);
+    return entry->size == other->size && same_time(p, entry);
 }
 
 static bool has_newer_copy(const struct planner *p, const struct tree_entry *entry) {
@@ -272,16 +309,22 @@ static bool has_newer_copy(const struct planner *p, const struct tree_entry *ent
     return entry_modified_ns(other) > entry_modified_ns(entry);
 }
 
-static bool is_linked_already(const struct tree_entry *entry) {
+static bool is_linked_already(const struct planner *p, const struct tree_entry *entry) {
     const struct tree_entry *mine = entry->counterpart, *target = entry->link_target->counterpart;
-    return !entry->link_target->plan.changes && mine && target && mine->device == target->device &&
-           mine->inode == target->inode;
+    if (entry->link_target->plan.changes || !mine || !target) {
+        return false;
+    }
+    if (entry->volume.limits & VOLUME_HIDES_LINKS) {
+        return is_unchanged(p, entry);
+    }
+    return mine->device == target->device && mine->inode == target->inode;
 }
 
 /* ---- actions ----------------------------------------------------------------------------------------------------- */
 
 static void check_source_state(struct planner *p, struct tree_entry *entry) {
-    if (entry->state == ENTRY_UNREADABLE || entry->state == ENTRY_UNNAMEABLE) {
+    const bool is_refused = entry->state == ENTRY_UNSUPPORTED && !p->options->skips_unsupported;
+    if (entry->state == ENTRY_UNREADABLE || entry->state == ENTRY_UNNAMEABLE || is_refused) {
         emit(p, ACTION_FAIL, entry, NULL);
     } else if (entry->state != ENTRY_PRESENT && entry->state != ENTRY_NOT_WALKED) {
         emit(p, ACTION_SKIP, entry, NULL);
@@ -397,7 +440,7 @@ static void find_changes(struct planner *p) {
 
         bool unchanged;
         if (entry->link_target && !entry->link_target->plan.blocked) {
-            unchanged = is_linked_already(entry);
+            unchanged = is_linked_already(p, entry);
         } else {
             unchanged = is_unchanged(p, entry);
         }

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "crypto/minmax.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/sse.h"
 #include "cli/term/bucket_keys.h"
@@ -17,14 +16,13 @@
 #include "crypto/check.h"
 
 #define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */
-#define SUBSTITUTE_TAG_SIZE 4   /* bytes of a digest */
 
 bool remote_name(const char *prefix, const struct tree_entry *entry, char out[REMOTE_NAME_SIZE]) {
     size_t size = strlen(prefix);
     size_t bucket_size = strcspn(prefix, "/") + 1;
     CHECK(size < REMOTE_NAME_SIZE - 1 && bucket_size <= size);
     memcpy(out, prefix, size);
-    if (!name_escape(entry->path, out + size, REMOTE_NAME_SIZE - size - 1)) {
+    if (!name_escape(entry_stored_path(entry), out + size, REMOTE_NAME_SIZE - size - 1)) {
         return false;
     }
     size = strlen(out);
@@ -210,28 +208,14 @@ bool remote_index_has_odd_names(const struct tree_entries *entries) {
 
 /* ---- substitute paths -------------------------------------------------------------------------------------------- */
 
-static size_t append_substitute(char *out, const char *component, size_t size, const char *seed, size_t seed_size) {
-    char tag[HEX_SIZE(SUBSTITUTE_TAG_SIZE)];
-    struct digest digest;
-    size_t stem = MIN(size, SUBSTITUTE_STEM_MAX);
-
-    /* The stem must not end within a UTF-8 character. */
-    while (stem > 0 && stem < size && (component[stem] & 0xc0) == 0x80) {
-        stem--;
-    }
-    digest_of(seed, seed_size, &digest);
-    hex_encode(digest.bytes, SUBSTITUTE_TAG_SIZE, tag);
-    return (size_t)snprintf(out, NAME_MAX + 1, "%.*s~%s", (int)stem, component, tag);
-}
-
 static void substitute_path(const struct tree_entry *entry, bool collides, char out[PATH_MAX]) {
     size_t used = 0;
     for (const char *at = entry->path;; at++) {
         size_t size = strcspn(at, "/");
         if (at[size] == '\0' && collides) {
-            used += append_substitute(out + used, at, size, entry->name, strlen(entry->name));
+            used += volume_tag_name(at, size, SUBSTITUTE_STEM_MAX, entry->name, strlen(entry->name), out + used);
         } else if (size > NAME_MAX) {
-            used += append_substitute(out + used, at, size, at, size);
+            used += volume_tag_name(at, size, SUBSTITUTE_STEM_MAX, at, size, out + used);
         } else {
             memcpy(out + used, at, size);
             used += size;
@@ -306,5 +290,32 @@ int remote_index_load_records(struct transfer *t, struct tree_entries *entries, 
         }
     }
 
+    return pool_finish(&t->pool);
+}
+
+/* After an error, the file counts as changed. */
+static int load_composed(void *ctx, struct pool_worker *worker, void *job) {
+    struct tree_entry *entry = job;
+    const struct shoal_file *file;
+    struct shoal_op *op = shoal_stat(worker->shoal, entry->name, &entry->version);
+    (void)ctx;
+    entry->listed.is_composed = shoal_file_info(op, &file) == 0 && file->composed;
+    shoal_op_free(op);
+    return CLI_DONE;
+}
+
+int remote_index_find_composed(struct transfer *t, const struct tree_entries *entries,
+                               const struct tree_entries *local) {
+    transfer_start_pool(t, load_composed, NULL);
+    for (size_t i = 0; i < local->count; i++) {
+        const struct tree_entry *copy = local->all[i];
+        struct tree_entry *entry = copy->has_digest ? entries_find(entries, copy->path, false) : NULL;
+        if (!entry || entry->volume.time_unit_ns <= 1 || digest_equal(&entry->digest, &copy->digest)) {
+            continue;
+        }
+        if (!pool_submit(&t->pool, entry)) {
+            break;
+        }
+    }
     return pool_finish(&t->pool);
 }

@@ -27,5 +27,8 @@ void remote_index_make_restorable(struct tree_entries *entries);
 /* Fetches the metadata that listings leave out: of directories, hard links, and the entries that are also in `local`.
  * Prints errors and returns an exit code. */
 int remote_index_load_records(struct transfer *t, struct tree_entries *entries, const struct tree_entries *local);
+/* Sets `is_composed`, which a listing lacks, where a local copy with a rounded time has another digest. */
+int remote_index_find_composed(struct transfer *t, const struct tree_entries *entries,
+                               const struct tree_entries *local);
 
 #endif

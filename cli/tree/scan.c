@@ -16,11 +16,11 @@
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
 #include "cli/tree/secret_file.h"
+#include "cli/tree/volume_probe.h"
+#include "crypto/check.h"
 #include "node/system/kernel.h"
+#include "node/system/libc.h"
 #include "node/system/system.h"
-
-#define COARSEST_NS 2000000000u         /* FAT */
-#define PROBE_NS 1000000001999999999ull /* just before an even second */
 
 static void mark_unreadable(struct tree_entry *entry, int error) {
     entry->state = ENTRY_UNREADABLE;
@@ -50,46 +50,103 @@ static bool can_be_stored(const char *prefix, const struct tree_entry *entry) {
     return remote_name(prefix, entry, name) && remote_name_fits_encrypted(name);
 }
 
+static const struct tree_entry *find_stored(const struct scan_params *params, const char *path) {
+    const struct tree_entry *file = entries_find(params->stored, path, false);
+    return file ? file : entries_find(params->stored, path, true);
+}
+
+static struct tree_entry *add_entry(const struct scan_params *params, struct tree_entries *entries,
+                                    const struct tree_entry *above, const char *path, bool is_directory) {
+    struct tree_entry *entry = entries_add(entries, path, is_directory);
+    const struct tree_entry *stored = params->stored->has_moved ? find_stored(params, path) : NULL;
+    if (stored && stored->stored_path) {
+        entry->stored_path = strdup(stored->stored_path);
+        CHECK(entry->stored_path);
+    } else if (above->stored_path) {
+        entry->stored_path = entries_join(above->stored_path, sys_base_name(path));
+    }
+    return entry;
+}
+
 static void add_child(const struct scan_params *params, struct tree_entries *entries, const struct tree_entry *above,
                       int at, const char *name, bool seems_directory) {
     char path[PATH_MAX];
     struct stat st;
     (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", name);
-    if (params->only && !entries_find(params->only, path, false) && !entries_find(params->only, path, true)) {
+    if (params->only_stored && !find_stored(params, path)) {
         return;
     }
     if (fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         int error = errno;
         if (error != ENOENT) {
-            mark_unreadable(entries_add(entries, path, seems_directory), error);
+            mark_unreadable(add_entry(params, entries, above, path, seems_directory), error);
         }
         return;
     }
 
-    struct tree_entry *entry = entries_add(entries, path, S_ISDIR(st.st_mode));
+    struct tree_entry *entry = add_entry(params, entries, above, path, S_ISDIR(st.st_mode));
     describe(params, entry, &st, -1);
     entry->is_mount = entry->is_directory && (entry->device != above->device || sys_is_mount_point(at, name));
     if (!entry->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         entry->state = ENTRY_SPECIAL;
     } else if (params->prefix && !can_be_stored(params->prefix, entry)) {
         entry->state = ENTRY_UNNAMEABLE;
-    } else if (entry->is_directory && !filter_descends(params->filter, path)) {
+    } else if (entry->is_directory && !filter_descends(params->filter, entry_stored_path(entry))) {
         entry->state = ENTRY_NOT_WALKED;
     } else if (entry->is_directory && params->one_file_system && entry->device != entries->all[0]->device) {
         entry->state = ENTRY_MOUNT;
     }
 }
 
-/* Looks up the paths of the scope in a directory, without reading it. Those below it directly follow its own. */
+static int read_names(int directory, struct tree_entries *out) {
+    const int fd = safe_open(directory, "", O_RDONLY | O_DIRECTORY);
+    if (fd < 0) {
+        return errno;
+    }
+    DIR *listing = fdopendir(fd);
+    if (!listing) {
+        const int error = errno;
+        sys_close(fd);
+        return error;
+    }
+    errno = 0;
+    for (const struct dirent *child; (child = readdir(listing)) != NULL; errno = 0) {
+        (void)entries_add(out, child->d_name, false);
+    }
+    const int error = errno;
+    (void)closedir(listing);
+    return error;
+}
+
+int scan_names(int directory, struct tree_entries *out) {
+    int error = 0;
+    if (directory >= 0) {
+        error = read_names(directory, out);
+    }
+    entries_finish(out);
+    return error;
+}
+
+/* Looks up the paths of the scope in a directory. Those below it directly follow its own. The directory is read only if
+ * a lookup could find another spelling. */
 static void add_marked(const struct scan_params *params, const struct tree_entries *paths, struct tree_entries *entries,
-                       const struct tree_entry *directory, int fd) {
+                       struct tree_entry *directory, int fd) {
     const size_t first = entries_position(paths, directory->path, true);
     const size_t size = strlen(directory->path);
+    const struct tree_entry *stored = entries_find(params->stored, directory->path, true);
+    const bool is_exact = !stored || !volume_limits_names(&stored->volume);
+    struct tree_entries names = {0};
+    const int error = scan_names(is_exact ? -1 : fd, &names);
+    if (error != 0) {
+        mark_unreadable(directory, error);
+    }
     for (size_t i = first + 1; i < paths->count && strncmp(paths->all[i]->path, directory->path, size) == 0; i++) {
-        if (paths->all[i]->parent == paths->all[first]) {
-            add_child(params, entries, directory, fd, paths->all[i]->path + (size > 0 ? size + 1 : 0), false);
+        const char *name = sys_base_name(paths->all[i]->path);
+        if (paths->all[i]->parent == paths->all[first] && (is_exact || entries_find(&names, name, false))) {
+            add_child(params, entries, directory, fd, name, false);
         }
     }
+    entries_release(&names);
 }
 
 static bool has_enough(const struct scan_params *params, const struct tree_scope *scope,
@@ -212,64 +269,31 @@ void scan_digests(const struct scan_params *params, struct tree_entries *local, 
         if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, options)) {
             continue;
         }
-        if (filter_judge(filter, entry->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
+        if (filter_judge(filter, entry_stored_path(entry), false) == FILTER_TAKEN &&
+            !interrupt_came(params->interrupt_fd)) {
             entry->has_digest = digest_entry(params->root, entry);
         }
     }
 }
 
-/* Returns the granularity of the file system's times in nanoseconds, or 0 if it is unknown. PROBE_NS is 1 ns short of
- * an even second, so rounding down loses one whole unit less that nanosecond. */
-static uint64_t measure_precision(int fd) {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(PROBE_NS)};
-    struct stat st;
-
-    if (futimens(fd, times) != 0) {
-        return 0;
-    }
-    if (fstat(fd, &st) != 0) {
-        return 0;
-    }
-    const uint64_t lost_ns = PROBE_NS - metadata_time_of(&st.st_mtim);
-    return lost_ns < COARSEST_NS ? lost_ns + 1 : 0;
-}
-
-/* Returns 0, for exact times, if the directory cannot be written to. */
-static uint64_t probe_precision(int root, const char *path) {
-    struct temp_file probe;
-    struct stat before;
-    uint64_t precision_ns = 0;
-    int directory = safe_open(root, path, O_PATH | O_DIRECTORY);
-    if (directory < 0) {
-        return 0;
-    }
-
-    bool has_time = fstat(directory, &before) == 0;
-    if (temp_file_open(&probe, directory, 0600) == 0) {
-        precision_ns = measure_precision(probe.fd);
-    }
-    bool touched_directory = probe.is_named;
-    temp_file_close(&probe);
-    if (touched_directory && has_time) { /* if this fails, the next run sets the directory's time */
-        (void)utimensat(directory, ".", (const struct timespec[2]){{.tv_nsec = UTIME_OMIT}, before.st_mtim}, 0);
-    }
-    close(directory);
-    return precision_ns;
-}
-
-void scan_precision(int root, struct tree_entries *local, const struct tree_entries *stored) {
-    uint64_t device = 0, precision_ns = 0;
+void scan_precision(int root, const struct tree_entries *local, struct tree_entries *stored) {
+    struct volume last = {0};
     for (size_t i = 0; i < local->count; i++) {
-        struct tree_entry *entry = local->all[i];
-        const struct tree_entry *other = entries_find(stored, entry->path, entry->is_directory);
-        uint64_t ahead_ns = other ? other->metadata.mtime_ns - entry->metadata.mtime_ns : 0;
-        if (ahead_ns == 0 || ahead_ns >= COARSEST_NS || entry->state != ENTRY_PRESENT) {
+        const struct tree_entry *entry = local->all[i];
+        struct tree_entry *other = entries_find(stored, entry->path, entry->is_directory);
+        if (!other || other->volume.basis != VOLUME_NATIVE || entry->state != ENTRY_PRESENT) {
             continue;
         }
-        if (precision_ns == 0 || device != entry->device) {
-            device = entry->device;
-            precision_ns = probe_precision(root, entry->is_directory ? entry->path : entry->parent->path);
+        const uint64_t ahead_ns = other->metadata.mtime_ns - entry->metadata.mtime_ns;
+        if (ahead_ns == 0 || ahead_ns >= VOLUME_COARSEST_NS) {
+            continue;
         }
-        entry->precision_ns = precision_ns;
+        if (last.time_unit_ns == 0 || last.device != entry->device) {
+            const int fd =
+                safe_open(root, entry->is_directory ? entry->path : entry->parent->path, O_PATH | O_DIRECTORY);
+            last = (struct volume){.device = entry->device, .time_unit_ns = volume_probe_time_unit(fd)};
+            sys_close(fd);
+        }
+        other->volume.time_unit_ns = last.time_unit_ns;
     }
 }

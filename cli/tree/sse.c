@@ -118,7 +118,7 @@ int sse_compare(struct transfer *t, int root, struct tree_entries *local, const 
         if (!plan_compares_digests(stores ? entry : other, stores ? other : entry, &options->plan)) {
             continue;
         }
-        if (filter_judge(&options->filter, entry->path, false) != FILTER_TAKEN) {
+        if (filter_judge(&options->filter, entry_stored_path(entry), false) != FILTER_TAKEN) {
             continue;
         }
         if (!pool_submit(&t->pool, entry)) {

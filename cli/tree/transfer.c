@@ -145,6 +145,8 @@ static const char *state_text(const struct tree_entry *entry) {
         return "on another file system: its content is left out";
     case ENTRY_SPECIAL:
         return "not a regular file, directory or symbolic link: left out";
+    case ENTRY_UNSUPPORTED:
+        return "the destination cannot hold symbolic links: left out";
     case ENTRY_VANISHED:
         return "removed during the run: left out";
     case ENTRY_NODE:

@@ -59,6 +59,13 @@ static bool needs_whole(const struct transfer *t) {
     return hooks->needs_whole && hooks->needs_whole(hooks->ctx, t);
 }
 
+static bool has_odd_names(const struct transfer *t) {
+    if (t->source.has_moved || t->destination.has_moved) {
+        return true;
+    }
+    return t->options->plan.direction == PLAN_RESTORE && remote_index_has_odd_names(&t->source);
+}
+
 static int list_enough(struct transfer *t, struct tree_scope *scope) {
     struct tree_options *options = t->options;
     for (;;) {
@@ -66,7 +73,7 @@ static int list_enough(struct transfer *t, struct tree_scope *scope) {
             scope_make_whole(scope);
         }
         TRY(list_both(t, scope));
-        options->has_odd_names = options->plan.direction == PLAN_RESTORE && remote_index_has_odd_names(&t->source);
+        options->has_odd_names = has_odd_names(t);
         if (scope_is_whole(scope)) {
             return CLI_DONE;
         }
@@ -146,7 +153,8 @@ static void mark_named_paths(struct transfer *t, const struct tree_scope *scope)
     }
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *entry = t->source.all[i];
-        const bool is_named_file = !entry->is_directory && entries_find(&scope->paths, entry->path, true);
+        const char *path = entry->name ? entry_stored_path(entry) : entry->path;
+        const bool is_named_file = !entry->is_directory && entries_find(&scope->paths, path, true);
         if (is_named_file || (entry->parent && entry->parent->hints.is_marked)) {
             entry->hints.is_marked = true;
         }

@@ -178,7 +178,7 @@ static bool is_compared(struct transfer *t, size_t index) {
     const struct tree_entry *entry = t->source.all[index];
     const bool is_selected = plan_selects(&t->options->filter, entry);
     if (entry->is_directory && entry->state != ENTRY_PRESENT) {
-        return filter_descends(&t->options->filter, entry->path);
+        return filter_descends(&t->options->filter, entry_stored_path(entry));
     }
     const bool has_entries = index + 1 < t->source.count && t->source.all[index + 1]->parent == entry;
     return is_selected && !has_entries;

@@ -1,0 +1,169 @@
+#!/bin/sh
+# Trees with awkward names on ext4, btrfs, exFAT and NTFS: every file arrives or is reported, none is wrongly deleted,
+# and a second run transfers nothing. SEEDS and ENTRIES choose other and larger trees.
+# shellcheck shell=dash source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+export HOME="$work/home" XDG_CONFIG_HOME="$work/config" XDG_STATE_HOME="$work/state" SHOAL_DATA="$work/1"
+cd "$work" || exit 1
+[ "$(id -u)" = 0 ] || skip 'only root can mount images'
+
+at_end() {
+    umount "$work/pool" "$work/ext4/outer/usb" "$work/ext4" "$work/btrfs" "$work/exfat" "$work/ntfs" \
+        "$work/mounted" 2>/dev/null
+}
+
+attach() { # NAME COMMAND...
+    local name="$1" device mounted
+    shift
+    device=$(losetup --find --show "$name.img") || skip 'no loop device is available'
+    "$@" "$device" "$work/$name" >/dev/null 2>&1
+    mounted=$?
+    losetup --detach "$device" # This takes effect with the unmount.
+    [ "$mounted" = 0 ] || skip "$name cannot be mounted"
+}
+
+format() { # NAME OPTION...
+    local name="$1"
+    shift
+    mkdir "$name"
+    truncate -s 200M "$name.img"
+    "mkfs.$name" "$@" "$name.img" >/dev/null 2>&1 || skip "mkfs.$name is not installed"
+}
+
+format ext4 -I 256
+format btrfs
+format exfat
+format ntfs --force --quick
+attach ext4 mount
+attach btrfs mount
+attach exfat mount.exfat-fuse
+attach ntfs ntfs-3g -o windows_names
+mkdir pool branch
+mergerfs "$work/branch" "$work/pool" || skip 'mergerfs cannot be mounted'
+found 1 --arcs 4 --replicas 1
+
+for seed in ${SEEDS:-1 2 3}; do
+    python3 -X utf8 "$e2e/tree_disks.py" "$seed" "${ENTRIES:-40}" || fail "seed $seed"
+    ok "seed $seed"
+done
+
+store() { # NAME CONTENT
+    echo "$2" >content
+    touch -d @1700000000.5 content
+    "$SHOAL" put content "$1" >/dev/null || fail "cannot store $1"
+}
+
+# shows DIRECTORY 'PATH:CONTENT...': the tags of substitutes are left out.
+shows() {
+    [ "$(cd "$1" && grep -rs '' | sed 's/~[0-9a-f]\{8\}/~/g' | LC_ALL=C sort | xargs)" = "$2" ]
+}
+
+leaves() { # WHAT DIRECTORY FILES ARGUMENT...
+    local what="$1" directory="$2" files="$3"
+    shift 3
+    "$SHOAL" "$@" >summary 2>warnings || fail "$what: $(cat warnings)"
+    shows "$directory" "$files" || fail "$what: $(grep -r '' "$directory")"
+    ok "$what"
+}
+
+is_idle() { # ARGUMENT...
+    "$SHOAL" sync --delete "$@" >summary 2>warnings || fail "sync $*: $(cat warnings)"
+    grep -q '^0 .* unchanged$' summary || fail "sync $*: $(cat summary)"
+}
+
+store pics/A.jpg 1
+store pics/a.jpg 2
+store 'pics/q?/b.jpg' 3
+all='A.jpg:1 a.jpg~:2 q_~/b.jpg:3'
+mkdir exfat/several exfat/mine
+for run in first second; do
+    leaves "the $run get of several names" exfat/several 'A.jpg:1 a.jpg~:2' get pics/A.jpg pics/a.jpg exfat/several
+done
+leaves 'patterns match stored names' exfat/pics "$all" get -r --only '/*.jpg' --only '/q?/*' pics/ exfat/pics
+is_idle --back --only '/q?/*' exfat/pics pics/
+leaves 'an excluded substitute stays' exfat/pics "$all" sync --back --delete --exclude a.jpg exfat/pics pics/
+echo 0 >exfat/mine/A.JPG
+leaves 'an unrelated file stays' exfat/mine 'A.JPG:0 A.jpg~:1 a.jpg~:2 q_~/b.jpg:3' get -r pics/ exfat/mine
+expect 1 'a refused deletion' "$SHOAL" sync --back --delete --max-delete 0 exfat/mine pics/
+grep -qx 0 exfat/mine/A.JPG || fail '--max-delete has not protected the file'
+leaves '--delete replaces it' exfat/mine "$all" sync --back --delete exfat/mine pics/
+
+for directory in exfat/pics/q_~*; do
+    echo 4 >"$directory/b.jpg"
+    echo 5 >"$directory/c.jpg"
+done
+expect 0 'a sync from exFAT' "$SHOAL" sync --delete exfat/pics pics/
+leaves 'edits return to their stored names' edited 'A.jpg:1 a.jpg:2 q?/b.jpg:4 q?/c.jpg:5' get -r pics/ edited
+[ "$(stat -c %a 'edited/q?/b.jpg')" = "$(stat -c %a content)" ] || fail 'the stored mode is lost'
+
+store trip/holiday/x 1
+leaves 'a folder' exfat/trip holiday/x:1 get -r trip/ exfat/trip
+expect 0 'a rename by case' "$SHOAL" mv -r trip/holiday/ trip/Holiday/
+leaves 'the directory is renamed' exfat/trip Holiday/x:1 sync --back --delete exfat/trip trip/
+grep -q '^0 fetched' summary || fail "the rename has fetched files: $(cat summary)"
+expect 0 'a move' "$SHOAL" mv trip/Holiday/x trip/Holiday/y
+leaves 'a move is no loss' exfat/trip Holiday/y:1 sync --back --delete --max-delete 0 exfat/trip trip/
+
+"$SHOAL" sync --watch --back --delete exfat/trip trip/ >mirror.log 2>&1 &
+mirror=$!
+pids="$pids $mirror"
+wait_for 60 'the first pass' grep -q 'whole tree' mirror.log
+"$SHOAL" mv -r trip/Holiday/ trip/HOLIDAY/ >/dev/null || fail 'cannot rename'
+wait_for 60 'a mirror follows a rename' shows exfat/trip HOLIDAY/y:1
+store trip/HOLIDAY/Y 2
+wait_for 60 'a mirror notices a collision' shows exfat/trip 'HOLIDAY/Y~:2 HOLIDAY/y:1'
+store trip/HOLIDAY/Y 3
+wait_for 60 'a mirror updates a substitute' shows exfat/trip 'HOLIDAY/Y~:3 HOLIDAY/y:1'
+"$SHOAL" rm trip/HOLIDAY/y >/dev/null || fail 'cannot remove'
+wait_for 60 'a mirror ends a collision' shows exfat/trip HOLIDAY/Y:3
+kill "$mirror"
+wait "$mirror"
+ok 'a mirror'
+
+mkdir -p ext4/outer/usb exfat/inner
+mount --bind exfat/inner ext4/outer/usb
+for name in A a usb/A usb/a; do
+    store "outer/$name" "$name"
+done
+leaves 'each disk has its own rules' ext4/outer 'A:A a:a usb/A:usb/A usb/a~:usb/a' get -r outer/ ext4/outer
+is_idle --back ext4/outer outer/
+umount ext4/outer/usb
+
+mkdir linked
+echo 1 >linked/a
+ln linked/a linked/b
+expect 0 'hard links' "$SHOAL" sync linked linked/
+leaves 'hard links on mergerfs' pool 'a:1 b:1' sync --back pool linked/
+[ "$(stat -c %h branch/a)" = 2 ] || fail 'the files are not linked'
+is_idle --back pool linked/
+leaves 'hard links on exFAT' exfat/linked 'a:1 b:1' sync --back exfat/linked linked/
+ln -sf elsewhere linked/b
+expect 0 'a file becomes a symbolic link' "$SHOAL" sync linked linked/
+leaves 'a file stays if nothing replaces it' exfat/linked 'a:1 b:1' sync --back --delete exfat/linked linked/
+grep -q 'linked/b: .*symbolic links' warnings || fail 'the link is not reported'
+
+mkdir times mounted
+second=$(($(date +%s) + 3600))
+for version in 1 2; do
+    echo "$version" | tee times/busy times/early >times/late
+    touch -d "@$second.$version" times/busy
+    touch -d "@$version" times/early
+    touch -d "@700000000$version" times/late
+    "$SHOAL" sync times times/ >/dev/null || fail 'cannot store'
+    leaves "version $version with inexact times" exfat/times "busy:$version early:$version late:$version" \
+        sync --back exfat/times times/
+done
+expect 0 'a file system' "$SHOAL" bucket create written layout=fs
+expect 0 'its mount' "$SHOAL" mount written mounted
+head -c 300000 /dev/urandom >mounted/large
+echo 1 >mounted/small
+umount mounted
+expect 0 'files without a plain digest' "$SHOAL" sync --back exfat/written written/
+is_idle --back exfat/written written/
+
+sync exfat/times/early # The driver then writes all that it has cached.
+umount exfat
+attach exfat mount.exfat-fuse -o ro
+is_idle exfat/times times/
+is_idle --back exfat/times times/
+ok 'nothing differs on the remounted, read-only disk'
