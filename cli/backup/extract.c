@@ -38,12 +38,8 @@ static bool interpret(const struct partial_params *params, const char *name, str
 /* Loads a listed file. Returns the JSON value into which its blocks and its inode point, for the caller to release. */
 static json_t *find_current(const struct partial_params *params, const struct tree_entry *entry,
                             struct saved_file *out) {
-    char stored[SHOAL_NAME_MAX + 1], escaped[SHOAL_NAME_MAX + 1];
-    const char *name = entry->name;
-    if (entry->listed.is_respelled) {
-        CHECK(name_escape(name, escaped, sizeof(escaped)));
-        name = escaped;
-    }
+    char stored[SHOAL_NAME_MAX + 1];
+    const char *name = entry->saved_name ? entry->saved_name : entry->name;
     char *key = catalog_key("file", saved_keys_stored_name(params->keys, name, stored), NULL);
     json_t *value = catalog_get_value(params->catalog, key);
     if (!value) { /* it is listed without the default bucket */
@@ -202,15 +198,17 @@ static const char *find_obstacle(const char *name, const struct saved_version *v
     return NULL;
 }
 
-/* A backup escapes each path of a file system, also one that a put has escaped already. Writes the name of that put. */
+/* A backup escapes each path of a file system, also one that a put has escaped already. Writes the name of that put.
+ * The file system has decoded the bytes that are not UTF-8, so those have only one layer. */
 static bool find_put_name(const struct saved_file *file, const char *name, char put_name[SHOAL_NAME_MAX + 1]) {
-    char again[SHOAL_NAME_MAX + 1];
+    char path[SHOAL_NAME_MAX + 1];
     if (!(file->put.mode & METADATA_ESCAPED)) {
         return false;
     }
-    (void)snprintf(put_name, SHOAL_NAME_MAX + 1, "%s", name);
-    name_unescape(put_name);
-    return name_is_plain(put_name) && name_escape(put_name, again, sizeof(again)) && strcmp(again, name) == 0;
+    (void)snprintf(path, sizeof(path), "%s", name);
+    name_unescape(path);
+    name_unescape(path);
+    return name_escape(path, put_name, SHOAL_NAME_MAX + 1) && strcmp(put_name, name) != 0;
 }
 
 struct extraction {
@@ -259,7 +257,10 @@ static void add_entry(void *ctx, const char *stored, const struct saved_version 
     entry->stored_ms = version->modified_ms;
     entry->has_digest = !to_directory || !(version->extents || saved_sse_is_ciphertext(version));
     entry->listed.has_record = false;
-    entry->listed.is_respelled = is_respelled;
+    if (is_respelled) {
+        entry->saved_name = strdup(name);
+        CHECK(entry->saved_name);
+    }
 }
 
 static int hash_bytes(void *hasher, const uint8_t *bytes, size_t size) {

@@ -188,6 +188,7 @@ void entries_release(struct tree_entries *entries) {
     for (size_t i = 0; i < entries->count; i++) {
         metadata_release(&entries->all[i]->metadata);
         free(entries->all[i]->name);
+        free(entries->all[i]->saved_name);
         free(entries->all[i]->stored_path);
         free(entries->all[i]);
     }

@@ -44,8 +44,9 @@ struct tree_entry {
     uint64_t device, inode, link_count, ctime_ns;
 
     /* Stored entries. */
-    char *name;      /* owned; with its bucket */
-    const char *key; /* the part of `name` below the root */
+    char *name;       /* owned; with its bucket */
+    const char *key;  /* the part of `name` below the root */
+    char *saved_name; /* owned; NULL unless a backup has `name` with a second layer of escapes */
     uint64_t stored_ms;
     struct shoal_version version;
     struct volume volume; /* of its local copy */
@@ -55,7 +56,6 @@ struct tree_entry {
         bool is_composed;  /* its `digest` is not that of its content; see remote_index_find_composed */
         bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
         bool is_hard_link; /* its record will have METADATA_LINKED */
-        bool is_respelled; /* a backup has its name with a second layer of escapes */
         bool is_revised;   /* it has been updated in place, or brought back */
     } listed;
 

@@ -244,7 +244,7 @@ void remote_index_make_restorable(struct tree_entries *entries) {
         }
         struct tree_entry *copy = entries_add(&result, path, entry->is_directory);
         memcpy(copy, entry, offsetof(struct tree_entry, path));
-        entry->name = NULL;
+        entry->name = entry->saved_name = NULL;
         entry->metadata.xattrs = NULL;
     }
 
