@@ -77,6 +77,7 @@
     COMMAND(backup) \
     COMMAND(restore) \
     COMMAND(abandon) \
+    COMMAND(yield) \
     COMMAND(reclaim) \
     COMMAND(rescue) \
     COMMAND(import) \

@@ -237,6 +237,13 @@ int shoal_abandon_result(struct shoal_op *op, const char **ret_report) {
     return lib_wait(op, &admin_family, take_report, (void *)ret_report);
 }
 
+/* A remote handle may reach either side. */
+struct shoal_op *shoal_yield(struct shoal *s, bool cancels) {
+    const struct client_message message = {.kind = CLIENT_YIELD, .u.yield.cancels = cancels};
+    const char *refusal = s && shoal_is_remote(s) ? "this needs a handle with the node's data directory" : NULL;
+    return request(s, "yield", &message, CLIENT_EFFECT_ONCE, refusal);
+}
+
 struct shoal_op *shoal_lost_return(struct shoal *s, const struct shoal_lost *lost, const void *bytes, size_t size,
                                    uint8_t shards) {
     struct client_message message = {.kind = CLIENT_CHUNK_RETURN, .u.chunk_return.shards = shards};

@@ -166,6 +166,9 @@ int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_fo
 #define SHOAL_ABANDON_MAX 128
 struct shoal_op *shoal_abandon(struct shoal *s, const uint32_t *nodes, size_t count, bool confirms);
 int shoal_abandon_result(struct shoal_op *op, const char **ret_report);
+/* If nodes that were given up run again, the swarm has two histories. This makes the side of the responding node
+ * read-only, so that the other continues; or it cancels that. It needs a handle with the node's data directory. */
+struct shoal_op *shoal_yield(struct shoal *s, bool cancels);
 
 enum shoal_upgrade_action { SHOAL_UPGRADE_SHOW, SHOAL_UPGRADE_HOLD, SHOAL_UPGRADE_RESUME, SHOAL_UPGRADE_FINALIZE };
 struct shoal_node_release {

@@ -18,6 +18,7 @@
     ". If a machine has died, move its disks (operations.md, \"Replace a dead machine\"). Only if they are " \
     "permanently lost, "
 #define SEE_OLD_COPY "(rescue.md, \"A node on an old copy\")"
+#define SEE_RETURN "(rescue.md, \"When a lost node returns\")"
 #define IF_LOST_RESCUE MOVE_DISKS "{rescue}"
 
 static const char *const templates[REMEDY_KINDS] = {
@@ -89,6 +90,20 @@ static const char *const templates[REMEDY_KINDS] = {
                              "meta/data.mdb, or a backup",
     [REMEDY_REPLACE_UNREADABLE] = RECOVER_FILES,
     [REMEDY_REPLACE_LOST] = RECOVER_FILES "; if a node has a damaged-N.mdb under chunks/, restart it first",
+
+    [REMEDY_YIELD] = "run 'shoal yield' on the side whose history should end, which deletes nothing: on {others} of "
+                     "this side, or on {|one of }{nodes} " SEE_RETURN,
+    [REMEDY_START_RIVAL] =
+        "start {nodes} and choose a history " SEE_RETURN "; or continue without {its|their} changes: " ABANDON,
+    [REMEDY_START_OR_FORCE] =
+        "start {nodes} and follow 'shoal status' there; if {it is|they are} lost or stolen, use 'shoal remove --force'",
+    [REMEDY_MERGE_AND_JOIN] =
+        "merge this side's files into the other, and join its machines again with empty directories " SEE_RETURN
+        "; or run 'shoal yield --cancel' on {nodes}",
+    [REMEDY_MERGE_AND_REPLACE] =
+        "merge the files of {nodes} into this side, and join {that machine|those machines} again " SEE_RETURN,
+    [REMEDY_CONFIRM_AND_JOIN] = "if 'shoal status --all' on {nodes} confirms that, stop this node, keep its directory, "
+                                "and join again with an empty one and a new ticket",
 
     [REMEDY_CHECK_STATUS] = "check with 'shoal status' that enough nodes are running",
     [REMEDY_DRAIN_OR_FORCE] = "run 'shoal drain {number}' to move its data first, or use --force to remove it now",

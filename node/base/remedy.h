@@ -53,6 +53,14 @@ enum remedy_kind {
     REMEDY_REPLACE_UNREADABLE,
     REMEDY_REPLACE_LOST,
 
+    /* Two histories */
+    REMEDY_YIELD,
+    REMEDY_START_RIVAL,
+    REMEDY_START_OR_FORCE,
+    REMEDY_MERGE_AND_JOIN,
+    REMEDY_MERGE_AND_REPLACE,
+    REMEDY_CONFIRM_AND_JOIN,
+
     /* Refused changes of members */
     REMEDY_CHECK_STATUS,
     REMEDY_DRAIN_OR_FORCE,

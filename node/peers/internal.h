@@ -35,6 +35,7 @@
  *   OFFERED          dialled so that the other end can call back on it (callback.c)
  *   CIRCUIT          between a relay and one end of a circuit
  *   TRIAL            dialled to find a direct path (path.c)
+ *   RIVAL            dialled to a node of another history (rival_calls.c)
  */
 enum link_role {
     LINK_UNAUTHENTICATED,
@@ -48,7 +49,8 @@ enum link_role {
     LINK_PROOF, /* requests a proof of the member table from an unknown node (proofs.c) */
     LINK_OFFERED,
     LINK_CIRCUIT,
-    LINK_TRIAL
+    LINK_TRIAL,
+    LINK_RIVAL
 };
 
 /*

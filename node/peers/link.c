@@ -268,6 +268,7 @@ static enum hello_role hello_role_of(const struct link *l) {
     switch (l->role) {
     case LINK_JOINING:
     case LINK_PROOF:
+    case LINK_RIVAL:
         return HELLO_JOINING;
     case LINK_OFFERED:
         return HELLO_OFFER;

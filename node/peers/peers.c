@@ -111,7 +111,7 @@ static void ping_fire(struct timer *timer) {
     round.spares_idle = majority && peers_has_feature(p, FEATURE_NEIGHBOURS);
     /* The two times are equal if this node was unfit in the previous round, and so sent no pings. */
     round.is_urgent = p->unfit_ms == p->pinged_ms || round.ping.disk != p->last_ping.disk ||
-                      reach_lists_differ(&round.ping, &p->last_ping);
+                      round.ping.fork != p->last_ping.fork || reach_lists_differ(&round.ping, &p->last_ping);
     round.has_new_figures = pruning_figures_differ(&round.ping, &p->last_ping);
     pruning_begin_round(p, fit);
     if (!fit) {

@@ -5,9 +5,9 @@
  * agree on which of two crossing connections survives, and a one-way path is recognized as such.
  *
  * After the handshake, the other end is a member if its key is in the member table. A joiner may send one request:
- * OP_JOIN, which becomes an entry in the root group's log, or OP_TABLE_PROOF. Other nodes are disconnected, except as
- * described in proofs.c. A removed member receives a removal notice and nothing else; without that, a node that was
- * down during its removal would reconnect forever.
+ * OP_JOIN, which becomes an entry in the root group's log, OP_TABLE_PROOF or OP_STANCE. Other nodes are disconnected,
+ * except as described in proofs.c. A removed member receives a removal notice and nothing else; without that, a node
+ * that was down during its removal would reconnect forever.
  *
  * A "life" is an incarnation: one run of a node's process, with a rising number.
  */
@@ -96,6 +96,10 @@ struct peers_events {
     void (*located)(void *ctx, uint32_t node);
     /* A member reports that this node was removed. `row` is this node's row in that member's table. */
     void (*removal_notice)(void *ctx, uint32_t from, uint64_t epoch, const struct member *row);
+    /* A node that is gone has dialled, or one has accepted a peers_call_rival. Returns this node's stance towards it.
+     * Both may be NULL if this node makes no such call. */
+    struct stance (*rival_met)(void *ctx, uint32_t node);
+    void (*rival_responded)(void *ctx, uint32_t node, struct stance stance);
     /* A new connection has sent a knock and a first handshake message that are not a member's. Returns true after it
      * has given the connection another owner. May be NULL. */
     bool (*other_knock)(void *ctx, struct net_conn *c, const uint8_t *first);
@@ -218,6 +222,9 @@ void peers_seek_proof(struct peers *p);
 /* Nodes that the table does not list have kept claiming to be members, for longer than a join takes. */
 bool peers_unlisted(const struct peers *p);
 bool peers_majority(const struct peers *p); /* a majority of the members is reachable, counting this node */
+
+/* Sends OP_STANCE to a node with which no session is possible, if it can be dialled. Needs FEATURE_RIVALS. */
+void peers_call_rival(struct peers *p, const struct member *row);
 
 /* ---- incarnations (see incarnations.c) ---- */
 

@@ -83,11 +83,15 @@ static bool needs_callback(const struct peer *peer) {
 
 /*
  * A copied directory needs the confirmation of every member, and a node that has lost writes must find the new leaders
- * of its groups (I9). A node that cannot be dialled offers every member a callback.
+ * of its groups (I9). A node that cannot be dialled offers every member a callback. A suspension must reach all
+ * members.
  */
 static bool is_wanted(const struct peer *peer) {
     const struct peers *p = peer->peers;
     if (peer->needs == p->needs || needs_callback(peer)) {
+        return true;
+    }
+    if (p->last_ping.fork != FORK_NONE || peer->ping.fork != FORK_NONE) {
         return true;
     }
     if (!peers_has_feature(p, FEATURE_NEIGHBOURS)) {

@@ -515,8 +515,8 @@ int request_frame(struct link *link, const uint8_t *frame, size_t size) {
     if (peer_request_decode(frame, size, &req)) {
         return ERR_PROTOCOL;
     }
-    if ((link->role == LINK_JOINER) != (req.op == OP_JOIN)) {
-        return ERR_PROTOCOL; /* a joiner may send only OP_JOIN, and a member anything else */
+    if ((link->role == LINK_JOINER) != (req.op == OP_JOIN || req.op == OP_STANCE)) {
+        return ERR_PROTOCOL; /* a joiner may send only these, and a member anything else */
     }
     if (link->role == LINK_JOINER) {
         if (link->request_seen) {

@@ -87,7 +87,13 @@ static int accept_member(struct link *link, const struct member *member, const s
     return 0;
 }
 
+/* A side that has yielded sends no notice, which would suspend the other. */
 static int accept_gone(struct link *link, const struct member *member) {
+    const struct peers_events *ev = &link->peers->params.events;
+    if (ev->rival_met && ev->rival_met(ev->ctx, member->node).has_yielded) {
+        link_close(link, NULL);
+        return ERR_CLOSED;
+    }
     link_open_as(link, LINK_GONE, FRAME_MAX);
     link_notify_removed(link, member);
     return link->out.error;

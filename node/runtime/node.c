@@ -11,6 +11,7 @@
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/disk_budget.h"
+#include "node/swarm/rivals.h"
 
 void node_tuning_default(struct node_tuning *out) {
     *out = (struct node_tuning){
@@ -117,7 +118,7 @@ static void on_disk_failed(void *ctx, int status) {
 
 static void on_ping(void *ctx, uint32_t from, const struct peer_ping *ping) {
     struct node *n = ctx;
-    roster_ping(n->roster, from, ping->epoch);
+    roster_ping(n->roster, from, ping);
 }
 
 static void on_raft(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
@@ -223,6 +224,16 @@ static void on_replica_retired(void *ctx, uint32_t group, uint64_t replica) {
 static void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
     struct node *n = ctx;
     roster_removal_notice(n->roster, from, epoch, row);
+}
+
+static struct stance on_rival_met(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    return roster_rival_met(n->roster, node);
+}
+
+static void on_rival_responded(void *ctx, uint32_t node, struct stance stance) {
+    struct node *n = ctx;
+    roster_take_stance(n->roster, node, stance);
 }
 
 static bool on_other_knock(void *ctx, struct net_conn *conn, const uint8_t *first) {
@@ -473,6 +484,8 @@ static int make_peers(struct node *n) {
                                             .restarted = on_peer_restarted,
                                             .located = on_peer_located,
                                             .removal_notice = on_removal_notice,
+                                            .rival_met = on_rival_met,
+                                            .rival_responded = on_rival_responded,
                                             .other_knock = on_other_knock,
                                             .prove_table = on_prove_table,
                                             .table_proof = on_table_proof,

@@ -88,6 +88,7 @@ struct service_request {
     struct requests *all;     /* the requests in progress, including this one */
     struct channel *channel;  /* NULL if the client is gone; responses are then dropped */
     bool is_counted;          /* in all->count */
+    bool is_write;            /* see request_begin_write */
     bool offered;             /* PUT: `work` is a struct offered_put */
     bool checks_body;         /* `body` collects the body for the rights check */
     bool may_change_space;    /* TRANSACT: the rights allow steps that write */
@@ -125,6 +126,9 @@ void request_free(struct service_request *r);
 /* The gate of a feature that users request. If the feature is off, this refuses the request with the nodes to upgrade,
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
+/* Notes that the request changes data. While writes are suspended, this refuses it and returns false. If they are
+ * suspended later, an error replaces its last response. */
+bool request_begin_write(struct service_request *r);
 void request_refuse_feature(struct service_request *r, enum feature feature);
 /* Sends an error response without a request object. `channel` may be NULL. */
 void channel_refuse(struct channel *channel, const char *name, int status, const char *why);

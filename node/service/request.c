@@ -6,8 +6,10 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
+#include "node/swarm/rivals.h"
 
 #define REQUEST_MAGIC 0x52455155u
+#define SUSPENDED "writes are suspended, because the swarm has two histories; see 'shoal status'"
 
 _Static_assert(FILES_MESSAGE_MAX <= CLIENT_MESSAGE_MAX, "every reason fits a message");
 
@@ -114,9 +116,22 @@ void request_end(struct service_request *r) {
     }
 }
 
+bool request_begin_write(struct service_request *r) {
+    if (roster_is_suspended(r->node->roster)) {
+        request_refuse(r, ERR_UNAVAILABLE, SUSPENDED);
+        return false;
+    }
+    r->is_write = true;
+    return true;
+}
+
 void request_reply_rows(struct service_request *r, const struct client_message *message, const void *rows,
                         uint32_t count) {
     struct channel *channel = r->channel;
+    if (r->is_write && r->status == 0 && roster_is_suspended(r->node->roster)) {
+        request_refuse(r, ERR_UNSURE, "the change may have been applied, but " SUSPENDED);
+        return;
+    }
     request_end(r);
     respond(channel, message, rows, count);
 }

@@ -1,4 +1,4 @@
-/* Operations after the loss of nodes: the rescue in place, and chunks from their disks. */
+/* Operations after the loss of nodes: the rescue in place, their return, and chunks from their disks. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "node/chunks/reclaim.h"
 #include "node/machine/files/chunk_list.h"
 #include "node/service/operation_internal.h"
+#include "node/swarm/rivals.h"
 
 static void abandon_decided(void *ctx, int status, const char *message) {
     if (status) {
@@ -26,6 +27,24 @@ static void describe_abandon(const struct client_message *message, char out[AUDI
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "abandon %" PRIu32 " nodes and rescue the swarm",
                        message->u.abandon.count);
     }
+}
+
+/* ---- YIELD ---- */
+
+static void yield_decided(void *ctx, int status, const char *message) {
+    if (status) {
+        request_refuse(ctx, status, message);
+    } else {
+        request_result(ctx, &(struct files_result){0});
+    }
+}
+
+static void yield_begin(struct service_request *r, const struct client_message *message) {
+    roster_yield(r->node->roster, message->u.yield.cancels, yield_decided, r);
+}
+
+static void describe_yield(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%syield to another history", message->u.yield.cancels ? "no longer " : "");
 }
 
 /* ---- CHUNK_RETURN ---- */
@@ -104,6 +123,7 @@ static size_t return_held(const struct service_request *r) {
 static const struct operation operations[] = {
     {OPERATION(CLIENT_ABANDON, "abandon", abandon_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_RESCUE),
      .describe = describe_abandon},
+    {OPERATION(CLIENT_YIELD, "yield", yield_begin, ACCESS_ADMIN, NAMES_SWARM), .describe = describe_yield},
     {OPERATION(CLIENT_CHUNK_RETURN, "reclaim", return_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT,
      .input = return_input, .held = return_held, .body_max = CHUNK_STORED_MAX, .abandon = return_abandon,
      .release = return_release},

@@ -66,6 +66,18 @@ static int admit(struct channel *channel, const struct operation *op, const stru
     return request_new(&channel->service->requests, &channel->service->params, op, channel, ret_request);
 }
 
+/* A suspended side must still be managed, and a backup of a file system needs a temporary snapshot. The steps of a
+ * TRANSACT arrive later. */
+static bool is_write(const struct operation *op, const struct client_message *message) {
+    if (message->kind == CLIENT_FS_CHANGE) {
+        return message->u.fs.request.op == FS_ROLLBACK || rights_class_of(&op->rule, message) == ACCESS_WRITE;
+    }
+    if (op->rule.access == ACCESS_ADMIN) {
+        return op->rule.names == NAMES_ALL;
+    }
+    return op->rule.access == ACCESS_WRITE;
+}
+
 static void begin(struct channel *channel, const struct operation *op, const struct client_message *message) {
     struct service *s = channel->service;
     const bool displaced = is_displaced(channel, op);
@@ -108,6 +120,9 @@ static void begin(struct channel *channel, const struct operation *op, const str
         if (!request_needs(r, op->feature)) {
             return;
         }
+    }
+    if (is_write(op, message) && !request_begin_write(r)) {
+        return;
     }
     op->begin(r, message);
 }

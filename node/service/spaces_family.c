@@ -249,7 +249,12 @@ static void transact_input(struct service_request *r, const struct client_messag
         spaces_add_steps(r->work, message->u.data.bytes, message->u.data.size);
         return;
     }
-    int rc = spaces_end_steps(r->work);
+    struct space_call *call = r->work;
+    if (spaces_steps_write(call) && !request_begin_write(r)) {
+        spaces_forget(call);
+        return;
+    }
+    int rc = spaces_end_steps(call);
     if (rc == ERR_NOMEM) {
         refuse(r, rc);
     } else if (rc) {

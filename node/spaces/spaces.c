@@ -162,6 +162,20 @@ size_t spaces_steps_held(const struct space_call *c) {
     return c->steps.size;
 }
 
+bool spaces_steps_write(const struct space_call *c) {
+    struct space_step steps[SPACE_LARGE_STEPS_MAX];
+    uint32_t count = 0;
+    if (space_large_steps_decode((struct space_bytes){c->steps.bytes, c->steps.size}, steps, &count) != 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (steps[i].when != SPACE_IF && steps[i].kind != SPACE_GET) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Derives the client id from the request, so that a retry through any node has the same (client, seq). The id is even;
  * nodes use odd ones (groups_new). */
 static void number_once(uint64_t once, const struct digest *space, struct command *command) {

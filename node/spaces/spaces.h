@@ -50,6 +50,7 @@ struct space_call *spaces_transact(struct spaces *s, struct space_text space, bo
                                    const struct idempotency_key *key, spaces_cb *cb, void *ctx);
 void spaces_add_steps(struct space_call *c, const uint8_t *bytes, size_t size);
 int spaces_end_steps(struct space_call *c);
+bool spaces_steps_write(const struct space_call *c); /* The steps so far are valid, and one may change the space. */
 size_t spaces_steps_held(const struct space_call *c);
 void spaces_forget(struct space_call *c);
 

@@ -15,6 +15,7 @@
 #include "node/chunks/repair_progress.h"
 #include "node/swarm/client_records.h"
 #include "node/swarm/rescue_internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define ARCS_LISTED_MAX 256
 #define REMOVED_LISTED_MAX 16
@@ -274,7 +275,10 @@ static void appoint_root_heir(struct abandonment *a) {
 
 /* Returns false, and ends the request, unless every member that is not lost has reported. */
 static bool check_census(struct abandonment *a, const struct rescue_census_result *result) {
-    if (result->status == ERR_IN_USE) {
+    if (result->status == ERR_IN_USE && rivals_is_writer(a->roster, result->node)) {
+        refuse(a, ERR_REFUSED, "node %" PRIu32 " is still running, without this node; follow 'shoal status'",
+               result->node);
+    } else if (result->status == ERR_IN_USE) {
         refuse(a, ERR_REFUSED, "node %" PRIu32 " is still running; repair its network, and follow 'shoal status'",
                result->node);
     } else if (result->status != 0) {
@@ -333,14 +337,45 @@ static uint64_t choose_era(const struct abandonment *a, uint32_t reported) {
     return used + 1 + (a->is_root_stranded ? a->census.query.lost_count : 0);
 }
 
+static bool ends_suspension(const struct abandonment *a) {
+    for (uint32_t i = 0; i < a->census.query.lost_count; i++) {
+        const enum fork_mark mark = suspension_mark_of(a->roster, a->census.query.lost[i]);
+        if (mark == FORK_GAVE_US_UP || mark == FORK_SUSPENDED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A stolen machine could otherwise keep the status degraded for ever. Returns whether the request names a rival. */
+static bool ignore_rivals(struct abandonment *a) {
+    buf_clear(&a->report);
+    for (uint32_t i = 0; i < a->census.query.lost_count; i++) {
+        const uint32_t node = a->census.query.lost[i];
+        if (rivals_include(a->roster, node) && groups_member_state(a->roster->params.groups, node) == MEMBER_GONE) {
+            suspension_set(a->roster, node, FORK_IGNORED);
+            print(a, "node %" PRIu32 " was given up earlier; 'shoal status' no longer reports that it runs\n", node);
+        }
+    }
+    return a->report.size > 0;
+}
+
+static void finish_without_rescue(struct abandonment *a) {
+    if (a->confirms && ignore_rivals(a)) {
+        finish(a, 0);
+    } else {
+        refuse(a, ERR_REFUSED, "every group has a quorum, so nothing needs a rescue; follow 'shoal status'");
+    }
+}
+
 static void census_taken(void *ctx, const struct rescue_census_result *result) {
     struct abandonment *a = ctx;
     const uint64_t era = choose_era(a, result->era);
     if (!check_census(a, result)) {
         return;
     }
-    if (a->stranded == 0 && !a->is_root_stranded) {
-        refuse(a, ERR_REFUSED, "every group has a quorum, so nothing needs a rescue; follow 'shoal status'");
+    if (a->stranded == 0 && !a->is_root_stranded && !ends_suspension(a)) {
+        finish_without_rescue(a);
         return;
     }
     if (era > RESCUE_ERA_MAX) {
@@ -403,6 +438,9 @@ void roster_abandon(struct roster *r, const struct client_abandon *request, rost
             return;
         }
         print(a, "node %" PRIu32 " (%s, %s): given up as lost\n", row->node, row->name, row->addr);
+        if (suspension_mark_of(r, row->node) == FORK_GAVE_US_UP) {
+            print(a, "  it has its own history, whose changes this side lacks; keep its directory for a merge\n");
+        }
     }
     print_removed(a);
     rescue_census_take(r, &a->census);

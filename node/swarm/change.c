@@ -18,6 +18,7 @@
 #include "node/base/container.h"
 #include "node/base/remedy.h"
 #include "node/swarm/nat_internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define CHANGE_ATTEMPTS_MAX 4
 #define CHANGE_CENSUSES_MAX 10 /* a group in the middle of an election will soon have a leader */
@@ -233,6 +234,10 @@ static bool check_step(struct change *c) {
     }
     if (to == MEMBER_GONE && !c->force && peers_alive_first_hand(c->roster->params.peers, node)) {
         refuse_alive(c);
+        return false;
+    }
+    if (to == MEMBER_GONE && !c->force && rivals_is_writer(c->roster, node)) {
+        finish(c, ERR_REFUSED, "node %" PRIu32 " is still running, without this node; follow 'shoal status'", node);
         return false;
     }
     return true;

@@ -22,6 +22,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/swarm/internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define REPORTS_NEEDED 2
 #define GOSSIP_PULL_MS 2000           /* timeout for a delta of the table, or a query about the root group */
@@ -374,8 +375,12 @@ static void pull_response(void *ctx, int status, const uint8_t *body, size_t siz
     }
 }
 
-void roster_ping(struct roster *r, uint32_t from, uint64_t epoch) {
-    if (epoch > members_epoch(r->members) && r->state >= ROSTER_STARTING && r->state != ROSTER_STOPPED) {
+void roster_ping(struct roster *r, uint32_t from, const struct peer_ping *ping) {
+    if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED) {
+        return;
+    }
+    suspension_set(r, from, ping->fork);
+    if (ping->epoch > members_epoch(r->members)) {
         pull_from(r, from);
     }
 }
@@ -413,7 +418,8 @@ void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, cons
     if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED || r->gone) {
         return;
     }
-    if (row->changed <= since) {
+    rivals_take_notice(r, from, row->changed);
+    if (row->changed <= since || rivals_await_choice(r)) {
         return;
     }
     if (!removal_confirmed(r, from, row->changed)) {

@@ -166,6 +166,17 @@ struct roster {
         uint64_t ballot;  /* of the last census that may give orders */
         bool is_followed; /* by rescue_lead.c */
     } rescue;
+    struct {
+        struct buf row;
+        bool has_changed; /* since the last write began */
+        uint32_t saving;  /* pending writes */
+        bool is_yield_durable;
+    } suspension;
+    struct {
+        LIST_HEAD(, rival) list;
+        uint64_t due_ms; /* of the next round of calls */
+        size_t turn;     /* the position in the table of the next silent node to call */
+    } rivals;
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct incarnations *incarnations;
@@ -324,6 +335,9 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
 
 /* lost_quorum.c: the groups that cannot elect a leader */
 bool lost_quorum_of_root(const struct roster *r); /* as far as this node can see */
+/* Whether the nodes that pass the test are a quorum of the root group. */
+typedef bool node_test(const struct roster *r, uint32_t node);
+bool lost_quorum_root_is_among(const struct roster *r, node_test *passes);
 void lost_quorum_add_own_facts(const struct roster *r, struct facts *out);
 void lost_quorum_add_facts(const struct roster *r, struct facts *facts); /* it replaces the members' own facts */
 

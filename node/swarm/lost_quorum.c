@@ -14,6 +14,7 @@
 struct electorate {
     const struct roster *roster;
     const struct raft_config *config;
+    node_test *passes;
 };
 
 static bool is_on_member(void *ctx, uint64_t id) {
@@ -34,7 +35,7 @@ static unsigned share_of_arc(const struct roster *r, uint32_t group) {
     if (!replica.raft) {
         return 0;
     }
-    struct electorate e = {r, raft_config(replica.raft)};
+    struct electorate e = {.roster = r, .config = raft_config(replica.raft)};
     if (e.config->count == 0 || !raft_config_quorum(e.config, is_on_member, &e)) {
         return 0;
     }
@@ -86,29 +87,33 @@ static bool has_stranded_arcs(const struct roster *r, const struct facts *facts)
     return facts_sum(facts, FACT_ELECTABLE).value / WHOLE_ARC < groups_count(r->params.groups) - 1;
 }
 
-static bool is_reachable(void *ctx, uint64_t id) {
-    const struct electorate *e = ctx;
-    return peers_alive(e->roster->params.peers, raft_config_find(e->config, id)->node);
+static bool is_reachable(const struct roster *r, uint32_t node) {
+    return peers_alive(r->params.peers, node);
 }
 
-static bool reaches_majority(const struct roster *r, const uint32_t *voters, unsigned count) {
-    unsigned reachable = 0;
+static bool replica_passes(void *ctx, uint64_t id) {
+    const struct electorate *e = ctx;
+    return e->passes(e->roster, raft_config_find(e->config, id)->node);
+}
+
+static bool majority_passes(const struct roster *r, const uint32_t *voters, unsigned count, node_test *passes) {
+    unsigned passed = 0;
     for (unsigned i = 0; i < count; i++) {
-        if (peers_alive(r->params.peers, voters[i])) {
-            reachable++;
+        if (passes(r, voters[i])) {
+            passed++;
         }
     }
-    return 2 * reachable > count;
+    return 2 * passed > count;
 }
 
 /* Only a local replica knows the halves of a joint configuration. A node that started after the loss may not even have
  * a route, and goes by the placement. */
-static bool reaches_root_majority(const struct roster *r) {
+bool lost_quorum_root_is_among(const struct roster *r, node_test *passes) {
     const struct route *route = groups_route(r->params.groups, GROUPS_ROOT);
     struct groups_info root;
     groups_info(r->params.groups, GROUPS_ROOT, &root);
     if (root.config.count > 0 && root.config.index >= route->config) {
-        return raft_config_quorum(&root.config, is_reachable, &(struct electorate){r, &root.config});
+        return raft_config_quorum(&root.config, replica_passes, &(struct electorate){r, &root.config, passes});
     }
 
     const uint32_t *voters = route->nodes;
@@ -116,14 +121,14 @@ static bool reaches_root_majority(const struct roster *r) {
     if (count == 0) {
         count = groups_placed(r->params.groups, GROUPS_ROOT, &voters);
     }
-    return reaches_majority(r, voters, count);
+    return majority_passes(r, voters, count, passes);
 }
 
 /* The local replica and the route may be outdated, or may already show an heir. */
 bool lost_quorum_of_root(const struct roster *r) {
     const uint32_t *placed = NULL;
     const unsigned count = groups_placed(r->params.groups, GROUPS_ROOT, &placed);
-    return !reaches_root_majority(r) || !reaches_majority(r, placed, count);
+    return !lost_quorum_root_is_among(r, is_reachable) || !majority_passes(r, placed, count, is_reachable);
 }
 
 void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
@@ -138,7 +143,7 @@ void lost_quorum_add_facts(const struct roster *r, struct facts *facts) {
     if (is_stranded) {
         facts_add(facts, &(const struct fact){.kind = FACT_STRANDED});
     }
-    if (!reaches_root_majority(r)) {
+    if (!lost_quorum_root_is_among(r, is_reachable)) {
         facts_add(facts, &(const struct fact){.kind = FACT_NO_ROOT_QUORUM});
     }
 }

@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 #include "node/machine/salvage.h"
 #include "node/swarm/rescue_internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define CONTACT_MS 10000
 
@@ -22,7 +23,7 @@ static uint32_t find_reached(const struct roster *r, const struct rescue_query *
     for (uint32_t i = 0; i < query->lost_count; i++) {
         const uint32_t node = query->lost[i];
         const bool is_refused = peers_lost_writes(peers, node) && peers_contacted_within(peers, node, CONTACT_MS);
-        if (is_refused || peers_alive_first_hand(peers, node)) {
+        if (is_refused || peers_alive_first_hand(peers, node) || rivals_is_writer(r, node)) {
             return node;
         }
     }

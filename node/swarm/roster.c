@@ -9,6 +9,7 @@
 #include "node/store/repair/store_report.h"
 #include "node/swarm/nat_internal.h"
 #include "node/swarm/rescue_internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define ROSTER_ANNOUNCE_MS 500 /* interval between attempts to announce this node */
 
@@ -116,6 +117,7 @@ bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, 
                                                    [OP_FACTS] = status_facts_serve,
                                                    [OP_RESCUE_CENSUS] = rescue_serve_census,
                                                    [OP_RESCUE_ORDER] = rescue_serve_order,
+                                                   [OP_STANCE] = rivals_serve,
                                                    [OP_TABLE_PROOF] = endorsements_serve};
     if (op == OP_QUERY) {
         return upgrade_serve(r, call, body, size);
@@ -135,6 +137,7 @@ void roster_trust_table(struct roster *r) {
 int roster_load(struct txn *txn, struct roster *r) {
     TRY(incarnations_load(txn, r->incarnations));
     TRY(upgrade_load(txn, r));
+    TRY(suspension_load(txn, r));
     TRY(peer_addresses_load(txn, r));
     TRY(endorsements_load(txn, r->endorsements));
     return table_load(txn, r);
@@ -164,6 +167,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
 
     r->state = ROSTER_STARTING;
     upgrade_start(r);
+    suspension_start(r);
     if (!nat_check_own(r)) {
         return ERR_REFUSED;
     }
@@ -227,6 +231,7 @@ int roster_new(const struct roster_params *params, struct roster **ret_roster) {
     r->announce.fire = announce_fire;
     LIST_INIT(&r->waiters);
     upgrade_init(r);
+    suspension_init(r);
     int rc = create_parts(r);
     if (rc != 0) {
         roster_free(r);
@@ -247,6 +252,8 @@ void roster_free(struct roster *r) {
     while (!LIST_EMPTY(&r->waiters)) {
         LIST_FIRST(&r->waiters)->free(LIST_FIRST(&r->waiters));
     }
+    rivals_release(r);
+    buf_release(&r->suspension.row);
     upgrade_requests_free(r);
     free(r->upgrade.last.members);
     unreadable_free(r->unreadable);

@@ -118,7 +118,7 @@ bool roster_has_us(const struct roster *r); /* this node has joined and is not r
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struct buf *out);
 void roster_table_proof(struct roster *r, const struct table_proof *proof);
-void roster_ping(struct roster *r, uint32_t from, uint64_t epoch);
+void roster_ping(struct roster *r, uint32_t from, const struct peer_ping *ping);
 void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
 void roster_confirmed(struct roster *r, uint32_t node);
 void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnation *why);

@@ -6,6 +6,7 @@
 #include "crypto/minmax.h"
 #include "node/chunks/slow_disk.h"
 #include "node/swarm/internal.h"
+#include "node/swarm/rivals_internal.h"
 
 void roster_describe(const struct roster *r, struct peer_ping *out) {
     struct chunks_scrub scrub;
@@ -28,6 +29,7 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     if (groups_has_feature(r->params.groups, FEATURE_RECODING)) {
         out->usable_bytes = disk_space(r->params.disk).usable_bytes;
     }
+    out->fork = suspension_for_ping(r);
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = scrub.ended_ms,

@@ -16,6 +16,7 @@
 #include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
 #include "node/swarm/nat_internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define FACTS_TIMEOUT_MS 1000
 
@@ -198,7 +199,9 @@ static fact_source *const own_sources[] = {add_usable,
                                            add_clocks,
                                            host_facts_add_kernel,
                                            add_slow_disk,
-                                           repair_status_add_facts};
+                                           repair_status_add_facts,
+                                           suspension_add_facts,
+                                           rivals_add_facts};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact,
                                             add_refused_peers,

@@ -22,6 +22,7 @@
 #include "node/base/container.h"
 #include "node/groups/leader_task.h"
 #include "node/swarm/internal.h"
+#include "node/swarm/rivals_internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
 #define UPKEEP_LED_TICKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
@@ -471,6 +472,7 @@ static void upkeep_fire(struct timer *timer) {
     replica_count_follow(r);
     host_check_run(r);
     advice_run(r);
+    rivals_run(r);
     leader_task_due(u->task, GROUPS_ROOT);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }

@@ -213,7 +213,8 @@
     X(SPACE_RAISE, RESULT, "later revisions of the space's arc exceed 2^40", FIELDS(space_stat))                       \
     X(SPACE_TERM, SPACE_TERM_REPLY, "the Raft term of the space's group, as far as the node knows",                    \
       FIELDS(space_stat))                                                                                              \
-    X(SPACE_TERM_REPLY, NOTHING, "0: unknown", FIELDS(term))
+    X(SPACE_TERM_REPLY, NOTHING, "0: unknown", FIELDS(term))                                                           \
+    X(YIELD, RESULT, "makes this side read-only, so that another history of the swarm continues", FIELDS(yield))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -504,6 +505,9 @@ struct client_message {
             uint32_t count;
             uint32_t nodes[CLIENT_ABANDON_MAX];
         } abandon;
+        struct {
+            bool cancels;
+        } yield;
         struct {
             struct lost_cursor chunk;
             uint8_t shards;

@@ -398,6 +398,7 @@ static const struct schema peer_path_schema = {SCHEMA(struct client_peer, peer_p
 
 static const struct field abandon_fields[] = {F_BOOL(message, u.abandon.confirms),
                                               F_NUMBERS(message, u.abandon.nodes, u.abandon.count)};
+static const struct field yield_fields[] = {F_BOOL(message, u.yield.cancels)};
 static const struct field chunk_return_fields[] = {F_FIXED(message, u.chunk_return.chunk.digest),
                                                    F_FIXED(message, u.chunk_return.chunk.version),
                                                    F_UINT(message, u.chunk_return.shards)};

@@ -56,7 +56,9 @@
     X(REPAIR, "`node` has about `value` bytes left to fetch, and fetches `other` a second")                      \
     X(REBUILD_PAUSED, "`node` has paused the rebuild of `value` arcs, to leave space for clients")               \
     X(NO_REBUILD, "`node` would lack `value` bytes without the host of member `other`; `text` states that")      \
-    X(FOREIGN, "the program at `text`, the address of `node`, rejects the handshake")
+    X(FOREIGN, "the program at `text`, the address of `node`, rejects the handshake")                            \
+    X(FORK_MARK, "`node` has given member `other` the enum fork_mark `value`")                                   \
+    X(RIVAL, "`node` is in contact with node `other` of another history; `value` is an enum rival_state")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -13,6 +13,7 @@
 #include "node/base/disk_state.h"
 #include "node/base/schema.h"
 #include "node/raft/raft.h"
+#include "node/wire/fork.h"
 #include "node/wire/frame.h"
 #include "node/wire/protocol.h"
 #include "node/wire/scrubbed.h"
@@ -126,6 +127,7 @@ struct peer_ping {
     bool is_far;           /* the sender finds that much longer than another node's; needs FEATURE_DISTANCES */
     bool has_slow_disk;    /* the sender's commits of chunks are slow; needs FEATURE_SLOW_DISKS */
     uint64_t usable_bytes; /* of chunks that still fit there; 0: none, or unknown; needs FEATURE_RECODING */
+    enum fork_mark fork;   /* FORK_SUSPENDED and FORK_YIELDED suspend the receiver too; needs FEATURE_RIVALS */
 };
 struct peer_usage {
     uint32_t node;
@@ -217,7 +219,8 @@ struct peer_removal_notice {
     X(RESCUE_ORDER, bytes, nothing, "makes the receiver the only voter of a group; STALE: the census is outdated")     \
     X(RESCUE_WALK, bytes, bytes, "restores the references of the arcs that the receiver leads; the finished ones")     \
     X(REPLICA_SWAPPED, replica_request, nothing,                                                                       \
-      "like REPLICA_CHUNKS, and no full copy of the arc waits to become a shard; BUSY: that is not so")
+      "like REPLICA_CHUNKS, and no full copy of the arc waits to become a shard; BUSY: that is not so")                \
+    X(STANCE, stance, stance, "between two histories of a swarm; the sender connects as a joiner")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,
@@ -411,6 +414,7 @@ struct census_request {
     X(proof_request, struct proof_request)       \
     X(table_proof, struct table_proof)           \
     X(node_versions, struct node_versions)       \
+    X(stance, struct stance)                     \
     X(member_row, struct member)
 /* X(id, name, type) declares name_frame() and name_decode(), the same for whole frames. */
 #define PEER_SIMPLE_FRAMES(X)                                          \

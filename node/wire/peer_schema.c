@@ -73,8 +73,9 @@ static const struct field ping_fields[] = {
     F_BOOL(struct peer_ping, is_far),
     F_BOOL(struct peer_ping, has_slow_disk),
     F_UINT(struct peer_ping, usable_bytes),
+    F_RANGE(struct peer_ping, fork, 0, FORK_YIELDED),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 7};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 8};
 
 static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
                                             F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};
@@ -252,6 +253,9 @@ static const struct field removal_notice_fields[] = {F_UINT(struct peer_removal_
                                                      F_STRUCT(struct peer_removal_notice, row, numbered_schema)};
 const struct schema peer_removal_notice_schema = {SCHEMA(struct peer_removal_notice, removal_notice_fields),
                                                   .valid = removal_notice_valid};
+
+static const struct field stance_fields[] = {F_BOOL(struct stance, has_given_up), F_BOOL(struct stance, has_yielded)};
+const struct schema stance_schema = {SCHEMA(struct stance, stance_fields)};
 
 static bool address_valid(const void *value) {
     const struct peer_address *a = value;

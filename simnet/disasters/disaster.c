@@ -160,7 +160,7 @@ void disaster_play(const struct run_options *options, struct run_result *result)
     prng_init(&d->prng, options->seed, PRNG_SCENARIO, RUN_STREAM);
     create_hosts(d, kind);
 
-    result->passed = run_phases(d, kind);
+    result->passed = kind->play ? kind->play(d) : run_phases(d, kind);
     CHECK(result->passed == (result->reason[0] == '\0'));
     result->hash = sim_hash(d->stage.swarm.sim);
     result->events = sim_events_count(d->stage.swarm.sim);

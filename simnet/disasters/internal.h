@@ -49,8 +49,9 @@ struct disaster_kind {
     /* Chooses the number of nodes, and may change other options. */
     void (*shape)(struct prng *prng, struct swarm_options *out);
     bool (*strike)(struct disaster *d);
-    bool is_drawn;      /* Ordinary seeds draw it. Otherwise it runs only by its name. */
-    bool loses_quorums; /* Some runs use protocol 11, which has only the offline rescue. */
+    bool is_drawn;                    /* Ordinary seeds draw it. Otherwise it runs only by its name. */
+    bool loses_quorums;               /* Some runs use protocol 11, which has only the offline rescue. */
+    bool (*play)(struct disaster *d); /* Replaces all phases, for a kind without `strike`. */
 };
 const struct disaster_kind *disaster_kind_at(size_t index); /* NULL after the last one. */
 /* Crashes nodes, or destroys another disk, while a rescue in place runs. */
@@ -61,6 +62,10 @@ void revival_keep_disk(struct disaster *d, uint32_t host); /* Call it before the
 /* Starts the node of the kept disk, and then reclaims its chunks. */
 bool revival_play(struct disaster *d);
 void revival_release(struct disaster *d);
+
+/* given_up.c */
+void given_up_shape(struct prng *prng, struct swarm_options *out);
+bool given_up_play(struct disaster *d);
 
 /* inventory.c: the files, and the checker of their fate */
 bool inventory_store(struct disaster *d, uint32_t count);

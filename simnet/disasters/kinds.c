@@ -345,6 +345,7 @@ static const struct disaster_kind kinds[] = {
     {"rotten-rows", shape_unreplicated, strike_rows, .is_drawn = true},
     {"bad-page", shape_unreplicated, strike_page, .is_drawn = true},
     {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true},
+    {"given-up", given_up_shape, .play = given_up_play, .is_drawn = true},
 };
 
 const struct disaster_kind *disaster_kind_at(size_t index) {

@@ -650,12 +650,17 @@ static bool same_rows(const struct members *a, const struct members *b) {
     return same;
 }
 
+static bool are_rivals(const struct swarm *w, uint32_t i, uint32_t j) {
+    const struct member *row = members_find(node_members(w->nodes[i].node), w->nodes[j].number);
+    return w->has_rivals && row && row->state == MEMBER_GONE;
+}
+
 /* Checks that all copies of the member table with the same epoch are equal. */
 static void compare_tables(struct swarm *w, uint32_t i) {
     const struct members *mine = node_members(w->nodes[i].node);
     for (uint32_t j = 0; j < i; j++) {
         const struct members *other = w->nodes[j].ready ? node_members(w->nodes[j].node) : NULL;
-        if (!other || members_epoch(other) != members_epoch(mine)) {
+        if (!other || members_epoch(other) != members_epoch(mine) || are_rivals(w, i, j) || are_rivals(w, j, i)) {
             continue;
         }
         if (!same_rows(other, mine)) {

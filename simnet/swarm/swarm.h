@@ -121,6 +121,7 @@ struct swarm {
     uint32_t doomed_count;
     bool misreads;                    /* A disk has had misdirected reads. */
     bool forged;                      /* A member has sent forged messages. */
+    bool has_rivals;                  /* Nodes that were given up still run, with member tables of their own. */
     bool low_on_disk;                 /* A disk has been nearly full. */
     char failure[SWARM_MESSAGE_SIZE]; /* The first violation, or empty. */
 };

@@ -153,6 +153,16 @@ lost_nodes() {
     follow 1 's/$/ 2 3/'
 }
 
+returned_node() {
+    prepare 2
+    kill_nodes 2
+    wait_for 60 "the rescue" shoal 1 abandon --yes 2
+    start 2
+    await_message 2
+    follow 2
+    [ "$status" -eq 0 ] || fail "the returned node does not yield"
+}
+
 several_directories() {
     prepare 4
     kill_nodes 3 4
@@ -205,6 +215,7 @@ while IFS='|' read -r message command <&3; do
     'reached no other node') addresses ;;
     'waits for confirmation') moved ;;
     'shoal abandon') lost_nodes ;;
+    'two histories') returned_node ;;
     'permanently lost') several_directories ;;
     unavailable) one_directory ;;
     'old copies'*) old_copies ;;

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/lib/core/verdict_members_internal.h"
+#include "cli/lib/core/verdict_fork_internal.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
@@ -119,16 +119,6 @@ static bool is_alone(const struct swarm_seen *s) {
 /* Each explain_ function returns whether its cause is present. If so, it appends `lead` and the cause to out->problem,
  * and chooses the remedy. */
 typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
-
-static struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind kind) {
-    struct node_list list = {0};
-    for (size_t i = 0; i < s->count; i++) {
-        if (facts_find(s->facts, kind, s->members[i].node)) {
-            node_list_append(&list, s->members[i].node);
-        }
-    }
-    return list;
-}
 
 /* A node that refuses a session, or is refused one, counts as unreachable although it runs. */
 static struct node_list nodes_down(const struct swarm_seen *s, member_is *is) {
@@ -875,8 +865,12 @@ static const struct verdict_row {
     member_is *is;
     const char *one, *many;
     enum remedy_kind remedy; /* `describe` may choose another */
+    bool is_exclusive;       /* the later rows would take the other history's nodes for lost ones */
 } rows[] = {
+    {.name = "suspended", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_suspended, .is_exclusive = true},
+    {.name = "removed", .state = VERDICT_UNAVAILABLE, .describe = verdict_reason_removed, .is_exclusive = true},
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
+    {.name = "fork", .state = VERDICT_DEGRADED, .describe = verdict_reason_fork},
     {.name = "rescue", .state = VERDICT_DEGRADED, .describe = reason_rescue, .remedy = REMEDY_AWAIT_RESCUE},
     {.name = "unreadable",
      .state = VERDICT_DEGRADED,
@@ -917,6 +911,7 @@ static const struct verdict_row {
      .remedy = REMEDY_SET_CLOCK},
     {.name = "clocks", .state = VERDICT_DEGRADED, .describe = reason_clocks, .remedy = REMEDY_SET_CLOCKS},
     {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
+    {.name = "yielded", .state = VERDICT_OK, .describe = verdict_reason_yielded},
     {.name = "slow", .state = VERDICT_OK, .describe = reason_slow, .remedy = REMEDY_CHECK_SLOW_DISK},
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
     {.name = "space", .state = VERDICT_OK, .describe = reason_space, .remedy = REMEDY_ADD_SPACE},
@@ -984,8 +979,12 @@ void verdict_reach(const struct client_message *status, const struct client_memb
     out->count = 0;
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         CHECK(i == 0 || rows[i].state <= rows[i - 1].state);
-        if (row_holds(&rows[i], &seen, &out->reasons[out->count])) {
-            out->count++;
+        if (!row_holds(&rows[i], &seen, &out->reasons[out->count])) {
+            continue;
+        }
+        out->count++;
+        if (rows[i].is_exclusive) {
+            break;
         }
     }
     out->state = out->count > 0 ? out->reasons[0].state : VERDICT_OK;

@@ -83,6 +83,16 @@ static inline bool had_corruption(const struct client_member *member) {
     return !has_corruption(member) && (member->damage.found > 0 || member->scrub.found > 0);
 }
 
+static inline struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind kind) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        if (facts_find(s->facts, kind, s->members[i].node)) {
+            node_list_append(&list, s->members[i].node);
+        }
+    }
+    return list;
+}
+
 static inline struct node_list list_members(const struct swarm_seen *s, member_is *is) {
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {

@@ -6,7 +6,6 @@
 #include "node/wire/peer.h"
 
 #define NODE_SIZE 4
-#define EPOCH_GAP 512 /* The lost majority may have made tables that no survivor has seen. */
 #define EPOCH_MAX (UINT64_C(1) << 48)
 
 /* The heir's log may end with entries that were never committed, so the members' table wins up to its epoch. */
@@ -40,7 +39,7 @@ static int restore_table(struct apply_context *context, const struct command *co
             TRY(restore_member(context, delta.epoch, &root, &row));
         }
     }
-    root.epoch = MAX(own_epoch, delta.epoch) + EPOCH_GAP;
+    root.epoch = MAX(own_epoch, delta.epoch) + RESCUE_EPOCH_GAP;
     root.settings.protocol = MAX(root.settings.protocol, command->u.abandon.settings.protocol);
     TRY(machine_root_put(context, &root));
     TRY(machine_tickets_clear(context));

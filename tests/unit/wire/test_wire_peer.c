@@ -88,7 +88,8 @@ TEST(test_ping) {
                            60,
                            true,
                            true,
-                           7000};
+                           7000,
+                           FORK_YIELDED};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);
@@ -110,6 +111,7 @@ TEST(test_ping) {
     assert_true(out.majority_ms == 60 && out.is_far);
     assert_true(out.has_slow_disk);
     assert_int_equal(out.usable_bytes, 7000);
+    assert_int_equal(out.fork, FORK_YIELDED);
     assert_int_equal(out.scrub.ended_ms, 1);
     assert_int_equal(out.scrub.rows, 2);
     assert_int_equal(out.scrub.chunks, UINT64_MAX);

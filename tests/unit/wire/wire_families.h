@@ -314,6 +314,7 @@ static const struct wire_family peer_families[] = {
     {"usage", peer_usage_pass},
     {"enrol-request", enrol_request_pass},
     {"enrol-response", enrol_response_pass},
+    {"stance", stance_pass},
 };
 static const struct wire_family raft_families[] = {{"batch", raft_batch_pass}, {"config", raft_config_pass}};
 static const struct wire_family client_families[] = {{"client", client_pass}};

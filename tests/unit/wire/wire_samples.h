@@ -131,7 +131,8 @@ static inline void sample_pings(struct samples *s) {
                              0,
                              false,
                              false,
-                             0};
+                             0,
+                             FORK_NONE};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -155,7 +156,8 @@ static inline void sample_pings(struct samples *s) {
                               0,
                               false,
                               false,
-                              0};
+                              0,
+                              FORK_NONE};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
@@ -347,6 +349,13 @@ static inline void sample_missing_chunks(struct samples *s) {
     CHECK(peer_led_add(&missing, 18, 1));
     peer_led_end(&missing, 1024);
     sample_done(s, "peer", "lacks", "two", FRAME_PREFIX);
+}
+
+static inline void sample_fork(struct samples *s) {
+    stance_encode(&(const struct stance){.has_given_up = true}, &s->buf);
+    sample_done(s, "peer", "stance", "usual", 0);
+    peer_ping_frame(&(const struct peer_ping){.fork = FORK_YIELDED}, &s->buf);
+    sample_done(s, "peer", "ping", "yielded", FRAME_PREFIX);
 }
 
 static inline void sample_versions(struct samples *s) {
@@ -558,6 +567,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_proof(&s);
     sample_enrolment(&s);
     sample_versions(&s);
+    sample_fork(&s);
     sample_missing_chunks(&s);
     sample_raft(&s);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
