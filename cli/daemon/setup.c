@@ -340,6 +340,8 @@ done:
 static bool found_swarm(const struct setup *s) {
     const char *argv[] = {s->system.program, "init", "-d", s->dir, NULL, NULL, NULL, NULL, NULL};
     size_t count = 4;
+    char chosen[sizeof("4294967295")];
+    printf("Founding a new swarm in %s.\n", s->dir);
     if (s->replicas) {
         argv[count++] = "--replicas";
         argv[count++] = s->replicas;
@@ -347,8 +349,14 @@ static bool found_swarm(const struct setup *s) {
     if (s->arcs) {
         argv[count++] = "--arcs";
         argv[count] = s->arcs;
+    } else if (s->disk) {
+        const unsigned arcs = setup_disk_choose_arcs(s->disk_count);
+        (void)snprintf(chosen, sizeof(chosen), "%u", arcs);
+        printf("Its %u arcs suit up to %u disks, and cannot be changed; a larger swarm needs --arcs.\n", arcs,
+               arcs / SETUP_ARCS_PER_DISK);
+        argv[count++] = "--arcs";
+        argv[count] = chosen;
     }
-    printf("Founding a new swarm in %s.\n", s->dir);
     return setup_run(argv, &s->system.user, false);
 }
 
@@ -735,7 +743,8 @@ static const struct cli_option options[] = {
     {"join-file", 0, "FILE", "Read the ticket from FILE.", NODE_OPTION},
     {"replicas", 0, "N", "Keep N copies of all data in a new swarm, from 1 to 7 (default: 3).",
      CLI_TEXT(struct setup, replicas)},
-    {"arcs", 0, "N", "Divide a new swarm's data into N arcs, a power of two (default: 1024).",
+    {"arcs", 0, "N",
+     "Divide a new swarm's data into N arcs, a power of two (default: 1024; 2048 from three disks, and 4096 from six).",
      CLI_TEXT(struct setup, arcs)},
     {"disk", 0, "DIR",
      "Run a node on the disk that is mounted at DIR, with a port of its own. Repeat it for each disk.",

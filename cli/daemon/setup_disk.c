@@ -1,4 +1,4 @@
-/* The directories and the port of a node that 'shoal setup --disk' sets up. */
+/* The directories, the arcs and the port of a node that 'shoal setup --disk' sets up. */
 #include "cli/daemon/setup_disk.h"
 
 #include <dirent.h>
@@ -14,10 +14,15 @@
 
 #include "cli/daemon/node_options.h"
 #include "cli/term/parse.h"
+#include "dht/ring.h"
 #include "node/daemon/datadir.h"
 #include "node/system/system.h"
 
 #define PATH_AND_NAME (PATH_MAX + SETUP_NAME_SIZE)
+#define PLANNED_SERVERS 100
+#define PLANNED_ARCS_MAX                                                                        \
+    4096 /* The first few nodes pay for every arc with memory and with the time of their joins. \
+          */
 
 /* A directory that cannot be read may have some. */
 static bool has_files(const char *dir) {
@@ -213,6 +218,16 @@ bool setup_disk_publish(const struct setup_disk *disk, const char *dir) {
     char path[SETUP_NAME_SIZE];
     (void)snprintf(path, sizeof(path), SYSTEM_NODE_DISKS "/%s", disk->name);
     return setup_system_link(path, dir);
+}
+
+/* ---- the arcs --------------------------------------------------------------------------------------------------- */
+
+unsigned setup_disk_choose_arcs(size_t disk_count) {
+    unsigned arcs = 1u << RING_BITS_DEFAULT;
+    while (arcs < PLANNED_ARCS_MAX && arcs < disk_count * PLANNED_SERVERS * SETUP_ARCS_PER_DISK) {
+        arcs *= 2;
+    }
+    return arcs;
 }
 
 /* ---- the port --------------------------------------------------------------------------------------------------- */

@@ -12,6 +12,8 @@
 #include "cli/lib/system_dir.h"
 #include "node/system/storage.h"
 
+#define SETUP_ARCS_PER_DISK 4 /* With three replicas, at least 85% of equal disks are then usable. */
+
 struct setup_disk {
     char name[SETUP_INSTANCE_MAX + 1];  /* of its instance: the last part of the mount point */
     char data[NODE_SOCKET_PATH_SIZE];   /* the data directory without an SSD */
@@ -29,6 +31,8 @@ bool setup_disk_check(const struct setup_disk *disk, const struct setup_system *
 bool setup_disk_prepare(const struct setup_disk *disk, const struct setup_system *s, const char *dir);
 /* Lets commands without -d use the node in `dir`. */
 bool setup_disk_publish(const struct setup_disk *disk, const char *dir);
+/* The number of arcs for a new swarm whose first server has so many disks. */
+unsigned setup_disk_choose_arcs(size_t disk_count);
 /* Finds the first TCP port from `first` on that no program listens on, and no node's configuration names. */
 bool setup_disk_choose_port(unsigned first, unsigned *ret_port);
 

@@ -59,11 +59,15 @@ esac
 END
 chmod +x /usr/local/bin/systemctl
 
-at_end() {
+stop_services() {
     local file
     for file in /run/units/*.pid; do
         systemctl stop "$(basename "$file" .pid)"
     done
+}
+
+at_end() {
+    stop_services
     unmount_all
     [ "$status" -eq 0 ] || tail -n 20 /run/units/*.log
 }
@@ -332,3 +336,22 @@ has_left() {
 wait_for 60 "and leaves" has_left
 retire /mnt/other/new
 wait_for 60 "the disks are the whole swarm" is_ok_with 3
+
+# --- the arcs of a new swarm ------------------------------------------------------------------------------------------
+
+founds_with() { # DISKS ARCS
+    local disk options=
+    stop_services
+    rm -r /etc/shoal /etc/systemd/system/shoal*
+    for disk in $(seq -f "/mnt/of$1-%g" "$1"); do
+        mount_new "$disk"
+        options="$options --disk $disk"
+    done
+    # shellcheck disable=SC2086 # a list
+    expect 0 "a first server with $1 disks" shoal setup --listen 127.0.0.1:7440 $options
+    grep -q "Its $2 arcs" "$work/stdout" || fail "the choice is not shown: $(cat "$work/stdout")"
+    wait_for 60 "it has $2 arcs" shows ".arcs.total == $2"
+}
+founds_with 1 1024
+founds_with 3 2048
+founds_with 6 4096
