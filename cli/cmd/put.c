@@ -628,6 +628,8 @@ const struct cli_command command_put = {
     .description =
         "NAME is BUCKET/KEY, or KEY in bucket default. It defaults to the last part of FILE, which is also\n"
         "appended to a NAME that ends in a slash. FOLDER defaults to default/ and the last part of DIRECTORY.\n\n"
+        "The last FILE is stored after all others, so it can be a marker such as _SUCCESS. As with cp, it is\n"
+        "also stored if another one has failed. The others arrive in any order.\n\n"
         "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
         "interrupted put within an hour, and the data that had arrived is not transferred again. A file that\n"
         "grows while it is read is stored as it was when opened; one that is rewritten is not "

@@ -48,16 +48,21 @@ static int run_job(void *ctx, struct pool_worker *worker, void *item) {
     return CLI_DONE;
 }
 
+static void run_range(struct ordered_jobs *jobs, size_t first, size_t end) {
+    struct worker_pool pool;
+    pool_start(&pool, &(const struct pool_params){
+                          .shoal = jobs->params->shoal, .interrupt_fd = -1, .work = run_job, .ctx = jobs});
+    for (size_t i = first; i < end; i++) {
+        CHECK(pool_submit(&pool, &jobs->all[i]));
+    }
+    CHECK(pool_finish(&pool) == CLI_DONE && jobs->reported == end);
+}
+
 void ordered_jobs_run(const struct ordered_jobs_params *params) {
     struct ordered_jobs jobs = {
         .params = params, .all = calloc(params->count, sizeof(*jobs.all)), .lock = PTHREAD_MUTEX_INITIALIZER};
-    struct worker_pool pool;
-    CHECK(jobs.all);
-    pool_start(&pool,
-               &(const struct pool_params){.shoal = params->shoal, .interrupt_fd = -1, .work = run_job, .ctx = &jobs});
-    for (size_t i = 0; i < params->count; i++) {
-        CHECK(pool_submit(&pool, &jobs.all[i]));
-    }
-    CHECK(pool_finish(&pool) == CLI_DONE && jobs.reported == params->count);
+    CHECK(jobs.all && params->count > 0);
+    run_range(&jobs, 0, params->count - 1);
+    run_range(&jobs, params->count - 1, params->count);
     free(jobs.all);
 }

@@ -16,7 +16,7 @@ struct ordered_jobs_params {
     void *ctx;
 };
 
-/* Every job runs, whatever happens to the others. */
+/* Every job runs, whatever happens to the others. The last one begins after all others have ended. */
 void ordered_jobs_run(const struct ordered_jobs_params *params);
 
 #endif
