@@ -75,7 +75,7 @@ static int sync_trees(struct sync_command *c, const struct tree *source, const s
     if (c->mirror.watch) {
         return mirror_run(&c->mirror, &c->tree, source, target);
     }
-    return mirror_run_once(&c->tree, source, target);
+    return mirror_run_once(&c->mirror, &c->tree, source, target);
 }
 
 static int sync_directory(struct cli_args *args, struct sync_command *c) {
@@ -192,8 +192,7 @@ static const struct cli_option options[] = {
     {"delete", 0, NULL, "Delete destination files that are not in the source.",
      CLI_FLAG(struct sync_command, tree.plan.delete_extra)},
     {"allow-empty", 0, NULL,
-     "Let --delete proceed if the source, or a mount point in it, has no files. With --watch, also if it has lost most "
-     "of them.",
+     "Let --delete proceed if the source, or a mount point in it, has no files. Also delete held files.",
      CLI_FLAG(struct sync_command, tree.plan.allow_empty)},
     {"max-delete", 0, "N", "Delete nothing, and fail, if more than N files would be deleted. Moved files do not count.",
      CLI_COUNT(struct sync_command, tree.plan.max_delete, 0, INT64_MAX),

@@ -1,6 +1,5 @@
 /* Identifies the files of a source across runs; see compared_internal.h. */
 #include "cli/mirror/compared_internal.h"
-#include "cli/mirror/mirror.h"
 #include "node/base/codec.h"
 #include "node/base/time_units.h"
 
@@ -31,8 +30,7 @@ static bool is_written_since(const struct tree_entry *copy, uint64_t time_ms) {
     return written_ms > time_ms + CLOCK_TOLERANCE_MS;
 }
 
-void compared_mark_others(void *ctx, struct transfer *t) {
-    struct compared_files *compared = ctx;
+void compared_mark_others(struct compared_files *compared, struct transfer *t) {
     if (t->is_partial || !compared->is_known) {
         return;
     }
@@ -62,8 +60,7 @@ bool compared_shows_restore(const struct compared_files *compared, const struct 
     return recreated > t->plan.selected / 2;
 }
 
-void compared_remember(void *ctx, const struct transfer *t) {
-    struct compared_files *compared = ctx;
+void compared_remember(struct compared_files *compared, const struct transfer *t) {
     if (t->is_partial) {
         return;
     }
@@ -76,18 +73,4 @@ void compared_remember(void *ctx, const struct transfer *t) {
     }
     compared->is_known = compared->is_current = true;
     (void)file_set_save(&compared->set, compared->file); /* The copy is complete without it. */
-}
-
-/* Between folders, only a file that was written in a mount is compared by size and time. */
-int mirror_run_once(struct tree_options *tree, const struct tree *source, const struct tree *target) {
-    struct compared_files compared;
-    if (!source->is_file_system || !target->swarm) {
-        return tree_sync(tree, source, target, NULL);
-    }
-    compared_open(&compared, source, target);
-    tree->hooks = (struct tree_hooks){.listed = compared_mark_others, .applied = compared_remember, .ctx = &compared};
-    const int exit_code = tree_sync(tree, source, target, NULL);
-    tree->hooks = (struct tree_hooks){0};
-    compared_close(&compared);
-    return exit_code;
 }

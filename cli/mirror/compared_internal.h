@@ -15,9 +15,9 @@ struct compared_files {
 
 void compared_open(struct compared_files *compared, const struct tree *source, const struct tree *target);
 void compared_close(struct compared_files *compared);
-/* The hooks `listed` and `applied`, with a struct compared_files. */
-void compared_mark_others(void *ctx, struct transfer *t);
-void compared_remember(void *ctx, const struct transfer *t);
+/* The parts of the hooks `listed` and `applied`. */
+void compared_mark_others(struct compared_files *compared, struct transfer *t);
+void compared_remember(struct compared_files *compared, const struct transfer *t);
 /* Takes a plan. Returns whether most files of a local source were recreated unchanged before this process started, as a
  * restore does. */
 bool compared_shows_restore(const struct compared_files *compared, const struct transfer *t);

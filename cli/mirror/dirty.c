@@ -223,7 +223,8 @@ static bool collect_due(struct dirty_paths *d, uint64_t now_ms) {
     if (now_ms >= d->rescan_ms || HASH_COUNT(d->listed) > d->listed_max) {
         set_add_whole(&d->running, NEVER);
     }
-    if (now_ms >= d->retry_ms || d->running.is_whole || d->fresh.is_whole) {
+    const bool is_retry_due = now_ms >= d->retry_ms || (d->retries_for_deletions && are_deletions_due(d, now_ms));
+    if (is_retry_due || d->running.is_whole || d->fresh.is_whole) {
         set_move(&d->held, &d->running);
     }
     if (d->held.is_whole) {

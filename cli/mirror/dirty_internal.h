@@ -37,6 +37,7 @@ struct dirty_paths {
     struct tree_path *paths; /* of the running pass */
     bool is_complete;        /* that pass includes all earlier failures */
     bool has_failed, has_postponed;
+    bool retries_for_deletions; /* set by the caller while retries are cheap: due deletions then skip the backoff */
     uint64_t rescan_every_ms, backoff_ms;
     uint64_t current_ms; /* see dirty_confirm */
     uint64_t began_ms;

@@ -44,6 +44,17 @@ bool file_set_has(struct file_set *set, uint64_t key) {
     return bsearch(&key, set->keys, set->count, sizeof(key), compare_keys) != NULL;
 }
 
+bool file_set_subtract(struct file_set *set, struct file_set *keys) {
+    const size_t before = set->count;
+    set->count = 0;
+    for (size_t i = 0; i < before; i++) {
+        if (!file_set_has(keys, set->keys[i])) {
+            set->keys[set->count++] = set->keys[i];
+        }
+    }
+    return set->count < before;
+}
+
 void file_set_clear(struct file_set *set) {
     free(set->keys);
     *set = (struct file_set){0};

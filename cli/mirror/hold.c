@@ -5,38 +5,44 @@
 #include <unistd.h>
 
 #include "cli/mirror/hold_internal.h"
+#include "cli/tree/held_deletions.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 
 #define LOSS_MIN 4      /* Fewer files begin a hold only if they are all. */
 #define PEAK_MS 3600000 /* A slow `rm -r` arrives in parts, which count together for this long. */
 #define MOVE_MS 60000   /* A client may move files by copying all of them first, as another mirror does. */
+#define PART_MS 60000   /* A held loss in parts has ended after a pause of this length. */
 #define ARRIVALS_MAX ((size_t)1 << 23)
 
 static void end_hold(struct deletion_hold *hold) {
     hold->is_active = false;
-    hold->peak = 0;
+    hold->peak = hold->gradual_until_ms = 0;
     file_set_clear(&hold->covered);
-    (void)unlink(hold->file); /* A leftover only makes the next start cautious. */
+    if (!hold->is_dry_run) {
+        (void)unlink(hold->file); /* A leftover only makes the next start cautious. */
+    }
 }
 
-static void begin_hold(struct deletion_hold *hold) {
+static void save_hold(struct deletion_hold *hold) {
     CHECK(hold->is_enabled);
     hold->is_active = true;
-    if (!file_set_save(&hold->covered, hold->file)) {
-        cli_error("warning: cannot remember the held deletions in $XDG_STATE_HOME: %s; do not restart this command "
+    if (!hold->is_dry_run && !file_set_save(&hold->covered, hold->file)) {
+        cli_error("warning: cannot remember the held deletions in $XDG_STATE_HOME: %s; do not run this command again "
                   "before all files have returned",
                   strerror(errno));
     }
 }
 
-void hold_open(struct deletion_hold *hold, const struct plan_options *options, const struct tree *source,
+void hold_open(struct deletion_hold *hold, const struct tree_options *options, bool no_hold, const struct tree *source,
                const struct tree *target) {
-    *hold = (struct deletion_hold){.is_enabled = options->delete_extra && !options->allow_empty};
+    const bool is_waived = no_hold || options->plan.allow_empty;
+    *hold =
+        (struct deletion_hold){.is_enabled = options->plan.delete_extra && !is_waived, .is_dry_run = options->dry_run};
     state_find_file(source, target, ".hold", hold->file);
     if (hold->is_enabled) {
         hold->is_active = file_set_load(&hold->covered, hold->file);
-    } else if (options->allow_empty) {
+    } else if (is_waived) {
         end_hold(hold);
     }
 }
@@ -46,11 +52,14 @@ void hold_close(struct deletion_hold *hold) {
     file_set_clear(&hold->arrived);
 }
 
+static bool holds_everything(const struct deletion_hold *hold) {
+    return hold->is_active && hold->covered.count == 0;
+}
+
 void hold_everything(struct deletion_hold *hold) {
-    const bool holds_everything = hold->is_active && hold->covered.count == 0;
-    if (hold->is_enabled && !holds_everything) {
+    if (hold->is_enabled && !holds_everything(hold)) {
         file_set_clear(&hold->covered);
-        begin_hold(hold);
+        save_hold(hold);
     }
 }
 
@@ -99,13 +108,17 @@ bool hold_needs_whole(struct deletion_hold *hold, const struct transfer *t, bool
     bool lacks_covered = false;
     for (size_t i = 0; i < t->destination.count; i++) {
         const struct tree_entry *entry = t->destination.all[i];
-        if (!entry->is_directory && !entries_find_key(&t->source, entry)) {
+        if (entry->is_directory || entries_find_key(&t->source, entry)) {
+            continue;
+        }
+        if (is_covered(hold, entry)) {
+            lacks_covered = true;
+        } else {
             missing++;
-            lacks_covered |= is_covered(hold, entry);
         }
     }
-    if (hold->is_active) {
-        return is_complete && !lacks_covered;
+    if (holds_everything(hold) || (hold->is_active && is_complete && !lacks_covered)) {
+        return true;
     }
     if (missing > t->options->plan.max_delete || (hold->is_enabled && missing > hold->allowance)) {
         return true;
@@ -114,32 +127,68 @@ bool hold_needs_whole(struct deletion_hold *hold, const struct transfer *t, bool
     return false;
 }
 
+/* A file that has returned can be deleted again. In a flat folder, a file and a directory may share a key. */
+static void uncover_returned(struct deletion_hold *hold, const struct transfer *t) {
+    struct file_set returned = {0};
+    for (size_t i = 0; i < t->destination.count; i++) {
+        const struct tree_entry *entry = t->destination.all[i];
+        if (entry->counterpart && is_covered(hold, entry) &&
+            !entries_find(&t->destination, entry->path, !entry->is_directory)) {
+            file_set_add(&returned, file_set_key(entry->path));
+        }
+    }
+    if (file_set_subtract(&hold->covered, &returned)) {
+        save_hold(hold);
+    }
+    file_set_clear(&returned);
+    if (hold->covered.count == 0) {
+        end_hold(hold);
+    }
+}
+
 /* ---- whole passes ---- */
 
 static bool is_mirrored_file(const struct tree_entry *entry) {
     return !entry->is_directory && entry->plan.taken && (entry->counterpart || !entry->plan.is_protected);
 }
 
-static void cover_target(struct deletion_hold *hold, const struct transfer *t) {
-    CHECK(!t->is_partial && hold->covered.count == 0);
+/* A file below an unreadable directory may be missing too. */
+static bool may_be_missing(const struct transfer *t, const struct tree_entry *entry) {
+    if (!entry->plan.is_protected) {
+        return !entry->moved_to;
+    }
+    return t->plan.failures > 0 && entry->plan.taken && !entry->counterpart;
+}
+
+static void cover_missing(struct deletion_hold *hold, const struct transfer *t) {
+    CHECK(!t->is_partial);
     for (size_t i = 0; i < t->destination.count; i++) {
-        if (!t->destination.all[i]->is_directory && t->destination.all[i]->plan.taken) {
+        if (may_be_missing(t, t->destination.all[i])) {
             file_set_add(&hold->covered, file_set_key(t->destination.all[i]->path));
         }
     }
-    begin_hold(hold);
+    hold->peak = 0;
+    save_hold(hold);
 }
 
-/* A file below an unreadable directory has not returned either. */
-static bool lacks_covered_file(struct deletion_hold *hold, const struct transfer *t) {
+static void keep_only_missing(struct deletion_hold *hold, const struct transfer *t) {
+    struct file_set missing = {0};
+    bool lacks_file = false;
     for (size_t i = 0; i < t->destination.count; i++) {
         const struct tree_entry *entry = t->destination.all[i];
-        const bool may_be_lost = entry_is_lost(entry) || (t->plan.failures > 0 && !entry->counterpart);
-        if (may_be_lost && is_covered(hold, entry)) {
-            return true;
+        if (!entry->counterpart && is_covered(hold, entry)) {
+            file_set_add(&missing, file_set_key(entry->path));
+            lacks_file |= !entry->is_directory && may_be_missing(t, entry);
         }
     }
-    return false;
+    const bool has_changed = missing.count != hold->covered.count;
+    file_set_clear(&hold->covered);
+    hold->covered = missing;
+    if (!lacks_file) {
+        end_hold(hold);
+    } else if (has_changed) {
+        save_hold(hold);
+    }
 }
 
 static bool is_on_missing_disk(const struct tree_entry *entry) {
@@ -161,12 +210,17 @@ static bool loses_disk(const struct transfer *t) {
     return false;
 }
 
-/* Updates the peak and the allowance, and returns the number of files in the target. */
-static uint64_t measure_target(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms) {
+uint64_t hold_count_files(const struct transfer *t) {
     uint64_t files = 0;
     for (size_t i = 0; i < t->destination.count; i++) {
         files += is_mirrored_file(t->destination.all[i]);
     }
+    return files;
+}
+
+/* Updates the peak and the allowance. */
+static void measure_target(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms) {
+    const uint64_t files = hold_count_files(t);
     CHECK(files >= t->plan.deletions && t->plan.deletions >= t->plan.losses);
     const uint64_t staying = files - t->plan.deletions;
     const uint64_t unmoved = staying + t->plan.losses; /* The target may have a moved file twice. */
@@ -174,8 +228,7 @@ static uint64_t measure_target(struct deletion_hold *hold, const struct transfer
         hold->peak = unmoved;
         hold->peak_ms = now_ms;
     }
-    hold->allowance = staying - MIN(staying, (hold->peak + 1) / 2);
-    return files;
+    hold->allowance = now_ms < hold->gradual_until_ms ? 0 : staying - MIN(staying, (hold->peak + 1) / 2);
 }
 
 static bool loses_most(uint64_t peak, uint64_t files, uint64_t losses) {
@@ -184,29 +237,81 @@ static bool loses_most(uint64_t peak, uint64_t files, uint64_t losses) {
     return losses > 0 && lost > left && (lost >= LOSS_MIN || left == 0);
 }
 
-bool hold_review(struct deletion_hold *hold, const struct transfer *t, bool is_restored, uint64_t now_ms) {
-    note_arrivals(hold, t, now_ms);
-    if (!hold->is_enabled || t->is_partial) {
-        return hold->is_active && plan_is_destructive(&t->plan);
+bool hold_is_due(const struct transfer *t) {
+    return loses_most(0, hold_count_files(t), t->plan.losses) || loses_disk(t);
+}
+
+/* Returns whether the losses of the plan must be held. A slow `rm -r` goes on after its hold has begun. It would
+ * otherwise take half of the rest, again and again. */
+static bool note_loss(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms) {
+    const uint64_t left = hold_count_files(t) - t->plan.losses;
+    if (now_ms < hold->gradual_until_ms && t->plan.losses > 0 && left + LOSS_MIN <= hold->gradual_left) {
+        hold->gradual_until_ms = now_ms + PART_MS;
+        return true;
     }
-    if (hold->is_active && hold->covered.count == 0) {
-        cover_target(hold, t);
+    if (hold_is_due(t)) {
+        return true;
     }
-    if (hold->is_active && !lacks_covered_file(hold, t)) {
-        end_hold(hold);
+    if (!loses_most(hold->peak, hold_count_files(t), t->plan.losses)) {
+        return false;
+    }
+    hold->gradual_left = left;
+    hold->gradual_until_ms = now_ms + PART_MS;
+    return true;
+}
+
+/* ---- the plan ---- */
+
+static void update_cover(struct deletion_hold *hold, const struct transfer *t) {
+    if (holds_everything(hold)) {
+        cover_missing(hold, t);
+    }
+    if (t->is_partial) {
+        uncover_returned(hold, t);
+    } else {
+        keep_only_missing(hold, t);
+    }
+    if (!hold->is_active) {
         cli_error("sync: deletions in %s are no longer held back", t->to);
     }
+}
 
-    const uint64_t files = measure_target(hold, t, now_ms);
-    const bool is_half_restored = is_restored && t->plan.losses >= LOSS_MIN;
-    if (!hold->is_active && (is_half_restored || loses_most(hold->peak, files, t->plan.losses) || loses_disk(t))) {
-        cover_target(hold, t);
+static void withhold_covered(struct deletion_hold *hold, struct transfer *t) {
+    for (size_t i = 0; i < t->destination.count; i++) {
+        struct tree_entry *entry = t->destination.all[i];
+        if (!entry->plan.is_protected && !entry->moved_to && is_covered(hold, entry)) {
+            held_deletions_add(&t->plan, entry);
+        }
     }
+    held_deletions_withdraw(&t->plan, &t->destination);
+}
+
+static void report_hold(const struct transfer *t) {
+    cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so their deletion is held back; "
+              "mount their disk, or copy them back with 'sync --update%s'; to delete them, run this sync once "
+              "%swith --allow-empty, or always with --no-hold",
+              t->from, t->plan.held, t->plan.held + hold_count_files(t), t->to,
+              t->options->bucket.updates ? " --bucket-settings" : "", t->pass ? "without --watch and " : "");
+}
+
+void hold_review(struct deletion_hold *hold, struct transfer *t, bool is_restored, uint64_t now_ms) {
+    note_arrivals(hold, t, now_ms);
     if (hold->is_active) {
-        cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so nothing is deleted until they return; "
-                  "mount their disk, or copy them back with 'sync --update%s'; to delete them, run this sync once "
-                  "without --watch and with --allow-empty",
-                  t->from, t->plan.losses, files, t->to, t->options->bucket.updates ? " --bucket-settings" : "");
+        update_cover(hold, t);
+        withhold_covered(hold, t);
     }
-    return hold->is_active;
+    if (!hold->is_enabled || t->is_partial) {
+        return;
+    }
+
+    measure_target(hold, t, now_ms);
+    const bool is_half_restored = is_restored && t->plan.losses >= LOSS_MIN;
+    if (is_half_restored || note_loss(hold, t, now_ms)) {
+        cover_missing(hold, t);
+        withhold_covered(hold, t);
+        measure_target(hold, t, now_ms);
+    }
+    if (t->plan.held > 0) {
+        report_hold(t);
+    }
 }

@@ -72,9 +72,9 @@ static void trees_listed(void *ctx, struct transfer *t) {
     }
 }
 
-static bool holds_deletions(void *ctx, const struct transfer *t) {
+static void plan_made(void *ctx, struct transfer *t) {
     struct mirror *mirror = ctx;
-    return hold_review(&mirror->hold, t, compared_shows_restore(&mirror->compared, t), sys_boot_ms());
+    hold_review(&mirror->hold, t, compared_shows_restore(&mirror->compared, t), sys_boot_ms());
 }
 
 static void plan_applied(void *ctx, const struct transfer *t) {
@@ -95,7 +95,7 @@ static void plan_applied(void *ctx, const struct transfer *t) {
 struct tree_hooks mirror_hooks(struct mirror *mirror) {
     return (struct tree_hooks){.needs_whole = needs_whole,
                                .listed = trees_listed,
-                               .holds_deletions = holds_deletions,
+                               .planned = plan_made,
                                .applied = plan_applied,
                                .repeats = true,
                                .ctx = mirror};

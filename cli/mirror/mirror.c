@@ -34,6 +34,11 @@ static int read_source_id(const struct cli_value *v) {
 }
 
 const struct cli_option mirror_option_table[] = {
+    {"hold", 0, NULL,
+     "Keep the missing files, and fail, if the source has lost a disk or most files (default with --watch).",
+     CLI_FLAG(struct mirror_options, hold)},
+    {"no-hold", 0, NULL, "Delete such files without a warning, as long as the source has any file.",
+     CLI_FLAG(struct mirror_options, no_hold)},
     {"watch", 0, NULL, "Keep running, and copy each change of the source.", CLI_FLAG(struct mirror_options, watch)},
     {"rescan", 0, "TIME", "Compare everything this often, with --watch (default 1h).",
      CLI_DURATION(struct mirror_options, rescan_ms, RESCAN_MIN_MS, INT64_MAX),
@@ -45,6 +50,12 @@ const struct cli_option mirror_option_table[] = {
     {0}};
 
 int mirror_check_options(struct cli_args *args, const struct mirror_options *options) {
+    if (options->hold && options->no_hold) {
+        return cli_refuse(args, "sync: give only one of --hold and --no-hold");
+    }
+    if ((options->hold || options->no_hold) && !cli_given(args, "delete")) {
+        return cli_refuse(args, "sync: --hold and --no-hold require --delete");
+    }
     if (options->watch) {
         return cli_check_options(args, "with --watch", cli_given(args, "dry-run at json"), 0);
     }
@@ -188,6 +199,7 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     (void)fflush(stdout);
 
     dirty_end(mirror_lock(mirror), exit_code == CLI_DONE, sys_boot_ms());
+    mirror->dirty.retries_for_deletions = mirror->hold.is_active && pass.counts.failed == 0;
     if (exit_code == CLI_DONE) {
         pacing_settle(&mirror->pacing);
     }
@@ -273,7 +285,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
 
     mirror.had_source_key = may_decrypt(&mirror);
     mirror.had_target_key = may_encrypt(&mirror);
-    hold_open(&mirror.hold, &tree->plan, source, target);
+    hold_open(&mirror.hold, tree, options->no_hold, source, target);
     compared_open(&mirror.compared, source, target);
     tree->hooks = mirror_hooks(&mirror);
     interrupt_open(&interrupt);

@@ -6,6 +6,7 @@
 
 struct mirror_options {
     bool watch;
+    bool hold, no_hold;
     uint64_t rescan_ms;         /* 0: the default */
     const char *metrics_listen; /* or NULL */
     bool has_source_id;
@@ -19,6 +20,7 @@ int mirror_check_options(struct cli_args *args, const struct mirror_options *opt
 int mirror_run(const struct mirror_options *options, struct tree_options *tree, const struct tree *source,
                const struct tree *target);
 /* Runs one sync, without --watch. Prints errors and returns an exit code. */
-int mirror_run_once(struct tree_options *tree, const struct tree *source, const struct tree *target);
+int mirror_run_once(const struct mirror_options *options, struct tree_options *tree, const struct tree *source,
+                    const struct tree *target);
 
 #endif

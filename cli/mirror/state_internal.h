@@ -23,6 +23,8 @@ struct file_set {
 uint64_t file_set_key(const char *path);
 void file_set_add(struct file_set *set, uint64_t key);
 bool file_set_has(struct file_set *set, uint64_t key);
+/* Returns whether the set had any of these keys. */
+bool file_set_subtract(struct file_set *set, struct file_set *keys);
 void file_set_clear(struct file_set *set);
 /* Returns whether the file exists. If it is unreadable or corrupt, the set stays empty. */
 bool file_set_load(struct file_set *set, const char *file);

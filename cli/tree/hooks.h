@@ -11,8 +11,8 @@ struct tree_hooks {
     bool (*needs_whole)(void *ctx, const struct transfer *t);
     /* Receives the final listings. It may set the hints `is_marked`, `is_new` and `is_deferred` in the source. */
     void (*listed)(void *ctx, struct transfer *t);
-    /* Receives each plan. If it returns true, the run deletes nothing and fails. It prints the reason itself. */
-    bool (*holds_deletions)(void *ctx, const struct transfer *t);
+    /* Receives each plan. It may hold deletions back with held_deletions.h, and then prints the reason. */
+    void (*planned)(void *ctx, struct transfer *t);
     /* Runs once every action has been tried. */
     void (*applied)(void *ctx, const struct transfer *t);
     /* Runs last, also after a failure. */

@@ -51,7 +51,6 @@ enum plan_refusal {
     PLAN_ACCEPTED,
     PLAN_EMPTY_SOURCE, /* the plan has no actions */
     PLAN_TOO_MANY,     /* the plan has its transfers, but nothing is deleted */
-    PLAN_HELD          /* likewise, at the request of a hook */
 };
 
 struct tree_plan {
@@ -60,6 +59,7 @@ struct tree_plan {
     enum plan_refusal refusal;
     uint64_t selected, unchanged, deletions; /* files and links */
     uint64_t losses;                         /* the deletions without those of moved files */
+    uint64_t held;                           /* withdrawn deletions; see held_deletions.h */
     uint64_t failures;                       /* number of ACTION_FAIL */
     uint64_t kept_existing;                  /* files and links, with no_clobber */
     uint64_t kept_newer, replaced_newer;     /* files and links that differ, and are newer in the destination */

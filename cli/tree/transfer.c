@@ -316,14 +316,13 @@ bool transfer_plan(struct transfer *t) {
     if (t->has_doubtful_pattern) {
         return false;
     }
-    const bool is_held = options->hooks.holds_deletions && options->hooks.holds_deletions(options->hooks.ctx, t);
-    if (is_held && t->plan.refusal == PLAN_ACCEPTED) {
-        t->plan.refusal = PLAN_HELD;
+    if (options->hooks.planned) {
+        options->hooks.planned(options->hooks.ctx, t);
     }
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         cli_error("%s: %s has no files, so --delete would remove %" PRIu64
                   " from %s; check that the source is mounted, or use --allow-empty",
-                  options->command, t->from, t->plan.deletions, t->to);
+                  options->command, t->from, t->plan.deletions + t->plan.held, t->to);
         return false;
     }
 
@@ -427,8 +426,8 @@ bool transfer_may_delete(struct transfer *t) {
     progress_clear(&t->progress);
     if (t->plan.refusal == PLAN_TOO_MANY) {
         cli_error("%s: nothing is deleted: %" PRIu64 " files in %s are not in the source, and --max-delete is %" PRIu64,
-                  options->command, t->plan.losses, t->to, options->plan.max_delete);
-    } else if (!may && t->plan.deletions > 0 && t->plan.refusal != PLAN_HELD) {
+                  options->command, t->plan.losses + t->plan.held, t->to, options->plan.max_delete);
+    } else if (!may && t->plan.deletions > 0) {
         cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", options->command,
                   t->to);
     }
@@ -540,7 +539,7 @@ int transfer_finish(struct transfer *t) {
     if (t->gave_up != CLI_DONE) {
         return t->gave_up;
     }
-    const bool has_failed = t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED;
+    const bool has_failed = t->failed > 0 || t->plan.held > 0 || t->plan.refusal != PLAN_ACCEPTED;
     if (!has_failed) {
         explain_sync(t);
     }

@@ -42,6 +42,24 @@ deletions() {
     ok 'deletions in parts count together, until the user confirms them'
 }
 
+slow_removal() {
+    fill slow/a 19
+    fill slow/b 2
+    fill slow/c 4
+    fill slow/d 15
+    mirror slow -d 1 slow slow/
+    mv slow/a slow-a
+    wait_for 90 'less than half' has_files slow/ 21
+    mv slow/b slow-b
+    logs slow 'lacks 2 of the 21'
+    mv slow/c slow-c
+    logs slow 'lacks 6 of the 21'
+    rm slow/d/1
+    logs slow 'lacks 7 of the 21'
+    stop slow
+    expect 0 'the rest of a slow removal is held too' has_files slow/ 21
+}
+
 moves() {
     fill moves/a 10
     mirror moves -d 1 --max-delete 1 moves moves/
@@ -184,6 +202,6 @@ signal.pause()'
 }
 
 found 1 --arcs 4
-for case in ${CASES:-deletions moves full_bucket disks new_directory new_disk swaps files_in_use}; do
+for case in ${CASES:-deletions slow_removal moves full_bucket disks new_directory new_disk swaps files_in_use}; do
     "$case"
 done

@@ -127,7 +127,7 @@ def check_idle(top: Path, *arguments: object, status: int = 0) -> None:
 
 def check_sync(disk: str) -> None:
     top = Path(disk, f"sync-{SEED}")
-    command = ["sync", "--back", "--delete", top, folder]
+    command = ["sync", "--back", "--delete", "--no-hold", top, folder]
     before = read(top)
     planned = json.loads(shoal(*command, "--dry-run", "--json").stdout)
     assert read(top) == before, "a dry run has changed files"

@@ -104,6 +104,7 @@ TEST(the_target_converges_and_the_lag_is_an_upper_bound) {
             m.files[i].path[0] = (char)('a' + i);
         }
         dirty_init(&m.dirty, RESCAN_MS, 0);
+        m.dirty.retries_for_deletions = seed % 3 == 0;
         dirty_add(&m.dirty, MARK_TREE, "");
         for (int i = 0; i < 500; i++) {
             step(&m, i < 150);
