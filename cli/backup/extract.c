@@ -314,6 +314,8 @@ static int extract(const struct partial_params *params, struct tree target) {
     tree_options_init(&options, params->args, target.swarm ? PLAN_COPY : PLAN_RESTORE);
     options.plan.skip_unchanged = options.plan.checksum = true;
     options.plan.keep_existing = !params->overwrite;
+    options.policy.owners &= !params->no_owners;
+    options.policy.xattrs &= !params->no_xattrs;
     options.hooks.listed = complete_digests;
     options.dry_run = params->dry_run;
     options.json = params->json;

@@ -15,6 +15,7 @@ struct partial_params {
     bool overwrite;       /* replace files that differ */
     bool updates_buckets; /* --bucket-settings */
     bool only_repairs;    /* outside file systems, store no file that is missing or differs */
+    bool no_owners, no_xattrs;
     bool dry_run, json;
 };
 

@@ -27,6 +27,7 @@
 
 struct restore_options {
     bool json, verify, list, skip_corrupt, overwrite, dry_run, force, has_version, updates_buckets, merge, lost;
+    bool no_owners, no_xattrs;
     uint64_t number; /* 0: the newest */
     const char *directory, *folder, *space, *added_keys;
     struct file_selection selection;
@@ -376,6 +377,8 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
                                           .keys = o->selection.keys,
                                           .overwrite = o->overwrite,
                                           .updates_buckets = o->updates_buckets,
+                                          .no_owners = o->no_owners,
+                                          .no_xattrs = o->no_xattrs,
                                           .dry_run = o->dry_run,
                                           .json = o->json};
     int rc = select_files(archive, o, o->number, matched, &snapshot, &files);
@@ -510,6 +513,9 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
     if (o->updates_buckets && (o->selection.count == 0 || o->directory || o->folder || o->list)) {
         return cli_refuse(args, "restore: --bucket-settings applies only to files that return under their own names");
     }
+    if ((o->no_owners || o->no_xattrs) && !o->directory) {
+        return cli_refuse(args, "restore: --no-owners and --no-xattrs require --to");
+    }
     if (o->directory && o->folder) {
         return cli_refuse(args, "restore: give only one of --to and --to-folder");
     }
@@ -600,6 +606,9 @@ static const struct cli_option options[] = {
      CLI_FLAG(struct restore_options, updates_buckets)},
     {"overwrite", 0, NULL, "Replace files or a space that differ from the snapshot.",
      CLI_FLAG(struct restore_options, overwrite)},
+    {"no-owners", 0, NULL, "With --to, ignore owner and group.", CLI_FLAG(struct restore_options, no_owners)},
+    {"no-xattrs", 0, NULL, "With --to, ignore extended attributes and ACLs.",
+     CLI_FLAG(struct restore_options, no_xattrs)},
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.", CLI_FLAG(struct restore_options, dry_run)},
     {"skip-corrupt", 0, NULL, "Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.",
      CLI_FLAG(struct restore_options, skip_corrupt)},

@@ -161,7 +161,7 @@ static int sync_run(struct cli_args *args) {
     struct sync_command c = {0};
     int exit_code;
     tree_options_init(&c.tree, args, PLAN_STORE);
-    c.tree.plan.skip_unchanged = c.tree.plan.skips_unsupported = true;
+    c.tree.plan.skip_unchanged = true;
     if (sync_read_options(args, &c) == CLI_STOP) {
         exit_code = args->exit;
     } else if (c.has_folders) {

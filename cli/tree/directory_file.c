@@ -132,8 +132,8 @@ static int write_link(struct file_restoring *f, uint64_t size) {
 
     f->temp.is_named = true;
     (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer->to, restore_path(f->tree, f->entry->parent, path));
-    const struct file_metadata held = volume_reduce(&f->entry->volume, &f->source.metadata);
-    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &held);
+    const struct file_metadata attempted = volume_attempted(&f->entry->volume, &f->source.metadata);
+    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &attempted);
     TRY(check_not_edited(f));
     if (renameat(f->parent, f->temp.name, f->parent, f->base) != 0) {
         return fail_with(f, errno);
@@ -161,8 +161,8 @@ static int write_file(struct file_restoring *f, uint64_t size) {
         const struct stat st = {.st_uid = replaced->metadata.uid, .st_gid = replaced->metadata.gid};
         metadata_inherit_owner(&f->source.metadata, &st);
     }
-    const struct file_metadata held = volume_reduce(volume, &f->source.metadata);
-    f->failure = metadata_apply(f->temp.fd, &held);
+    const struct file_metadata attempted = volume_attempted(volume, &f->source.metadata);
+    f->failure = metadata_apply(f->temp.fd, &attempted);
     if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
         return fail_with(f, errno);
     }

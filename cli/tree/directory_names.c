@@ -154,7 +154,7 @@ static struct volume find_volume(const struct tree_fitting *f, int fd, const str
     if (f->writes && !is_left_out && guess.basis == VOLUME_GUESSED) {
         volume = volume_probe(fd, &guess);
     }
-    if (f->options->owners_given) {
+    if (f->options->owners_given && !f->writes) {
         volume.limits &= ~(uint32_t)VOLUME_NO_OWNERS;
     }
     return volume;

@@ -49,6 +49,21 @@ static int at_parent(const struct tree_restoring *r, const char *path,
     return error;
 }
 
+static void set_metadata(struct tree_restoring *r, struct tree_entry *entry, const struct file_metadata *metadata) {
+    char shown[2 * PATH_MAX];
+    const int flags = entry->is_directory ? O_DIRECTORY : O_NONBLOCK | O_NOCTTY;
+    const int fd = safe_open(r->root, entry->path, O_RDONLY | flags);
+    if (fd < 0) {
+        fail_if(r, entry, errno);
+        return;
+    }
+    (void)snprintf(shown, sizeof(shown), "%s/%s", r->transfer->to, entry->path);
+    if (metadata_report_failure(shown, metadata_apply(fd, metadata)) != CLI_DONE) {
+        transfer_fail(r->transfer, entry);
+    }
+    close(fd);
+}
+
 /* ---- directories ------------------------------------------------------------------------------------------------- */
 
 static int change_mode(const struct tree_restoring *r, const struct tree_entry *entry, mode_t mode) {
@@ -120,7 +135,6 @@ static void finish_directories(struct tree_restoring *r) {
     struct transfer *t = r->transfer;
     for (size_t i = t->plan.count; i-- > 0;) {
         struct tree_entry *entry = t->plan.actions[i].entry;
-        char shown[2 * PATH_MAX];
         const bool was_discarded = entry->staged && !r->swapped;
         if (t->plan.actions[i].kind != ACTION_DIRECTORY) {
             continue;
@@ -128,20 +142,9 @@ static void finish_directories(struct tree_restoring *r) {
         if (entry->plan.blocked || entry->metadata.mode == 0 || was_discarded) {
             continue;
         }
-        int fd = safe_open(r->root, entry->path, O_RDONLY | O_DIRECTORY);
-        if (fd < 0) {
-            fail_if(r, entry, errno);
-            continue;
-        }
-
-        (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, entry->path);
-        const struct file_metadata held = volume_reduce(&entry->volume, &entry->metadata);
-        const struct metadata_failure failure = metadata_apply(fd, &held);
+        const struct file_metadata attempted = volume_attempted(&entry->volume, &entry->metadata);
+        set_metadata(r, entry, &attempted);
         r->dropped |= volume_losses(&entry->volume, &entry->metadata);
-        if (metadata_report_failure(shown, failure) != CLI_DONE) {
-            transfer_fail(t, entry);
-        }
-        close(fd);
     }
 }
 
@@ -203,6 +206,37 @@ static void date_equal_files(const struct tree_restoring *r) {
         const bool is_equal = local && local->has_digest && digest_equal(&local->digest, &stored->digest);
         if (is_equal && stored->metadata.mode == 0 && !stored->plan.blocked && !entries_have_same_time(stored, local)) {
             (void)at_parent(r, stored->path, set_stored_time, stored);
+        }
+    }
+}
+
+/* Returns the owner and the extended attributes that the local copy lacks because of its volume. */
+static struct file_metadata find_missing(const struct tree_entry *stored) {
+    const struct file_metadata *wanted = &stored->metadata, *found = &stored->counterpart->metadata;
+    const uint32_t losses = volume_losses(&stored->volume, wanted);
+    struct file_metadata missing = {.flags = METADATA_NO_XATTRS};
+    if (losses & VOLUME_NO_XATTRS) {
+        missing = (struct file_metadata){.xattrs = wanted->xattrs, .xattrs_size = wanted->xattrs_size};
+    }
+    if ((losses & VOLUME_NO_OWNERS) && (wanted->uid != found->uid || wanted->gid != found->gid)) {
+        missing.flags |= METADATA_OWNER;
+        missing.uid = wanted->uid;
+        missing.gid = wanted->gid;
+    }
+    return missing;
+}
+
+/* The planner fetches nothing for such metadata. If the disk refuses it, every run must fail like the first. */
+static void retry_metadata(struct tree_restoring *r, mode_t type) {
+    for (size_t i = 1; i < r->transfer->source.count; i++) {
+        struct tree_entry *entry = r->transfer->source.all[i];
+        const bool stays = entry->plan.taken && !entry->plan.blocked && !entry->plan.changes && entry->counterpart;
+        if (!stays || (entry->counterpart->metadata.mode & S_IFMT) != type) {
+            continue;
+        }
+        const struct file_metadata missing = find_missing(entry);
+        if (missing.xattrs_size > 0 || (missing.flags & METADATA_OWNER)) {
+            set_metadata(r, entry, &missing);
         }
     }
 }
@@ -319,6 +353,7 @@ static void execute(struct tree_restoring *r) {
     unlock_directories(r);
     create_directories(r);
     date_equal_files(r);
+    retry_metadata(r, S_IFREG);
     transfer_run(t, 1 << ACTION_TRANSFER, restore_file, r);
     transfer_run(t, 1 << ACTION_LINK, restore_hard_link, r);
     /* The new files must be durable before old ones are deleted, or a crash could lose both. */
@@ -332,6 +367,7 @@ static void execute(struct tree_restoring *r) {
     }
 
     relock_directories(r);
+    retry_metadata(r, S_IFDIR);
     finish_directories(r);
     sync_file_systems(r);
     respell(r);

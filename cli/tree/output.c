@@ -359,13 +359,13 @@ struct metadata_failure output_restore(struct output *o, struct file_metadata *s
         return failure;
     }
     const struct volume volume = volume_probe(o->directory, NULL);
-    const struct file_metadata held = volume_reduce(&volume, stored);
+    const struct file_metadata attempted = volume_attempted(&volume, stored);
     const uint32_t losses = volume_losses(&volume, stored);
     if (losses == 0) {
         return failure;
     }
     omissions_warn_of_volume(o->path, losses);
-    return metadata_apply(o->fd, &held);
+    return metadata_apply(o->fd, &attempted);
 }
 
 /* Syncs the file, and gives it its final name. Returns 0 or an errno. */

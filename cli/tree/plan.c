@@ -323,8 +323,7 @@ static bool is_linked_already(const struct planner *p, const struct tree_entry *
 /* ---- actions ----------------------------------------------------------------------------------------------------- */
 
 static void check_source_state(struct planner *p, struct tree_entry *entry) {
-    const bool is_refused = entry->state == ENTRY_UNSUPPORTED && !p->options->skips_unsupported;
-    if (entry->state == ENTRY_UNREADABLE || entry->state == ENTRY_UNNAMEABLE || is_refused) {
+    if (entry->state == ENTRY_UNREADABLE || entry->state == ENTRY_UNNAMEABLE || entry->state == ENTRY_UNSUPPORTED) {
         emit(p, ACTION_FAIL, entry, NULL);
     } else if (entry->state != ENTRY_PRESENT && entry->state != ENTRY_NOT_WALKED) {
         emit(p, ACTION_SKIP, entry, NULL);

@@ -13,13 +13,12 @@ enum plan_direction { PLAN_STORE, PLAN_RESTORE, PLAN_COPY, PLAN_MOVE };
 struct plan_options {
     enum plan_direction direction;
     bool skip_unchanged;
-    bool checksum;          /* compare digests instead of times */
-    bool keep_existing;     /* a file that differs from its source is an obstacle */
-    bool no_clobber;        /* every file of the destination stays */
-    bool keeps_newer;       /* a file stays if it was modified later than its source */
-    bool stages;            /* the destination is a folder that cannot hold a file and a directory of one name */
-    bool to_file_system;    /* the destination has the layout fs; only known if it has ACLs or hard links */
-    bool skips_unsupported; /* such an entry is no failure, which would stop the deletions of every run */
+    bool checksum;       /* compare digests instead of times */
+    bool keep_existing;  /* a file that differs from its source is an obstacle */
+    bool no_clobber;     /* every file of the destination stays */
+    bool keeps_newer;    /* a file stays if it was modified later than its source */
+    bool stages;         /* the destination is a folder that cannot hold a file and a directory of one name */
+    bool to_file_system; /* the destination has the layout fs; only known if it has ACLs or hard links */
     bool delete_extra;
     bool allow_empty;
     uint64_t max_delete; /* files and links that have not moved */

@@ -146,7 +146,7 @@ static const char *state_text(const struct tree_entry *entry) {
     case ENTRY_SPECIAL:
         return "not a regular file, directory or symbolic link: left out";
     case ENTRY_UNSUPPORTED:
-        return "the destination cannot hold symbolic links: left out";
+        return "the destination cannot hold symbolic links: exclude this one, or restore to another disk";
     case ENTRY_VANISHED:
         return "removed during the run: left out";
     case ENTRY_NODE:

@@ -195,6 +195,13 @@ struct file_metadata volume_reduce(const struct volume *v, const struct file_met
     return held;
 }
 
+struct file_metadata volume_attempted(const struct volume *v, const struct file_metadata *m) {
+    struct file_metadata attempted = volume_reduce(v, m);
+    attempted.flags = m->flags;
+    attempted.xattrs_size = m->xattrs_size;
+    return attempted;
+}
+
 uint32_t volume_losses(const struct volume *v, const struct file_metadata *m) {
     uint32_t needed = m->mode != 0 ? VOLUME_NO_MODES | VOLUME_NO_TIMES : 0;
     needed |= m->flags & METADATA_OWNER ? VOLUME_NO_OWNERS : 0;

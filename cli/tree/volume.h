@@ -57,6 +57,8 @@ bool volume_holds_time(const struct volume *v, int64_t time_ns);
 bool volume_same_time(const struct volume *v, int64_t a_ns, int64_t b_ns);
 /* Returns the part of the metadata that the volume holds. It shares the extended attributes of `m`. */
 struct file_metadata volume_reduce(const struct volume *v, const struct file_metadata *m);
+/* The same, but with the owner and the extended attributes. A restore tries those, and fails if they are refused. */
+struct file_metadata volume_attempted(const struct volume *v, const struct file_metadata *m);
 /* Returns the limits because of which a copy lacks a part of the metadata. */
 uint32_t volume_losses(const struct volume *v, const struct file_metadata *m);
 

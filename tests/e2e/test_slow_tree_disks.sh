@@ -139,8 +139,25 @@ is_idle --back pool linked/
 leaves 'hard links on exFAT' exfat/linked 'a:1 b:1' sync --back exfat/linked linked/
 ln -sf elsewhere linked/b
 expect 0 'a file becomes a symbolic link' "$SHOAL" sync linked linked/
-leaves 'a file stays if nothing replaces it' exfat/linked 'a:1 b:1' sync --back --delete exfat/linked linked/
-grep -q 'linked/b: .*symbolic links' warnings || fail 'the link is not reported'
+echo 2 >exfat/linked/extra
+expect 1 'a link that cannot arrive' "$SHOAL" sync --back --delete exfat/linked linked/
+shows exfat/linked 'a:1 b:1 extra:2' || fail 'a failed run has deleted a file'
+leaves 'the link is excluded' exfat/linked 'a:1 b:1' sync --back --delete --exclude /b exfat/linked linked/
+
+mkdir -p owners/d xattrs/d
+echo 1 | tee owners/f >xattrs/f
+chown 1234 owners/d owners/f
+python3 -c 'import os; [os.setxattr(f"xattrs/{name}", "user.note", b"x") for name in "df"]'
+for part in owners xattrs; do
+    expect 0 "a tree with $part" "$SHOAL" sync "$part" "$part/"
+    for fetched in 1 0; do
+        "$SHOAL" sync --back "exfat/$part" "$part/" >summary 2>warnings && fail "refused $part are no failure"
+        grep -q "^$fetched fetched.* 2 failed" summary || fail "refused $part: $(cat summary)"
+        grep -q "use --no-$part" warnings || fail "no remedy: $(cat warnings)"
+    done
+    is_idle --back "--no-$part" "exfat/$part" "$part/"
+    expect 1 "one file with refused $part" "$SHOAL" get "$part/f" "exfat/$part/single"
+done
 
 mkdir times mounted
 second=$(($(date +%s) + 3600))

@@ -105,9 +105,13 @@ def held_by(disk: str) -> Files:
     return {path: content for path, content in read(origin).items() if disk != "exfat" or content != "-> nowhere"}
 
 
-def check_copy(disk: str, top: Path, warnings: str) -> None:
+def omitted_on(disk: str) -> list[str]:
+    return ["--no-owners", "--no-xattrs"] if disk == "exfat" else []
+
+
+def check_copy(disk: str, top: Path, warnings: str, excluded: int = 0) -> None:
     wanted, found = held_by(disk), read(top)
-    assert warnings.count("symbolic links") == len(read(origin)) - len(wanted), warnings
+    assert warnings.count("symbolic links") == len(read(origin)) - len(wanted) - excluded, warnings
     if disk in ("ext4", "btrfs"):
         assert not warnings, warnings
     for path, content in wanted.items():
@@ -127,13 +131,15 @@ def check_idle(top: Path, *arguments: object, status: int = 0) -> None:
 
 def check_sync(disk: str) -> None:
     top = Path(disk, f"sync-{SEED}")
-    command = ["sync", "--back", "--delete", "--no-hold", top, folder]
+    links = read(origin).keys() - held_by(disk).keys()
+    patterns = sorted({f"--exclude={link.name}" for link in links})
+    command = ["sync", "--back", "--delete", "--no-hold", *omitted_on(disk), *patterns, top, folder]
     before = read(top)
     planned = json.loads(shoal(*command, "--dry-run", "--json").stdout)
     assert read(top) == before, "a dry run has changed files"
     result = shoal(*command, "--json")
     assert all(json.loads(result.stdout)[count] == planned[count] for count in ("fetched", "removed")), result
-    check_copy(disk, top, re.sub(r".*newer than their source.*\n", "", result.stderr))
+    check_copy(disk, top, re.sub(r".*newer than their source.*\n", "", result.stderr), len(links))
     check_idle(top, *command)
     shoal("check", top, folder)
     if disk == "exfat":
@@ -144,9 +150,9 @@ def check_restores(disk: str) -> None:
     status = 0 if held_by(disk) == read(origin) else 1
     top = Path(disk, f"get-{SEED}")
     for _ in range(2):
-        check_copy(disk, top, shoal("get", "-r", folder, top, status=status).stderr)
+        check_copy(disk, top, shoal("get", "-r", *omitted_on(disk), folder, top, status=status).stderr)
     top = Path(disk, f"restore-{SEED}")
-    command = ["restore", "--to", top, backup, folder]
+    command = ["restore", *omitted_on(disk), "--to", top, backup, folder]
     check_copy(disk, top / folder, shoal(*command, status=status).stderr)
     check_idle(top, *command, status=status)
 
