@@ -132,7 +132,10 @@ static void set_name(struct tree_fitting *f, size_t directory, const struct loca
 
 /* Returns 0 or an errno. */
 static int name_children(struct tree_fitting *f, size_t index) {
-    struct local_directory directory = {.volume = f->stored->all[index]->volume, .may_take = may_take, .ctx = f};
+    struct local_directory directory = {.volume = f->stored->all[index]->volume,
+                                        .keeps_substitutes = f->options->plan.keeps_newer,
+                                        .may_take = may_take,
+                                        .ctx = f};
     const int error = scan_names(f->fd, &directory.existing);
     size_t count;
     struct local_name *names = list_children(f, index, &count);

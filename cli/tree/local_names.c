@@ -15,7 +15,7 @@ struct name_slot {
     char *key;
     const char *existing; /* the spelling in the directory, or NULL */
     bool is_wanted;       /* a stored entry has one of the spellings */
-    bool is_taken;
+    const char *holder;   /* the stored name that has taken it, or NULL */
     UT_hash_handle hh;
 };
 
@@ -55,7 +55,7 @@ static bool exists(const struct name_table *table, const char *name) {
 }
 
 static void assign(struct name_slot *slot, struct local_name *name, const char *local, enum entry_naming naming) {
-    slot->is_taken = true;
+    slot->holder = name->stored;
     name->naming = naming;
     name->local = strdup(local);
     CHECK(name->local);
@@ -81,7 +81,10 @@ static int rank_of(const struct local_name *name) {
 static void take_free(struct name_table *table, struct local_name *name) {
     const struct local_directory *directory = table->directory;
     struct name_slot *slot = slot_of(table, name->stored);
-    if (slot->is_taken || !volume_allows_name(&directory->volume, name->stored)) {
+    if (slot->holder || !volume_allows_name(&directory->volume, name->stored)) {
+        return;
+    }
+    if (name->had_substitute && directory->keeps_substitutes) {
         return;
     }
     if (!slot->existing) {
@@ -91,13 +94,15 @@ static void take_free(struct name_table *table, struct local_name *name) {
     }
 }
 
-/* Each attempt that fails has met another name of the table, so the search ends. */
+/* Each attempt that fails has met another name of the table, so the search ends. A file and a folder of
+ * one name share their substitute, so that an upload finds the copy of either. */
 static void take_substitute(struct name_table *table, struct local_name *name) {
     for (unsigned attempt = 0; !name->local; attempt++) {
         char substitute[NAME_MAX + 1];
         volume_substitute(name->stored, attempt, substitute);
         struct name_slot *slot = slot_of(table, substitute);
-        if (slot->is_taken || slot->is_wanted || (slot->existing && !exists(table, substitute))) {
+        const bool is_taken = slot->holder && strcmp(slot->holder, name->stored) != 0;
+        if (is_taken || slot->is_wanted || (slot->existing && !exists(table, substitute))) {
             continue;
         }
         if (name->is_written || slot->existing) {

@@ -21,6 +21,7 @@ struct local_name {
 struct local_directory {
     struct volume volume;
     struct tree_entries existing; /* a finished listing, in which each name of the directory is a file */
+    bool keeps_substitutes;       /* even if the own name is free, because they may have been edited */
     /* Whether an entry may take over another spelling of its name, which no stored entry has. NULL means never. */
     bool (*may_take)(void *ctx, const struct local_name *name, const char *existing);
     void *ctx;

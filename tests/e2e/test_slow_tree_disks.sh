@@ -96,6 +96,21 @@ expect 0 'a sync from exFAT' "$SHOAL" sync --delete exfat/pics pics/
 leaves 'edits return to their stored names' edited 'A.jpg:1 a.jpg:2 q?/b.jpg:4 q?/c.jpg:5' get -r pics/ edited
 [ "$(stat -c %a 'edited/q?/b.jpg')" = "$(stat -c %a content)" ] || fail 'the stored mode is lost'
 
+store 'both/d?' 1
+store 'both/d?/x' 2
+expect 0 'a file and a folder of one forbidden name' "$SHOAL" get -r both/ exfat/both
+"$SHOAL" sync exfat/both both/ >summary 2>warnings
+grep -q '; 1 unchanged' summary || fail "the file in the folder is stored again: $(cat summary)"
+
+store notes/A 1
+store notes/a 2
+leaves 'two notes' exfat/notes 'A:1 a~:2' get -r notes/ exfat/notes
+echo edited | tee exfat/notes/a~* >/dev/null
+expect 0 'the end of their collision' "$SHOAL" rm notes/A
+for run in first second; do
+    leaves "the $run --update keeps an edit" exfat/notes a~:edited sync --back --update --delete exfat/notes notes/
+done
+
 store trip/holiday/x 1
 leaves 'a folder' exfat/trip holiday/x:1 get -r trip/ exfat/trip
 expect 0 'a rename by case' "$SHOAL" mv -r trip/holiday/ trip/Holiday/
