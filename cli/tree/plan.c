@@ -13,7 +13,6 @@
 
 #define FIRST_CAPACITY 64
 #define BUSY_FILE_MS 5000 /* between the change of a file and its upload */
-#define BUSY_FILE_SIZE_MAX (1 << 20)
 
 struct planner {
     struct tree_entries *source, *destination;
@@ -181,12 +180,12 @@ static bool has_only_content(const struct tree_entry *destination) {
 }
 
 /* Two versions within one unit of a coarse clock look alike. Reading every file would cost too much, so this selects
- * the small ones that were stored as soon as they had changed. */
+ * those that were stored as soon as they had changed. */
 static bool rounding_may_hide_change(const struct tree_entry *stored, const struct tree_entry *local) {
     if (stored->volume.time_unit_ns < NS_PER_MS || entry_modified_ns(stored) == entry_modified_ns(local)) {
         return false;
     }
-    if (stored->size > BUSY_FILE_SIZE_MAX || stored->listed.is_composed || stored->listed.has_sse) {
+    if (stored->listed.is_composed || stored->listed.has_sse) {
         return false;
     }
     return stored->stored_ms < (uint64_t)entry_modified_ns(stored) / NS_PER_MS + BUSY_FILE_MS;

@@ -185,6 +185,15 @@ for version in 1 2; do
     leaves "version $version with inexact times" exfat/times "busy:$version early:$version late:$version" \
         sync --back exfat/times times/
 done
+mkdir large
+for version in 1 2; do
+    head -c 1500000 /dev/urandom >large/busy
+    touch -d "@$second.$version" large/busy
+    "$SHOAL" sync large large/ >/dev/null || fail 'cannot store'
+    expect 0 "version $version of a large file" "$SHOAL" sync --back exfat/large large/
+    cmp large/busy exfat/large/busy || fail 'a change within one second is missed'
+done
+is_idle --back exfat/large large/
 expect 0 'a file system' "$SHOAL" bucket create written layout=fs
 expect 0 'its mount' "$SHOAL" mount written mounted
 head -c 300000 /dev/urandom >mounted/large
