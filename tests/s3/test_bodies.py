@@ -128,7 +128,9 @@ def test_an_unknown_checksum_is_refused_by_name(gateway, bucket):
 
 
 @pytest.mark.parametrize("data", [b"", b"data"])
-def test_a_put_with_expect_gets_its_100(gateway, bucket, data):
+@pytest.mark.parametrize("tls", [False, True])
+def test_a_put_with_expect_gets_its_100(gateway, tls_gateway, bucket, data, tls):
+    gateway = tls_gateway if tls else gateway
     with gateway.connect() as connection:
         connection.sendall(gateway.head("PUT", f"/{bucket}/k", {"expect": "100-continue"}, data))
         interim = b""
@@ -139,6 +141,16 @@ def test_a_put_with_expect_gets_its_100(gateway, bucket, data):
         assert read_response(connection).status == 200
         connection.sendall(gateway.head("GET", f"/{bucket}/k"))
         assert read_response(connection).body == data
+
+
+def test_an_empty_put_gets_one_100_and_none_in_http_1_0(gateway, bucket):
+    head = gateway.head("PUT", f"/{bucket}/k", {"expect": "100-continue", "connection": "close"})
+    for version, interims in (b"HTTP/1.1", 1), (b"HTTP/1.0", 0):
+        with gateway.connect() as connection:
+            connection.sendall(head.replace(b"HTTP/1.1", version))
+            responses = connection.makefile("rb").read()
+        assert responses.count(b" 100 Continue") == interims
+        assert b" 200 OK" in responses
 
 
 def test_a_refused_put_with_expect_gets_no_100(gateway, bucket):

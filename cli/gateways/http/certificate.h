@@ -16,7 +16,8 @@
     X(certificate_set_x509_key_mem)     \
     X(certificate_set_x509_trust_mem)   \
     X(certificate_free_credentials)     \
-    X(credentials_set)
+    X(credentials_set)                  \
+    X(record_send)
 
 struct http_tls_files {
     const char *cert_path, *key_path; /* NULL without TLS */

@@ -285,8 +285,30 @@ static const char *tls_version_of(const struct http_connection *connection) {
     return info->protocol < GNUTLS_TLS1_3 ? "1.2" : "1.3";
 }
 
+/* From version 1.0 on, the library sends no "100 Continue" for an empty body. RFC 9110 §10.1.1 allows that, but boto3
+ * then misreads the next response on the connection, and waits until its timeout. */
+static bool library_omits_continue(const struct http_exchange *x, const char *version) {
+    if (!x->expects_continue || x->request.body_size > 0 || strcmp(version, MHD_HTTP_VERSION_1_0) == 0) {
+        return false;
+    }
+    return strtoul(library_of(x)->get_version(), NULL, 10) >= 1;
+}
+
+/* The library has written all of the previous response by now. The socket is full only if the client has not read it.
+ */
+static bool send_continue(const struct http_connection *connection) {
+    static const char line[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    const size_t size = strlen(line);
+    if (!connection->certificate) {
+        return send(connection->fd, line, size, MSG_NOSIGNAL) == (ssize_t)size;
+    }
+    const union MHD_ConnectionInfo *info =
+        connection->server->mhd.get_connection_info(connection->mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+    return connection->certificate->record_send(info->tls_session, line, size) == (ssize_t)size;
+}
+
 /* A head that leaves the end of the body in doubt is refused, or ends the connection (RFC 9112 §6.3). */
-static struct http_exchange *exchange_new(struct http_connection *connection, const char *method) {
+static struct http_exchange *exchange_new(struct http_connection *connection, const char *method, const char *version) {
     const struct http_library *mhd = &connection->server->mhd;
     size_t count = (size_t)mhd->get_connection_values(connection->mhd, MHD_HEADER_KIND, NULL, NULL);
     struct head_reader reader = {.capacity = count <= HTTP_HEADERS_MAX ? count : 0,
@@ -323,6 +345,9 @@ static struct http_exchange *exchange_new(struct http_connection *connection, co
         x->request.status = 400;
     }
     x->last = reader.chunked && reader.length;
+    if (library_omits_continue(x, version)) {
+        x->aborted = !send_continue(connection);
+    }
     return x;
 }
 
@@ -384,10 +409,10 @@ static enum MHD_Result step_after_body(struct http_exchange *x) {
     return suspend(x);
 }
 
-enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *bytes,
-                                   size_t *size) {
+enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *version,
+                                   const char *bytes, size_t *size) {
     if (!connection->exchange && connection->target) {
-        connection->exchange = exchange_new(connection, method);
+        connection->exchange = exchange_new(connection, method, version);
     }
     struct http_exchange *x = connection->exchange;
     if (!x || x->aborted) {

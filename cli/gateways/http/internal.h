@@ -14,6 +14,7 @@
 #define HTTP_SWEEP_INTERVAL_MS 1000
 
 #define HTTP_LIBRARY_FUNCTIONS(X)    \
+    X(get_version)                   \
     X(start_daemon)                  \
     X(add_connection)                \
     X(stop_daemon)                   \
@@ -124,8 +125,8 @@ void http_connections_evict(struct http_worker *worker);
 void http_connection_free(struct http_connection *c);
 
 /* exchange.c: one request and its response. */
-enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *bytes,
-                                   size_t *size);
+enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *version,
+                                   const char *bytes, size_t *size);
 void http_exchange_finish(struct http_connection *connection);
 /* Aborts the exchange if its client has gone before the response began, or sends its body too slowly. */
 void http_exchange_check(struct http_connection *connection);

@@ -70,12 +70,12 @@ static void *target_arrived(void *ctx, const char *target, struct MHD_Connection
 static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path, const char *method,
                                         const char *version, const char *bytes, size_t *size, void **data) {
     struct http_connection *c = *data;
-    (void)ctx, (void)mhd, (void)path, (void)version;
+    (void)ctx, (void)mhd, (void)path;
     if (!c) {
         return MHD_NO;
     }
     c->unread_input = false;
-    return http_exchange_step(c, method, bytes, size);
+    return http_exchange_step(c, method, version, bytes, size);
 }
 
 static void request_ended(void *ctx, struct MHD_Connection *mhd, void **data, enum MHD_RequestTerminationCode code) {
