@@ -3,8 +3,9 @@
 # package. It passes if exactly the checks in expected_failures.txt fail. PREVIOUS_RELEASE selects another commit.
 set -eu
 export LC_ALL=C
-release=${PREVIOUS_RELEASE:-163b185b} # 0.5.0
 here=$(cd "$(dirname "$0")" && pwd)
+read -r release _ <"$here/release.txt"
+release=${PREVIOUS_RELEASE:-$release}
 top=$here/../../..
 name=$1
 shift
