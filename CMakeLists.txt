@@ -20,6 +20,8 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
+# A tree keeps its first launcher. Otherwise, a ccache that is installed later would make it compile everything again.
+set(CMAKE_C_COMPILER_LAUNCHER "" CACHE STRING "A program that runs the compiler, such as ccache")
 
 option(SHOAL_WERROR "Treat compiler warnings as errors" OFF)
 option(SHOAL_FUZZ "Build the fuzzers (needs clang)" OFF)
@@ -28,14 +30,37 @@ option(SHOAL_REQUIRE_TESTS "Fail if the tests cannot be built" OFF)
 set(SHOAL_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (address,undefined or thread)")
 
 include(GNUInstallDirs)
-find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
-pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
-pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
-pkg_check_modules(OPENSSL REQUIRED libcrypto>=3) # headers only: it is loaded when it is needed
+include(cli/dependencies.cmake)
+shoal_find_library(SODIUM libsodium libsodium-dev)
+shoal_find_library(UV libuv libuv1-dev)
+shoal_find_library(ISAL libisal libisal-dev)
+shoal_find_library(CBOR libcbor libcbor-dev)
+shoal_find_library(BSD libbsd libbsd-dev)
+shoal_find_library(OPENSSL libcrypto>=3 libssl-dev) # headers only: it is loaded when it is needed
+find_file(UTHASH_HEADER uthash.h)
+shoal_note_file(UTHASH "${UTHASH_HEADER}" "uthash (Debian: uthash-dev)")
+set(required SODIUM UV ISAL CBOR BSD OPENSSL UTHASH)
+
+if(NOT SKBUILD) # The wheel of cli/python has only the client library.
+  shoal_find_library(LMDB lmdb liblmdb-dev)
+  shoal_find_library(ZSTD libzstd libzstd-dev)
+  shoal_find_library(CARES libcares libc-ares-dev)
+  shoal_find_library(JANSSON jansson libjansson-dev)
+  shoal_find_library(UTF8PROC libutf8proc libutf8proc-dev)
+  list(APPEND required LMDB ZSTD CARES JANSSON UTF8PROC)
+
+  file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
+  list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
+  include(cli/parts.cmake)
+endif()
+
+# Only the tests need cmocka. A test run requires it, so that it cannot pass with no tests.
+shoal_find_library(CMOCKA cmocka libcmocka-dev)
+if(SHOAL_REQUIRE_TESTS)
+  list(APPEND required CMOCKA)
+endif()
+shoal_require(${required})
 
 add_library(shoal_options INTERFACE)
 target_include_directories(shoal_options INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -122,28 +147,9 @@ if(SKBUILD)
   return()
 endif()
 
-pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
 include(node/store/lmdb.cmake)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
-pkg_check_modules(CARES REQUIRED IMPORTED_TARGET libcares)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/term/libcurl.c loads the library when it is needed
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
-pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
-# Its pkg-config file defines UTF8PROC_EXPORTS, which is meant for building the library itself.
+# The pkg-config file of utf8proc defines UTF8PROC_EXPORTS, which is meant for building the library itself.
 set_property(TARGET PkgConfig::UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
-# The generated code calls protobuf-c directly. With its small static archive, no command has another library to load.
-pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c>=1.3)
-find_library(PROTOBUF_C_ARCHIVE libprotobuf-c.a HINTS ${PROTOBUF_C_LIBRARY_DIRS})
-if(PROTOBUF_C_ARCHIVE)
-  set_property(TARGET PkgConfig::PROTOBUF_C PROPERTY INTERFACE_LINK_LIBRARIES ${PROTOBUF_C_ARCHIVE})
-endif()
-# Headers only: these are loaded when they are needed, so that short commands do not pay for them.
-pkg_check_modules(MICROHTTPD REQUIRED libmicrohttpd>=0.9.71)
-pkg_check_modules(NGHTTP2 REQUIRED libnghttp2>=1.41)
-pkg_check_modules(LDNS REQUIRED ldns>=1.7.1)
-pkg_check_modules(FUSE REQUIRED fuse3>=3.8)
-pkg_check_modules(ARCHIVE REQUIRED libarchive>=3.4)
 
 shoal_library(shoal_port node/port)
 shoal_library(shoal_store node/store/** shoal_base shoal_system PkgConfig::LMDB PkgConfig::ISAL PkgConfig::ZSTD)
@@ -170,18 +176,27 @@ shoal_library(shoal_faults simnet/faults shoal_swarm)
 shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_disasters simnet/disasters shoal_runner)
 shoal_library(shoal_scenarios simnet/scenarios shoal_disasters)
+foreach(library shoal_disasters shoal_scenarios) # These only direct a run, and take longer to optimize than to run.
+  target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-O1>)
+endforeach()
 
 # The program. Everything except main.c is also a library, so that tests can link it.
-file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
-list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import PkgConfig::PROTOBUF_C
-                      PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::EXPAT PkgConfig::UTF8PROC)
+target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import
+                      PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
-                           ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS} ${LDNS_INCLUDE_DIRS})
+                           ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS} ${LDNS_INCLUDE_DIRS}
+                           ${GNUTLS_INCLUDE_DIRS})
 include(cli/source_commit.cmake)
-include(cli/gateways/web/assets.cmake)
-include(cli/gateways/etcd/schema.cmake)
+if("EXPAT" IN_LIST required)
+  target_link_libraries(shoal_cli PRIVATE PkgConfig::EXPAT)
+endif()
+if("WEB" IN_LIST present_parts)
+  include(cli/gateways/web/assets.cmake)
+endif()
+if("ETCD" IN_LIST present_parts)
+  include(cli/gateways/etcd/schema.cmake)
+endif()
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 
@@ -197,12 +212,8 @@ include(cli/packaging/install.cmake)
 add_executable(shoal-simnet simnet/main.c)
 target_link_libraries(shoal-simnet PRIVATE shoal_scenarios shoal_options)
 
-# Only the tests need cmocka. The developers' presets require it, so that a test run cannot pass with no tests.
-pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
 if(CMOCKA_FOUND)
   include(tests/tests.cmake)
-elseif(SHOAL_REQUIRE_TESTS)
-  message(FATAL_ERROR "the tests need cmocka: install libcmocka-dev, or use the release preset")
 else()
   message(STATUS "cmocka is not installed: building without the tests")
 endif()

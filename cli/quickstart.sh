@@ -4,7 +4,7 @@
 #   sh cli/quickstart.sh         build, start, try; leaves the swarm running
 #   sh cli/quickstart.sh stop    stops the swarm; what it stores stays
 #
-# Works on a bare Debian 12 or Ubuntu (missing packages are installed with apt). May be run again at any time: it stops
+# It installs missing packages with apt, and names them on other systems. May be run again at any time: it stops
 # what it started before, and goes on with the same data. SHOAL_QUICKSTART says where that is kept (default:
 # build/quickstart), SHOAL_BUILD where it is built (default: build/release).
 set -eu
@@ -18,9 +18,7 @@ if [ ${#dir} -gt 90 ]; then
 	dir=${TMPDIR:-/tmp}/shoal-quickstart
 fi
 stop="sh $here/cli/quickstart.sh stop"
-packages="gcc libc6-dev cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev
-libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libjs-chart.js uthash-dev
-libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler"
+. "$here/cli/dependencies.sh"
 
 say() {
 	printf '%s\n' "$*"
@@ -31,40 +29,10 @@ fail() {
 	exit 1
 }
 
-as_root() {
-	if [ "$(id -u)" -eq 0 ]; then
-		"$@"
-	elif command -v sudo >/dev/null 2>&1; then
-		sudo "$@"
-	else
-		fail "to install packages, run this as root or install sudo; needed:" $packages
-	fi
-}
-
-install_packages() {
-	command -v dpkg-query >/dev/null 2>&1 || return 0
-	missing=
-	for package in $packages; do
-		status=$(dpkg-query -W -f='${Status}' "$package" 2>/dev/null || true)
-		case $status in
-		*"ok installed") ;;
-		*) missing="$missing $package" ;;
-		esac
-	done
-	if [ -z "$missing" ]; then
-		return 0
-	fi
-	say "Installing missing build dependencies:$missing"
-	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -qq
-	as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-		-o Dpkg::Use-Pty=0 $missing >/dev/null
-}
-
 build_shoal() {
 	say "Building shoal in $build"
-	if [ ! -f "$build/CMakeCache.txt" ]; then
-		cmake -S "$here" -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DSHOAL_WERROR=OFF >/dev/null
-	fi
+	[ -f "$build/CMakeCache.txt" ] || set -- --preset release
+	cmake -S "$here" -B "$build" "$@" -U 'SHOAL_WITH_*' -DSHOAL_PARTS=ON >/dev/null || fail "cannot configure the build"
 	cmake --build "$build" --target shoal >"$build/quickstart-build.log" 2>&1 || {
 		tail -n 40 "$build/quickstart-build.log" >&2
 		fail "the build failed; the full log is in $build/quickstart-build.log"
@@ -340,7 +308,8 @@ stop)
 	;;
 esac
 
-install_packages
+install_packages $build_packages
+need_programs $build_programs flock setsid cmp
 build_shoal
 mkdir -p "$dir"
 dir=$(cd "$dir" && pwd)

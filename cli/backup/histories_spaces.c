@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/backup/histories.h"
-#include "cli/gateways/etcd/key.h"
+#include "cli/gateways/etcd/hidden_keys.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"

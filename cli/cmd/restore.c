@@ -9,7 +9,7 @@
 #include "cli/backup/lost_selection.h"
 #include "cli/backup/maintain.h"
 #include "cli/backup/selection.h"
-#include "cli/gateways/etcd/key.h"
+#include "cli/gateways/etcd/hidden_keys.h"
 #include "cli/jobs/job_print.h"
 #include "cli/status/lost_check.h"
 #include "cli/term/format.h"

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/absent/absent.h"
 #include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/serve/children.h"
 #include "cli/serve/declared.h"
@@ -11,6 +12,7 @@
 #include "cli/term/run.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "crypto/errors.h"
 #include "node/daemon/datadir.h"
 
 #define S3_ADDRESS "127.0.0.1:3900"
@@ -61,6 +63,13 @@ static bool is_requested(const char *address, const struct serve_command_line *l
     return is_on(address);
 }
 
+static int refuse_if_absent(const char *address, const struct cli_command *command) {
+    if (is_on(address) && command_is_absent(command)) {
+        return absent_report(command);
+    }
+    return 0;
+}
+
 /* The dashboard and DNS also help while there is no quorum, so they do not wait for the declared key. The S3 gateway
  * does, so that a client can use the key as soon as the port is open. The etcd gateway is ready only with a quorum, so
  * no other process waits for it. */
@@ -101,6 +110,9 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
     if (args->operand_count > 0) {
         return cli_refuse(args, "serve: expected check or only options");
     }
+    TRY(refuse_if_absent(s->web_listen, &command_web));
+    TRY(refuse_if_absent(s->dns_listen, &command_dns));
+    TRY(refuse_if_absent(s->etcd_listen, &command_etcd));
 
     struct serve_declared declared = {.args = args, .settings = s};
     if (serve_settings_load_key(args, s) == CLI_STOP) {
@@ -114,7 +126,7 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
 
 static int serve_run(struct cli_args *args) {
     struct serve_settings s = {.s3_listen = S3_ADDRESS,
-                               .web_listen = WEB_ADDRESS,
+                               .web_listen = command_is_absent(&command_web) ? "off" : WEB_ADDRESS,
                                .dns_listen = "off",
                                .etcd_listen = "off",
                                .probe_listen = PROBE_ADDRESS};

@@ -115,7 +115,7 @@ bool health_check_is_command(const char *check) {
 bool health_check_validate(const char *check, char reason[HEALTH_REASON_SIZE]) {
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     if (is_http(check)) {
-        return libcurl_check_url(check, reason);
+        return http_check_accepts(check, reason);
     }
     (void)snprintf(reason, HEALTH_REASON_SIZE,
                    "expected tcp, tcp://HOST:PORT, an http:// or https:// URL, or a shell command");

@@ -6,7 +6,7 @@
 #include "cli/proc/supervisor.h"
 
 #define HEALTH_ADDRESS_MAX 256
-#define HEALTH_REASON_SIZE LIBCURL_REASON_SIZE
+#define HEALTH_REASON_SIZE HTTP_CHECK_REASON_SIZE
 
 struct health_check_params {
     const char *check; /* "tcp", a tcp://, http:// or https:// URL, or a shell command */

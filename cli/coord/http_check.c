@@ -3,6 +3,14 @@
 
 #include <stdio.h>
 
+#include "cli/term/libcurl.h"
+
+_Static_assert(HTTP_CHECK_REASON_SIZE >= LIBCURL_REASON_SIZE, "a reason from libcurl.c must fit");
+
+bool http_check_accepts(const char *url, char reason[HTTP_CHECK_REASON_SIZE]) {
+    return libcurl_check_url(url, reason);
+}
+
 /* Only the status matters, and a body may never end. Taking no bytes makes libcurl end the transfer with
  * CURLE_WRITE_ERROR, which is therefore no failure of the check. */
 static size_t refuse_body(const char *bytes, size_t size, size_t count, void *ctx) {
@@ -29,7 +37,7 @@ static CURLcode perform(const struct libcurl *curl, CURL *request, bool insecure
     return curl->easy_perform(request);
 }
 
-bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char reason[LIBCURL_REASON_SIZE]) {
+bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char reason[HTTP_CHECK_REASON_SIZE]) {
     struct libcurl curl;
     long status = 0;
     if (!libcurl_load(&curl, reason)) {
@@ -45,9 +53,9 @@ bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char re
         rc = curl.easy_getinfo(request, CURLINFO_RESPONSE_CODE, &status);
     }
     if (rc == CURLE_OK) {
-        (void)snprintf(reason, LIBCURL_REASON_SIZE, "HTTP status %ld", status);
+        (void)snprintf(reason, HTTP_CHECK_REASON_SIZE, "HTTP status %ld", status);
     } else {
-        (void)snprintf(reason, LIBCURL_REASON_SIZE, "%s", curl.easy_strerror(rc));
+        (void)snprintf(reason, HTTP_CHECK_REASON_SIZE, "%s", curl.easy_strerror(rc));
     }
     curl.easy_cleanup(request);
     return status >= 200 && status < 400;

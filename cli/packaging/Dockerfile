@@ -26,7 +26,7 @@ RUN eval "$(dpkg-architecture --host-arch "$TARGETARCH" --print-set)" && \
         set -- -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR="$DEB_HOST_GNU_CPU" \
             -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-$DEB_HOST_GNU_CPU"; \
     fi && \
-    cmake --preset release "$@" $CMAKE_OPTIONS && cmake --build build/release --target product shoal-portable
+    cmake --preset release -DSHOAL_PARTS=ON "$@" $CMAKE_OPTIONS && cmake --build build/release --target product shoal-portable
 ARG EXTRA_PACKAGES
 RUN dpkg-architecture --host-arch "$TARGETARCH" --command cmake --build build/release --target package && \
     sh cli/packaging/stage_image.sh build/release/shoal_*.deb /image

@@ -44,7 +44,12 @@ foreach(package libjs-chart.js libprotobuf-c-dev)
           RENAME ${package}.txt OPTIONAL)
 endforeach()
 
-if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
+if(absent_parts)
+  add_custom_target(package
+    COMMAND ${CMAKE_COMMAND} -E echo "The packages need every part, and this build lacks:" ${absent_parts}
+    COMMAND ${CMAKE_COMMAND} -E echo "Configure it again with: -U 'SHOAL_WITH_*' -DSHOAL_PARTS=ON"
+    COMMAND ${CMAKE_COMMAND} -E false VERBATIM)
+elseif(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   include(${packaging}/portable.cmake)
   include(${packaging}/package.cmake)
 endif()

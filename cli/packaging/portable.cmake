@@ -29,9 +29,13 @@ list(REMOVE_ITEM portable_names pthread dl rt m) # parts of the C library
 
 set(portable_libraries "")
 foreach(name ${portable_names})
-  find_library(SHOAL_PORTABLE_${name} NAMES lib${name}.a lib${name}_a.a ${name} REQUIRED)
+  find_library(SHOAL_PORTABLE_${name} NAMES lib${name}.a lib${name}_a.a ${name})
   mark_as_advanced(SHOAL_PORTABLE_${name})
-  list(APPEND portable_libraries ${SHOAL_PORTABLE_${name}})
+  if(SHOAL_PORTABLE_${name})
+    list(APPEND portable_libraries ${SHOAL_PORTABLE_${name}})
+  else() # Only the tarball needs it, so only that link fails.
+    list(APPEND portable_libraries -l${name})
+  endif()
 endforeach()
 
 add_executable(shoal-launcher EXCLUDE_FROM_ALL ${packaging}/tarball/launcher.c cli/proc/tarball.c)

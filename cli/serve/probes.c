@@ -165,7 +165,7 @@ int serve_probes_run(const struct serve_probes *probes) {
 }
 
 int serve_probes_check(const char *listen) {
-    char url[URL_SIZE], reason[LIBCURL_REASON_SIZE];
+    char url[URL_SIZE], reason[HTTP_CHECK_REASON_SIZE];
     const char *colon = strrchr(listen, ':');
     const bool on_loopback = !colon || colon == listen || strncmp(listen, "[::]:", strlen("[::]:")) == 0;
     (void)snprintf(url, sizeof(url), "http://%s%s/readyz", on_loopback ? "127.0.0.1:" : "",

@@ -83,7 +83,8 @@ BEGIN {
     allow("cli/gateways/etcd", "cli/gateways/grpc cli/term cli/proc")
     allow("cli/gateways/dns", "cli/gateways/http cli/coord")
     allow("cli/serve", "cli/gateways/s3 cli/coord cli/bucket")
-    allow("cli/cmd", "cli/mirror cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/absent", "cli/gateways/http cli/coord")
+    allow("cli/cmd", "cli/absent cli/mirror cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord cli/status")
     commands = "cli cli/term cli/bucket cli/tree cli/mirror cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/gateways/dns cli/serve cli/daemon cli/cmd"
@@ -94,7 +95,7 @@ BEGIN {
     except("cli/tree/node_guard.c", "node/runtime/parts.h")
     except("cli/backup/histories_buckets.c", "cli/gateways/s3/auth/policy.h")
     except("cli/backup/histories_keys.c", "cli/gateways/s3/auth/key_admin.h")
-    except("cli/backup/histories_spaces.c", "cli/gateways/etcd/key.h")
+    except("cli/backup/histories_spaces.c", "cli/gateways/etcd/hidden_keys.h")
     except("cli/cmd/serve.c", "node/daemon/datadir.h")
     except("cli/lib/mount/mount.h", "cli/lib/shoal_fs.h")
     except("cli/main.c", "node/daemon/descriptors.h")

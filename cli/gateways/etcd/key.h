@@ -17,12 +17,10 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdbool.h>
 
+#include "cli/gateways/etcd/hidden_keys.h"
 #include "cli/gateways/http/arena.h"
 #include "cli/lib/shoal.h"
 
-#define ETCD_HIDDEN "\xf4\x8f\xbf\xbf"           /* U+10FFFF */
-#define ETCD_ABSENT_KEY ETCD_HIDDEN "absent"     /* is never written */
-#define ETCD_MEMBER_PREFIX ETCD_HIDDEN "member/" /* the running gateways */
 #define ETCD_KEY_MAX 380
 #define ETCD_HEAD_MIN 340
 

@@ -1,9 +1,11 @@
 # Compiles etcd.proto into shoal_cli. Sources include the result as "cli/gateways/etcd/etcd.pb-c.h".
 
-find_program(PROTOC_C protoc-c)
-if(NOT PROTOC_C)
-  message(FATAL_ERROR "protoc-c is missing: install protobuf-c-compiler")
+# The generated code calls protobuf-c directly. With its small static archive, no command has another library to load.
+find_library(PROTOBUF_C_ARCHIVE libprotobuf-c.a HINTS ${PROTOBUF_C_LIBRARY_DIRS})
+if(PROTOBUF_C_ARCHIVE)
+  set_property(TARGET PkgConfig::PROTOBUF_C PROPERTY INTERFACE_LINK_LIBRARIES ${PROTOBUF_C_ARCHIVE})
 endif()
+target_link_libraries(shoal_cli PUBLIC PkgConfig::PROTOBUF_C)
 
 set(schema cli/gateways/etcd/etcd)
 set(generated ${CMAKE_BINARY_DIR}/generated)

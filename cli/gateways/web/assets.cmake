@@ -1,21 +1,11 @@
-# Compiles the dashboard's pages into the program: the files in assets/, and files of installed packages.
+# Compiles the dashboard's pages into the program: the files in assets/, and Chart.js.
 
 set(web_asset_dir ${CMAKE_CURRENT_LIST_DIR}/assets)
 file(GLOB_RECURSE web_asset_names CONFIGURE_DEPENDS RELATIVE ${web_asset_dir}
      ${web_asset_dir}/*.html ${web_asset_dir}/*.js ${web_asset_dir}/*.css ${web_asset_dir}/*.svg ${web_asset_dir}/*.png)
 list(TRANSFORM web_asset_names PREPEND ${web_asset_dir}/ OUTPUT_VARIABLE web_asset_files)
-
-# Serves a file of a Debian package as /assets/NAME. Elsewhere, set the cache variable to a copy of that file.
-macro(web_package_asset name variable file package)
-  set(${variable} ${file} CACHE FILEPATH "The dashboard's ${name}")
-  if(NOT EXISTS ${${variable}})
-    message(FATAL_ERROR "${${variable}} is missing: install ${package}, or set -D${variable}=FILE")
-  endif()
-  list(APPEND web_asset_names ${name})
-  list(APPEND web_asset_files ${${variable}})
-endmacro()
-
-web_package_asset(vendor/chart.js SHOAL_CHART_JS /usr/share/javascript/chart.js/chart.min.js libjs-chart.js)
+list(APPEND web_asset_names vendor/chart.js)
+list(APPEND web_asset_files ${SHOAL_CHART_JS})
 
 set(web_asset_source ${CMAKE_CURRENT_BINARY_DIR}/web_assets.c)
 add_custom_command(OUTPUT ${web_asset_source}
