@@ -1,14 +1,18 @@
 #!/bin/sh
-# run.sh [STAGE|SUBJECT...]: installs missing packages, builds and tests. It needs only a shell and apt.
-#   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
-#   tidy     clang-tidy on the most recently changed files, and then on a sample of all
+# run.sh [STAGE|SUBJECT...]: installs missing packages, builds and tests.
+#   check    (default) test the quick start's build: unit, simulated and the main end-to-end tests
+#   dev      build with warnings as errors; lint, and the other tests that are not "slow"
+#   tidy     clang-tidy on all files that changed since the last release, and on a sample of the others
 #   previous the previous release's tests of the commands, S3 and Python, against this build
-#   release  build the release program and check its hardening
+#   release  check the hardening of the release program
+#   core     build without any optional part, and test nodes and files
 #   asan     the unit tests and a sample of the others under the address and undefined-behaviour sanitizers
 #   tsan     the unit tests that use threads, and a sample of such end-to-end tests, under the thread sanitizer
 #   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
 #   slow     the scenarios, models and some seeds, and the other "slow" tests that can start before DEADLINE
-#   all      the stages above in this order; "rest" is all but dev
+#   all      the stages above in this order; "rest" is all but check
+#   http     the tests of the HTTP gateways on the quick start's build, with clients from PyPI
+#   distributions  before a release: the README's two commands and "http" in bare roots of Debian 12, 13 and unstable
 #   coverage the unit, port and simulated tests, and then the branch coverage of each folder of node/
 #   SUBJECT  all tests of one subject of tests/subjects.txt, such as etcd or mount
 # Later stages are built at the lowest priority while the tests of earlier ones run.
@@ -20,6 +24,7 @@
 set -u
 cd "$(dirname "$0")/.." || exit 1
 root=$(pwd)
+PATH=$PATH:/usr/sbin:/sbin
 jobs=${JOBS:-$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)}
 logs=$root/build/logs
 passed=0
@@ -28,63 +33,27 @@ skipped=0
 SAMPLE_KEY=$(sh tests/sample.sh key)
 export LC_ALL=C SAMPLE_KEY
 
-later_stages='tidy previous release asan tsan fuzz slow'
+later_stages='dev tidy previous release core asan tsan fuzz slow'
 leading_tests=12
 subjects=$(sh tests/subjects.sh list | xargs)
 
-build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev
-    libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev uthash-dev libcmocka-dev
-    libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libutf8proc-dev libfuse3-dev libarchive-dev libjs-chart.js
-    libldns-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
-test_packages='g++ git python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils zstd jq curl python3 rsync attr acl iproute2 dnsmasq-base bind9-dnsutils lmdb-utils zsh fish mandoc tzdata bubblewrap strace'
-lint_packages='clang-format shellcheck'
+# shellcheck source=cli/dependencies.sh
+. cli/dependencies.sh
+check_packages='libcmocka-dev jq curl python3 openssl xz-utils zstd rsync attr acl iproute2 bind9-dnsutils tzdata'
+check_programs='jq curl python3 openssl xz zstd rsync getfattr setfacl ip dig flock'
+test_packages='ccache binutils g++ git python3-venv btrfs-progs e2fsprogs ca-certificates python3-cbor2 dnsmasq-base lmdb-utils
+    zsh fish mandoc bubblewrap strace'
 slow_packages='nftables faketime spin python3-prometheus-client debootstrap systemd-container procps dpkg-dev file
-    rclone restic fuse3 gocryptfs libaio1 chromium musl-dev busybox-static liblua5.3-0 libopentracing-c-wrapper0'
+    rclone restic fuse3 gocryptfs libaio-dev chromium musl-dev busybox-static exfat-fuse exfatprogs ntfs-3g mergerfs'
 
 say() {
     printf '%s\n' "$*"
 }
 
-fatal() {
+fail() {
     say "run.sh: $*" >&2
     say "$passed passed, $((failed + 1)) failed, $skipped skipped"
     exit 1
-}
-
-installed() {
-    [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
-}
-
-# need_root WHY: everything that needs root asks here first, and says what for.
-need_root() {
-    [ "$(id -u)" -eq 0 ] || command -v sudo >/dev/null 2>&1 ||
-        fatal "$1; run as root or install sudo"
-}
-
-as_root() {
-    if [ "$(id -u)" -eq 0 ]; then
-        "$@"
-    else
-        sudo "$@"
-    fi
-}
-
-apt_install() {
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$@"
-}
-
-install_missing() {
-    missing=
-    for package; do
-        installed "$package" || missing="$missing $package"
-    done
-    [ -n "$missing" ] || return 0
-    need_root "these packages are missing:$missing"
-    say "== installing$missing"
-    # The package lists of a bare system are empty or old; one that can install is not made to update.
-    # shellcheck disable=SC2086 # a list of words
-    { apt_install $missing || { as_root apt-get update -q && apt_install $missing; }; } >"$logs/apt.log" 2>&1 ||
-        { tail -n 20 "$logs/apt.log"; fatal "apt-get could not install:$missing"; }
 }
 
 # Where clang comes without its sanitizers' runtime, that is a package of its own, named after the version.
@@ -92,7 +61,7 @@ install_clang_runtime() {
     echo 'int LLVMFuzzerTestOneInput(const char *d, long n); int LLVMFuzzerTestOneInput(const char *d, long n) {
         return d && n < 0; }' >"$logs/probe.c"
     if ! clang -fsanitize=address,undefined,fuzzer -o "$logs/probe" "$logs/probe.c" 2>/dev/null; then
-        install_missing "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev"
+        install_packages "libclang-rt-$(clang -dumpversion | cut -d. -f1)-dev"
     fi
 }
 
@@ -104,29 +73,51 @@ kind_of() { # STAGE
 }
 
 packages_of() { # STAGE
-    say "$build_packages" ccache
+    say "$build_packages $check_packages"
     case $(kind_of "$1") in
-    dev) say "$test_packages $lint_packages" ;;
+    dev | tsan | core) say "$test_packages" ;;
     slow | previous | subject | asan)
         say "$test_packages $slow_packages"
-        [ "$1" = asan ] || say "$lint_packages" golang-go golang-etcd-server-dev
+        [ "$1" = asan ] || say golang-go golang-etcd-server-dev
         # Other builds of Node.js include npm, and conflict with Debian's package of it.
-        command -v npm >/dev/null 2>&1 || say npm
+        has_program npm || say npm
         ;;
-    tsan) say "$test_packages" ;;
+    http) say python3-venv ca-certificates ;;
+    distributions) say debootstrap debian-archive-keyring git ca-certificates ;;
     coverage) say "$test_packages" gcovr ;;
-    fuzz) say clang llvm ;;
-    tidy) say clang clang-tidy ;;
+    fuzz) say ccache clang llvm ;;
+    tidy) say clang git python3-venv ;;
     esac
 }
 
-install_packages() { # STAGE...
-    if ! command -v apt-get >/dev/null 2>&1; then
-        say "== apt-get not found: assuming that the packages are installed"
-        return 0
-    fi
-    # shellcheck disable=SC2046 # a list of words
-    install_missing $(for stage; do packages_of "$stage"; done | tr -s ' ' '\n' | sort -u)
+# Prints those of the packages that this distribution has.
+offered() { # PACKAGE...
+    for package; do
+        if is_installed "$package" || apt-get install --simulate "$package" >/dev/null 2>&1; then
+            say "$package"
+        fi
+    done
+}
+
+# These depend on apt's lists. Where the linters are missing, tests/lint/common.sh takes them from PyPI.
+varying_packages_of() { # STAGE
+    case $(kind_of "$1") in
+    dev) offered clang-format-14 ;;
+    tidy) offered clang-tidy-14 ;;
+    slow | subject | asan)
+        offered clang-format-14 shellcheck
+        # A test unpacks HAProxy, because its package would start a server.
+        apt-cache depends haproxy | sed -n 's/^ *Depends: \(lib.*\)/\1/p'
+        ;;
+    esac
+}
+
+# shellcheck disable=SC2046,SC2086 # lists of words
+install_for() { # STAGE...
+    install_packages $(for stage; do packages_of "$stage"; done | tr -s ' ' '\n' | sort -u)
+    need_programs $build_programs $check_programs
+    has_apt || return 0
+    install_packages $(for stage; do varying_packages_of "$stage"; done | sort -u)
     case " $* " in
     *" fuzz "*) install_clang_runtime ;;
     esac
@@ -138,12 +129,12 @@ furnish_chroot() {
         need_root "/etc/hosts is missing (the tests need the name localhost)"
         say "== writing /etc/hosts"
         printf '127.0.0.1 localhost\n::1 localhost\n' | as_root tee /etc/hosts >/dev/null ||
-            fatal "cannot write /etc/hosts"
+            fail "cannot write /etc/hosts"
     fi
     if [ ! -r /proc/self/maps ]; then
         need_root "/proc is not mounted"
         say "== mounting /proc"
-        as_root mount -t proc proc /proc || fatal "the tests need /proc: mount -t proc proc /proc"
+        as_root mount -t proc proc /proc || fail "the tests need /proc: mount -t proc proc /proc"
         trap 'as_root umount /proc' EXIT
         trap 'exit 129' HUP
         trap 'exit 130' INT
@@ -183,7 +174,9 @@ use_ccache() {
 configure() {
     home=$(sed -n 's/^CMAKE_HOME_DIRECTORY:INTERNAL=//p' "build/$1/CMakeCache.txt" 2>/dev/null)
     [ "$home" = "$root" ] || rm -rf "build/$1"
-    cmake --preset "$1"
+    parts=ON
+    [ "$1" != core ] || parts=OFF
+    cmake --preset "$1" -U 'SHOAL_WITH_*' -DSHOAL_PARTS=$parts -DSHOAL_REQUIRE_TESTS=ON
 }
 
 build() { # PRESET TARGET
@@ -194,16 +187,18 @@ build() { # PRESET TARGET
 prepare() {
     priority=
     dev_built=
+    release_built=
     for stage; do
         began=$(seconds)
-        # Once build/dev is built, tests may be running in it: later stages must not build it again.
+        # Once a tree is built, tests may be running in it: later stages must not build it again.
         case $(kind_of "$stage") in
         dev | slow | previous | subject) [ -n "$dev_built" ] || { build dev all && dev_built=yes; } ;;
         asan | coverage) build "$stage" all ;;
-        release) build release shoal ;;
+        check | http | release) [ -n "$release_built" ] || { build release checked && release_built=yes; } ;;
+        core) build core checked ;;
         tsan) build tsan threaded ;;
         fuzz) build fuzz fuzzers ;;
-        tidy) { [ -n "$dev_built" ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev 100 ;;
+        tidy) { [ -n "$dev_built" ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev 25 ;;
         esac >"$logs/$stage-build.log" 2>&1
         say "$stage $? $(($(seconds) - began))"
         priority=when_idle
@@ -251,7 +246,10 @@ slow_tests_in_order() {
 tests_of() { # STAGE
     case $(kind_of "$1") in
     subject) list_tests dev -E lint_tidy | sh tests/subjects.sh of | awk -F '\t' -v word=" $1 " 'index(" " $1 " ", word) { print $2 }' ;;
-    dev) list_tests dev -LE slow -E lint_tidy ;;
+    check) list_tests release -L check ;;
+    http) list_tests release -L http ;;
+    core) list_tests core ;;
+    dev) list_tests dev -LE 'slow|check' -E lint_tidy ;;
     previous) list_tests dev -L previous -LE long ;;
     slow)
         leading=$(slow_tests_in_order | sed -n "1,${leading_tests}p")
@@ -308,6 +306,18 @@ run_ctest() {
 }
 
 # End-to-end tests wait more than they compute, so several run on each processor.
+stage_check() {
+    run_ctest release $((3 * jobs))
+}
+
+stage_http() {
+    run_ctest release "$jobs"
+}
+
+stage_core() {
+    run_ctest core $((3 * jobs))
+}
+
 stage_dev() {
     run_ctest dev $((3 * jobs))
 }
@@ -370,6 +380,20 @@ stage_coverage() {
     sh tests/coverage.sh build/coverage || count 0 1
 }
 
+stage_distributions() {
+    need_root "debootstrap needs root"
+    for run in bookworm:root trixie:tester unstable:root; do
+        log=$logs/${run%:*}.log
+        if as_root sh tests/distribution.sh "${run%:*}" "${run#*:}" >"$log" 2>&1; then
+            count 1 0
+            grep -E '^(==|   skipped) ' "$log"
+        else
+            count 0 1
+            tail -n 60 "$log"
+        fi
+    done
+}
+
 # It has passed when it is prepared.
 stage_tidy() {
     :
@@ -398,23 +422,24 @@ run_prepared() {
 }
 
 main() {
-    { mkdir -p "$logs" && [ -w "$logs" ]; } || fatal "cannot write to $logs"
+    { mkdir -p "$logs" && [ -w "$logs" ]; } || fail "cannot write to $logs"
     stages=
     for stage; do
         case $(kind_of "$stage") in
-        all) stages="$stages dev $later_stages" ;;
+        all) stages="$stages check $later_stages" ;;
         rest) stages="$stages $later_stages" ;;
-        dev | previous | slow | release | asan | tsan | fuzz | tidy | coverage | subject) stages="$stages $stage" ;;
-        *) fatal "'$stage' is neither a stage (all rest dev $later_stages coverage) nor a subject ($subjects)" ;;
+        check | dev | tidy | previous | release | core | asan | tsan | fuzz | slow) stages="$stages $stage" ;;
+        http | distributions | coverage | subject) stages="$stages $stage" ;;
+        *) fail "'$stage' is neither a stage (all rest check $later_stages http distributions coverage) nor a subject ($subjects)" ;;
         esac
     done
     # shellcheck disable=SC2086 # a list of words
     set -- $stages
-    install_packages "$@"
+    install_for "$@"
     furnish_chroot
     use_ccache
     prepare "$@" | run_prepared $#
 }
 
-[ $# -gt 0 ] || set -- dev
+[ $# -gt 0 ] || set -- check
 main "$@"

@@ -5,7 +5,9 @@
 #   scenarios, seeds   runs of shoal-simnet: the scenarios, and the seeds 1 to 24
 #   regression         a run from sim/failed_seeds.txt
 #   e2e                real nodes, as processes
-#   slow               left out of the default run; the stage "slow" runs it
+#   check              in the default run; see the end of this file
+#   http               tests a gateway on libmicrohttpd
+#   slow               left to the stage "slow"
 #   long               takes minutes, so the stage "slow" does not start it near its end
 #   serial             needs the machine to itself
 #   previous           a test of the previous release
@@ -35,14 +37,36 @@ function(add_test_in_time name)
   set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
 endfunction()
 
+# The programs that the default run needs.
+add_custom_target(checked)
+add_dependencies(checked shoal)
+
+# These scripts need only the program, and none of its optional parts. A build that lacks a part has no other tests.
+set(core_scripts bucket_storage coded_disks compat_store7 coordination file_commands growth resumed story trees versions)
+if(absent_parts)
+  list(TRANSFORM core_scripts PREPEND test_)
+  if(NOT present_parts)
+    list(APPEND core_scripts absent_parts)
+  endif()
+  foreach(script ${core_scripts})
+    string(REGEX REPLACE "^test_" "" name ${script})
+    add_test_in_time(e2e_${name} sh ${tests}/e2e/${script}.sh)
+    set_tests_properties(e2e_${name} PROPERTIES LABELS e2e TIMEOUT 900 ENVIRONMENT SHOAL=$<TARGET_FILE:shoal>)
+  endforeach()
+  return()
+endif()
+
 add_library(test_runner STATIC ${tests}/unit/test.c ${tests}/unit/test_main.c)
 target_link_libraries(test_runner PUBLIC shoal_crypto PkgConfig::CMOCKA PRIVATE shoal_options)
+if(CMOCKA_VERSION VERSION_GREATER_EQUAL 2) # It deprecates assertions whose successors version 1.1 lacks.
+  target_compile_definitions(test_runner PUBLIC CMOCKA_DISABLE_DEPRECATION_WARNINGS)
+endif()
 
 function(shoal_test name sources library)
   add_executable(${name} ${sources})
   target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
   # Test code takes longer to optimize than to run.
-  target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
+  target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo,Release>:-O1>)
   add_test_in_time(${name} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${name}>)
   set_tests_properties(${name} PROPERTIES LABELS "${ARGN}" TIMEOUT 600)
   if("threads" IN_LIST ARGN)
@@ -149,7 +173,7 @@ if(NOT SHOAL_SANITIZE)
   endif()
 endif()
 
-# Every scenario from one seed. The default run has the first part.
+# Every scenario from one seed. The stage "dev" has the first part.
 set(scenario_tests 10)
 foreach(part RANGE 1 ${scenario_tests})
   add_test(NAME sim_scenarios_${part}
@@ -230,7 +254,7 @@ foreach(name agent backup coordination file_commands jobs keys leading_options o
                        ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
 endforeach()
 
-# Besides test_slow_*.sh, the default run leaves out these tests, most of which take over 15 seconds.
+# Besides test_slow_*.sh, these tests are slow. Most take over 15 seconds.
 set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce test_sim_repair test_sim_swarm
              e2e_addresses e2e_backup_merge e2e_bench e2e_build e2e_captured_member e2e_compat_backup_kinds
              e2e_compat_data e2e_compat_layouts e2e_crowd e2e_damaged_stores e2e_founding e2e_full_disk e2e_hostile
@@ -241,7 +265,7 @@ set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce 
 set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
 set_property(TEST ${long_tests} previous_s3 PROPERTY COST 200)
 
-# Without libFuzzer, a fuzzer is a test that replays its seed inputs. The default build thus shows that each one links.
+# Without libFuzzer, a fuzzer is a test that replays its seed inputs. The stage "dev" thus shows that each one links.
 if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)
   add_custom_target(fuzzers)
   add_library(replay_main OBJECT ${tests}/fuzz/replay.c)
@@ -308,15 +332,13 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
                        lint_limits lint_pointers lint_hardening lint_selftest lint_tidy
                        PROPERTIES LABELS lint TIMEOUT 600)
   set_tests_properties(lint_shell lint_format PROPERTIES COST 50)
-  # shellcheck analyses lib.sh again for each script that sources it, so the default run checks only the newest changes.
+  # shellcheck analyses lib.sh again for each script that sources it.
   set_tests_properties(lint_shell PROPERTIES LABELS "lint;slow" TIMEOUT 1800)
-  add_test(NAME lint_shell_changed COMMAND sh ${tests}/lint/shell.sh ${CMAKE_CURRENT_SOURCE_DIR} 8)
-  set_tests_properties(lint_shell_changed PROPERTIES LABELS lint TIMEOUT 600)
   add_test(NAME lint_musl COMMAND sh ${tests}/lint/musl.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_musl PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   add_test(NAME lint_go COMMAND sh ${tests}/lint/go.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_go PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
-  # It installs ruff and mypy from PyPI, which the default run must not need.
+  # It installs ruff and mypy from PyPI.
   add_test(NAME lint_python COMMAND sh ${tests}/lint/python.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/venv)
   set_tests_properties(lint_python PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   # It installs ESLint and TypeScript from npm.
@@ -325,3 +347,24 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   # It keeps every processor busy by itself.
   set_tests_properties(lint_tidy PROPERTIES PROCESSORS 2)
 endif()
+
+# The default run is a user's check of the program on a new system. With its build, it may take twice the CPU time of the
+# quick start. It has the test programs that are not slow, a seed, and scripts that need only the packages in run.sh's
+# check_packages. The stage "dev" runs the other tests that are not slow.
+set(checks ${core_scripts} backup compat_restore damaged_state dns_gateway etcd jobs keys python remote_clients tickets
+    tree_safety)
+list(TRANSFORM checks PREPEND e2e_)
+add_dependencies(checked shoal-simnet forge_ticket remembers_ticket restricted_system stop_send)
+get_property(all_tests DIRECTORY PROPERTY TESTS)
+foreach(name ${all_tests})
+  get_property(labels TEST ${name} PROPERTY LABELS)
+  if(name MATCHES "^(test|port)_" AND TARGET ${name} AND NOT "slow" IN_LIST labels)
+    list(APPEND checks ${name})
+    add_dependencies(checked ${name})
+  endif()
+endforeach()
+if(TEST sim_short_seed)
+  list(APPEND checks sim_short_seed)
+endif()
+set_property(TEST ${checks} APPEND PROPERTY LABELS check)
+set_property(TEST e2e_etcd e2e_s3 e2e_web APPEND PROPERTY LABELS http)

@@ -10,7 +10,7 @@ import sys
 IOCB_CMD_PWRITE = 1
 PAGE = 4096
 
-libaio = ctypes.CDLL("libaio.so.1")
+libaio = ctypes.CDLL("libaio.so")
 fd = os.open(sys.argv[1], os.O_WRONLY | os.O_DIRECT | os.O_DSYNC)
 page = mmap.mmap(-1, PAGE)
 page.write(b"durable")

@@ -3,5 +3,5 @@
 set -eu
 . "$(dirname "$0")/common.sh"
 cd "$1"
-need clang-format
-sources | xargs clang-format --dry-run --Werror -style=file
+formatter=$(pinned clang-format 14.0.6)
+sources | xargs "$formatter" --dry-run --Werror -style=file

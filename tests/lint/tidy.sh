@@ -1,20 +1,18 @@
 #!/bin/sh
 # tidy.sh ROOT BUILD [COUNT]: clang-tidy over every C file with the compile commands of BUILD, one process per processor.
-# With COUNT, it checks that many changed files first (see changed.sh), and then a sample of the same size.
-# A file that passed is not looked at again until it, a header it includes, or .clang-tidy changes: BUILD/tidy holds
-# one empty file per digest of all that.
+# With COUNT, it checks every file that changed since the last release, and then a sample of that size.
+# A file that passed is not looked at again until it, a header it includes, or .clang-tidy changes: the user's cache
+# directory holds one empty file per digest of all that.
 set -eu
 . "$(dirname "$0")/common.sh"
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$2" && pwd)
 cd "$1"
-need clang-tidy
 need clang
 [ -e "$build/compile_commands.json" ] || { echo "lint: no compile_commands.json in $build" >&2; exit 1; }
-mkdir -p "$build/tidy"
 jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 files=$(sources | grep '\.c$')
 if [ $# -gt 2 ]; then
-    files=$(echo "$files" | sh "$here/changed.sh" "$3" && echo "$files" | sh "$here/../sample.sh" pick "$3" tidy)
+    files=$(sh "$here/since_release.sh" && echo "$files" | sh "$here/../sample.sh" pick "$3" tidy)
 fi
 echo "$files" | awk '!seen[$0]++' | xargs -P "$jobs" -n 1 sh "$here/tidy_one.sh" "$build"

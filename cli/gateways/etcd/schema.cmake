@@ -12,7 +12,7 @@ set(generated ${CMAKE_BINARY_DIR}/generated)
 set(schema_command ${PROTOC_C} --proto_path=${CMAKE_SOURCE_DIR} --c_out=${generated} ${CMAKE_SOURCE_DIR}/${schema}.proto)
 if(NOT EXISTS ${generated}/${schema}.pb-c.h) # clang-tidy runs without a build
   file(MAKE_DIRECTORY ${generated})
-  execute_process(COMMAND ${schema_command} COMMAND_ERROR_IS_FATAL ANY)
+  execute_process(COMMAND ${schema_command} ERROR_QUIET) # the build repeats it after a failure
 endif()
 add_custom_command(OUTPUT ${generated}/${schema}.pb-c.c ${generated}/${schema}.pb-c.h COMMAND ${schema_command}
                    DEPENDS ${schema}.proto VERBATIM)
