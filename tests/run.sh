@@ -75,6 +75,7 @@ kind_of() { # STAGE
 packages_of() { # STAGE
     say "$build_packages $check_packages"
     case $(kind_of "$1") in
+    check) [ -z "${DEADLINE:-}" ] || say ccache ;; # in CI, the stage "core" reuses these objects
     dev | tsan | core) say "$test_packages" ;;
     slow | previous | subject | asan)
         say "$test_packages $slow_packages"
