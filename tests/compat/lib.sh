@@ -112,6 +112,6 @@ tree_listing() (
         find . -mindepth 1 -printf 'entry %P: %y %m %Ts %l\nowner %P: %U:%G\n'
         find . -type f -printf 'links %P: %n\n' -exec sha256sum {} \;
         find . -type f -size +1024k -printf '%b %P\n' | awk '$1 <= 256 { print "sparse", $2 }'
-        find . -mindepth 1 -exec getfattr -h -d -e hex {} + | awk '/^# file/ { f = $3 } /=/ { print "xattr", f, $0 }'
+        find . -mindepth 1 -exec getfattr -h -d -e hex {} + | awk '/^# file/ { f = $3; sub(/^\.\//, "", f) } /=/ { print "xattr", f, $0 }'
     } | sort | cat -v
 )

@@ -86,7 +86,7 @@ must_be_same 4 cold/old/text "$work/text"
 ok "repair keeps chunks compressed"
 
 expect 0 "coding and compression" shoal 1 bucket create both class=coded compress=zstd
-rev "$work/text" >"$work/reversed"
+tac "$work/text" >"$work/reversed"
 head -c $((3 * MIB / 2)) /dev/urandom | base64 -w 0 >"$work/base64" # saves a quarter
 put 1 "$work/reversed" both/text/a
 put 1 "$work/base64" both/base64/a

@@ -90,6 +90,7 @@ has_all_events() {
         'PUT café,PUT native,PUT large,DELETE large,PUT leased,DELETE leased' ]
 }
 wait_for 30 'a watch gets old and new events, in order' has_all_events
+signal KILL "$watcher" # it would write into the next watcher's file
 
 watch_all "$first" 60
 wait_for 30 'watchers catch up' grep -q '"events"' "$work/events"
