@@ -20,9 +20,7 @@
 
 #define PATH_AND_NAME (PATH_MAX + SETUP_NAME_SIZE)
 #define PLANNED_SERVERS 100
-#define PLANNED_ARCS_MAX                                                                        \
-    4096 /* The first few nodes pay for every arc with memory and with the time of their joins. \
-          */
+#define PLANNED_ARCS_MAX 4096 /* Every arc costs the first few nodes memory, and slows their joins. */
 
 /* A directory that cannot be read may have some. */
 static bool has_files(const char *dir) {

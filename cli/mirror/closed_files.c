@@ -1,5 +1,4 @@
-/* Remembers the files whose close the follower has seen. Without a lease, nothing else proves that a file is complete.
- */
+/* Remembers the files whose close the follower has seen. Without a lease, only that proves a file complete. */
 #include "cli/mirror/internal.h"
 #include "node/base/codec.h"
 

@@ -13,6 +13,7 @@
 #define PEAK_MS 3600000 /* A slow `rm -r` arrives in parts, which count together for this long. */
 #define MOVE_MS 60000   /* A client may move files by copying all of them first, as another mirror does. */
 #define PART_MS 60000   /* A held loss in parts has ended after a pause of this length. */
+#define SUDDEN_MS 2000  /* A loss that was found at once may be only the first part. */
 #define ARRIVALS_MAX ((size_t)1 << 23)
 
 static void end_hold(struct deletion_hold *hold) {
@@ -228,7 +229,7 @@ static void measure_target(struct deletion_hold *hold, const struct transfer *t,
         hold->peak = unmoved;
         hold->peak_ms = now_ms;
     }
-    hold->allowance = now_ms < hold->gradual_until_ms ? 0 : staying - MIN(staying, (hold->peak + 1) / 2);
+    hold->allowance = hold->gradual_until_ms > 0 ? 0 : staying - MIN(staying, (hold->peak + 1) / 2);
 }
 
 static bool loses_most(uint64_t peak, uint64_t files, uint64_t losses) {
@@ -241,22 +242,20 @@ bool hold_is_due(const struct transfer *t) {
     return loses_most(0, hold_count_files(t), t->plan.losses) || loses_disk(t);
 }
 
-/* Returns whether the losses of the plan must be held. A slow `rm -r` goes on after its hold has begun. It would
+/* Returns whether the losses of the plan must be held. An `rm -r` goes on after its hold has begun. It would
  * otherwise take half of the rest, again and again. */
 static bool note_loss(struct deletion_hold *hold, const struct transfer *t, uint64_t now_ms) {
     const uint64_t left = hold_count_files(t) - t->plan.losses;
-    if (now_ms < hold->gradual_until_ms && t->plan.losses > 0 && left + LOSS_MIN <= hold->gradual_left) {
+    if (hold->gradual_until_ms > 0 && t->plan.losses > 0 && left + LOSS_MIN <= hold->gradual_left) {
         hold->gradual_until_ms = now_ms + PART_MS;
         return true;
     }
-    if (hold_is_due(t)) {
-        return true;
-    }
-    if (!loses_most(hold->peak, hold_count_files(t), t->plan.losses)) {
+    const bool is_sudden = hold_is_due(t);
+    if (!is_sudden && !loses_most(hold->peak, hold_count_files(t), t->plan.losses)) {
         return false;
     }
     hold->gradual_left = left;
-    hold->gradual_until_ms = now_ms + PART_MS;
+    hold->gradual_until_ms = MAX(hold->gradual_until_ms, now_ms + (is_sudden ? SUDDEN_MS : PART_MS));
     return true;
 }
 
@@ -276,10 +275,11 @@ static void update_cover(struct deletion_hold *hold, const struct transfer *t) {
     }
 }
 
+/* This includes a file that seems to have moved, because an unrelated new one may have its size and time. */
 static void withhold_covered(struct deletion_hold *hold, struct transfer *t) {
     for (size_t i = 0; i < t->destination.count; i++) {
         struct tree_entry *entry = t->destination.all[i];
-        if (!entry->plan.is_protected && !entry->moved_to && is_covered(hold, entry)) {
+        if (!entry->plan.is_protected && is_covered(hold, entry)) {
             held_deletions_add(&t->plan, entry);
         }
     }
@@ -288,22 +288,13 @@ static void withhold_covered(struct deletion_hold *hold, struct transfer *t) {
 
 static void report_hold(const struct transfer *t) {
     cli_error("sync: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, so their deletion is held back; "
-              "mount their disk, or copy them back with 'sync --update%s'; to delete them, run this sync once "
-              "%swith --allow-empty, or always with --no-hold",
+              "mount their disk, or copy them back with 'sync --update%s' in the other direction; "
+              "to delete them, run this sync once %swith --allow-empty, or always with --no-hold",
               t->from, t->plan.held, t->plan.held + hold_count_files(t), t->to,
               t->options->bucket.updates ? " --bucket-settings" : "", t->pass ? "without --watch and " : "");
 }
 
-void hold_review(struct deletion_hold *hold, struct transfer *t, bool is_restored, uint64_t now_ms) {
-    note_arrivals(hold, t, now_ms);
-    if (hold->is_active) {
-        update_cover(hold, t);
-        withhold_covered(hold, t);
-    }
-    if (!hold->is_enabled || t->is_partial) {
-        return;
-    }
-
+static void review_whole(struct deletion_hold *hold, struct transfer *t, bool is_restored, uint64_t now_ms) {
     measure_target(hold, t, now_ms);
     const bool is_half_restored = is_restored && t->plan.losses >= LOSS_MIN;
     if (is_half_restored || note_loss(hold, t, now_ms)) {
@@ -313,5 +304,20 @@ void hold_review(struct deletion_hold *hold, struct transfer *t, bool is_restore
     }
     if (t->plan.held > 0) {
         report_hold(t);
+    }
+}
+
+void hold_review(struct deletion_hold *hold, struct transfer *t, bool is_restored, uint64_t now_ms) {
+    note_arrivals(hold, t, now_ms);
+    if (hold->is_active) {
+        update_cover(hold, t);
+        withhold_covered(hold, t);
+    }
+    if (hold->is_enabled && !t->is_partial) {
+        review_whole(hold, t, is_restored, now_ms);
+    }
+    /* This comes last, because the time that a busy mirror needs for a pass is no pause of the loss. */
+    if (now_ms >= hold->gradual_until_ms) {
+        hold->gradual_until_ms = 0;
     }
 }

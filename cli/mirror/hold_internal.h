@@ -15,9 +15,10 @@ struct deletion_hold {
     struct file_set covered; /* if it is empty during a hold, the next whole pass fills it */
     struct file_set arrived; /* the recent new paths, to which files may have moved */
     uint64_t first_arrival_ms, last_arrival_ms;
-    uint64_t peak, peak_ms; /* the most files that the target has recently had, and when */
-    uint64_t allowance;     /* the missing files that partial passes may still find before a hold could be due */
-    uint64_t gradual_until_ms, gradual_left; /* while a loss in parts may continue; the files left when it was held */
+    uint64_t peak, peak_ms;    /* the most files that the target has recently had, and when */
+    uint64_t allowance;        /* the missing files that partial passes may still find before a hold could be due */
+    uint64_t gradual_until_ms; /* the held loss may continue until the first pass after this time; 0: it has ended */
+    uint64_t gradual_left;     /* the files that were left when it was held */
 };
 
 void hold_open(struct deletion_hold *hold, const struct tree_options *options, bool no_hold, const struct tree *source,

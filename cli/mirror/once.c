@@ -29,9 +29,8 @@ static void hold_losses(void *ctx, struct transfer *t) {
 static void warn_of_losses(void *ctx, struct transfer *t) {
     (void)ctx;
     if (plan_may_delete(&t->plan, true) && hold_is_due(t)) {
-        cli_error("warning: %s lacks %" PRIu64 " of the %" PRIu64
-                  " files in %s, and --delete removes them; --hold keeps "
-                  "the files after such a loss, and --no-hold omits this warning",
+        cli_error("warning: %s lacks %" PRIu64 " of the %" PRIu64 " files in %s, and --delete removes them; "
+                  "--hold keeps the files after such a loss, and --no-hold omits this warning",
                   t->from, t->plan.losses, hold_count_files(t), t->to);
     }
 }

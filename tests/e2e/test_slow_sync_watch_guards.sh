@@ -60,6 +60,39 @@ slow_removal() {
     expect 0 'the rest of a slow removal is held too' has_files slow/ 21
 }
 
+# A full pipe stops the mirror at the end of the pass that begins the hold.
+unfinished_removal() {
+    fill unfinished/a 20
+    fill unfinished/b 4
+    fill unfinished/c 10
+    shoal 1 sync unfinished unfinished/ >/dev/null || fail 'sync'
+    rm -r unfinished/a
+    mkfifo output
+    exec 4<>output
+    dd if=/dev/zero of=output bs=4096 oflag=nonblock 2>/dev/null
+    background unfinished sh -c 'exec "$@" >output' sh "$SHOAL" sync --watch --delete -d 1 unfinished unfinished/
+    logs unfinished 'lacks 20 of the 34'
+    mv unfinished/b unfinished-b
+    dd of=/dev/null bs=1M count=1 <&4 2>/dev/null
+    logs unfinished 'lacks 24 of the 34'
+    stop unfinished
+    exec 4<&-
+    expect 0 'a removal that has taken most files before its end is held whole' has_files unfinished/ 34
+}
+
+lookalike() {
+    fill alike 8
+    shoal 1 sync alike alike/ >/dev/null || fail 'sync'
+    echo x >unrelated
+    touch -r alike/1 unrelated
+    rm alike/[1-6]
+    refused 1 'lacks 6 of' 'a loss' shoal 1 sync --delete --hold alike alike/
+    mv unrelated alike/
+    refused 1 'lacks 6 of' 'a new file with the size and time of a held one' shoal 1 sync --delete --hold alike alike/
+    expect 0 'the advised copy' shoal 1 sync --update --back alike alike/
+    expect 0 'the held file has survived' grep -qx 1 alike/1
+}
+
 moves() {
     fill moves/a 10
     mirror moves -d 1 --max-delete 1 moves moves/
@@ -202,6 +235,7 @@ signal.pause()'
 }
 
 found 1 --arcs 4
-for case in ${CASES:-deletions slow_removal moves full_bucket disks new_directory new_disk swaps files_in_use}; do
+all='deletions slow_removal unfinished_removal lookalike moves full_bucket disks new_directory new_disk swaps files_in_use'
+for case in ${CASES:-$all}; do
     "$case"
 done
