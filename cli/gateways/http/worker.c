@@ -56,7 +56,7 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **dat
     }
 }
 
-/* Only this callback sees the target before the library decodes it in place. */
+/* Only this callback sees the target before the library splits it in place. */
 static void *target_arrived(void *ctx, const char *target, struct MHD_Connection *mhd) {
     struct http_connection *c = connection_of(ctx, mhd);
     if (c) {
@@ -65,6 +65,12 @@ static void *target_arrived(void *ctx, const char *target, struct MHD_Connection
         c->unread_input = true; /* until the head is complete, because the library may refuse it */
     }
     return c;
+}
+
+/* The application decodes the target. From version 1.0.3 on, the library would refuse "%00" with a page of its own. */
+static size_t keep_escapes(void *ctx, struct MHD_Connection *mhd, char *text) {
+    (void)ctx, (void)mhd;
+    return strlen(text);
 }
 
 static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path, const char *method,
@@ -199,8 +205,8 @@ static struct MHD_Daemon *start_daemon(struct http_worker *w) {
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY, MHD_OPTION_CONNECTION_TIMEOUT,
         (unsigned)((o->timeout_ms + 999) / 1000), MHD_OPTION_NOTIFY_CONNECTION, connection_changed, w,
         MHD_OPTION_URI_LOG_CALLBACK, target_arrived, w, MHD_OPTION_NOTIFY_COMPLETED, request_ended, w,
-        tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, chain, MHD_OPTION_HTTPS_MEM_KEY, key,
-        MHD_OPTION_HTTPS_PRIORITIES, HTTP_TLS_PRIORITIES, MHD_OPTION_END);
+        MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, w, tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, chain,
+        MHD_OPTION_HTTPS_MEM_KEY, key, MHD_OPTION_HTTPS_PRIORITIES, HTTP_TLS_PRIORITIES, MHD_OPTION_END);
 }
 
 struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop, void *ctx) {
