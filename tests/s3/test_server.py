@@ -84,7 +84,9 @@ def test_malformed_requests_are_refused(gateway, bucket):
     assert gateway.raw("PUT", f"/{bucket}/k", {"content-length": None}).error == (411, "MissingContentLength")
     for framing in [b"Content-Length: 1\r\nContent-Length: 2", b"Transfer-Encoding: gzip", b"Content-Length : 1"]:
         response = gateway.exchange(b"PUT /b/k HTTP/1.1\r\nHost: h\r\n" + framing + b"\r\n\r\nxx")
-        assert (response.status, response.headers["connection"].lower()) == (400, "close")
+        # Newer releases of libmicrohttpd refuse an unknown coding themselves, with the 501 of RFC 9112 §6.1.
+        assert response.status in ((400, 501) if b"gzip" in framing else (400,))
+        assert response.headers["connection"].lower() == "close"
 
 
 @pytest.mark.parametrize("tls", [False, True])
