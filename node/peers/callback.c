@@ -54,7 +54,7 @@ static void dial_offer(struct peer *peer, enum lane lane, const char *addr) {
  * new one.
  */
 static bool is_stale(const struct peer *peer, const struct link *in, uint64_t now) {
-    return now >= peer->liveness.contact_ms + PEERS_STALE_MS && now >= in->opened_ms + PEERS_STALE_MS;
+    return now >= MAX(peer->liveness.contact_ms, in->opened_ms) + overload_timeout_ms(peer, PEERS_STALE_MS);
 }
 
 /*
@@ -149,7 +149,8 @@ static bool needs_offers(const struct peer *peer, uint64_t now, uint64_t waited_
     if (is_called(peer, now)) {
         return false;
     }
-    return versions_allow_relays(p) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
+    const uint64_t detour_ms = overload_timeout_ms(peer, p->params.detour_ms);
+    return versions_allow_relays(p) && (address_unlisted(p) || waited_ms >= detour_ms);
 }
 
 static void offer_on_lane(struct peer *peer, enum lane lane, uint64_t now) {
@@ -169,7 +170,8 @@ static void offer_on_lane(struct peer *peer, enum lane lane, uint64_t now) {
         return;
     }
 
-    if (!peer->gone && !offer->link && now >= offer->next_ms) {
+    if (!peer->gone && !offer->link && now >= offer->next_ms &&
+        overload_admits(peer, overload_handshakes(peer->peers))) {
         offer->to_clone = false;
         offer->pause_ms = backoff_next_ms(offer->pause_ms, PEERS_REDIAL_MIN_MS, PEERS_REDIAL_MAX_MS);
         offer->next_ms = now + offer->pause_ms;

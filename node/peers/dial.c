@@ -15,11 +15,8 @@ void dial_later(struct peer *peer, enum lane lane) {
     redial->backoff_ms = backoff_next_ms(redial->backoff_ms, PEERS_REDIAL_MIN_MS, PEERS_REDIAL_MAX_MS);
 }
 
-void dial(struct peer *peer, enum lane lane) {
+static void dial_now(struct peer *peer, enum lane lane) {
     struct link *link;
-    if (peer->gone || peer->out[lane]) {
-        return;
-    }
     timer_stop(peer->peers->params.timers, &peer->redial[lane].timer);
     if (path_dial(peer, lane, &link)) {
         dial_later(peer, lane);
@@ -27,6 +24,43 @@ void dial(struct peer *peer, enum lane lane) {
     }
     link->node = peer->node;
     peer->out[lane] = link;
+}
+
+/* A peer that is evidently running waits for this session, and would give up its own without it. */
+static bool needs_slot(const struct peer *peer, enum lane lane) {
+    return lane == LANE_CONTROL && !peer->alive && !peer->in[LANE_CONTROL];
+}
+
+void dial(struct peer *peer, enum lane lane) {
+    if (peer->gone || peer->out[lane]) {
+        return;
+    }
+    if (!needs_slot(peer, lane) || overload_admits(peer, overload_handshakes(peer->peers))) {
+        dial_now(peer, lane);
+    } else if (!peer->awaits_slot) {
+        peer->awaits_slot = true;
+        TAILQ_INSERT_TAIL(&peer->peers->slot_queue, peer, slot_link);
+    }
+}
+
+void dial_waiting(struct peers *p) {
+    struct peer *peer, *next;
+    if (p->stopped || TAILQ_EMPTY(&p->slot_queue)) {
+        return;
+    }
+    uint32_t handshakes = overload_handshakes(p);
+    TAILQ_FOREACH_SAFE(peer, &p->slot_queue, slot_link, next) {
+        const bool is_wanted = !peer->gone && !peer->distant && !peer->out[LANE_CONTROL];
+        if (is_wanted && !overload_admits(peer, handshakes)) {
+            continue;
+        }
+        peer->awaits_slot = false;
+        TAILQ_REMOVE(&p->slot_queue, peer, slot_link);
+        if (is_wanted) {
+            dial_now(peer, LANE_CONTROL);
+            handshakes++;
+        }
+    }
 }
 
 void redial_fire(struct timer *timer) {

@@ -82,6 +82,7 @@ struct link {
     uint64_t circuit;   /* the callee's end of a circuit: the relay's id for it */
     bool request_seen;  /* the link's single permitted request has arrived */
     bool opened;        /* the link has reached OPEN */
+    uint64_t began_ms;  /* when it was dialled or accepted, and then when it connected */
     uint64_t opened_ms; /* when it reached OPEN */
     uint64_t sent_ms;   /* time of the last send */
     enum link_state state;
@@ -207,6 +208,9 @@ struct peer {
     int64_t clock_ms;             /* its clock offset at that ping, as in struct clocks */
     struct peer_usage usage_sent; /* as this observer last forwarded it; node is 0 if it never has */
     uint32_t round_trip_ms;       /* see peers_round_trip_ms */
+    uint32_t delay_ms;            /* the longest recent wait for it in a handshake (overload.c) */
+    bool awaits_slot;             /* for the dial of its control lane */
+    TAILQ_ENTRY(peer) slot_link;
 
     /* peer.c */
     struct {
@@ -332,6 +336,7 @@ struct peers {
     struct peer *peers;  /* by node */
     struct peer **index; /* the same, for the node numbers below index_size */
     uint32_t index_size;
+    TAILQ_HEAD(, peer) slot_queue; /* the peers with `awaits_slot`, oldest first */
     struct link_list links;
     struct link_list dirty;            /* links with queued output */
     uint32_t unauthenticated;          /* accepted links that have not knocked */
@@ -373,6 +378,9 @@ struct peers {
         bool is_far;
         uint64_t holds_until_ms; /* `is_far` does not change before then */
     } distance;
+    struct {
+        uint32_t stall_ms, delay_ms; /* the longest and the second longest recent stall of this node */
+    } overload;
     struct joining joining;
     struct {
         uint64_t epoch, since_ms, last_ms;
@@ -401,6 +409,7 @@ const struct member *peers_member(const struct peers *p, uint32_t node);
 uint64_t peer_timeout_ms(const struct peer *peer); /* the liveness timeout */
 uint32_t peer_extra_ms(const struct peer *peer);   /* the part of that timeout that is due to recent delays */
 bool peers_is_overdue(const struct peers *p);      /* whether a long stall has delayed the next round of pings */
+bool peers_reads_delayed(const struct peers *p);   /* whether messages may still be waiting after such a stall */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
 void peers_ping_now(struct peers *p);      /* on an idle node, starts the next round of pings at once */
 void peers_note_activity(struct peers *p); /* notes activity, which restores the fast ping interval */
@@ -424,6 +433,19 @@ bool reach_misses(const struct peer *peer, uint32_t node);     /* its last ping 
 bool reach_lists_differ(const struct peer_ping *a, const struct peer_ping *b);
 bool reach_may_pass(enum peer_op op);
 uint32_t reach_through(const struct peers *p, uint32_t node); /* a member that can forward a request, or 0 */
+
+/* overload.c */
+#define OVERLOAD_SLOW_MS 1000 /* of a handshake */
+#define OVERLOAD_EXTRA_MAX_MS 40000
+/* Extends a timeout, by at most that much, if the peer or this node has recently been slow. */
+uint64_t overload_timeout_ms(const struct peer *peer, uint64_t usual_ms);
+uint64_t overload_own_timeout_ms(const struct peers *p, uint64_t usual_ms); /* if this node has */
+void overload_note_round(struct peers *p, uint64_t late_ms);                /* a round of pings begins this late */
+void overload_note_delay(struct peer *peer, uint64_t delay_ms);
+bool overload_is_slow(const struct peer *peer);
+void overload_tick(struct peer *peer);                              /* called with every round of pings */
+uint32_t overload_handshakes(const struct peers *p);                /* those that count against the limit */
+bool overload_admits(const struct peer *peer, uint32_t handshakes); /* one more, with this peer */
 
 /* observers.c */
 bool observers_include(const struct peers *p, uint32_t node);
@@ -567,6 +589,7 @@ void path_tick(struct peer *peer); /* called with every round of pings */
 /* dial.c */
 void dial(struct peer *peer, enum lane lane);
 void dial_later(struct peer *peer, enum lane lane);
+void dial_waiting(struct peers *p); /* hands out the free slots for handshakes */
 void redial_fire(struct timer *timer);
 void dial_rest(struct peer *peer); /* closes the bulk lane if it has been idle for params.unused_ms */
 

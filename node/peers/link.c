@@ -10,13 +10,28 @@
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
+#define STALLED_MS 1000 /* a timer that fires this late shows that this node was stalled */
 #define SLOW_FRAME_MS 1000
 #define FLOWS_FOR_MS 4000 /* after the last bytes; a sender may hang in the middle of a frame */
 
 static const struct net_handler link_handler, decoding_handler;
 
+static void set_timeout(struct link *l, uint64_t timeout_ms) {
+    timer_start(l->peers->params.timers, &l->timer, clock_now_ms(l->peers->params.clock) + timeout_ms);
+}
+
+/* After a stall of this node, the other end's message may be waiting in the socket. */
+static bool deserves_more_time(const struct link *l) {
+    const uint64_t now_ms = clock_now_ms(l->peers->params.clock);
+    return !l->opened && now_ms >= l->timer.at_ms + STALLED_MS && now_ms < l->began_ms + OVERLOAD_EXTRA_MAX_MS;
+}
+
 static void link_fire(struct timer *timer) {
     struct link *l = CONTAINER(timer, struct link, timer);
+    if (deserves_more_time(l)) {
+        set_timeout(l, STALLED_MS);
+        return;
+    }
     /* A timeout is logged only for an accepted link, and not in a role that normally ends with one. */
     bool notified = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
     if (l->dialled || notified || l->role == LINK_CIRCUIT) {
@@ -36,6 +51,7 @@ static struct link *link_new(struct peers *p, struct net_conn *conn, bool dialle
     l->conn = conn;
     l->events = events;
     l->serial = p->next_serial++;
+    l->began_ms = clock_now_ms(p->params.clock);
     l->dialled = dialled;
     l->state = dialled ? LINK_CONNECTING : LINK_HANDSHAKE;
     l->timer.fire = link_fire;
@@ -43,7 +59,7 @@ static struct link *link_new(struct peers *p, struct net_conn *conn, bool dialle
     frame_reader_init(&l->frames, FRAME_UNAUTHENTICATED_MAX);
     TAILQ_INSERT_TAIL(&p->links, l, link);
     net_set_owner(conn, &link_handler, l);
-    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
+    set_timeout(l, overload_own_timeout_ms(p, PEERS_HANDSHAKE_MS));
     return l;
 }
 
@@ -357,7 +373,7 @@ void link_notify_removed(struct link *l, const struct member *row) {
     struct peers *p = l->peers;
     CHECK(l->state == LINK_OPEN && !l->dialled && row->state == MEMBER_GONE);
     set_role(l, LINK_GONE);
-    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
+    set_timeout(l, PEERS_HANDSHAKE_MS);
     peer_removal_notice_frame(&(const struct peer_removal_notice){members_epoch(p->members), *row}, &l->out);
     link_queue(l);
 }
@@ -369,28 +385,25 @@ void link_turn(struct link *l, const struct link_events *events) {
 }
 
 void link_go_raw(struct link *l, const struct link_events *events) {
-    struct peers *p = l->peers;
     CHECK(l->state == LINK_HANDSHAKE && events->raw);
     set_role(l, LINK_CIRCUIT);
     l->events = events;
     l->state = LINK_RAW;
-    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
+    set_timeout(l, PEERS_CIRCUIT_SETUP_MS);
 }
 
 int link_dial_again(struct link *l, const struct link_events *events) {
-    struct peers *p = l->peers;
     CHECK(l->state == LINK_RAW && l->dialled && !l->session);
     set_role(l, LINK_MEMBER);
     l->events = events;
     l->state = LINK_HANDSHAKE;
     /* The timeout is longer, because each round trip of this handshake crosses two connections. */
-    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
+    set_timeout(l, PEERS_CIRCUIT_SETUP_MS);
     return dial_session(l);
 }
 
 /* Swaps the dialling and accepting ends. It frees the session, so it must not run inside a session callback. */
 static int swap_ends(struct link *l) {
-    struct peers *p = l->peers;
     set_role(l, LINK_MEMBER); /* leaves the counters of unauthenticated links before `dialled` changes */
     l->turns = false;
     l->dialled = !l->dialled;
@@ -402,7 +415,7 @@ static int swap_ends(struct link *l) {
     if (l->path == PATH_RELAYED) {
         timeout_ms = PEERS_CIRCUIT_SETUP_MS;
     }
-    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + timeout_ms);
+    set_timeout(l, timeout_ms);
 
     if (l->dialled) {
         return dial_session(l);
@@ -425,6 +438,9 @@ static int link_opened(void *ctx) {
     }
     if (identity_dh_public(hello.id, dh) || memcmp(dh, key, sizeof(dh)) != 0) {
         return ERR_AUTH;
+    }
+    if (!l->dialled) {
+        set_timeout(l, PEERS_HANDSHAKE_MS);
     }
     return l->events->opened(l, &hello, key);
 }
@@ -489,6 +505,7 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
     }
 
     set_role(l, LINK_KNOCKED);
+    set_timeout(l, PEERS_HANDSHAKE_MS + OVERLOAD_EXTRA_MAX_MS); /* the dialler decides when to give up */
     TRY(new_session(l));
     TRY(session_start(l->session, link_reserve, l));
     return session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
@@ -706,11 +723,17 @@ static void link_connected(void *owner, struct net_conn *conn) {
     struct link *l = owner;
     (void)conn;
     CHECK(l->magic == LINK_MAGIC);
-    if (l->state == LINK_CONNECTING) {
-        l->state = LINK_HANDSHAKE;
-        if (dial_session(l)) {
-            link_close(l, NULL);
-        }
+    if (l->state != LINK_CONNECTING) {
+        return;
+    }
+    const struct peer *peer = peer_find(l->peers, l->node);
+    if (peer) {
+        set_timeout(l, overload_timeout_ms(peer, PEERS_HANDSHAKE_MS));
+    }
+    l->began_ms = clock_now_ms(l->peers->params.clock);
+    l->state = LINK_HANDSHAKE;
+    if (dial_session(l)) {
+        link_close(l, NULL);
     }
 }
 

@@ -29,7 +29,7 @@ static bool direct_is_given_up(const struct peer *peer) {
         return true;
     }
     const uint64_t since_ms = peer->path.failing_since_ms;
-    return since_ms != 0 && clock_now_ms(p->params.clock) - since_ms >= p->params.detour_ms;
+    return since_ms != 0 && clock_now_ms(p->params.clock) - since_ms >= overload_timeout_ms(peer, p->params.detour_ms);
 }
 
 /* ---- relays ------------------------------------------------------------------------------------------------------ */
@@ -249,6 +249,10 @@ static void direct_probe_closed(struct link *link, int status) {
 
 static const struct link_events direct_probe_events = {.opened = direct_probe_opened, .closed = direct_probe_closed};
 
+static bool is_in_handshake(const struct link *link) {
+    return link && link->state == LINK_HANDSHAKE && link->path == PATH_DIRECT;
+}
+
 static void probe_direct(struct peer *peer, uint64_t now) {
     struct peer_path *path = &peer->path;
     /* Back off only while a majority is reachable. Without one, the search is as urgent as redialling. */
@@ -258,6 +262,9 @@ static void probe_direct(struct peer *peer, uint64_t now) {
     }
     path->probe_pause_ms = MIN(path->probe_pause_ms, pause_max_ms);
     if (path->probe || now < path->probed_ms + path->probe_pause_ms) {
+        return;
+    }
+    if (is_in_handshake(peer->out[LANE_CONTROL]) || !overload_admits(peer, overload_handshakes(peer->peers))) {
         return;
     }
     if (!address_guess(peer, path->probe_addr)) {
@@ -297,7 +304,7 @@ void path_tick(struct peer *peer) {
     }
 
     bool running = peer->alive || relay_count(peer) > 0;
-    if (!running) {
+    if (!running || peer->awaits_slot) {
         path->failing_since_ms = 0;
     } else if (path->failing_since_ms == 0) {
         path->failing_since_ms = now;

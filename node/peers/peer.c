@@ -101,7 +101,7 @@ bool peers_is_overdue(const struct peers *p) {
 }
 
 /* After a long stall, the first messages may be as old as the stall. They can be read before the late timer fires. */
-static bool reads_delayed_messages(const struct peers *p) {
+bool peers_reads_delayed(const struct peers *p) {
     return peers_is_overdue(p) ||
            (p->resumed_ms != 0 && clock_now_ms(p->params.clock) < p->resumed_ms + AFTER_STALL_MS);
 }
@@ -109,7 +109,7 @@ static bool reads_delayed_messages(const struct peers *p) {
 void peer_note_contact(struct peer *peer) {
     peer->presumed = false;
     peer->liveness.contact_ms = clock_now_ms(peer->peers->params.clock);
-    if (!reads_delayed_messages(peer->peers)) {
+    if (!peers_reads_delayed(peer->peers)) {
         peer->liveness.fresh_ms = peer->liveness.contact_ms;
     }
 }
@@ -180,7 +180,7 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
 
     /* A ping that has waited makes the peer's clock seem to be behind. */
     const int64_t clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->liveness.contact_ms;
-    if (peer->ping.wall_ms == 0 || clock_ms > peer->clock_ms || !reads_delayed_messages(p)) {
+    if (peer->ping.wall_ms == 0 || clock_ms > peer->clock_ms || !peers_reads_delayed(p)) {
         peer->clock_ms = clock_ms;
     }
     peer->ping = *ping;

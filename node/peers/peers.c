@@ -26,7 +26,8 @@ static void close_dead_session(struct peer *peer) {
     if (!link || link->state != LINK_OPEN) {
         return;
     }
-    if (now >= since_ms + PEERS_STALE_MS && now >= link->opened_ms + PEERS_STALE_MS) {
+    const uint64_t stale_ms = overload_timeout_ms(peer, PEERS_STALE_MS);
+    if (now >= MAX(since_ms, link->opened_ms) + stale_ms && !peers_reads_delayed(peer->peers)) {
         link_close(link, NULL);
     }
 }
@@ -101,6 +102,7 @@ static void ping_fire(struct timer *timer) {
     if (peers_is_overdue(p)) {
         p->resumed_ms = now;
     }
+    overload_note_round(p, now - MIN(now, timer->at_ms));
     observers_apply(p);
     bool majority = address_majority(p);
     bool idle = now >= p->used_ms + PEERS_IDLE_MS && majority;
@@ -126,6 +128,7 @@ static void ping_fire(struct timer *timer) {
         if (peer->distant) {
             continue;
         }
+        overload_tick(peer);
         dial_rest(peer);
         if (fit) {
             send_ping(peer, &round);
@@ -139,6 +142,7 @@ static void ping_fire(struct timer *timer) {
         }
     }
 
+    dial_waiting(p);
     forward_usage(p);
     forward_addresses(p);
     relay_tick(p);
@@ -170,6 +174,7 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
     p->protocol_active = PROTOCOL_BASE;
     p->pause_ms = PEERS_PING_MS;
     TAILQ_INIT(&p->links);
+    TAILQ_INIT(&p->slot_queue);
     TAILQ_INIT(&p->dirty);
     TAILQ_INIT(&p->calls);
     p->flush.fire = link_flush_fire;

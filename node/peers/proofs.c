@@ -138,7 +138,7 @@ static const char *next_address(struct peers *p) {
             addr = p->named[k - PEERS_ADDRS];
         } else {
             const struct peer *peer = peer_find(p, members_at(p->members, k - given)->node);
-            if (!peer || !peer->search.mistaken || peer->gone) {
+            if (!peer || !peer->search.mistaken || peer->gone || overload_is_slow(peer)) {
                 continue;
             }
             addr = peer->at->is.addrs[0];

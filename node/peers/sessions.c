@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/peers/internal.h"
 
 /* ---- opened ----------------------------------------------------------------------------------------------------- */
@@ -32,7 +33,7 @@ static bool is_liveness_unknown(struct peer *peer, const struct incarnation_clai
     }
     uint64_t silent_ms = clock_now_ms(peer->peers->params.clock) - peer->liveness.contact_ms;
     if (silent_ms > peer_timeout_ms(peer)) {
-        return true;
+        return incarnation_may_be_clone(peer, claim);
     }
     return silent_ms > PEERS_IDLE_PING_MS + PEERS_DEAD_MS && incarnation_may_be_clone(peer, claim);
 }
@@ -151,6 +152,8 @@ static int dialled_opened(struct link *link, const uint8_t *key) {
 
     timer_stop(p->params.timers, &link->timer);
     link_open_as(link, LINK_MEMBER, FRAME_UNAUTHENTICATED_MAX);
+    overload_note_delay(peer, link->opened_ms - link->began_ms);
+    dial_waiting(p);
     peer->search.mistaken = peer->search.is_foreign = false;
     if (link->lane == LANE_CONTROL) {
         control_opened(peer, link);
@@ -358,6 +361,18 @@ static void note_rejection(struct peer *peer, const struct link *link, int statu
     }
 }
 
+/* The pause after a failed handshake grows with its duration. A peer that fails at once is down, not slow. */
+static void note_failed_dial(struct peer *peer, const struct link *link) {
+    struct redial *redial = &peer->redial[link->lane];
+    const uint64_t lasted_ms = clock_now_ms(link->peers->params.clock) - link->began_ms;
+    if (!link->session || lasted_ms < OVERLOAD_SLOW_MS) {
+        peer->delay_ms = 0;
+        return;
+    }
+    overload_note_delay(peer, lasted_ms);
+    redial->backoff_ms = MAX(redial->backoff_ms, (uint32_t)MIN(lasted_ms, peer->delay_ms) / 2);
+}
+
 static void dialled_closed(struct peer *peer, const struct link *link, int status) {
     CHECK(peer->out[link->lane] == link);
     peer->out[link->lane] = NULL;
@@ -366,6 +381,9 @@ static void dialled_closed(struct peer *peer, const struct link *link, int statu
         peer->search.mistaken = true;
     }
 
+    if (!link->opened && link->path == PATH_DIRECT) {
+        note_failed_dial(peer, link);
+    }
     requests_lost(peer, link->lane, link->opened ? ERR_CLOSED : ERR_UNREACHABLE);
     if (link->opened && clock_now_ms(link->peers->params.clock) >= link->opened_ms + PEERS_SETTLED_MS) {
         /*
@@ -405,6 +423,7 @@ static void session_closed(struct link *link, int status) {
     }
     if (link->dialled) {
         dialled_closed(peer, link, status);
+        dial_waiting(link->peers);
     } else {
         accepted_closed(peer, link);
     }

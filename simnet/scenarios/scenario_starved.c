@@ -4,6 +4,7 @@
 
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/listen_queue.h"
 
 #define BITS 6
 #define MANY_BITS 8
@@ -27,13 +28,14 @@ struct sliced {
     struct event next;
     struct sim_fixture *sim_fixture;
     uint32_t node;
+    uint64_t gap_ms_max;
     struct prng prng;
 };
 
 static void slice_fire(struct event *e) {
     struct sliced *c = (struct sliced *)e;
     struct sim_host *h = fixture_host(c->sim_fixture, c->node);
-    uint64_t gap_us = prng_range(&c->prng, GAP_MS_MIN, GAP_MS_MAX) * SIM_MS;
+    uint64_t gap_us = prng_range(&c->prng, GAP_MS_MIN, c->gap_ms_max) * SIM_MS;
     uint64_t slice_us = prng_range(&c->prng, SLICE_MS_MIN, SLICE_MS_MAX) * SIM_MS;
     struct sim *s = sim_host_sim(h);
     if (sim_host_up(h)) {
@@ -43,7 +45,7 @@ static void slice_fire(struct event *e) {
 }
 
 static void slice_begin(struct sliced *c, struct sim_fixture *d, uint32_t node) {
-    *c = (struct sliced){.sim_fixture = d, .node = node};
+    *c = (struct sliced){.sim_fixture = d, .node = node, .gap_ms_max = GAP_MS_MAX};
     prng_init(&c->prng, d->script->seed, PRNG_SCENARIO, (uint64_t)7 << 32 | node);
     sim_event_init(&c->next, slice_fire, 0);
     sim_at(sim_host_sim(fixture_host(d, node)), &c->next, sim_now_us(sim_host_sim(fixture_host(d, node))));
@@ -123,6 +125,87 @@ void scenario_starved_slow(struct script *s) {
     use(d, STARVED_MS / 4, 1u << MANY_BITS);
     for (uint32_t node = 1; node <= 3; node++) {
         sim_host_slow(fixture_host(d, node), 1);
+    }
+    fixture_end(d);
+}
+
+/* ---- handshakes ---- */
+
+#define RACK_NODES 8
+#define RACK_GAP_MS_MAX 9000
+#define RACK_DIALS_MAX 5 /* for each control session */
+#define FROZEN_NODES 20
+#define FROZEN_MS 120000
+#define HANDSHAKES_MAX 16
+#define FROZEN_DIALS_MAX 6 /* for each frozen peer */
+
+static uint64_t count_dials(struct sim_fixture *d, uint32_t host) {
+    struct node *node = swarm_node(&d->stage.swarm, host)->node;
+    return node ? node_metrics(node)->peer_dials : 0;
+}
+
+void scenario_starved_rack(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = RACK_NODES, .bits = 4, .detours = true});
+    const uint64_t sessions = (uint64_t)RACK_NODES * (RACK_NODES - 1);
+    struct sliced slices[RACK_NODES];
+    uint64_t dials = 0;
+    sim_enable_listen_queues(d->stage.swarm.sim);
+    for (uint32_t node = 1; node <= RACK_NODES; node++) {
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        fixture_start(d, node);
+        slice_begin(&slices[node - 1], d, node);
+        slices[node - 1].gap_ms_max = RACK_GAP_MS_MAX;
+    }
+    fixture_run_for(d, 2 * (uint64_t)STARVED_MS);
+    for (uint32_t node = 1; node <= RACK_NODES; node++) {
+        dials += count_dials(d, node);
+        slice_end(&slices[node - 1]);
+    }
+    script_expect(s, dials <= RACK_DIALS_MAX * sessions, "the starved nodes keep dialling");
+    fixture_end(d);
+}
+
+static bool reaches(struct sim_fixture *d, uint32_t from, uint32_t to) {
+    struct node *node = swarm_node(&d->stage.swarm, from)->node;
+    return node && peers_alive_first_hand(node_peers(node), to);
+}
+
+/* The root group's leader dials all members. The kernels of frozen ones accept, and no handshake ends. */
+void scenario_frozen_peers(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = FROZEN_NODES + 2, .near = true});
+    fixture_run_for(d, SETTLED_MS);
+    const uint32_t dialler = fixture_leader(d, GROUPS_ROOT), running = fixture_other(d, dialler, 0);
+    if (s->failed) {
+        fixture_end(d);
+        return;
+    }
+    sim_enable_listen_queues(d->stage.swarm.sim);
+    fixture_crash(d, running, SIM_CRASH_PROCESS);
+    fixture_crash(d, dialler, SIM_CRASH_PROCESS);
+    for (uint32_t node = 1; node <= FROZEN_NODES + 2; node++) {
+        if (node != dialler && node != running) {
+            sim_host_pause(fixture_host(d, node), sim_now_us(d->stage.swarm.sim) + (uint64_t)FROZEN_MS * SIM_MS);
+        }
+    }
+    fixture_start(d, dialler);
+    fixture_run_for(d, 900);
+    script_require(s, count_dials(d, dialler) >= HANDSHAKES_MAX, "the node dials its peers");
+    script_expect(s, count_dials(d, dialler) <= HANDSHAKES_MAX + 1, "the node begins too many handshakes");
+
+    fixture_run_for(d, SETTLED_MS);
+    fixture_start(d, running);
+    fixture_run_for(d, 1000);
+    script_expect(s, reaches(d, dialler, running), "a node that starts waits for the frozen ones");
+
+    const uint64_t before = count_dials(d, dialler);
+    fixture_run_for(d, FROZEN_MS - SETTLED_MS);
+    script_expect(s, count_dials(d, dialler) - before <= (uint64_t)FROZEN_DIALS_MAX * FROZEN_NODES,
+                  "the node keeps dialling frozen peers");
+    fixture_run_for(d, PEERS_REDIAL_MAX_MS);
+    for (uint32_t node = 1; node <= FROZEN_NODES + 2; node++) {
+        script_expect(s, reaches(d, dialler, node), "a peer that has thawed waits for a backoff");
     }
     fixture_end(d);
 }

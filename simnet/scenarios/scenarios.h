@@ -116,6 +116,8 @@
     X(unreachable_by_leaders, "unreachable-by-leaders", "a node can receive from two leaders, but not send to them")   \
     X(starved_slices, "starved-slices", "three nodes get their CPUs in time slices, under load")                       \
     X(starved_slow, "starved-slow", "three nodes on very slow CPUs recover from broken sessions, under load")          \
+    X(starved_rack, "starved-rack", "I14, nodes that start together and pause for seconds do not keep redialling")     \
+    X(frozen_peers, "frozen-peers", "I14, a node begins few handshakes at once, and frozen peers delay no other")      \
     X(starved_one, "starved-one", "one of three nodes gets its CPU in time slices")                                    \
     X(stalled_leader, "stalled-leader", "a put must not wait for a paused leader")                                     \
     X(flapping, "flapping", "a node's links repeatedly fail and recover")                                              \

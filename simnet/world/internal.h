@@ -166,6 +166,7 @@ struct sim {
     bool near, named;
     bool uses_lmdb; /* See stores.h. */
     uint32_t segment_bytes;
+    bool has_listen_queues;
     bool inside_event;
     bool wall_guaranteed;
     uint64_t wall_off_ms_max, wall_ahead_ms;

@@ -8,6 +8,7 @@
 #include "node/base/blob.h"
 #include "node/base/container.h"
 #include "simnet/world/stream.h"
+#include "simnet/world/listen_queue.h"
 
 #define SIM_TIMEOUT_US_MIN (NET_STALL_MS * SIM_MS)
 #define SIM_TIMEOUT_US_MAX (SIM_TIMEOUT_US_MIN + 500 * SIM_MS)
@@ -138,7 +139,8 @@ static struct stream *stream_new(struct net *n, enum net_kind kind, uint32_t to,
 
 static void handshake_send(struct stream *st) {
     struct net_conn *from = &st->ends[st->accepting ? 1 : 0];
-    st->handshake.host = end_peer(from)->host;
+    const bool is_for_kernel = st->sim->has_listen_queues && st->kind == NET_PEER && !st->accepting;
+    st->handshake.host = is_for_kernel ? 0 : end_peer(from)->host;
     events_add(&st->sim->events, &st->handshake, st->sim->now_us + stream_delay(st, from, 0));
 }
 
@@ -226,6 +228,10 @@ static void handshake_fire(struct event *e) {
     } else {
         handshake_accept(st);
     }
+}
+
+void sim_enable_listen_queues(struct sim *s) {
+    s->has_listen_queues = true;
 }
 
 void sim_host_reset(struct sim_host *h) {
