@@ -249,13 +249,33 @@ static bool choose(struct fork_run *f, const struct fork_side *winner, const str
     return console_wait(d, SETTLE_SECONDS) && check_restart(f, loser) && check_access(d, winner, true);
 }
 
+/* The manual's last step. The status repeats it for all but part-time nodes, which it takes for away. After a refusal,
+ * its advice leads on. */
+static bool remove_members(struct disaster *d, const uint32_t *nodes, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        if (!console_request(
+                d, (struct user_request){.kind = USER_MEMBER, .action = CLIENT_DISMISS, .member = nodes[i]})) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The machines of the other side become spares. They could not join a last survivor behind NAT. */
 static bool continue_without(struct disaster *d, const struct fork_side *loser) {
+    uint32_t part_time[HOSTS_MAX], count = 0;
     sim_heal(d->stage.swarm.sim);
     sim_host_set_router(sim_host(d->stage.swarm.sim, d->stage.founders), 0);
     switch_off(d, loser);
     for (uint32_t i = 0; i < loser->count; i++) {
+        const struct swarm_node *n = node_at(d, loser, i);
+        if (n->role == MEMBER_PART_TIME) {
+            part_time[count++] = n->number;
+        }
         swarm_wipe_host(&d->stage.swarm, loser->hosts[i]);
+    }
+    if (!remove_members(d, part_time, count)) {
+        return false;
     }
     inventory_assess(d);
     if (!obedient_recover(d)) {
