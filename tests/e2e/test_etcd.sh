@@ -202,7 +202,11 @@ printf '{"key": "aG90", "value": "%s"}' "$(printf '%s' "$large" | head -c 40000)
 put_is() { # PATTERN: of the responses to many puts of one key
     curl -s --data-binary "@$work/put.json" "$url/v3/kv/put?[1-50]" | grep -q "$1"
 }
-wait_for 120 'the history fills the disk' put_is 'space exceeded'
+rounds=0
+until put_is 'space exceeded'; do
+    rounds=$((rounds + 1))
+    [ "$rounds" -lt 200 ] || fail 'a history of six times the capacity does not fill the disk'
+done
 wait_for 60 'the gateway frees that space by itself' put_is revision
 wait_for 60 'the compaction is logged' grep -q 'a disk is full; compacting' "$work/etcd.log"
 ok 'a disk that is full of history accepts writes again'
