@@ -14,10 +14,8 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/system.h"
+#include "node/base/fs_backup.h"
 
-#define FS_SNAPSHOT_START "shoal-backup-"
-#define FS_SNAPSHOT_TAG_SIZE 8
-#define FS_SNAPSHOT_NAME_SIZE (sizeof(FS_SNAPSHOT_START) - 1 + HEX_SIZE(FS_SNAPSHOT_TAG_SIZE))
 #define ABANDONED_MS ((uint64_t)7 * 24 * 3600 * 1000) /* for the snapshot of another backup directory */
 
 enum saved_source { SAVED_PREVIOUS, SAVED_RESUMED, SAVED_SOURCES };
@@ -334,8 +332,7 @@ static int remove_leftovers(struct fs_access *access, const char *own) {
     }
     for (uint64_t i = 0; i < list.r.number; i++) {
         const struct shoal_fs_snapshot *snapshot = &list.r.snapshots[i];
-        const bool is_of_backup =
-            strlen(snapshot->name) == strlen(own) && strncmp(snapshot->name, own, strlen(FS_SNAPSHOT_START)) == 0;
+        const bool is_of_backup = fs_snapshot_is_of_backup(snapshot->name, strlen(snapshot->name));
         if (is_of_backup && (strcmp(snapshot->name, own) == 0 || snapshot->created_ms + ABANDONED_MS < sys_wall_ms())) {
             rc = remove_fs_snapshot(access, snapshot->name);
             if (rc != CLI_DONE) {

@@ -10,6 +10,7 @@
 #include "crypto/errors.h"
 #include "node/service/authorizer_internal.h"
 #include "node/service/operation_internal.h"
+#include "node/base/fs_backup.h"
 
 static const struct family *const families[] = {
     &files_family,  &bucket_family,   &listing_family, &spaces_family,    &commit_family,  &swarm_family,
@@ -70,7 +71,11 @@ static int admit(struct channel *channel, const struct operation *op, const stru
  * TRANSACT arrive later. */
 static bool is_write(const struct operation *op, const struct client_message *message) {
     if (message->kind == CLIENT_FS_CHANGE) {
-        return message->u.fs.request.op == FS_ROLLBACK || rights_class_of(&op->rule, message) == ACCESS_WRITE;
+        const struct fs_request *request = &message->u.fs.request;
+        if (request->op == FS_SNAPSHOT || request->op == FS_SNAPSHOT_REMOVE) {
+            return !fs_snapshot_is_of_backup(request->name.bytes, request->name.size);
+        }
+        return rights_class_of(&op->rule, message) != ACCESS_READ;
     }
     if (op->rule.access == ACCESS_ADMIN) {
         return op->rule.names == NAMES_ALL;

@@ -214,6 +214,23 @@ static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, s
     return false;
 }
 
+/* Finishes the change if two histories might both accept writes once the member is gone. */
+static bool check_histories(struct change *c) {
+    const uint32_t node = c->row.node;
+    if (c->action == CLIENT_DISMISS && rivals_is_writer(c->roster, node)) {
+        finish(c, ERR_REFUSED, "node %" PRIu32 " is still running, without this node; follow 'shoal status'", node);
+        return false;
+    }
+    if (suspension_rests_on(c->roster, node)) {
+        finish(c, ERR_REFUSED,
+               "without node %" PRIu32 ", both histories of the swarm could accept writes; follow 'shoal status', or "
+               "use 'shoal remove --force' if it is lost or stolen",
+               node);
+        return false;
+    }
+    return true;
+}
+
 /* Checks that the member may change to the requested state. If not, finishes the change and returns false. */
 static bool check_step(struct change *c) {
     enum member_state to = goals[c->action];
@@ -228,16 +245,15 @@ static bool check_step(struct change *c) {
         finish(c, ERR_REFUSED, "no other node is up to keep the data; start or add a node first");
         return false;
     }
+    if (to != MEMBER_UP && !c->force && !check_histories(c)) {
+        return false;
+    }
     if (to == MEMBER_DRAINING) {
         struct forecast forecast;
         return check_space(c, node, table_replicas(c->roster).count, &forecast);
     }
     if (to == MEMBER_GONE && !c->force && peers_alive_first_hand(c->roster->params.peers, node)) {
         refuse_alive(c);
-        return false;
-    }
-    if (to == MEMBER_GONE && !c->force && rivals_is_writer(c->roster, node)) {
-        finish(c, ERR_REFUSED, "node %" PRIu32 " is still running, without this node; follow 'shoal status'", node);
         return false;
     }
     return true;

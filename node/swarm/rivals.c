@@ -17,6 +17,7 @@ struct rival {
     uint32_t node;
     uint64_t first_ms, last_ms; /* of the contacts */
     struct stance stance;       /* zero until it has sent one */
+    bool denies_rescue;         /* its notices look like those of a rescue, but report a plain removal */
 };
 
 /* ---- contacts ---- */
@@ -48,6 +49,11 @@ static struct rival *find_rival(const struct roster *r, uint32_t node) {
     return NULL;
 }
 
+/* Each side is gone for the other, so neither can suspend the other. */
+static bool is_mutual(const struct roster *r, const struct rival *rival) {
+    return rival && rival->stance.has_given_up && is_gone(r, rival->node);
+}
+
 static bool has_stayed(const struct rival *rival) {
     return rival->last_ms >= rival->first_ms + REPORT_AFTER_MS;
 }
@@ -65,7 +71,7 @@ static struct rival *note_contact(struct roster *r, uint32_t node) {
     rival->last_ms = now_ms;
     if (!had_stayed && has_stayed(rival) && is_gone(r, node)) {
         log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", node}),
-                  "node %" PRIu32 " was given up, but runs again with its own history; see 'shoal status'", node);
+                  "node %" PRIu32 " is no longer a member, but runs with its own history; see 'shoal status'", node);
     }
     return rival;
 }
@@ -115,18 +121,32 @@ void rivals_add_facts(const struct roster *r, struct facts *out) {
 /* ---- stances ---- */
 
 struct stance roster_rival_met(struct roster *r, uint32_t node) {
-    const struct stance own = {.has_given_up = has_given_up(r, node), .has_yielded = suspension_has_yielded(r)};
+    const struct stance own = {.has_given_up = has_given_up(r, node) || is_mutual(r, find_rival(r, node)),
+                               .has_yielded = suspension_has_yielded(r)};
     if (own.has_given_up) {
         (void)note_contact(r, node);
     }
     return own;
 }
 
+/* A member's own word overrides the guess of rivals_take_notice. */
+static void take_denial(struct roster *r, uint32_t node) {
+    const struct rival *rival = find_rival(r, node);
+    if (suspension_mark_of(r, node) == FORK_GAVE_US_UP) {
+        note_contact(r, node)->denies_rescue = true;
+        suspension_set(r, node, FORK_NONE);
+    } else if (rival && rival->denies_rescue) {
+        (void)note_contact(r, node); /* The denial must last until the next notice. */
+    }
+}
+
 void roster_take_stance(struct roster *r, uint32_t node, struct stance stance) {
-    if (has_given_up(r, node)) {
-        note_contact(r, node)->stance = stance;
-    } else if (stance.has_given_up && !is_gone(r, node)) {
-        note_contact(r, node)->stance = stance;
+    if (!stance.has_given_up && !has_given_up(r, node)) {
+        take_denial(r, node);
+        return;
+    }
+    note_contact(r, node)->stance = stance;
+    if (!is_gone(r, node)) {
         suspension_set(r, node, stance.has_yielded ? FORK_NONE : FORK_GAVE_US_UP);
     }
 }
@@ -148,7 +168,7 @@ void rivals_serve(struct roster *r, struct peers_call *call, const uint8_t *body
     buf_release(&out);
 }
 
-/* The epoch shows a rescue at once, and also in the notice of release 0.6.0. A node that has yielded sends none. */
+/* The epoch suggests a rescue at once, and also in the notice of release 0.6.0. A node that has yielded sends none. */
 void rivals_take_notice(struct roster *r, uint32_t from, uint64_t changed) {
     const uint64_t epoch = members_epoch(r->members);
     const struct member *row = members_find(r->members, from);
@@ -158,8 +178,9 @@ void rivals_take_notice(struct roster *r, uint32_t from, uint64_t changed) {
     if (LIST_EMPTY(&r->rivals.list)) {
         peers_call_rival(r->params.peers, row);
     }
-    note_contact(r, from)->stance.has_yielded = false;
-    if (changed >= epoch + RESCUE_STEP_MIN && changed <= epoch + RESCUE_STEP_MAX) {
+    struct rival *rival = note_contact(r, from);
+    rival->stance.has_yielded = false;
+    if (!rival->denies_rescue && changed >= epoch + RESCUE_STEP_MIN && changed <= epoch + RESCUE_STEP_MAX) {
         suspension_set(r, from, FORK_GAVE_US_UP);
     }
 }
@@ -219,6 +240,13 @@ static const char *obstacle_to_yield(const struct roster *r) {
         return NULL;
     }
     LIST_FOREACH(rival, &r->rivals.list, link) {
+        if (is_mutual(r, rival)) {
+            return NULL; /* If it has yielded, it can cancel that only after this side yields. */
+        }
+        if (is_gone(r, rival->node) && !peers_has_feature(r->params.peers, FEATURE_RIVALS)) {
+            return "the other side would stay suspended, because this side's protocol cannot notify it; first run "
+                   "'shoal upgrade finalize' here";
+        }
         if (!rival->stance.has_yielded) {
             return NULL;
         }
@@ -230,8 +258,14 @@ static const char *obstacle_to_yield(const struct roster *r) {
 }
 
 static const char *obstacle_to_cancel(const struct roster *r) {
+    const struct rival *rival;
     if (suspension_mark_of(r, r->swarm.self) != FORK_YIELDED) {
         return "this node has not yielded; if another has, 'shoal status' names it";
+    }
+    LIST_FOREACH(rival, &r->rivals.list, link) {
+        if (is_mutual(r, rival) && !rival->stance.has_yielded && suspension_mark_of(r, rival->node) != FORK_IGNORED) {
+            return "the other side has removed this node, so both would accept writes; first run 'shoal yield' there";
+        }
     }
     return NULL;
 }

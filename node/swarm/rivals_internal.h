@@ -11,6 +11,7 @@ int suspension_load(struct txn *txn, struct roster *r);
 void suspension_start(struct roster *r); /* r->swarm is known */
 enum fork_mark suspension_mark_of(const struct roster *r, uint32_t node);
 uint32_t suspension_find(const struct roster *r, enum fork_mark mark); /* a node with this mark, or 0 */
+bool suspension_rests_on(const struct roster *r, uint32_t node); /* without it, members might accept writes again */
 void suspension_set(struct roster *r, uint32_t node, enum fork_mark mark);
 /* Calls `done` with status 0 and an empty message, once the present marks are durable. */
 void suspension_await_durable(struct roster *r, roster_changed_cb *done, void *ctx);

@@ -58,6 +58,14 @@ bool roster_is_suspended(const struct roster *r) {
            suspension_find(r, FORK_YIELDED) != 0;
 }
 
+bool suspension_rests_on(const struct roster *r, uint32_t node) {
+    if (node == r->swarm.self && suspension_find(r, FORK_GAVE_US_UP) != 0) {
+        return true;
+    }
+    const enum fork_mark mark = suspension_mark_of(r, node);
+    return mark != FORK_NONE && mark != FORK_IGNORED;
+}
+
 bool suspension_has_yielded(const struct roster *r) {
     return r->suspension.is_yield_durable && suspension_find(r, FORK_YIELDED) != 0;
 }

@@ -187,7 +187,7 @@ static bool judge_drained(struct member_action *action, const struct census_sum 
 static bool check_draining(struct upkeep *u, size_t index, struct member_action *out) {
     const struct member *row = members_at(u->roster->members, index);
     *out = (struct member_action){.about = row->node, .judge = judge_drained, .command = upkeep_step(row, MEMBER_GONE)};
-    return true;
+    return !suspension_rests_on(u->roster, row->node);
 }
 
 /* ---- out and back ----------------------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@ server_and_laptop() {
     begin_pair --role part-time
     random_file "$work/large" 12000000
     expect 0 'a file system' shoal 1 bucket create tree layout=fs
+    expect 0 'a snapshot' shoal 1 snapshot create tree kept
     expect 0 'an encrypted bucket' shoal 1 bucket create --encrypt private
     refused 1 'no other history' 'a whole swarm does not yield' shoal 1 yield
     stop_node 2
@@ -25,12 +26,14 @@ server_and_laptop() {
     await_reason 1 suspended "node 2 has given up this side.*shoal yield"
     await_reason 2 fork "node 1 has returned.*shoal yield"
     for command in "put $work/large tree/new" "put $work/large private/new" 'rm docs/large' 'mv docs/large docs/moved' \
-        'kv put house wifi never' 'bucket create other' 'bucket set docs size=1G'; do
+        'kv put house wifi never' 'bucket create other' 'bucket set docs size=1G' \
+        'snapshot rm tree kept' 'snapshot create tree new' 'snapshot create tree shoal-backup-mine'; do
         # shellcheck disable=SC2086 # a list
         refused 5 'writes are suspended' "no ${command%% /*}" shoal 1 $command
     done
     refused 1 'still running' 'the server cannot give up the running laptop' shoal 1 abandon --yes 2
     refused 1 'still running' 'or remove it' shoal 1 remove 2
+    refused 1 'both histories' 'or drain it' shoal 1 drain --no-wait 2
     stores 2 meanwhile || fail 'the laptop is suspended too'
 
     kill_nodes 1 2
@@ -45,6 +48,9 @@ server_and_laptop() {
     await_reason 2 yielded 'merge the files of node 1'
     refused 1 'already yielded' 'the laptop does not yield too' shoal 2 yield
     merge 1 2
+    shoal 1 snapshot ls tree >"$work/snapshots"
+    grep -q kept "$work/snapshots" || fail 'the snapshot is gone'
+    ! grep shoal-backup "$work/snapshots" || fail 'the backup leaves its snapshot behind'
     for name in docs/large tree/large private/large; do
         must_be_same 2 "$name" "$work/large"
     done
@@ -133,8 +139,75 @@ removed_member() {
     await_reason 3 fork 'nodes 1 and 2'
     for n in 1 2; do
         stores "$n" healthy || fail "the removed member suspends node $n"
-        ! has_reason "$n" fork . || fail 'the removed member degrades the swarm'
+        await_reason "$n" fork 'node 3 .*both sides accept writes'
     done
+    expect 0 'the removed member can be silenced' shoal 1 abandon --yes 3
+    for n in 1 2; do
+        wait_for 60 "the end of the report on node $n" is_settled "$n"
+    done
+}
+
+# As many epochs pass as a rescue would skip.
+removed_long_ago() {
+    swarm 3 --arcs 4
+    stop_node 3
+    for n in $(seq 260); do
+        shoal 1 set 2 "name=n$n" >/dev/null || fail 'cannot rename a node'
+    done
+    expect 0 'a member is removed' shoal 1 remove --force 3
+    await_healthy 1 2
+    stop_node 2
+    start 3
+    await_reason 3 removed 'node 1 has reported that this node was removed'
+    start 2
+    wait_for 60 'the exit of the removed node' gone "$(pid_of 3)"
+}
+
+cancel_after_removal() {
+    begin_pair --role part-time
+    kill_nodes 1
+    give_up 2 1
+    start 1
+    await_reason 2 fork 'node 1 has returned'
+    expect 0 'the laptop yields' shoal 2 yield
+    await_reason 1 yielded 'node 2'
+    expect 0 'the server removes it' shoal 1 remove 2
+    stop_node 1
+    stop_node 2
+    start 2
+    expect 0 'the laptop cancels while the server is away' shoal 2 yield --cancel
+    start 1
+    await_reason 1 fork 'node 2 .*both sides accept writes'
+    await_reason 2 fork 'node 1 .*both sides accept writes'
+
+    expect 0 'the laptop yields again' shoal 2 yield
+    await_reason 1 yielded 'node 2'
+    refused 1 "first run 'shoal yield' there" 'it cannot cancel beside the running server' shoal 2 yield --cancel
+    is_read_only 2
+    expect 0 'the server yields too' shoal 1 yield
+    wait_for 60 'the cancellation' shoal 2 yield --cancel
+    stores 2 laptop || fail 'the laptop stores nothing'
+    is_read_only 1
+}
+
+yielded_node_stays() {
+    begin_pair --role part-time
+    kill_nodes 1
+    give_up 2 1
+    join 3 2
+    await_healthy 3 2
+    start 1
+    wait_for 60 'the yield of one of two survivors' shoal 2 yield
+    wait_for 60 'the suspension of the other' grep -q 'node 2 has yielded' "$work/3.log"
+    for n in 2 3; do
+        refused 1 'both histories' "node $n does not drain it" shoal "$n" drain --no-wait 2
+        refused 1 'both histories' 'or remove it' shoal "$n" remove 2
+        is_read_only "$n"
+    done
+    await_reason 1 yielded 'node 2'
+    stop_node 1
+    expect 0 'a stolen one is removed by force' shoal 3 remove --force 2
+    wait_for 60 'a write without it' stores 3 forced
 }
 
 survivor_behind_nat() {
@@ -156,4 +229,5 @@ survivor_behind_nat() {
     wait_for 60 'a write to that swarm' stores 1 alone
 }
 
-play "${1:-server_and_laptop two_of_three laptop_given_up removed_member survivor_behind_nat}"
+play "${1:-server_and_laptop two_of_three laptop_given_up removed_member removed_long_ago cancel_after_removal
+    yielded_node_stays survivor_behind_nat}"

@@ -52,4 +52,16 @@ old_server() {
     has 1 laptop
 }
 
-play "${1:-old_survivor old_server}"
+neither_finalized() {
+    lose_server
+    restart_with "$new" 2
+    restart_with "$new" 1
+    await_reason 1 suspended 'node 2 has given up this side'
+    await_reason 2 fork 'node 1 has returned'
+    refused 1 'shoal upgrade finalize' 'the laptop could not release the server' shoal 2 yield
+    expect 0 'it finalizes' shoal 2 upgrade finalize
+    expect 0 'and yields' shoal 2 yield
+    wait_for 60 'a write to the server' stores 1 resumed
+}
+
+play "${1:-old_survivor old_server neither_finalized}"
