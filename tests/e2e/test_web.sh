@@ -12,6 +12,8 @@ if [ "$(id -u)" -eq 0 ]; then
     . "$e2e/jobs_lib.sh"
     agent=worker
     start_agent "$agent"
+else
+    "$SHOAL" job key >/dev/null 2>&1 || fail "cannot create a job key"
 fi
 
 AGENT=$agent SHOAL=$SHOAL TOOLS=$TOOLS WORK=$work SANITIZE=${SANITIZE:-} \
