@@ -214,6 +214,19 @@ bool member_serves(const struct member *row) {
     return row->state == MEMBER_UP;
 }
 
+bool member_keeps_data(const struct member *row) {
+    return member_serves(row) && row->role != MEMBER_WITNESS;
+}
+
+uint64_t member_space(const struct member *row) {
+    return row->fit.space > 0 ? MIN(row->fit.space, row->capacity) : row->capacity;
+}
+
+bool member_fit_equal(struct member_fit a, struct member_fit b) {
+    return a.space == b.space && a.is_limited == b.is_limited && a.arcs_max == b.arcs_max &&
+           a.keeps_metadata == b.keeps_metadata;
+}
+
 /* It depends only on an id, so the member's arcs survive a change of its address, zone or number. */
 uint64_t member_seed(const struct member *row) {
     struct digest digest;
@@ -346,7 +359,8 @@ bool member_fields_equal(const struct member *a, const struct member *b) {
     const bool same_replicas = a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
     const bool same_rescue =
         a->rescue.begun == b->rescue.begun && a->rescue.ended == b->rescue.ended && a->rescue.epoch == b->rescue.epoch;
-    const bool same_place = a->seed == b->seed && a->strict_bound == b->strict_bound;
+    const bool same_place =
+        a->seed == b->seed && a->strict_bound == b->strict_bound && member_fit_equal(a->fit, b->fit);
     return same_place && a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
            same_maintenance && same_texts && same_replicas && same_rescue && a->tight_bounds == b->tight_bounds &&
            a->role == b->role;
@@ -380,6 +394,10 @@ static void row_copy(struct member *to, const struct member *from) {
     to->rescue = from->rescue;
     to->seed = from->seed;
     to->strict_bound = from->strict_bound;
+    to->fit.space = from->fit.space;
+    to->fit.is_limited = from->fit.is_limited;
+    to->fit.arcs_max = from->fit.arcs_max;
+    to->fit.keeps_metadata = from->fit.keeps_metadata;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

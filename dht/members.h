@@ -54,6 +54,15 @@ struct rescue_setting {
 };
 #define RESCUE_ERA_MAX MEMBERS_MAX
 
+/* The part of the data that a member can take, as it reports itself (node/swarm/SPACE.md). */
+struct member_fit {
+    uint64_t space;  /* the bytes of its capacity that it can really get; 0: all */
+    bool is_limited; /* it stores at most `arcs_max` arcs */
+    uint32_t arcs_max;
+    bool keeps_metadata; /* a witness that has voted, and stays a learner beside a sole voter */
+};
+bool member_fit_equal(struct member_fit a, struct member_fit b);
+
 /*
  * One row of the table. A member reports its own address and capacity, and that it is up. Its name, zone, role and
  * `allowed` are settings: the member supplies them only at its first start, and later changes go through the swarm.
@@ -78,6 +87,7 @@ struct member {
     struct rescue_setting rescue;
     uint64_t seed;     /* of a place that it took over from another member; 0: its own. See member_seed. */
     bool strict_bound; /* if it is small, placement gives it no more than its share */
+    struct member_fit fit;
 };
 
 /* A change of a member's settings. */
@@ -133,7 +143,9 @@ bool members_tight_bounds(const struct members *m); /* some row has `tight_bound
  * Returns true for one transition of the diagram above, or for keeping any state but GONE. Check it before proposing.
  */
 bool member_transition_allowed(enum member_state from, enum member_state to);
-bool member_serves(const struct member *row); /* placement uses only members that are UP */
+bool member_serves(const struct member *row);     /* placement uses only members that are UP */
+bool member_keeps_data(const struct member *row); /* it serves, and is no witness */
+uint64_t member_space(const struct member *row);  /* the bytes by which placement weighs it */
 /* The number from which placement derives the arcs that the member prefers. */
 uint64_t member_seed(const struct member *row);
 bool members_share_host(const struct member *a, const struct member *b);

@@ -1,4 +1,5 @@
-/* Runs the steps of placement (seats, shares, apportionment, leaders) and holds the resulting lists. */
+/* Gives each arc the list of the first layer whose nodes all have room for it within their limits. The next layer lacks
+ * the nodes that have reached theirs, so the remaining arcs are placed as if those had never joined (I22). */
 #include "dht/placement.h"
 
 #include <stdlib.h>
@@ -7,116 +8,118 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "dht/apportion_internal.h"
-#include "dht/leaders_internal.h"
-#include "dht/mix_internal.h"
-#include "dht/shares_internal.h"
+#include "dht/layer_internal.h"
+
+#define LAYERS_MAX 8 /* The last one lacks all members that have a limit. */
+#define UNPLACED LAYERS_MAX
+#define NO_LIMIT UINT32_MAX
+
+struct placed_node {
+    uint32_t node;
+    uint32_t load, limit; /* arcs */
+    bool is_witness;
+};
 
 struct placement {
     uint64_t epoch;
-    unsigned bits;
+    uint32_t arcs, placed_arcs, short_arcs;
     unsigned replicas;
-    unsigned length; /* of every list */
     unsigned host_limit;
-    struct seats seats;
-    uint32_t nodes[];
+    struct layer *layers[LAYERS_MAX];
+    struct placed_node *nodes; /* parallel to the member table */
+    size_t node_count;
+    uint8_t layer_of[]; /* by arc */
 };
 
-/* A member that returns after another has taken over its place gets a new one. */
-static void displace_predecessors(const struct shares *s, const struct member *heir, uint64_t *seeds) {
-    for (uint32_t i = 0; i < s->node_count; i++) {
-        if (seeds[i] == heir->seed && s->nodes[i].row->node < heir->node) {
-            seeds[i] = mix64(seeds[i] + s->nodes[i].row->node);
-        }
-    }
+static int by_number(const void *key, const void *item) {
+    const uint32_t a = *(const uint32_t *)key, b = ((const struct placed_node *)item)->node;
+    return (a > b) - (a < b);
 }
 
-static uint64_t *seeds_of(const struct shares *s, const struct members *members) {
-    uint64_t *seeds = calloc(s->node_count, sizeof(*seeds));
-    if (!seeds) {
-        return NULL;
-    }
-    for (uint32_t i = 0; i < s->node_count; i++) {
-        seeds[i] = member_seed(s->nodes[i].row);
-    }
-    for (size_t i = 0; i < members_count(members); i++) {
+static struct placed_node *find_node(const struct placement *p, uint32_t node) {
+    return bsearch(&node, p->nodes, p->node_count, sizeof(p->nodes[0]), by_number);
+}
+
+/* Limits hold only while some member can take the remaining arcs. */
+static void list_nodes(struct placement *p, const struct members *members) {
+    bool has_data_node = false, has_unlimited = false;
+    for (size_t i = 0; i < p->node_count; i++) {
         const struct member *row = members_at(members, i);
-        if (row->seed != 0 && row->state != MEMBER_GONE) {
-            displace_predecessors(s, row, seeds);
-        }
+        has_data_node |= member_keeps_data(row);
+        has_unlimited |= member_keeps_data(row) && !row->fit.is_limited;
     }
-    return seeds;
-}
-
-/* Leadership follows the order of the list: steady nodes, the witness, and then part-time nodes. */
-static void write_list(const struct seats *seats, const struct shares *shares, const uint32_t *picks, uint32_t *out) {
-    for (unsigned k = 0; k < seats->data; k++) {
-        if (!shares->nodes[picks[k]].is_part_time) {
-            *out++ = shares->nodes[picks[k]].row->node;
-        }
-    }
-    if (seats->witness) {
-        *out++ = seats->witness;
-    }
-    for (unsigned k = 0; k < seats->data; k++) {
-        if (shares->nodes[picks[k]].is_part_time) {
-            *out++ = shares->nodes[picks[k]].row->node;
-        }
+    for (size_t i = 0; i < p->node_count; i++) {
+        const struct member *row = members_at(members, i);
+        const bool is_limited = has_unlimited && member_keeps_data(row) && row->fit.is_limited;
+        p->nodes[i] = (struct placed_node){.node = row->node,
+                                           .limit = is_limited ? row->fit.arcs_max : NO_LIMIT,
+                                           .is_witness = has_data_node && row->role == MEMBER_WITNESS};
     }
 }
 
-/* Part-time nodes and the witness are placed regardless of their machines, so they may exceed the limit. */
-static void raise_host_limit(struct placement *p, const struct members *members, const uint32_t *list) {
-    for (unsigned k = 0; k < p->length; k++) {
-        unsigned on_host = 1;
-        for (unsigned before = 0; before < k; before++) {
-            if (members_share_host(members_find(members, list[before]), members_find(members, list[k]))) {
-                on_host++;
+static int add_layer(struct placement *p, const struct members *members, unsigned bits, unsigned index) {
+    struct members *rest = NULL;
+    if (index == 0) {
+        return layer_new(members, bits, p->replicas, &p->layers[0]);
+    }
+    int rc = members_new(&rest);
+    for (size_t i = 0; i < p->node_count && rc == 0; i++) {
+        const struct placed_node *node = &p->nodes[i];
+        struct member row = *members_at(members, i);
+        if (node->load == node->limit || (index == LAYERS_MAX - 1 && node->limit != NO_LIMIT)) {
+            row.state = MEMBER_DRAINING;
+        }
+        rc = members_apply(rest, &row, p->epoch);
+    }
+    if (rc == 0) {
+        rc = layer_new(rest, bits, p->replicas, &p->layers[index]);
+    }
+    members_free(rest);
+    return rc;
+}
+
+static void place_if_room(struct placement *p, uint32_t arc, unsigned index) {
+    const struct layer *layer = p->layers[index];
+    struct placed_node *holders[2 * PLACEMENT_REPLICAS_MAX];
+    unsigned count = 0;
+    for (unsigned k = 0; k < layer->length; k++) {
+        holders[count++] = find_node(p, layer->nodes[(size_t)arc * layer->length + k]);
+    }
+    for (unsigned k = 0; k < layer->seats.learner_count; k++) {
+        holders[count++] = find_node(p, layer->seats.learners[k]);
+    }
+    for (unsigned k = 0; k < count; k++) {
+        if (holders[k]->load == holders[k]->limit) {
+            return;
+        }
+    }
+
+    for (unsigned k = 0; k < count; k++) {
+        holders[k]->load += !holders[k]->is_witness;
+    }
+    p->layer_of[arc] = (uint8_t)index;
+    p->placed_arcs++;
+    p->short_arcs += count < placement_replicas_wanted(p) || layer->length < p->layers[0]->length;
+    p->host_limit = MAX(p->host_limit, layer->host_limit);
+}
+
+static int place_arcs(struct placement *p, const struct members *members, unsigned bits) {
+    p->nodes = calloc(p->node_count + 1, sizeof(p->nodes[0]));
+    if (!p->nodes) {
+        return ERR_NOMEM;
+    }
+    list_nodes(p, members);
+    memset(p->layer_of, UNPLACED, p->arcs);
+    for (unsigned index = 0; p->placed_arcs < p->arcs; index++) {
+        CHECK(index < LAYERS_MAX);
+        TRY(add_layer(p, members, bits, index));
+        for (uint32_t arc = 0; arc < p->arcs; arc++) {
+            if (p->layer_of[arc] == UNPLACED) {
+                place_if_room(p, arc, index);
             }
         }
-        p->host_limit = MAX(p->host_limit, on_host);
     }
-}
-
-static int fill_lists(struct placement *p, const struct members *members) {
-    const struct seats *seats = &p->seats;
-    uint32_t arcs = UINT32_C(1) << p->bits;
-    struct shares shares;
-    int rc = shares_init(&shares, members, seats);
-    if (rc != 0) {
-        return rc;
-    }
-
-    p->host_limit = shares.host_limit;
-    shares.tight_bounds = members_tight_bounds(members);
-    uint64_t *seeds = seeds_of(&shares, members);
-    uint32_t *picks = calloc((size_t)arcs * seats->data, sizeof(*picks));
-    if (!seeds || !picks) {
-        rc = ERR_NOMEM;
-        goto done;
-    }
-
-    rc = apportion(&shares, seeds, p->bits, seats->data, picks);
-    if (rc != 0) {
-        goto done;
-    }
-    rc = leaders_spread(seeds, seats->bidders, arcs, seats->data, picks);
-    if (rc != 0) {
-        goto done;
-    }
-
-    for (size_t arc = 0; arc < arcs; arc++) {
-        uint32_t *list = p->nodes + arc * p->length;
-        write_list(seats, &shares, picks + arc * seats->data, list);
-        if (seats->part_time > 0 || seats->witness) {
-            raise_host_limit(p, members, list);
-        }
-    }
-done:
-    free(picks);
-    free(seeds);
-    shares_release(&shares);
-    return rc;
+    return 0;
 }
 
 int placement_new(const struct members *members, unsigned bits, unsigned replicas, struct placement **ret_placement) {
@@ -126,32 +129,30 @@ int placement_new(const struct members *members, unsigned bits, unsigned replica
         return ERR_INVALID;
     }
 
-    struct seats seats;
-    seats_init(&seats, members, replicas, 0);
-    unsigned length = seats_voters(&seats);
-    struct placement *p = calloc(1, sizeof(*p) + ((size_t)length << bits) * sizeof(p->nodes[0]));
+    const uint32_t arcs = UINT32_C(1) << bits;
+    struct placement *p = calloc(1, sizeof(*p) + arcs);
     if (!p) {
         return ERR_NOMEM;
     }
-
-    *p = (struct placement){.epoch = members_epoch(members),
-                            .bits = bits,
-                            .replicas = replicas,
-                            .length = length,
-                            .host_limit = 1,
-                            .seats = seats};
-    if (length > 0) {
-        int rc = fill_lists(p, members);
-        if (rc != 0) {
-            placement_free(p);
-            return rc;
-        }
+    *p = (struct placement){
+        .epoch = members_epoch(members), .arcs = arcs, .replicas = replicas, .node_count = members_count(members)};
+    const int rc = place_arcs(p, members, bits);
+    if (rc != 0) {
+        placement_free(p);
+        return rc;
     }
     *ret_placement = p;
     return 0;
 }
 
 void placement_free(struct placement *p) {
+    if (!p) {
+        return;
+    }
+    for (unsigned i = 0; i < LAYERS_MAX; i++) {
+        free(p->layers[i]);
+    }
+    free(p->nodes);
     free(p);
 }
 
@@ -169,27 +170,56 @@ unsigned placement_host_limit(const struct placement *p) {
     return p->host_limit;
 }
 
-bool placement_same(const struct placement *a, const struct placement *b) {
-    const struct seats *x = &a->seats, *y = &b->seats;
-    if (x->learner_count != y->learner_count ||
-        memcmp(x->learners, y->learners, x->learner_count * sizeof(x->learners[0])) != 0) {
-        return false;
+unsigned placement_replicas_wanted(const struct placement *p) {
+    return MIN(p->layers[0]->length + p->layers[0]->seats.learner_count, p->replicas);
+}
+
+uint32_t placement_short_arcs(const struct placement *p) {
+    return p->short_arcs;
+}
+
+uint32_t placement_load(const struct placement *p, uint32_t node) {
+    const struct placed_node *found = find_node(p, node);
+    return found ? found->load : 0;
+}
+
+uint32_t placement_witness(const struct placement *p) {
+    for (unsigned i = 0; i < LAYERS_MAX && p->layers[i]; i++) {
+        if (p->layers[i]->seats.witness != 0) {
+            return p->layers[i]->seats.witness;
+        }
     }
-    size_t count = ((size_t)1 << a->bits) * a->length;
-    return a->bits == b->bits && a->length == b->length && memcmp(a->nodes, b->nodes, count * sizeof(a->nodes[0])) == 0;
+    return 0;
+}
+
+static bool lists_same(const struct placement *a, const struct placement *b,
+                       unsigned (*list)(const struct placement *, uint32_t, const uint32_t **)) {
+    for (uint32_t arc = 0; arc < a->arcs; arc++) {
+        const uint32_t *x = NULL, *y = NULL;
+        const unsigned count = list(a, arc, &x);
+        if (list(b, arc, &y) != count || memcmp(x, y, count * sizeof(*x)) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool placement_same(const struct placement *a, const struct placement *b) {
+    return a->arcs == b->arcs && lists_same(a, b, placement_of) && lists_same(a, b, placement_learners);
 }
 
 unsigned placement_of(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
-    CHECK(p);
-    CHECK(arc < UINT32_C(1) << p->bits);
-    *ret_nodes = p->nodes + (size_t)arc * p->length;
-    return p->length;
+    CHECK(p && arc < p->arcs);
+    const struct layer *layer = p->layers[p->layer_of[arc]];
+    *ret_nodes = layer->nodes + (size_t)arc * layer->length;
+    return layer->length;
 }
 
 unsigned placement_learners(const struct placement *p, uint32_t arc, const uint32_t **ret_nodes) {
-    CHECK(arc < UINT32_C(1) << p->bits);
-    *ret_nodes = p->seats.learners;
-    return p->seats.learner_count;
+    CHECK(arc < p->arcs);
+    const struct seats *seats = &p->layers[p->layer_of[arc]]->seats;
+    *ret_nodes = seats->learners;
+    return seats->learner_count;
 }
 
 unsigned placement_voters_without(const struct members *members, unsigned replicas, uint32_t node) {

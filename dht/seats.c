@@ -65,6 +65,13 @@ static bool witness_helps(uint32_t steady, unsigned hosts, uint32_t part_time, u
     return (always_on + fill_vacancies(always_on, part_time, replicas)) % 2 == 1;
 }
 
+/* A witness that loses its vote beside the last server has the only other copy of the names (I23). */
+static void keep_witness(struct seats *s, const struct member *witness) {
+    if (witness->fit.keeps_metadata && seats_voters(s) == 1 && s->learner_count == 0) {
+        s->learners[s->learner_count++] = witness->node;
+    }
+}
+
 void seats_init(struct seats *s, const struct members *members, unsigned replicas, uint32_t without) {
     *s = (struct seats){.without = without, .main_role = MEMBER_STEADY};
     uint32_t witness = 0;
@@ -99,6 +106,9 @@ void seats_init(struct seats *s, const struct members *members, unsigned replica
         s->bidders += part_time;
     } else if (steady == s->data) {
         s->learner_count = MIN(part_time, PLACEMENT_REPLICAS_MAX);
+    }
+    if (counts[MEMBER_WITNESS] > 0 && replicas >= TOLERANT_VOTERS_MIN) {
+        keep_witness(s, members_find(members, witness));
     }
     CHECK(s->data > 0 && s->data <= s->bidders && seats_voters(s) <= replicas);
 }

@@ -1,4 +1,4 @@
-/* Computes the shares: by capacity, capped for each node and host, and then rebalanced between zones. */
+/* Computes the shares: by space, capped for each node and host, and then rebalanced between zones. */
 #include "dht/shares_internal.h"
 
 #include <stdlib.h>
@@ -40,9 +40,7 @@ static void collect(struct shares *s, const struct members *members, const struc
         }
         CHECK(n < s->node_count);
         s->nodes[n++] = (struct share_node){.row = row, .is_part_time = row->role != seats->main_role};
-        if (row->capacity > largest) {
-            largest = row->capacity;
-        }
+        largest = MAX(largest, member_space(row));
     }
 
     CHECK(n == s->node_count);
@@ -51,7 +49,7 @@ static void collect(struct shares *s, const struct members *members, const struc
         shift++;
     }
     for (uint32_t i = 0; i < n; i++) {
-        uint64_t weight = s->nodes[i].row->capacity >> shift;
+        uint64_t weight = member_space(s->nodes[i].row) >> shift;
         s->nodes[i].weight = MAX(weight, 1);
     }
 }

@@ -22,7 +22,7 @@ struct share_node {
     uint32_t host;         /* below host_count */
     bool is_part_time;     /* all such nodes count as one host */
     uint32_t pool;         /* the nodes of a pool divide a number of replicas by weight */
-    uint64_t weight;       /* capacity, scaled so that all products fit; at least 1 */
+    uint64_t weight;       /* space, scaled so that all products fit; at least 1 */
     uint64_t earned;       /* share by weight, within the limit of its host; at most SHARE_ONE */
     uint64_t share;        /* after zones above one replica per arc gave to those below; at most SHARE_ONE */
 };

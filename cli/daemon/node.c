@@ -124,14 +124,16 @@ static void host_on_settled(void *ctx, const struct member *own) {
     h->allowed = own->allowed;
 }
 
-static void host_on_change_committed(void *ctx) {
+static void host_on_change_committed(void *ctx, const struct member_settings *applied) {
     struct host *h = ctx;
     char text[SETTINGS_TEXT_MAX];
-    settings_format(&h->history.pending, text);
+    settings_format(applied, text);
     if (settings_committed(&h->dir, &h->history) != 0) {
         log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
     }
-    log_event(&h->log, LOG_NODE, NULL, "applied the changed options: %s", text);
+    if (applied->which != 0) {
+        log_event(&h->log, LOG_NODE, NULL, "applied the changed options: %s", text);
+    }
 }
 
 static void host_on_ready(void *ctx, const struct node_ready *ready) {

@@ -65,8 +65,7 @@ const char *removal_idles_witness(const struct shoal_swarm *swarm, const struct 
     if (witnesses == 0 || count_remaining(swarm, leaving) != witnesses + 1) {
         return NULL;
     }
-    return "the witness deletes its replicas, so all files, names and keys have only one copy until a second server "
-           "has joined";
+    return "the witness loses its vote, so writes are acknowledged with one copy until a second server has joined";
 }
 
 /* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */

@@ -9,17 +9,12 @@
 
 #include "crypto/check.h"
 #include "crypto/count_of.h"
+#include "node/base/phrase.h"
 
 void format_size(uint64_t bytes, char out[FORMAT_SIZE_MAX]) {
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    double amount = (double)bytes;
-    size_t unit = 0;
-    /* 1023.95 would be shown as 1024.0. */
-    while (amount >= 1023.95 && unit + 1 < COUNT_OF(units)) {
-        amount /= 1024;
-        unit++;
-    }
-    int size = snprintf(out, FORMAT_SIZE_MAX, unit == 0 ? "%.0f %s" : "%.1f %s", amount, units[unit]);
+    char text[PHRASE_SIZE] = "";
+    phrase_size(text, bytes);
+    int size = snprintf(out, FORMAT_SIZE_MAX, "%s", text);
     CHECK(size > 0 && size < FORMAT_SIZE_MAX);
 }
 

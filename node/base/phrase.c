@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crypto/count_of.h"
 #include "crypto/minmax.h"
 #include "node/base/time_span.h"
 
@@ -40,6 +41,18 @@ void phrase_nodes(char text[PHRASE_SIZE], struct node_list list) {
     if (named < list.count) {
         phrase_add(text, " and %" PRIu32 " others", list.count - named);
     }
+}
+
+void phrase_size(char text[PHRASE_SIZE], uint64_t bytes) {
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    double amount = (double)bytes;
+    size_t unit = 0;
+    /* 1023.95 would be shown as 1024.0. */
+    while (amount >= 1023.95 && unit + 1 < COUNT_OF(units)) {
+        amount /= 1024;
+        unit++;
+    }
+    phrase_add(text, unit == 0 ? "%.0f %s" : "%.1f %s", amount, units[unit]);
 }
 
 void phrase_span(char text[PHRASE_SIZE], uint64_t ms) {

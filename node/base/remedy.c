@@ -158,7 +158,7 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_ADD_METADATA_SPACE] = "free some space on that file system, enlarge it, or remove small files",
     [REMEDY_ADD_CAPACITY] = "add a node, raise a capacity or remove files",
     [REMEDY_ENLARGE_NODE] =
-        "enlarge it, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'",
+        "free or enlarge its disk, add a larger node, or, beside two data nodes, run 'shoal set NODE role=witness'",
 
     [REMEDY_ADD_NODES] = "add {number} more; 'shoal invite' creates a ticket",
     [REMEDY_ADD_STEADY_NODE] = "add a steady node, or run 'shoal set NODE role=steady'",
@@ -170,6 +170,9 @@ static const char *const templates[REMEDY_KINDS] = {
     [REMEDY_SET_PART_TIME] = "if that is normal for this machine, run 'shoal set NODE role=part-time'",
     [REMEDY_KEEP_ONE_WITNESS] =
         "one witness votes, and only where it completes an odd number of voters, as beside two steady nodes",
+    [REMEDY_SET_REPLICAS] = "if you prefer that, run 'shoal set swarm replicas={number}'",
+    [REMEDY_SET_WITNESS] = "if you prefer that, run 'shoal set {node} role=witness'{replicas}",
+    [REMEDY_SET_STEADY] = "if you prefer that, run 'shoal set {node} role=steady'{replicas}",
 
     [REMEDY_SET_CLOCK] = "set the time there: timedatectl set-ntp true",
     [REMEDY_SET_CLOCKS] = "set the time on all nodes: timedatectl set-ntp true",
@@ -192,6 +195,12 @@ static const char *add_until(char text[PHRASE_SIZE], const char *from, const cha
 static void add_field(char text[PHRASE_SIZE], const char *at, const struct remedy *remedy) {
     if (starts_with(at, "{nodes}")) {
         phrase_nodes(text, remedy->nodes);
+    } else if (starts_with(at, "{node}")) {
+        phrase_add(text, "%" PRIu32, remedy->nodes.first[0]);
+    } else if (starts_with(at, "{replicas}")) {
+        if (remedy->number > 0) {
+            phrase_add(text, " and then 'shoal set swarm replicas=%" PRIu64 "'", remedy->number);
+        }
     } else if (starts_with(at, "{others}")) {
         phrase_nodes(text, remedy->others);
     } else if (starts_with(at, "{number}")) {

@@ -109,6 +109,9 @@ enum remedy_kind {
     REMEDY_ADD_ZONES,
     REMEDY_SET_PART_TIME,
     REMEDY_KEEP_ONE_WITNESS,
+    REMEDY_SET_REPLICAS,
+    REMEDY_SET_WITNESS, /* of the first of `nodes`; `number` is the new replica count, or 0 */
+    REMEDY_SET_STEADY,  /* likewise */
 
     /* Others */
     REMEDY_SET_CLOCK,
@@ -129,8 +132,8 @@ struct remedy {
     bool in_place;    /* {rescue} needs no stop of the swarm */
 };
 
-/* The sentence, in which {nodes}, {others}, {number}, {span} and {text} stand for the fields. {ONE|MANY} depends on the
- * number of `nodes`. */
+/* The sentence, in which {node}, {nodes}, {others}, {number}, {span} and {text} stand for the fields. {ONE|MANY}
+ * depends on the number of `nodes`. */
 const char *remedy_template(enum remedy_kind kind);
 /* Appends the sentence. */
 void remedy_print(char text[PHRASE_SIZE], struct remedy remedy);

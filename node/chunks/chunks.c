@@ -75,6 +75,10 @@ void chunks_start(struct chunks *c) {
     scrub_start(c);
 }
 
+void chunks_set_yielding(struct chunks *c, bool is_yielding) {
+    c->is_yielding = is_yielding;
+}
+
 void chunks_set_thin_uplink(struct chunks *c, bool is_thin) {
     c->has_thin_uplink = is_thin;
 }

@@ -60,6 +60,8 @@ void chunks_review_role(struct chunks *c); /* call when the groups have a new me
 void chunks_measure(struct chunks *c);     /* updates this module's gauges */
 /* With a thin uplink, a put sends each chunk to one replica, and the others fetch it from there. */
 void chunks_set_thin_uplink(struct chunks *c, bool is_thin);
+/* While this node is about to give up arcs for lack of space, its full disk makes writers retry instead of fail. */
+void chunks_set_yielding(struct chunks *c, bool is_yielding);
 
 /* Callbacks from node/groups; see struct groups_hooks. */
 void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count);

@@ -27,6 +27,7 @@ struct chunks {
     uint64_t waiting_bytes;          /* of incoming and arrivals */
     uint64_t writing_bytes;          /* the part that is queued for the disk */
     uint64_t deferred_behind_bytes;  /* of those, the part that received chunks wait for before they are hashed */
+    bool is_yielding;                /* see chunks_set_yielding */
     uint64_t announced_until_ms;     /* a writer has recently announced a chunk to this node */
     struct {
         struct timer timer;

@@ -220,7 +220,7 @@ int serve_chunk_refusal(const struct chunks *c, size_t size) {
         return ERR_BUSY;
     }
     if (size > 0 && !store_chunk_fits(c, size)) {
-        return ERR_NO_SPACE;
+        return c->is_yielding ? ERR_BUSY : ERR_NO_SPACE;
     }
     return 0;
 }

@@ -108,6 +108,9 @@ static void arrival_finish(struct arrival *a, int status) {
     store_chunk_cb *cb = a->cb;
     void *ctx = a->ctx;
     bool stopped = a->chunks->stopped, before = a->before;
+    if (status == ERR_NO_SPACE && a->wait && a->chunks->is_yielding) {
+        status = ERR_BUSY;
+    }
     arrival_free(a);
     if (!stopped) {
         cb(ctx, status, before);

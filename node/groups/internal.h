@@ -930,7 +930,7 @@ bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node
 /* roles.c */
 bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node);
 /* Such a learner may stay one for ever. */
-bool roles_is_part_time_learner(const struct groups *g, uint32_t node, uint8_t flags);
+bool roles_is_lasting_learner(const struct groups *g, uint32_t node, uint8_t flags);
 /* Whether a node of the placement is reachable, and no other one must get its vote first. */
 bool roles_may_arrive(const struct replica *r, uint32_t node);
 /* Removes the witnesses from the new voters, unless the others are a majority or there are no others. */

@@ -391,9 +391,9 @@ static void on_settled(void *ctx, const struct member *own) {
     }
 }
 
-static void on_change_committed(void *ctx) {
+static void on_change_committed(void *ctx, const struct member_settings *applied) {
     const struct node *n = ctx;
-    n->params.change_committed(n->params.ctx);
+    n->params.change_committed(n->params.ctx, applied);
 }
 
 static void on_failed(void *ctx, int status, const char *reason) {

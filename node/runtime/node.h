@@ -90,8 +90,8 @@ struct node_params {
      * `allowed`, which it needs before opening the disk. May be NULL.
      */
     void (*settled)(void *ctx, const struct member *own);
-    void (*change_committed)(void *ctx);                        /* once, if `change` is not empty */
-    void (*ready)(void *ctx, const struct node_ready *ready);   /* once, when the node starts serving */
+    void (*change_committed)(void *ctx, const struct member_settings *applied); /* once, if `change` is not empty */
+    void (*ready)(void *ctx, const struct node_ready *ready);                   /* once, when the node starts serving */
     void (*failed)(void *ctx, int status, const char *message); /* fatal, at any time, once: stop the process */
     void (*left)(void *ctx, const char *message); /* once, when removed from the swarm: stop the process */
     void *ctx;

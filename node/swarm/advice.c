@@ -44,6 +44,25 @@ static void announce(struct roster *r) {
     }
 }
 
+static void describe_join(void *ctx, struct facts *facts) {
+    struct roster *r = ctx;
+    char text[PHRASE_SIZE] = "";
+    layout_describe_join(r, facts, text);
+    if (text[0] != '\0') {
+        log_event(r->params.log, LOG_MEMBER, NULL, "%s", text);
+    }
+}
+
+/* The facts show which nodes share a file system. In a large swarm, that is not worth a dial of every member (I19). */
+static void announce_join(struct roster *r) {
+    r->advice.has_described_join = true;
+    if (members_count(r->members) <= PLACEMENT_REPLICAS_MAX) {
+        roster_facts(r, describe_join, r);
+    } else {
+        describe_join(r, &(struct facts){0});
+    }
+}
+
 static void follow_table(struct roster *r, uint64_t now_ms) {
     if (r->advice.epoch != members_epoch(r->members)) {
         r->advice.epoch = members_epoch(r->members);
@@ -51,6 +70,9 @@ static void follow_table(struct roster *r, uint64_t now_ms) {
     } else if (r->advice.due_ms != 0 && now_ms >= r->advice.due_ms) {
         r->advice.due_ms = 0;
         announce(r);
+        if (r->joining.active != 0 && !r->advice.has_described_join) {
+            announce_join(r);
+        }
     }
 }
 

@@ -175,20 +175,11 @@ static bool changes_role(const struct change *c) {
     return c->action == CLIENT_SET && (c->settings.which & SETTING_ROLE) && c->settings.role != c->row.role;
 }
 
-/* The table hides the size of a disk that exceeds its limit, so a higher limit is then taken to fit on the disk. */
-static uint64_t requested_capacity(const struct change *c) {
-    if (!(c->settings.which & SETTING_ALLOWED) || c->settings.allowed == 0) {
-        return c->row.capacity;
-    }
-    const uint64_t allowed = MAX(c->settings.allowed, MEMBER_ALLOWED_MIN);
-    return c->row.capacity == c->row.allowed ? allowed : MIN(allowed, c->row.capacity);
-}
-
 /* Finishes the change if the data would not fit on the nodes other than `leaving`. */
 static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
     int rc;
     if (changes_role(c)) {
-        rc = forecast_role(c->roster, c->target, c->settings.role, requested_capacity(c), out);
+        rc = forecast_role(c->roster, c->target, c->settings.role, forecast_capacity(&c->row, &c->settings), out);
     } else {
         rc = forecast_space(c->roster, leaving, replicas, out);
     }
@@ -203,14 +194,17 @@ static bool check_space(struct change *c, uint32_t leaving, uint32_t replicas, s
     if (out->decodes) {
         finish(c, ERR_NO_SPACE,
                "coded files must first be decoded or recoded, and node %" PRIu32 " would then hold about %" PRIu64
-               " MiB, more than 90%% of its %" PRIu64 " MiB; add a node, raise a capacity or remove files first",
-               out->too_small, out->needed_bytes / MIB, out->capacity / MIB);
+               " MiB, but may fill only %" PRIu64 " of its %" PRIu64
+               " MiB; add a node, raise a capacity or remove files first",
+               out->too_small, out->needed_bytes / MIB, out->usable_bytes / MIB, out->capacity / MIB);
         return false;
     }
     finish(c, ERR_NO_SPACE,
            "the %snodes have too little free space for the stored data: node %" PRIu32 " would hold about %" PRIu64
-           " MiB, more than 90%% of its %" PRIu64 " MiB; add a node, raise a capacity or remove files first",
-           leaving ? "remaining " : "", out->too_small, out->needed_bytes / MIB, out->capacity / MIB);
+           " MiB, but may fill only %" PRIu64 " of its %" PRIu64
+           " MiB; add a node, raise a capacity or remove files first",
+           leaving ? "remaining " : "", out->too_small, out->needed_bytes / MIB, out->usable_bytes / MIB,
+           out->capacity / MIB);
     return false;
 }
 

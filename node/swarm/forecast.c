@@ -8,7 +8,7 @@
 #include "crypto/minmax.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/placement/rebuild_space.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/survey_internal.h"
 
 #define FORECAST_SPARE_PARTS 10 /* a tenth of each disk is reserved for metadata and uneven arcs */
 
@@ -43,19 +43,6 @@ static uint64_t capacity_after(const struct facts *changes, const struct member 
     return role ? role->other : row->capacity;
 }
 
-/* Returns the voter that holds no share, or 0. A list that begins with a witness has no other nodes to hold the data.
- */
-static uint32_t witness_of(const struct roster *r, const struct placement *placement, const struct facts *changes) {
-    const uint32_t *voters = NULL;
-    const unsigned count = placement_of(placement, 0, &voters);
-    for (unsigned k = 0; k < count; k++) {
-        if (role_after(r, changes, voters[k]) == MEMBER_WITNESS) {
-            return k > 0 ? voters[k] : 0;
-        }
-    }
-    return 0;
-}
-
 static void count_before(const struct roster *r, struct node_load *loads) {
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
         const struct route *route = groups_route(r->params.groups, group);
@@ -71,25 +58,36 @@ static void count_before(const struct roster *r, struct node_load *loads) {
             loads[load_index(nodes[k])].learned++;
         }
     }
-    if (r->placement) {
-        loads[load_index(witness_of(r, r->placement, &no_changes))].before = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const uint32_t node = members_at(r->members, i)->node;
+        const bool has_seat = r->placement && placement_witness(r->placement) == node;
+        struct node_load *load = &loads[load_index(node)];
+        if (has_seat || (load->learned > 0 && groups_is_witness(r->params.groups, node))) {
+            load->before = load->learned = 0;
+        }
     }
 }
 
-static void count_after(const struct roster *r, const struct placement *placement, const struct facts *changes,
-                        struct node_load *loads) {
+static void count_after(const struct roster *r, const struct placement *placement, struct node_load *loads) {
     for (uint32_t arc = 0; arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
         const uint32_t *nodes = NULL;
-        unsigned count = placement_of(placement, arc, &nodes);
-        for (unsigned k = 0; k < count; k++) {
-            loads[load_index(nodes[k])].after++;
+        for (unsigned k = placement_of(placement, arc, &nodes); k-- > 0;) {
             loads[load_index(nodes[k])].votes++;
         }
-        for (unsigned k = placement_learners(placement, arc, &nodes); k-- > 0;) {
-            loads[load_index(nodes[k])].after++;
-        }
     }
-    loads[load_index(witness_of(r, placement, changes))].after = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const uint32_t node = members_at(r->members, i)->node;
+        loads[load_index(node)].after = placement_load(placement, node);
+    }
+}
+
+/* The most that a change may put on the member. A capacity that the change raises is taken to be free. */
+static uint64_t usable_bytes(const struct roster *r, const struct member *row, uint64_t capacity) {
+    const uint64_t planned = capacity - capacity / FORECAST_SPARE_PARTS;
+    if (capacity > row->capacity) {
+        return planned;
+    }
+    return MIN(planned, survey_space_of(r, row).space_bytes);
 }
 
 /* Returns false if the node is unreachable. */
@@ -110,9 +108,11 @@ static uint64_t replica_bytes(const struct roster *r, const struct node_load *lo
     uint64_t used = 0, replicas = 0;
     for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
         uint64_t bytes;
-        if (loads[node].before == 0 || !find_used_bytes(r, node, &bytes)) {
+        const struct member *row = loads[node].before > 0 ? members_find(r->members, node) : NULL;
+        if (!row || !find_used_bytes(r, node, &bytes)) {
             continue;
         }
+        bytes = survey_data_bytes(row, bytes);
         used += MIN(bytes, UINT64_MAX - used);
         replicas += loads[node].before;
     }
@@ -165,11 +165,24 @@ static uint64_t peak_bytes(const struct roster *r, uint64_t uncoded, const struc
     return final + MIN(excess, UINT64_MAX - final);
 }
 
+static bool finds_ample_voter(const struct roster *r, const struct node_load *loads, uint64_t arc_bytes) {
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        const struct node_load *load = &loads[load_index(row->node)];
+        if (load->after > 0 && load->votes > 0 &&
+            multiply_saturating(arc_bytes, load->after) <= usable_bytes(r, row, row->capacity)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void compare_loads(const struct roster *r, const struct facts *changes, const struct node_load *loads,
                           const struct coded_forecast *coded, struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
     uint64_t uncoded = bytes - MIN(coded->bytes_now, bytes);
     out->decodes = coded->bytes_peak > coded->bytes_now;
+    const bool has_ample_voter = finds_ample_voter(r, loads, bytes);
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
         const struct node_load *load = &loads[load_index(row->node)];
@@ -179,11 +192,19 @@ static void compare_loads(const struct roster *r, const struct facts *changes, c
         if (!is_burdened(changes, row->node, load, out->decodes)) {
             continue;
         }
+        if (load->votes == 0 && groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
+            continue; /* A new learner takes only the arcs that fit. */
+        }
+        const bool keeps_share = load->learned == 0 && load->after <= placement_load(r->placement, row->node);
+        if (keeps_share && has_ample_voter && !out->decodes) {
+            continue; /* It is still receiving that share, and the change makes this no harder. */
+        }
         const uint64_t capacity = capacity_after(changes, row);
-        const uint64_t usable = capacity - capacity / FORECAST_SPARE_PARTS;
+        const uint64_t usable = usable_bytes(r, row, capacity);
         if (needed > usable && out->too_small == 0) {
             out->too_small = row->node;
             out->needed_bytes = needed;
+            out->usable_bytes = usable;
             out->capacity = capacity;
         }
         if (is_full(r, row->node) && out->full == 0) {
@@ -196,7 +217,7 @@ static void compare_loads(const struct roster *r, const struct facts *changes, c
 }
 
 static int place_changed(const struct roster *r, struct member_domain leaving, uint32_t replicas,
-                         const struct facts *changes, struct placement **ret_placement) {
+                         const struct facts *changes, bool anticipates, struct placement **ret_placement) {
     struct members *table = NULL;
     int rc = members_new(&table);
     if (rc != 0) {
@@ -207,6 +228,12 @@ static int place_changed(const struct roster *r, struct member_domain leaving, u
         const struct fact *host = facts_find(changes, FACT_UNPUBLISHED_HOST, row.node);
         if (host) {
             memcpy(row.host, host->text, sizeof(row.host)); /* members_apply() checks the terminator */
+        }
+        if (replicas > table_replicas(r).count) {
+            row.fit.is_limited = false; /* The change is to give it its whole share. */
+        }
+        if (anticipates) {
+            survey_anticipate(r, &row);
         }
         row.capacity = capacity_after(changes, &row);
         row.role = role_after(r, changes, row.node);
@@ -224,25 +251,25 @@ done:
     return rc;
 }
 
-static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
-                    struct forecast *out) {
+static int forecast_once(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
+                         bool anticipates, struct forecast *out) {
     struct placement *placement = NULL;
     struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
     if (!loads) {
         return ERR_NOMEM;
     }
-    int rc = place_changed(r, (struct member_domain){.node = leaving}, replicas, changes, &placement);
+    int rc = place_changed(r, (struct member_domain){.node = leaving}, replicas, changes, anticipates, &placement);
     if (rc != 0) {
         goto done;
     }
 
     *out = (struct forecast){.host_limit = placement_host_limit(placement)};
     count_before(r, loads);
-    count_after(r, placement, changes, loads);
+    count_after(r, placement, loads);
 
     const uint32_t *nodes = NULL;
     unsigned shards = placement_of(placement, 0, &nodes);
-    if (witness_of(r, placement, changes) != 0) {
+    if (placement_witness(placement) != 0) {
         shards = 0;
     }
     struct coded_forecast coded;
@@ -254,8 +281,27 @@ done:
     return rc;
 }
 
+/* A node whose disk other programs have filled reports that only once its share does not fit. */
+static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *changes,
+                    struct forecast *out) {
+    TRY(forecast_once(r, leaving, replicas, changes, false, out));
+    if (out->too_small == 0) {
+        return 0;
+    }
+    return forecast_once(r, leaving, replicas, changes, true, out);
+}
+
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out) {
     return forecast(r, leaving, replicas, &no_changes, out);
+}
+
+/* The table hides the size of a disk that exceeds its limit, so a higher limit is then taken to fit on the disk. */
+uint64_t forecast_capacity(const struct member *row, const struct member_settings *settings) {
+    if (!(settings->which & SETTING_ALLOWED) || settings->allowed == 0) {
+        return row->capacity;
+    }
+    const uint64_t allowed = MAX(settings->allowed, MEMBER_ALLOWED_MIN);
+    return row->capacity == row->allowed ? allowed : MIN(allowed, row->capacity);
 }
 
 int forecast_role(const struct roster *r, uint32_t node, enum member_role role, uint64_t capacity,
@@ -268,40 +314,42 @@ int forecast_hosts(const struct roster *r, const struct facts *hosts, struct for
     return forecast(r, 0, table_replicas(r).count, hosts, out);
 }
 
-/* A node that is still filling up has data of arcs in which it does not vote yet, so it is no measure of their size. */
-void forecast_add_small_disks(const struct roster *r, struct facts *out) {
-    if (!r->placement) {
-        return;
-    }
-    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
-    if (!loads) {
-        return;
-    }
-    count_before(r, loads);
-    count_after(r, r->placement, &no_changes, loads);
-    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
-        if (loads[node].after > loads[node].before) {
-            loads[node].before = 0;
-        }
-    }
+static bool is_at_limit(const struct roster *r, const struct member *row) {
+    return row && member_keeps_data(row) && row->fit.is_limited &&
+           placement_load(r->placement, row->node) == row->fit.arcs_max;
+}
 
-    const uint64_t bytes = replica_bytes(r, loads);
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, i);
-        if (row->node > MEMBERS_MAX || loads[row->node].before > 0) {
-            continue;
-        }
-        struct fact fact = {
-            .kind = FACT_TOO_SMALL, .node = row->node, .value = multiply_saturating(bytes, loads[row->node].after)};
-        if (fact.value > row->capacity - row->capacity / FORECAST_SPARE_PARTS) {
-            (void)snprintf(fact.text, sizeof(fact.text),
-                           "node %" PRIu32 " cannot hold its share of about %" PRIu64 " MiB in its capacity of %" PRIu64
-                           " MiB",
-                           row->node, fact.value >> 20, row->capacity >> 20);
-            facts_add(out, &fact);
-        }
+static void add_if_small(const struct space_survey *s, const struct member *row, struct facts *out) {
+    const struct roster *r = s->roster;
+    const struct surveyed_node *node = &s->nodes[row->node];
+    struct fact fact = {.kind = FACT_TOO_SMALL, .node = row->node, .value = s->arc_bytes * node->placed};
+    char text[PHRASE_SIZE] = "";
+    phrase_add(text, "node %" PRIu32 " cannot hold its share", row->node);
+    if (is_at_limit(r, row)) {
+        fact.other = placement_short_arcs(r->placement);
+        phrase_add(text, " in its ");
+        phrase_size(text, node->disk.space_bytes);
+        phrase_add(text,
+                   ": it stores %" PRIu32 " of %" PRIu32 " arcs, and the others are placed as they would be without it",
+                   node->placed, s->arcs);
+    } else if (node->placed > node->votes && fact.value > usable_bytes(r, row, row->capacity)) {
+        phrase_add(text, " of about ");
+        phrase_size(text, fact.value);
+        phrase_add(text, " in its ");
+        phrase_size(text, node->disk.space_bytes);
+    } else {
+        return;
     }
-    free(loads);
+    fact_set_text(&fact, text);
+    facts_add(out, &fact);
+}
+
+void forecast_add_small_disks(const struct roster *r, struct facts *out) {
+    struct space_survey *s = survey_new(r);
+    for (size_t i = 0; s && i < members_count(r->members); i++) {
+        add_if_small(s, members_at(r->members, i), out);
+    }
+    free(s);
 }
 
 /* The bytes by which each arc can grow until this node is full. Nodes on one file system share its free space. */
@@ -321,7 +369,7 @@ static uint64_t arc_growth(const struct facts *facts, const struct fact *own, co
 
 /* A witness takes the new chunks of each arc whose reachable data voters are no majority. */
 static void count_stand_in(const struct roster *r, struct node_load *loads) {
-    const uint32_t witness = witness_of(r, r->placement, &no_changes);
+    const uint32_t witness = placement_witness(r->placement);
     for (uint32_t arc = 0; witness != 0 && arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
         const uint32_t *nodes = NULL;
         const unsigned count = placement_of(r->placement, arc, &nodes);
@@ -329,7 +377,7 @@ static void count_stand_in(const struct roster *r, struct node_load *loads) {
         for (unsigned k = 0; k < count; k++) {
             reachable += nodes[k] != witness && peers_reaches(r->params.peers, nodes[k]);
         }
-        if (2 * reachable <= count) {
+        if (2 * reachable <= count && groups_places(r->params.groups, arc + 1, witness)) {
             loads[load_index(witness)].after++;
         }
     }
@@ -345,12 +393,15 @@ void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
         return;
     }
 
-    count_after(r, r->placement, &no_changes, loads);
+    count_after(r, r->placement, loads);
     count_stand_in(r, loads);
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct fact *fact = &facts->items[i];
         if (fact->kind != FACT_USABLE || fact->node > MEMBERS_MAX || loads[fact->node].after == 0) {
             continue;
+        }
+        if (is_at_limit(r, members_find(r->members, fact->node))) {
+            continue; /* It gives up arcs as they grow. */
         }
         const uint64_t bytes =
             multiply_saturating(arc_growth(facts, fact, loads), UINT64_C(1) << r->swarm.settings.bits);
@@ -416,13 +467,13 @@ static bool add_loss_of(const struct roster *r, struct member_domain host, struc
                         struct facts *facts) {
     struct fact fact = {.kind = FACT_NO_REBUILD, .other = host.node};
     struct placement *placement = NULL;
-    if (host.node == 0 || place_changed(r, host, table_replicas(r).count, &no_changes, &placement) != 0) {
+    if (host.node == 0 || place_changed(r, host, table_replicas(r).count, &no_changes, true, &placement) != 0) {
         return false;
     }
     for (uint32_t node = 0; node <= MEMBERS_MAX; node++) {
         loads[node].after = loads[node].votes = 0;
     }
-    count_after(r, placement, &no_changes, loads);
+    count_after(r, placement, loads);
     placement_free(placement);
     find_shortage(r, facts, loads, &fact);
     if (fact.value == 0) {

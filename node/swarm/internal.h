@@ -108,6 +108,25 @@ struct upgrade {
     LIST_HEAD(, upgrade_request) requests;
 };
 
+/* fit.c. A time is the last one at which its condition held. */
+struct fit_state {
+    bool has_begun;
+    bool is_pending; /* `pending` is not in the table yet */
+    struct member_fit pending;
+    uint64_t capacity;
+    bool is_resized; /* the capacity has changed, and the space is to be reported anew */
+    bool had_space;  /* the disk was not nearly full at some time since the start */
+    bool may_yield;  /* a limit would help, as judged at this epoch and time */
+    uint64_t judged_epoch, judged_ms;
+    uint64_t fitted;     /* the arcs that seemed to fit when the limit was set */
+    uint32_t placed;     /* arcs, at the last look */
+    uint64_t matched_ms; /* the real space was near the reported one */
+    uint64_t tight_ms;   /* there was no reason to raise the limit */
+    uint64_t left_ms;    /* an arc was leaving */
+    uint64_t free_ms;    /* the disk was not full */
+    uint64_t yields_until_ms, learns_until_ms;
+};
+
 struct roster {
     struct roster_params params;
     /* LOADING includes the time while the node joins. */
@@ -159,6 +178,7 @@ struct roster {
     struct {
         uint64_t epoch, due_ms; /* of the table that is announced next; 0: none is due */
         uint64_t looked_ms;
+        bool has_described_join;
         char logged[PHRASE_SIZE];
         struct absences *absences; /* indexed by node; NULL until one is away */
     } advice;
@@ -177,6 +197,11 @@ struct roster {
         uint64_t due_ms; /* of the next round of calls */
         size_t turn;     /* the position in the table of the next silent node to call */
     } rivals;
+    struct {
+        uint32_t looks;
+        bool has_passed;
+    } role_check; /* of params.change */
+    struct fit_state fit;
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct incarnations *incarnations;
@@ -258,6 +283,7 @@ void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
 /* settings.c: the row that this node wants in the table, and applying the row that the table has */
 struct member settings_wanted(const struct roster *r);
 void settings_take(struct roster *r);
+void settings_check_role(struct roster *r);                            /* periodically */
 bool settings_follow_disk(struct roster *r);                           /* returns whether the capacity has grown */
 bool settings_change_due(const struct roster *r, struct command *out); /* the command for params.change, if it is due */
 
@@ -303,15 +329,16 @@ bool ticket_walk_advance(const struct ticket *ticket, struct ticket_walk *walk, 
 
 /* forecast.c: the disk space that another placement would need */
 struct forecast {
-    uint64_t bytes_before, bytes_after; /* on all nodes together */
-    uint32_t too_small;                 /* a node that would receive more than its capacity allows; 0: none */
-    uint64_t needed_bytes, capacity;    /* on that node */
-    uint32_t full;                      /* a node that would receive data although its disk is full; 0: none */
+    uint64_t bytes_before, bytes_after;            /* on all nodes together */
+    uint32_t too_small;                            /* a node that would receive more than its space allows; 0: none */
+    uint64_t needed_bytes, usable_bytes, capacity; /* on that node */
+    uint32_t full; /* a node that would receive data although its disk is full; 0: none */
     uint32_t host_limit;
     bool decodes; /* coded chunks would grow, at least for a while */
 };
 /* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);
+uint64_t forecast_capacity(const struct member *row, const struct member_settings *settings); /* after the change */
 /* For the current table with this role and capacity of one member. ERR_NOMEM. */
 int forecast_role(const struct roster *r, uint32_t node, enum member_role role, uint64_t capacity,
                   struct forecast *out);
@@ -322,6 +349,14 @@ void forecast_add_small_disks(const struct roster *r, struct facts *out);
 void forecast_add_zone_loss(const struct roster *r, struct facts *out);
 void forecast_add_host_loss(const struct roster *r, struct facts *facts); /* from its USABLE facts */
 uint64_t forecast_replica_bytes(const struct roster *r);                  /* the mean size of a replica; 0: unknown */
+
+/* fit.c */
+struct member_fit fit_wanted(const struct roster *r);
+void fit_run(struct roster *r); /* periodically */
+
+/* layout.c. Both use the USABLE facts. */
+void layout_add_facts(const struct roster *r, struct facts *facts);
+void layout_describe_join(const struct roster *r, const struct facts *facts, char text[PHRASE_SIZE]);
 
 /* repair_status.c */
 void repair_status_add_facts(const struct roster *r, struct facts *out);

@@ -43,8 +43,8 @@ static void change_response(void *ctx, int status, const struct raft_config *con
                             const struct command_result *result) {
     struct roster *r = ctx;
     if (status == 0) {
+        r->params.change_committed(r->params.ctx, &r->params.change);
         r->params.change.which = 0;
-        r->params.change_committed(r->params.ctx);
     }
     announce_response(r, status, config, result);
 }

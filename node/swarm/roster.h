@@ -67,7 +67,7 @@ struct roster_params {
     /* The table holds this node's settings. Called again for every newer table. */
     void (*settled)(void *ctx, const struct member *own);
     struct member_settings change; /* of this node's row, proposed until it is committed; `which` 0: none */
-    void (*change_committed)(void *ctx);
+    void (*change_committed)(void *ctx, const struct member_settings *applied);
     void *ctx;
 };
 

@@ -3,12 +3,14 @@
  * then on the table is authoritative, including changes that were made while the node was down.
  */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "node/swarm/internal.h"
+#include "node/swarm/survey_internal.h"
 
 /* A new capacity moves data, and the size of a file system in a shared pool changes all the time. */
 #define GROWTH_PARTS 32
+#define ROLE_LOOKS_MAX 10 /* A new role waits this long for the sizes that other members report. */
 
 /* One row selects the bounds for all. They need no forecast, because no node's upper bound rises. */
 static bool selects_tight_bounds(const struct roster *r) {
@@ -33,6 +35,7 @@ struct member settings_wanted(const struct roster *r) {
     if (!groups_has_feature(r->params.groups, FEATURE_ROLES)) {
         want.role = MEMBER_STEADY;
     }
+    want.fit = fit_wanted(r);
     if (!row) {
         return want;
     }
@@ -87,6 +90,48 @@ void settings_take(struct roster *r) {
     r->params.settled(r->params.ctx, row);
 }
 
+static bool awaits_role_check(const struct roster *r, const struct member *row) {
+    return (r->params.change.which & SETTING_ROLE) && r->params.change.role != row->role && !r->role_check.has_passed;
+}
+
+static bool knows_sizes(const struct roster *r) {
+    struct space_survey *s = survey_new(r);
+    const bool is_complete = s && s->is_complete;
+    free(s);
+    return is_complete;
+}
+
+/* A role from the command line gets the check of 'shoal set'. The node runs on with its old role if that fails. */
+void settings_check_role(struct roster *r) {
+    const struct member *row = members_find(r->members, r->swarm.self);
+    struct member_settings *change = &r->params.change;
+    struct forecast forecast;
+    if (!row || !awaits_role_check(r, row) || lost_quorum_of_root(r)) {
+        return;
+    }
+    if (!knows_sizes(r) && r->role_check.looks++ < ROLE_LOOKS_MAX) {
+        return;
+    }
+    if (forecast_role(r, row->node, change->role, forecast_capacity(row, change), &forecast) != 0) {
+        return;
+    }
+
+    timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
+    if (forecast.too_small == 0) {
+        r->role_check.has_passed = true;
+        return;
+    }
+    log_event_as(r->params.log, LOG_MEMBER, LOG_WARNING, NULL,
+                 "ignoring --role %s, with which node %" PRIu32 " cannot hold its share of about %" PRIu64
+                 " MiB; add space or remove files, and run 'shoal set %" PRIu32 " role=%s'",
+                 member_role_name(change->role), forecast.too_small, forecast.needed_bytes >> 20, row->node,
+                 member_role_name(change->role));
+    change->which &= (uint8_t)~SETTING_ROLE;
+    if (change->which == 0) {
+        r->params.change_committed(r->params.ctx, change);
+    }
+}
+
 /* The command names the row that it changes, so a delayed copy of it cannot undo a later 'shoal set'. */
 bool settings_change_due(const struct roster *r, struct command *out) {
     const struct member *row = members_find(r->members, r->swarm.self);
@@ -95,6 +140,9 @@ bool settings_change_due(const struct roster *r, struct command *out) {
     }
     if ((r->params.change.which & SETTING_ROLE) && !groups_has_feature(r->params.groups, FEATURE_ROLES)) {
         return false; /* The change stays pending until the upgrade is finalized (I16). */
+    }
+    if (awaits_role_check(r, row)) {
+        return false;
     }
     *out = (struct command){.kind = COMMAND_MEMBER_SETTINGS,
                             .u.settings = {.node = row->node, .seen = row->changed, .change = r->params.change}};

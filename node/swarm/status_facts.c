@@ -262,6 +262,7 @@ static void poll_complete(struct timer *timer) {
     host_facts_add_shared_kernel(p->roster, &p->facts);
     forecast_add_files_fit(p->roster, &p->facts);
     forecast_add_host_loss(p->roster, &p->facts);
+    layout_add_facts(p->roster, &p->facts);
     add_roles(p->roster, &p->facts);
     lost_quorum_add_facts(p->roster, &p->facts);
     tolerance_add_facts(p->roster, &p->facts);

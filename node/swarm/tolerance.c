@@ -285,7 +285,8 @@ static uint32_t find_small_disk(const struct roster *r) {
 /* The statement of the whole swarm's tolerance already gives the cause, so only a refusal needs it. */
 static void advise_more_members(const struct roster *r, bool gives_cause, char text[PHRASE_SIZE]) {
     const uint32_t members = count_joined(r), *learners = NULL;
-    if (members > 1 && groups_placed_learners(r->params.groups, GROUPS_ROOT, &learners) > 0) {
+    if (members > 1 && groups_placed_learners(r->params.groups, GROUPS_ROOT, &learners) > 0 &&
+        !groups_is_witness(r->params.groups, learners[0])) {
         phrase_add(text, "only the part-time node may be away: ");
     } else if (gives_cause) {
         phrase_plural(text, members, "this is the only node: ", "a swarm of two nodes cannot lose one: ");
@@ -312,7 +313,7 @@ void tolerance_remedy(const struct roster *r, struct member_domain about, char t
         phrase_plural(text, replicas, "each file has only one copy",
                       "with a replica count of 2 a quorum needs every replica");
         phrase_add(text, ": run 'shoal set swarm replicas=3'");
-    } else if (lacks_voters && !is_out) {
+    } else if (lacks_voters && !is_out && placement_short_arcs(r->placement) == 0) {
         phrase_add(text, "fewer than three nodes vote: ");
         remedy_print(text, (struct remedy){.kind = REMEDY_ADD_STEADY_NODE});
     } else if (small != 0) {
@@ -383,7 +384,8 @@ void tolerance_add_facts(const struct roster *r, struct facts *facts) {
         return;
     }
     const unsigned learners = groups_placed_learners(r->params.groups, GROUPS_ROOT, &nodes);
-    facts_add(facts, &(const struct fact){.kind = FACT_PLACED, .value = placed_voters(r) + learners});
+    const unsigned placed = MAX(placed_voters(r) + learners, placement_replicas_wanted(r->placement));
+    facts_add(facts, &(const struct fact){.kind = FACT_PLACED, .value = placed});
 
     count_present(r, facts, &t);
     const bool has_spare_replicas = t.spare > 0;

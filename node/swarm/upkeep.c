@@ -279,7 +279,23 @@ static bool leaves_one_voter(const struct roster *r, const struct member *absent
            placement_voters_without(r->members, table_replicas(r).count, absent->node) == 1;
 }
 
+/* Limits can leave some arcs with one or two voters, while the root group has a quorum without them. */
+static bool holds_short_arc(const struct roster *r, const struct member *absent) {
+    for (uint32_t arc = 0; placement_short_arcs(r->placement) > 0 && arc < UINT32_C(1) << r->swarm.settings.bits;
+         arc++) {
+        const uint32_t *nodes = NULL;
+        const unsigned count = placement_of(r->placement, arc, &nodes);
+        if (count <= 2 && (nodes[0] == absent->node || nodes[count - 1] == absent->node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool may_mark_out(const struct roster *r, const struct member *absent) {
+    if (holds_short_arc(r, absent)) {
+        return false;
+    }
     return majority_stays(r) && !leaves_one_voter(r, absent);
 }
 
@@ -471,6 +487,8 @@ static void upkeep_fire(struct timer *timer) {
     note_alive(u);
     replica_count_follow(r);
     host_check_run(r);
+    settings_check_role(r);
+    fit_run(r);
     advice_run(r);
     rivals_run(r);
     leader_task_due(u->task, GROUPS_ROOT);

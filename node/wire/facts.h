@@ -41,7 +41,7 @@
     X(TOLERANCE, "all data stays readable and writable if any `value` more nodes fail; `text` states that")      \
     X(TOLERANCE_REMEDY, "`text` is the step after which the swarm would survive the loss of a node")             \
     X(NEEDED, "the swarm does not survive the loss of `node`")                                                   \
-    X(TOO_SMALL, "`node` cannot hold its share of `value` bytes; `text` states that")                            \
+    X(TOO_SMALL, "`node` cannot hold its share, as `text` states; `other` arcs get fewer replicas")              \
     X(OFTEN_AWAY, "the steady `node` was recently away `value` times; `text` states that")                       \
     X(RELAY, "`node` reaches some member only through a relay, and can use member `value` as one")               \
     X(ELECTABLE, "`node` accounts for `value` halves of the arcs that have a leader or can elect one")           \
@@ -58,7 +58,8 @@
     X(NO_REBUILD, "`node` would lack `value` bytes without the host of member `other`; `text` states that")      \
     X(FOREIGN, "the program at `text`, the address of `node`, rejects the handshake")                            \
     X(FORK_MARK, "`node` has given member `other` the enum fork_mark `value`")                                   \
-    X(RIVAL, "`node` is in contact with node `other` of another history; `value` is an enum rival_state")
+    X(RIVAL, "`node` is in contact with node `other` of another history; `value` is an enum rival_state")        \
+    X(LAYOUT, "`value` replicas, and the role `other` for `node` if any, are better; `text` states why")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -5,7 +5,7 @@
 #include "crypto/minmax.h"
 #include "node/wire/peer.h"
 
-#define ROW_BYTES_MAX 172 /* without its texts: two 34-byte keys, heads, and integers of at most 9 bytes */
+#define ROW_BYTES_MAX 189 /* without its texts: two 34-byte keys, heads, and integers of at most 9 bytes */
 #define DELTA_BYTES_MAX (PEER_BODY_MAX - 64) /* the rest is for the heads of a delta and of a join reply around it */
 
 struct span {

@@ -238,8 +238,12 @@ static const struct field row_fields[] = {F_UINT(struct member, node),
                                           F_RANGE(struct member, rescue.ended, 0, RESCUE_ERA_MAX),
                                           F_UINT(struct member, rescue.epoch),
                                           F_UINT(struct member, seed),
-                                          F_BOOL(struct member, strict_bound)};
-#define ROW_LATER 14 /* from the name on */
+                                          F_BOOL(struct member, strict_bound),
+                                          F_UINT(struct member, fit.space),
+                                          F_BOOL(struct member, fit.is_limited),
+                                          F_UINT(struct member, fit.arcs_max),
+                                          F_BOOL(struct member, fit.keeps_metadata)};
+#define ROW_LATER 18 /* from the name on */
 const struct schema member_row_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER, .valid = row_valid};
 static const struct schema numbered_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER,
                                               .valid = numbered_valid};

@@ -310,7 +310,7 @@ static void expect_readable(const struct coded_file *f, const char *when) {
     script_expect(f->sim_fixture->script, rc == 0, "%s: a get fails with %s", when, err_name(rc));
 }
 
-/* Node 2 becomes a witness, but node 1 cannot decode. If node 3 loses its vote, node 2 loses its own too. */
+/* Node 2 becomes a witness, but node 1 cannot decode. If node 3 loses its vote, node 2 becomes a learner. */
 static struct coded_file make_witness_with_shard(struct sim_fixture *d) {
     const struct member_settings witness = {.which = SETTING_ROLE, .role = MEMBER_WITNESS};
     const struct coded_file f = coded_put_shards(d, 3);
@@ -330,7 +330,10 @@ void scenario_coded_witness_removal(struct script *s) {
     script_expect(s, !is_joint(&f), "the group waits where it cannot add a voter");
     expect_readable(&f, "before node 1 has decoded");
     coded_fill_disk(d, 1, false);
-    coded_await(&f, (struct coded_count){.copies = 1}, "with the space to decode");
+    coded_await(&f, (struct coded_count){.copies = 1, .shards = 1}, "with the space to decode");
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 2, false) == 0, "the witness cannot drain");
+    script_expect(s, fixture_run_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 2)),
+                  "the drain does not end");
     fixture_end(d);
 }
 

@@ -207,18 +207,18 @@ void scenario_recode_undone(struct script *s) {
     fixture_end(r.sim_fixture);
 }
 
-/* Other programs take all but `usable_bytes` of each disk, or of that of `only_host`. The forecast cannot see that.
+/* Other programs take all but `usable_bytes` of each disk, or of that of `only_host`, just after the forecast.
  * They later return it. */
 static void check_pause(struct recoded_swarm *r, uint32_t replicas, uint32_t only_host, uint64_t usable_bytes,
                         const char *reason) {
     struct sim_fixture *d = r->sim_fixture;
     d->stage.swarm.low_on_disk = true;
+    set_replicas(r, replicas);
     for (uint32_t host = 1; host <= 6; host++) {
         if (only_host == 0 || host == only_host) {
             sim_disk_fill(fixture_host(d, host), disk_budget_reserve(r->capacity) + usable_bytes);
         }
     }
-    set_replicas(r, replicas);
     for (uint64_t ms = 0; ms < PAUSED_MS; ms += LOOK_MS) {
         look(r);
     }

@@ -64,7 +64,8 @@ bool machines_spread(const struct swarm *w, const struct raft_config *c) {
 
 void machines_check_gate(struct swarm *w) {
     const bool lacks_hosts = programs_has_older(w, feature_version(FEATURE_HOSTS));
-    if (!programs_has_older(w, feature_version(FEATURE_PLACES))) {
+    const bool lacks_places = programs_has_older(w, feature_version(FEATURE_PLACES));
+    if (!programs_has_older(w, feature_version(FEATURE_REAL_SPACE))) {
         return;
     }
     for (uint32_t i = 0; i < w->count; i++) {
@@ -72,7 +73,9 @@ void machines_check_gate(struct swarm *w) {
         for (size_t k = 0; table && k < members_count(table); k++) {
             const struct member *row = members_at(table, k);
             const bool needs_hosts = row->host[0] != '\0' || row->replicas.count != 0;
-            if (row->seed != 0 || row->strict_bound || (needs_hosts && lacks_hosts)) {
+            const bool needs_places = row->seed != 0 || row->strict_bound;
+            const bool needs_fit = !member_fit_equal(row->fit, (struct member_fit){0});
+            if (needs_fit || (needs_places && lacks_places) || (needs_hosts && lacks_hosts)) {
                 swarm_fail(w, "the row of member %" PRIu32 " has a field that an older member cannot read", row->node);
             }
         }

@@ -29,6 +29,7 @@ refused 1 'of its 21 MiB' "a new capacity that is too small" shoal 1 set 2 capac
 stop_node 2
 start 2 --role steady
 wait_for 60 "a warning about the role from the restart" grep -q 'warning.*node 2 cannot hold its share' "$work/2.log"
+[ "$(status_json 1 '.members[1].role')" = witness ] || fail "--role skips the check"
 expect 0 "a role with enough new capacity" shoal 1 set 2 capacity=1GiB role=STEADY
 
 expect 0 "a second steady node" shoal 1 set 1 role=steady
@@ -37,8 +38,8 @@ wait_for 60 "three replicas" shoal 1 set swarm replicas=3
 await_healthy 1 3
 stop_node 2
 forecasts_one_copy() {
-    shoal 1 remove --dry-run 2 | grep -q 'the witness deletes its replicas, .* join the new server first'
+    shoal 1 remove --dry-run 2 | grep -q 'the witness loses its vote, .* join the new server first'
 }
 wait_for 60 "the dry run of a server's removal warns" forecasts_one_copy
 expect 0 "the removal of the server" shoal 1 remove 2
-grep -q 'warning: the witness deletes its replicas' "$work/stderr" || fail "the removal does not warn"
+grep -q 'warning: the witness loses its vote' "$work/stderr" || fail "the removal does not warn"

@@ -1,13 +1,9 @@
 #!/bin/sh
-# Changes of role beside disks that are too small are refused, or can be undone (I21).
+# Changes of role beside disks that are too small are refused, also at a start (I21).
 . "$(dirname "$0")/lib.sh"
 
 has_role() { # NODE ROLE
     [ "$(status_json 1 ".members[$1 - 1].role")" = "$2" ]
-}
-
-is_too_small() { # NODE
-    shoal 1 status | grep -q "node $1 cannot hold its share"
 }
 
 votes_in() { # NODE GROUPS
@@ -29,9 +25,8 @@ refused 1 'node 2 would hold' "a witness that leaves the only vote to a small le
 
 stop_node 1
 start 1 --role witness
-wait_for 60 "the role from the restart" has_role 1 witness
-wait_for 60 "a note about the small disk" is_too_small 2
-expect 0 "the way back from --role, while the other disk is too small" shoal 1 set 1 role=steady
+wait_for 60 "the refusal of --role" grep -q 'ignoring --role witness, with which node 2 cannot hold' "$work/1.log"
+has_role 1 steady || fail "--role skips the check"
 random_file "$work/later" 2000000
 wait_for 60 "a put" put 1 "$work/later" later
 

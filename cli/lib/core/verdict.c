@@ -14,13 +14,6 @@
 
 /* ---- texts ------------------------------------------------------------------------------------------------------ */
 
-/* Lists the matching members, and returns their number. */
-static uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen *s, member_is *is) {
-    const struct node_list list = list_members(s, is);
-    phrase_nodes(text, list);
-    return list.count;
-}
-
 static bool fits_in_list(const char text[PHRASE_SIZE], const char *name) {
     return strlen(text) + strlen(name) + LIST_TAIL_MAX < PHRASE_SIZE;
 }
@@ -503,7 +496,8 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
         phrase_add(out->problem, ", because %s", lacks_chunks ? "some data is corrupt or missing, and " : "");
         add_unreachable(s, is_unreachable, out);
         add_recovery_remedy(s, out);
-    } else if (!explain_paused(s, out) && count_members(s, disk_is_unfit) == 0 && !has_lost_chunks) {
+    } else if (!explain_paused(s, out) && !verdict_explain_small(s, out) && count_members(s, disk_is_unfit) == 0 &&
+               !has_lost_chunks) {
         out->advice.kind = count_below(s, 1) > 0 ? REMEDY_AWAIT_SEARCH : REMEDY_AWAIT_REPLICAS;
     }
     return true;
@@ -651,14 +645,6 @@ static bool reason_witness(const struct swarm_seen *s, struct verdict_reason *ou
     return count > 0;
 }
 
-static bool quote_fact(const struct swarm_seen *s, enum fact_kind kind, struct verdict_reason *out) {
-    const struct fact *fact = facts_find(s->facts, kind, 0);
-    if (fact) {
-        phrase_add(out->problem, "%s", fact->text);
-    }
-    return fact != NULL;
-}
-
 static bool reason_small(const struct swarm_seen *s, struct verdict_reason *out) {
     return quote_fact(s, FACT_TOO_SMALL, out);
 }
@@ -772,30 +758,6 @@ static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out)
     return true;
 }
 
-static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
-    const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
-    struct node_list low = {0};
-    bool limits_fit = false;
-    for (size_t i = 0; i < s->count; i++) {
-        const struct client_member *member = &s->members[i];
-        if (!serves_now(member) || member->disk != DISK_WORKS) {
-            continue;
-        }
-        const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
-        if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
-            node_list_append(&low, member->node);
-            limits_fit |= fit && fit->other == member->node;
-        }
-    }
-
-    phrase_nodes(out->problem, low);
-    phrase_plural(out->problem, low.count, " is low on space", " are low on space");
-    if (fit && limits_fit) {
-        phrase_add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
-    }
-    return low.count > 0;
-}
-
 static bool reason_slow(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct node_list slow = nodes_with(s, FACT_SLOW_DISK);
     phrase_nodes(out->problem, slow);
@@ -803,53 +765,6 @@ static bool reason_slow(const struct swarm_seen *s, struct verdict_reason *out) 
                   " have slow disks: a write on the slowest takes at least ");
     phrase_span(out->problem, largest_value(s, FACT_SLOW_DISK));
     return slow.count > 0;
-}
-
-static bool reason_metadata(const struct swarm_seen *s, struct verdict_reason *out) {
-    struct node_list low = {0};
-    for (size_t i = 0; i < s->count; i++) {
-        const struct fact *space = facts_find(s->facts, FACT_METADATA_SPACE, s->members[i].node);
-        if (space && space->value < space->other / DISK_WARNING_PARTS) {
-            node_list_append(&low, s->members[i].node);
-        }
-    }
-    phrase_nodes(out->problem, low);
-    phrase_plural(out->problem, low.count, " is low on space for log/ and meta/",
-                  " are low on space for log/ and meta/");
-    return low.count > 0;
-}
-
-/* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
-static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
-    const struct fact *worst = NULL;
-    if (count_members(s, disk_is_full) == 0) {
-        return false;
-    }
-
-    uint32_t count = add_nodes(out->problem, s, disk_is_full);
-    phrase_plural(out->problem, count, " has a full disk", " have full disks");
-    for (size_t i = 0; i < s->count; i++) {
-        const struct client_member *member = &s->members[i];
-        if (!disk_is_full(member)) {
-            continue;
-        }
-        const struct fact *full = facts_find(s->facts, FACT_FULL_STORES, member->node);
-        if (full && full->value == 0 && member->role == MEMBER_WITNESS) {
-            continue; /* chunks/ is the first to refuse writes, but may be empty there */
-        }
-        if (full && (!worst || full->value > worst->value)) {
-            worst = full;
-        }
-    }
-
-    if (!worst) {
-        out->advice = (struct remedy){.kind = REMEDY_REMOVE_FILES, .nodes = list_members(s, disk_is_full)};
-        return true;
-    }
-    out->advice.kind = worst->value > 0 ? REMEDY_FREE_FILE_SYSTEM : REMEDY_REMOVE_FILES_UNDER;
-    out->advice.text = worst->text;
-    node_list_append(&out->advice.nodes, worst->node);
-    return true;
 }
 
 /* ---- all reasons ------------------------------------------------------------------------------------------------ */
@@ -895,7 +810,7 @@ static const struct verdict_row {
      .one = " has a disk that does not respond",
      .many = " have disks that do not respond",
      .remedy = REMEDY_CHECK_DISK},
-    {.name = "full", .state = VERDICT_DEGRADED, .describe = reason_full},
+    {.name = "full", .state = VERDICT_DEGRADED, .describe = verdict_reason_full},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
      .is = has_corruption,
@@ -914,8 +829,9 @@ static const struct verdict_row {
     {.name = "yielded", .state = VERDICT_OK, .describe = verdict_reason_yielded},
     {.name = "slow", .state = VERDICT_OK, .describe = reason_slow, .remedy = REMEDY_CHECK_SLOW_DISK},
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},
-    {.name = "space", .state = VERDICT_OK, .describe = reason_space, .remedy = REMEDY_ADD_SPACE},
-    {.name = "metadata", .state = VERDICT_OK, .describe = reason_metadata, .remedy = REMEDY_ADD_METADATA_SPACE},
+    {.name = "layout", .state = VERDICT_OK, .describe = verdict_reason_layout, .remedy = REMEDY_SET_REPLICAS},
+    {.name = "space", .state = VERDICT_OK, .describe = verdict_reason_space, .remedy = REMEDY_ADD_SPACE},
+    {.name = "metadata", .state = VERDICT_OK, .describe = verdict_reason_metadata, .remedy = REMEDY_ADD_METADATA_SPACE},
     {.name = "rebuild", .state = VERDICT_OK, .describe = reason_rebuild, .remedy = REMEDY_ADD_CAPACITY},
     {.name = "replicas", .state = VERDICT_OK, .describe = reason_replicas, .remedy = REMEDY_AWAIT_REPLICA_COUNT},
     {.name = "decoding", .state = VERDICT_OK, .describe = reason_decoding, .remedy = REMEDY_AWAIT_DECODING},

@@ -107,4 +107,26 @@ static inline uint32_t count_members(const struct swarm_seen *s, member_is *is) 
     return list_members(s, is).count;
 }
 
+static inline bool quote_fact(const struct swarm_seen *s, enum fact_kind kind, struct verdict_reason *out) {
+    const struct fact *fact = facts_find(s->facts, kind, 0);
+    if (fact) {
+        phrase_add(out->problem, "%s", fact->text);
+    }
+    return fact != NULL;
+}
+
+/* Lists the matching members, and returns their number. */
+static inline uint32_t add_nodes(char text[PHRASE_SIZE], const struct swarm_seen *s, member_is *is) {
+    const struct node_list list = list_members(s, is);
+    phrase_nodes(text, list);
+    return list.count;
+}
+
+/* verdict_space.c. Each returns whether it applies. */
+bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_reason_layout(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_explain_small(const struct swarm_seen *s, struct verdict_reason *out);
+
 #endif

@@ -231,22 +231,26 @@ static uint64_t space_of(const struct groups *g, uint32_t node) {
     return space_below_limit(member, ping->used, ping->disk);
 }
 
-static bool is_draining(const struct groups *g, uint32_t node) {
-    return groups_member_state(g, node) == MEMBER_DRAINING;
+/* Such a node needs no full copies, and its full disk may be the reason why it leaves. */
+static bool is_leaving(const struct groups *g, uint32_t group, uint32_t node) {
+    const struct member *member = groups_member(g, node);
+    if (!member || groups_places(g, group, node)) {
+        return false;
+    }
+    return member->state == MEMBER_DRAINING || member->fit.is_limited || groups_is_unfit(g, node);
 }
 
-/* A node that drains needs no full copies, and its full disk may be the reason for the drain. */
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
     const struct replica *r = g->replicas[group];
     const uint64_t growth = decoding_growth(g);
-    if (!r || (!is_draining(g, g->self) && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
+    if (!r || (!is_leaving(g, group, g->self) && !disk_has_space(g->params.disk, DISK_CHUNKS, growth))) {
         return false;
     }
     const struct raft_config *config = raft_config(r->raft);
     for (uint32_t i = 0; i < config->count; i++) {
         const uint32_t node = config->replicas[i].node;
-        if ((config->replicas[i].flags & RAFT_VOTER) && !is_draining(g, node) && growth > space_of(g, node)) {
+        if ((config->replicas[i].flags & RAFT_VOTER) && !is_leaving(g, group, node) && growth > space_of(g, node)) {
             return false;
         }
     }

@@ -142,7 +142,7 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
         return;
     }
 
-    if (roles_is_part_time_learner(g, row->node, row->flags)) {
+    if (roles_is_lasting_learner(g, row->node, row->flags)) {
         /* The leader tries to create it again. Its tombstone must not displace that of a voter. */
         defer_reconcile(r);
         peers_reply(call, 0, NULL, 0);
@@ -181,11 +181,11 @@ static bool is_placed_with_one(const struct replica *r) {
            !peers_lost_writes(g->params.peers, other);
 }
 
-static bool has_part_time_learner(const struct replica *r) {
+static bool has_lasting_learner(const struct replica *r) {
     const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
     for (uint32_t i = 0; i < config->count; i++) {
-        if (roles_is_part_time_learner(r->groups, config->replicas[i].node, config->replicas[i].flags)) {
+        if (roles_is_lasting_learner(r->groups, config->replicas[i].node, config->replicas[i].flags)) {
             return true;
         }
     }
@@ -206,7 +206,7 @@ static bool sole_voter_is_decided(const struct replica *r, bool waited, bool ahe
     if (groups_other_members(g) == 0) {
         return true;
     }
-    return waited && !may_have_grown && !has_part_time_learner(r);
+    return waited && !may_have_grown && !has_lasting_learner(r);
 }
 
 /* Returns whether the group can continue without this replica. A node that reports lost writes here may have lost

@@ -9,7 +9,8 @@
  * A voter that its own node has tombstoned is removed first, and then replaced in the same way under a new id. If a
  * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner.
  *
- * A part-time node that the placement gives no vote stays a learner, or becomes one. Moves ignore such learners. */
+ * A part-time node that the placement gives no vote stays a learner, or becomes one. So does the witness of a last
+ * server. Moves ignore such learners. */
 #include <string.h>
 
 #include "crypto/minmax.h"
@@ -503,7 +504,7 @@ static const struct raft_replica *moving_learner(const struct replica *r, const 
         if (row->flags != RAFT_LEARNER) {
             continue;
         }
-        if (!roles_is_part_time_learner(r->groups, row->node, row->flags) || is_wanted(r, config, goal, row->node)) {
+        if (!roles_is_lasting_learner(r->groups, row->node, row->flags) || is_wanted(r, config, goal, row->node)) {
             return row;
         }
     }
@@ -518,15 +519,33 @@ static bool is_full(const struct groups *g, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
+static bool is_limited(const struct groups *g, uint32_t node) {
+    const struct member *member = groups_member(g, node);
+    return member && member->fit.is_limited;
+}
+
+/* Voters that have no space for the arc leave together, because none of them may be able to complete its chunks. */
+static struct raft_config plan_removal(const struct replica *r, const struct raft_config *now, uint64_t leaving) {
+    struct raft_config joint = plan_joint(r, now, 0, leaving);
+    for (struct raft_replica *row = joint.replicas; row < joint.replicas + joint.count; row++) {
+        const bool lacks_space = is_limited(r->groups, row->node) || is_full(r->groups, row->node);
+        if ((row->flags & RAFT_VOTER) && lacks_space && !groups_places(r->groups, r->group, row->node)) {
+            row->flags = RAFT_VOTER_OLD;
+        }
+    }
+    roles_drop_witnesses(r->groups, &joint);
+    return joint;
+}
+
 /* A joint configuration cannot be undone. If full disks keep the voters that stay from storing a chunk on a majority,
  * it would refuse every put and might never end, even after the drain or the change of role is undone. A steady
- * voter that does not drain leaves for a lower replica count, which is a way out of a full swarm. */
+ * voter without a drain or a limit leaves for a lower replica count, which is a way out of a full swarm. */
 static bool removal_lacks_space(const struct replica *r, const struct raft_config *joint,
                                 const struct raft_replica *leaving) {
     const bool drains = groups_member_state(r->groups, leaving->node) == MEMBER_DRAINING;
     const bool is_steady = groups_member_role(r->groups, leaving->node) == MEMBER_STEADY;
     uint32_t staying = 0, full = 0;
-    if ((is_steady && !drains) || replica_is_given_up(r, leaving)) {
+    if ((is_steady && !drains && !is_limited(r->groups, leaving->node)) || replica_is_given_up(r, leaving)) {
         return false;
     }
     for (const struct raft_replica *row = joint->replicas; row < joint->replicas + joint->count; row++) {
@@ -578,7 +597,7 @@ static enum replica_progress step_voters(struct replica *r, const struct raft_st
 
     const struct raft_replica *extra = surplus_voter(r, config, &goal, 0);
     if (extra && voter_count(config) > goal.count) {
-        const struct raft_config joint = plan_joint(r, config, 0, extra->id);
+        const struct raft_config joint = plan_removal(r, config, extra->id);
         if (recoding_defers_removal(r) || !shard_guard_may_drop(r, &joint) || removal_lacks_space(r, &joint, extra)) {
             return WAITING;
         }
@@ -603,7 +622,7 @@ static enum replica_progress step_learners(struct replica *r, const struct raft_
     enum replica_progress progress = SETTLED;
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        if (!roles_is_part_time_learner(g, row->node, row->flags)) {
+        if (!roles_is_lasting_learner(g, row->node, row->flags)) {
             continue;
         }
         const bool is_placed = roles_places_learner(g, r->group, row->node) || groups_places(g, r->group, row->node);

@@ -13,8 +13,13 @@ bool roles_places_learner(const struct groups *g, uint32_t group, uint32_t node)
     return false;
 }
 
-bool roles_is_part_time_learner(const struct groups *g, uint32_t node, uint8_t flags) {
-    return flags == RAFT_LEARNER && groups_member_role(g, node) == MEMBER_PART_TIME;
+static bool keeps_metadata(const struct groups *g, uint32_t node) {
+    const struct member *member = groups_member(g, node);
+    return member && member->role == MEMBER_WITNESS && member->fit.keeps_metadata;
+}
+
+bool roles_is_lasting_learner(const struct groups *g, uint32_t node, uint8_t flags) {
+    return flags == RAFT_LEARNER && (groups_member_role(g, node) == MEMBER_PART_TIME || keeps_metadata(g, node));
 }
 
 /* Nodes get their votes in the order of enum member_role. The quorum may need a part-time node until the witness
@@ -57,7 +62,9 @@ void roles_drop_witnesses(const struct groups *g, struct raft_config *joint) {
     for (uint32_t i = 0; i < joint->count; i++) {
         struct raft_replica *row = &joint->replicas[i];
         if ((row->flags & RAFT_VOTER_OLD) && groups_member_role(g, row->node) == MEMBER_WITNESS) {
-            row->flags = RAFT_VOTER_OLD;
+            const bool stays =
+                (row->flags & RAFT_LEARNER) || ((row->flags & RAFT_VOTER) && keeps_metadata(g, row->node));
+            row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
         }
     }
 }

@@ -54,7 +54,7 @@ bool substitute_fits(const struct groups *g, const struct raft_config *config, u
     return count_neighbours(g, config, member).on_host < placement_host_limit(g->placement);
 }
 
-/* Among the candidates in the least used zones, each group draws one with a probability in proportion to its capacity
+/* Among the candidates in the least used zones, each group draws one with a probability in proportion to its space
  * (weighted reservoir sampling). */
 uint32_t substitute_choose(const struct groups *g, const struct raft_config *config) {
     uint32_t chosen = 0;
@@ -69,7 +69,7 @@ uint32_t substitute_choose(const struct groups *g, const struct raft_config *con
         if (in_zone > fewest) {
             continue;
         }
-        uint64_t weight = member->capacity / MEMBER_ALLOWED_MIN + 1;
+        uint64_t weight = member_space(member) / MEMBER_ALLOWED_MIN + 1;
         if (in_zone < fewest) {
             fewest = in_zone;
             total = 0;

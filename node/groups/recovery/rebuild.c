@@ -23,7 +23,7 @@ bool rebuild_is_last_copy(const struct replica *r) {
         return false;
     }
     for (uint32_t i = 0; i < status.progress_count; i++) {
-        if (roles_is_part_time_learner(r->groups, status.progress[i].node, status.progress[i].flags)) {
+        if (roles_is_lasting_learner(r->groups, status.progress[i].node, status.progress[i].flags)) {
             continue; /* It cannot take over. */
         }
         if (status.progress[i].missing == RAFT_INTACT && !groups_is_gone(r->groups, status.progress[i].node)) {

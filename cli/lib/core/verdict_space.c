@@ -1,0 +1,105 @@
+/* The reasons of a verdict that concern disk space. */
+#include <inttypes.h>
+
+#include "cli/lib/core/verdict_members_internal.h"
+
+bool verdict_reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
+    struct node_list low = {0};
+    bool limits_fit = false;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *member = &s->members[i];
+        if (!serves_now(member) || member->disk != DISK_WORKS) {
+            continue;
+        }
+        const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
+        if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
+            node_list_append(&low, member->node);
+            limits_fit |= fit && fit->other == member->node;
+        }
+    }
+
+    phrase_nodes(out->problem, low);
+    phrase_plural(out->problem, low.count, " is low on space", " are low on space");
+    if (fit && limits_fit) {
+        phrase_add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
+    }
+    return low.count > 0;
+}
+
+bool verdict_reason_metadata(const struct swarm_seen *s, struct verdict_reason *out) {
+    struct node_list low = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        const struct fact *space = facts_find(s->facts, FACT_METADATA_SPACE, s->members[i].node);
+        if (space && space->value < space->other / DISK_WARNING_PARTS) {
+            node_list_append(&low, s->members[i].node);
+        }
+    }
+    phrase_nodes(out->problem, low);
+    phrase_plural(out->problem, low.count, " is low on space for log/ and meta/",
+                  " are low on space for log/ and meta/");
+    return low.count > 0;
+}
+
+/* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
+bool verdict_reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *worst = NULL;
+    if (count_members(s, disk_is_full) == 0) {
+        return false;
+    }
+
+    uint32_t count = add_nodes(out->problem, s, disk_is_full);
+    phrase_plural(out->problem, count, " has a full disk", " have full disks");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *member = &s->members[i];
+        if (!disk_is_full(member)) {
+            continue;
+        }
+        const struct fact *full = facts_find(s->facts, FACT_FULL_STORES, member->node);
+        if (full && full->value == 0 && member->role == MEMBER_WITNESS) {
+            continue; /* chunks/ is the first to refuse writes, but may be empty there */
+        }
+        if (full && (!worst || full->value > worst->value)) {
+            worst = full;
+        }
+    }
+
+    if (!worst) {
+        out->advice = (struct remedy){.kind = REMEDY_REMOVE_FILES, .nodes = list_members(s, disk_is_full)};
+        return true;
+    }
+    out->advice.kind = worst->value > 0 ? REMEDY_FREE_FILE_SYSTEM : REMEDY_REMOVE_FILES_UNDER;
+    out->advice.text = worst->text;
+    node_list_append(&out->advice.nodes, worst->node);
+    return true;
+}
+
+bool verdict_reason_layout(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *layout = facts_find(s->facts, FACT_LAYOUT, 0);
+    if (!layout) {
+        return false;
+    }
+    if (layout->value != s->status->u.status_reply.replicas) {
+        out->advice.number = layout->value;
+    }
+    if (layout->node != 0) {
+        out->advice.kind = layout->other == MEMBER_WITNESS ? REMEDY_SET_WITNESS : REMEDY_SET_STEADY;
+        node_list_append(&out->advice.nodes, layout->node);
+    }
+    return quote_fact(s, FACT_LAYOUT, out);
+}
+
+bool verdict_explain_small(const struct swarm_seen *s, struct verdict_reason *out) {
+    struct node_list small = {0};
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        if (s->facts->items[i].kind == FACT_TOO_SMALL && s->facts->items[i].other > 0) {
+            node_list_append(&small, s->facts->items[i].node);
+        }
+    }
+    if (small.count > 0) {
+        phrase_add(out->problem, ", because there is no space for more on ");
+        phrase_nodes(out->problem, small);
+        out->advice.kind = REMEDY_ADD_CAPACITY;
+    }
+    return small.count > 0;
+}

@@ -1,0 +1,129 @@
+/* Runs the steps of placement (seats, shares, apportionment, leaders) for one set of members. */
+#include "dht/layer_internal.h"
+
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "dht/apportion_internal.h"
+#include "dht/leaders_internal.h"
+#include "dht/mix_internal.h"
+#include "dht/shares_internal.h"
+
+/* A member that returns after another has taken over its place gets a new one. */
+static void displace_predecessors(const struct shares *s, const struct member *heir, uint64_t *seeds) {
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        if (seeds[i] == heir->seed && s->nodes[i].row->node < heir->node) {
+            seeds[i] = mix64(seeds[i] + s->nodes[i].row->node);
+        }
+    }
+}
+
+static uint64_t *seeds_of(const struct shares *s, const struct members *members) {
+    uint64_t *seeds = calloc(s->node_count, sizeof(*seeds));
+    if (!seeds) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        seeds[i] = member_seed(s->nodes[i].row);
+    }
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        if (row->seed != 0 && row->state != MEMBER_GONE) {
+            displace_predecessors(s, row, seeds);
+        }
+    }
+    return seeds;
+}
+
+/* Leadership follows the order of the list: steady nodes, the witness, and then part-time nodes. */
+static void write_list(const struct seats *seats, const struct shares *shares, const uint32_t *picks, uint32_t *out) {
+    for (unsigned k = 0; k < seats->data; k++) {
+        if (!shares->nodes[picks[k]].is_part_time) {
+            *out++ = shares->nodes[picks[k]].row->node;
+        }
+    }
+    if (seats->witness) {
+        *out++ = seats->witness;
+    }
+    for (unsigned k = 0; k < seats->data; k++) {
+        if (shares->nodes[picks[k]].is_part_time) {
+            *out++ = shares->nodes[picks[k]].row->node;
+        }
+    }
+}
+
+/* Part-time nodes and the witness are placed regardless of their machines, so they may exceed the limit. */
+static void raise_host_limit(struct layer *layer, const struct members *members, const uint32_t *list) {
+    for (unsigned k = 0; k < layer->length; k++) {
+        unsigned on_host = 1;
+        for (unsigned before = 0; before < k; before++) {
+            if (members_share_host(members_find(members, list[before]), members_find(members, list[k]))) {
+                on_host++;
+            }
+        }
+        layer->host_limit = MAX(layer->host_limit, on_host);
+    }
+}
+
+static int fill_lists(struct layer *layer, const struct members *members) {
+    const struct seats *seats = &layer->seats;
+    uint32_t arcs = UINT32_C(1) << layer->bits;
+    struct shares shares;
+    int rc = shares_init(&shares, members, seats);
+    if (rc != 0) {
+        return rc;
+    }
+
+    layer->host_limit = shares.host_limit;
+    shares.tight_bounds = members_tight_bounds(members);
+    uint64_t *seeds = seeds_of(&shares, members);
+    uint32_t *picks = calloc((size_t)arcs * seats->data, sizeof(*picks));
+    if (!seeds || !picks) {
+        rc = ERR_NOMEM;
+        goto done;
+    }
+
+    rc = apportion(&shares, seeds, layer->bits, seats->data, picks);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = leaders_spread(seeds, seats->bidders, arcs, seats->data, picks);
+    if (rc != 0) {
+        goto done;
+    }
+
+    for (size_t arc = 0; arc < arcs; arc++) {
+        uint32_t *list = layer->nodes + arc * layer->length;
+        write_list(seats, &shares, picks + arc * seats->data, list);
+        if (seats->part_time > 0 || seats->witness) {
+            raise_host_limit(layer, members, list);
+        }
+    }
+done:
+    free(picks);
+    free(seeds);
+    shares_release(&shares);
+    return rc;
+}
+
+int layer_new(const struct members *members, unsigned bits, unsigned replicas, struct layer **ret_layer) {
+    struct seats seats;
+    seats_init(&seats, members, replicas, 0);
+    unsigned length = seats_voters(&seats);
+    struct layer *layer = calloc(1, sizeof(*layer) + ((size_t)length << bits) * sizeof(layer->nodes[0]));
+    if (!layer) {
+        return ERR_NOMEM;
+    }
+
+    *layer = (struct layer){.bits = bits, .length = length, .host_limit = 1, .seats = seats};
+    if (length > 0) {
+        int rc = fill_lists(layer, members);
+        if (rc != 0) {
+            free(layer);
+            return rc;
+        }
+    }
+    *ret_layer = layer;
+    return 0;
+}

@@ -1,0 +1,350 @@
+/* Fits this node's share to its real space (I22), through the `fit` of its own row. SPACE.md gives the rules. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "crypto/minmax.h"
+#include "node/swarm/survey_internal.h"
+
+#define SPACE_BITS 5         /* significant bits of a reported space, so that equal disks report the same */
+#define CHANGE_HOLD_MS 60000 /* for which other programs must have changed the space */
+#define LEARNING_MS 120000   /* for which the share of a learner counts as new */
+#define RAISE_HOLD_MS 10000  /* for which more arcs must have fitted */
+#define SWEEP_MS 4000        /* until the chunks of an arc that has left are deleted */
+#define SWEEP_BYTES_PER_MS ((uint64_t)1 << 20) /* A large store takes longer. */
+#define WRITERS_WAIT_MS 20000                  /* on a full disk that is about to give up arcs */
+#define BURST_BYTES ((uint64_t)1 << 30)        /* Clients may write this much between two looks. */
+#define JUDGE_EVERY_MS 10000
+#define OMISSIONS_MAX 8 /* Each costs a placement. */
+#define FAR_LARGER 4
+
+#define NEARLY_ALL(x) ((x) - (x) / 10)
+#define TARGET_FILL(x) ((x) - (x) / 5)
+#define CLEARLY_LESS(x) ((x) / 4 * 3)
+#define SOMEWHAT_MORE(x) ((x) + (x) / 8)
+
+/* This node at one instant. */
+struct fit_look {
+    struct roster *roster;
+    const struct member *row;
+    struct space_survey *survey;
+    uint64_t now_ms;
+    struct node_space disk;
+    uint32_t placed;            /* arcs */
+    uint32_t arriving, leaving; /* votes that it has yet to get, and to give up */
+    uint64_t fitting;           /* arcs of the mean size that reach the target fill */
+    bool is_full;
+    bool is_pressed; /* it is full, or has become nearly full while it ran */
+    bool overflows;  /* it has yet to receive a share that does not fit */
+};
+
+/* ---- the reported space ------------------------------------------------------------------------------------------ */
+
+static uint64_t space_to_report(uint64_t space_bytes, uint64_t capacity) {
+    if (space_bytes >= NEARLY_ALL(capacity)) {
+        return 0;
+    }
+    uint64_t step = 1;
+    while (space_bytes / step >> SPACE_BITS != 0) {
+        step *= 2;
+    }
+    return MAX((space_bytes + step / 2) / step * step, 1);
+}
+
+static bool is_placed_witness(const struct roster *r, const struct member *row) {
+    return row->role == MEMBER_WITNESS && placement_witness(r->placement) == row->node;
+}
+
+struct member_fit fit_wanted(const struct roster *r) {
+    const struct member *row = members_find(r->members, r->swarm.self);
+    if (!groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
+        return row ? row->fit : (struct member_fit){0};
+    }
+    if (!row || row->state == MEMBER_JOINING) {
+        return (struct member_fit){.space = space_to_report(survey_space_of(r, &r->own).space_bytes, r->own.capacity)};
+    }
+    struct member_fit fit = r->fit.is_pending ? r->fit.pending : row->fit;
+    fit.keeps_metadata = is_placed_witness(r, row) || (row->fit.keeps_metadata && row->role == MEMBER_WITNESS);
+    return fit;
+}
+
+static void report(struct roster *r, struct member_fit fit) {
+    r->fit.pending = fit;
+    r->fit.is_pending = true;
+    timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
+}
+
+static void report_space(const struct fit_look *look) {
+    struct member_fit fit = look->row->fit;
+    fit.space = space_to_report(look->disk.space_bytes, look->row->capacity);
+    if (fit.space != look->row->fit.space) {
+        log_event_as(look->roster->params.log, LOG_DISK, LOG_INFO, NULL,
+                     "this node has space for %" PRIu64 " MiB, and its share of the data follows that",
+                     look->disk.space_bytes >> 20);
+        report(look->roster, fit);
+    }
+}
+
+/* Nodes on one file system fill up together, and nothing is gained if they all report less. */
+static bool others_have_space(const struct fit_look *look) {
+    uint64_t used_bytes = 0, space_bytes = 0;
+    for (uint32_t node = 1; node < look->survey->size; node++) {
+        const struct surveyed_node *other = &look->survey->nodes[node];
+        if (node != look->row->node && other->placed > 0 && other->disk.is_measured) {
+            used_bytes += other->disk.used_bytes;
+            space_bytes += other->disk.space_bytes;
+        }
+    }
+    return SOMEWHAT_MORE(used_bytes) < space_bytes;
+}
+
+/* Returns whether the space is settled, so that the limit may follow it. */
+static bool follow_space(const struct fit_look *look) {
+    struct fit_state *state = &look->roster->fit;
+    const bool has_shrunk = survey_has_shrunk(look->row, look->disk);
+    const bool has_grown = member_space(look->row) < CLEARLY_LESS(look->disk.space_bytes);
+    if (!has_shrunk && !has_grown) {
+        state->matched_ms = look->now_ms;
+        return true;
+    }
+    if (look->now_ms < state->matched_ms + CHANGE_HOLD_MS) {
+        return has_grown && (look->is_pressed || look->overflows);
+    }
+    if (has_grown) {
+        report_space(look);
+    } else if ((look->is_pressed || look->overflows) && others_have_space(look)) {
+        state->yields_until_ms = look->now_ms + WRITERS_WAIT_MS;
+        report_space(look);
+    }
+    return !state->is_pending;
+}
+
+/* ---- whether a limit helps --------------------------------------------------------------------------------------- */
+
+/* Omits this node and the others that cannot hold arcs above `arc_bytes`, and returns the outlook of the rest. Its
+ * `copies` are 0 if none is left. */
+static struct layout_outlook assess_larger_nodes(const struct fit_look *look, struct swarm_layout layout,
+                                                 uint64_t arc_bytes) {
+    struct space_survey *s = look->survey;
+    for (size_t i = 0; i < members_count(look->roster->members); i++) {
+        const struct member *row = members_at(look->roster->members, i);
+        struct surveyed_node *node = &s->nodes[row->node];
+        const bool is_tight = node->placed > 0 && node->disk.space_bytes / node->placed <= arc_bytes;
+        node->is_omitted = is_tight || row->fit.is_limited || row == look->row;
+    }
+    for (int i = 0; i < OMISSIONS_MAX; i++) {
+        const struct layout_outlook rest = survey_assess(s, layout);
+        if (rest.copies == 0 || rest.holds_bytes / s->arcs > arc_bytes) {
+            return rest;
+        }
+        s->nodes[rest.tightest].is_omitted = true;
+    }
+    return (struct layout_outlook){0};
+}
+
+/* Whether this node votes in an arc that has no majority without the omitted nodes and a full witness. */
+static bool stops_writes(const struct fit_look *look) {
+    for (uint32_t arc = 0; arc < look->survey->arcs; arc++) {
+        const uint32_t *voters = NULL;
+        const unsigned count = placement_of(look->roster->placement, arc, &voters);
+        unsigned omitted = 0;
+        bool votes = false;
+        for (unsigned k = 0; k < count; k++) {
+            const struct surveyed_node *voter = &look->survey->nodes[voters[k]];
+            const bool is_full_witness =
+                voter->placed == 0 && voter->disk.used_bytes >= NEARLY_ALL(voter->disk.space_bytes);
+            omitted += voter->is_omitted || is_full_witness;
+            votes |= voters[k] == look->row->node;
+        }
+        if (votes && 2 * omitted >= count) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether an older data node is not omitted or, with `or_steady`, any steady one. */
+static bool leaves_older_node(const struct fit_look *look, bool or_steady) {
+    for (size_t i = 0; i < members_count(look->roster->members); i++) {
+        const struct member *row = members_at(look->roster->members, i);
+        const bool counts = row->node < look->row->node || (or_steady && row->role == MEMBER_STEADY);
+        if (counts && member_keeps_data(row) && !look->survey->nodes[row->node].is_omitted) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool judge_limit(const struct fit_look *look) {
+    const struct swarm_layout layout = {.replicas = table_replicas(look->roster).count};
+    const uint64_t arc_bytes = look->disk.space_bytes / look->placed;
+    const struct layout_outlook all = survey_assess(look->survey, layout);
+    const struct layout_outlook rest = assess_larger_nodes(look, layout, SOMEWHAT_MORE(arc_bytes));
+    if (all.copies == 0 || rest.copies == 0 || !leaves_older_node(look, true)) {
+        return false;
+    }
+
+    const bool is_replaced = rest.voters >= all.voters && rest.copies >= MIN(all.copies, 2);
+    if (is_replaced || look->row->fit.is_limited) {
+        return true;
+    }
+    if (look->survey->has_leaver) {
+        return false; /* Its replicas would be dropped instead of moved. */
+    }
+    if (look->overflows) {
+        return true;
+    }
+    if (!stops_writes(look)) {
+        return false;
+    }
+    const struct layout_outlook far_larger = assess_larger_nodes(look, layout, FAR_LARGER * arc_bytes);
+    return far_larger.copies > 0 && leaves_older_node(look, false);
+}
+
+/* ---- the limit --------------------------------------------------------------------------------------------------- */
+
+static void report_limit(const struct fit_look *look, uint64_t arcs) {
+    struct member_fit fit = look->row->fit;
+    fit.is_limited = arcs < look->survey->arcs;
+    fit.arcs_max = fit.is_limited ? (uint32_t)arcs : 0;
+    look->roster->fit.fitted = look->fitting;
+    log_event_as(look->roster->params.log, LOG_DISK, LOG_INFO, LOG_FIELDS({"space_bytes", look->disk.space_bytes}),
+                 "this node now takes up to %" PRIu64 " arcs of about %" PRIu64 " KiB", MIN(arcs, look->survey->arcs),
+                 look->survey->arc_bytes >> 10);
+    report(look->roster, fit);
+}
+
+/* The arcs of this node may be larger than the mean. That is certain only once the last ones have freed their space. */
+static uint64_t arcs_to_keep(const struct fit_look *look) {
+    if ((look->overflows || (look->is_pressed && look->leaving == 0)) && look->fitting < look->placed) {
+        return look->fitting;
+    }
+    const uint64_t swept_ms = look->roster->fit.left_ms + SWEEP_MS + look->disk.used_bytes / SWEEP_BYTES_PER_MS;
+    if (look->is_full && look->now_ms >= swept_ms) {
+        return (uint64_t)look->placed * 3 / 4;
+    }
+    return look->placed;
+}
+
+static void lower_limit(const struct fit_look *look) {
+    struct fit_state *state = &look->roster->fit;
+    const uint64_t arcs = arcs_to_keep(look);
+    const bool is_short = arcs < look->placed;
+    const uint64_t epoch = members_epoch(look->roster->members);
+    if (look->placed == 0 || (!is_short && look->disk.space_bytes - look->disk.used_bytes > BURST_BYTES)) {
+        state->may_yield = false;
+        return;
+    }
+    const bool may_act = is_short && (state->may_yield || look->overflows);
+    if (may_act || state->judged_epoch != epoch || look->now_ms >= state->judged_ms + JUDGE_EVERY_MS) {
+        state->may_yield = judge_limit(look);
+        state->judged_epoch = epoch;
+        state->judged_ms = look->now_ms;
+    }
+    if (is_short && state->may_yield) {
+        state->left_ms = look->now_ms;
+        state->yields_until_ms = look->now_ms + WRITERS_WAIT_MS;
+        report_limit(look, arcs);
+    }
+}
+
+static void raise_limit(const struct fit_look *look) {
+    struct fit_state *state = &look->roster->fit;
+    const uint64_t fitted = MAX(state->fitted, look->row->fit.arcs_max);
+    const bool has_no_effect = look->placed != look->row->fit.arcs_max || look->row->role == MEMBER_WITNESS;
+    const bool more_fit = look->fitting > fitted + fitted / 4 && !look->is_pressed;
+    if (!look->row->fit.is_limited || state->is_pending || !(has_no_effect || more_fit)) {
+        state->tight_ms = look->now_ms;
+    } else if (look->now_ms >= state->tight_ms + RAISE_HOLD_MS) {
+        state->tight_ms = look->now_ms;
+        report_limit(look, has_no_effect ? UINT64_MAX : look->fitting);
+    }
+}
+
+/* ---- looking ----------------------------------------------------------------------------------------------------- */
+
+static void count_moves(struct fit_look *look) {
+    for (uint32_t arc = 0; arc < look->survey->arcs; arc++) {
+        const uint32_t *voters = NULL;
+        const bool votes = route_has_node(groups_route(look->roster->params.groups, arc + 1), look->row->node);
+        bool is_placed = false;
+        for (unsigned k = placement_of(look->roster->placement, arc, &voters); k-- > 0;) {
+            is_placed |= voters[k] == look->row->node;
+        }
+        look->arriving += is_placed && !votes;
+        look->leaving += votes && !is_placed;
+    }
+}
+
+static void measure(struct fit_look *look) {
+    struct fit_state *state = &look->roster->fit;
+    look->disk = look->survey->nodes[look->row->node].disk;
+    look->placed = look->survey->nodes[look->row->node].placed;
+    look->fitting = TARGET_FILL(look->disk.space_bytes) / look->survey->arc_bytes;
+    count_moves(look);
+
+    const bool is_nearly_full = look->disk.used_bytes >= NEARLY_ALL(look->disk.space_bytes);
+    state->had_space |= !is_nearly_full || look->row->fit.is_limited;
+    look->is_pressed = look->is_full || (is_nearly_full && state->had_space);
+
+    if (look->placed > state->placed) {
+        state->learns_until_ms = look->now_ms + LEARNING_MS;
+    }
+    state->placed = look->placed;
+    const bool is_new_learner =
+        look->now_ms < state->learns_until_ms && look->survey->nodes[look->row->node].votes == 0;
+    const bool is_too_much = look->is_full || look->placed * look->survey->arc_bytes > look->disk.space_bytes;
+    look->overflows = (look->arriving > 0 || is_new_learner) && is_too_much;
+    if (look->leaving > 0) {
+        state->left_ms = look->now_ms;
+    }
+}
+
+static void adjust(struct fit_look *look) {
+    struct fit_state *state = &look->roster->fit;
+    measure(look);
+    if (state->capacity != look->roster->own.capacity) {
+        state->capacity = look->roster->own.capacity;
+        state->is_resized = true;
+    }
+    if (state->is_resized && look->row->capacity == state->capacity) {
+        state->is_resized = false;
+        report_space(look);
+    } else if (look->survey->is_complete && follow_space(look)) {
+        lower_limit(look);
+        raise_limit(look);
+    } else {
+        state->may_yield = false;
+    }
+}
+
+void fit_run(struct roster *r) {
+    struct fit_state *state = &r->fit;
+    const enum disk_state disk = groups_disk_state(r->params.groups);
+    struct fit_look look = {.roster = r,
+                            .row = members_find(r->members, r->swarm.self),
+                            .now_ms = clock_now_ms(r->params.clock),
+                            .is_full = disk == DISK_FULL};
+    if (!table_has_us(r) || !groups_has_feature(r->params.groups, FEATURE_REAL_SPACE)) {
+        return;
+    }
+    if (!state->has_begun) {
+        *state = (struct fit_state){.has_begun = true, .capacity = r->own.capacity};
+        state->placed = r->joining.active != 0 ? 0 : placement_load(r->placement, r->swarm.self);
+        state->matched_ms = state->tight_ms = state->left_ms = state->free_ms = look.now_ms;
+    }
+
+    state->is_pending = state->is_pending && !member_fit_equal(fit_wanted(r), look.row->fit);
+    if (!state->is_pending && member_serves(look.row) && (disk == DISK_WORKS || look.is_full)) {
+        look.survey = survey_new(r);
+    }
+    if (look.survey) {
+        adjust(&look);
+        free(look.survey);
+    }
+
+    if (!look.is_full) {
+        state->free_ms = look.now_ms;
+    }
+    const bool may_yield = state->may_yield && look.now_ms < state->free_ms + WRITERS_WAIT_MS;
+    chunks_set_yielding(r->params.chunks, may_yield || look.now_ms < state->yields_until_ms);
+}

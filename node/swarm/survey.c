@@ -1,0 +1,152 @@
+/* Measures the members from their pings and the routes. Keys are hashed, so all arcs are taken to be equally large. */
+#include <stdlib.h>
+
+#include "crypto/minmax.h"
+#include "node/store/chunk_files/chunks.h"
+#include "node/store/disk_budget.h"
+#include "node/swarm/survey_internal.h"
+
+#define SPACE_MAX ((uint64_t)1 << 49) /* of one node, so that the sum over all cannot overflow */
+#define HOLDS_MAX ((uint64_t)1 << 59) /* leaves room for small factors */
+
+/* A disk is full as soon as the largest chunk does not fit. */
+static struct node_space measured(uint64_t used_bytes, uint64_t usable_bytes) {
+    const uint64_t used = MIN(used_bytes, SPACE_MAX);
+    const uint64_t left = MIN(saturating_sub(usable_bytes, CHUNK_STORED_MAX), SPACE_MAX - used);
+    return (struct node_space){.used_bytes = used, .space_bytes = used + left, .is_measured = true};
+}
+
+struct node_space survey_space_of(const struct roster *r, const struct member *row) {
+    if (row->node == r->swarm.self) {
+        return measured(disk_used_bytes(r->params.disk), disk_space(r->params.disk).usable_bytes);
+    }
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, row->node);
+    if (ping && (ping->usable_bytes > 0 || ping->disk == DISK_FULL)) {
+        return measured(ping->used, ping->usable_bytes);
+    }
+    return (struct node_space){.space_bytes = MIN(member_space(row), SPACE_MAX)};
+}
+
+bool survey_has_shrunk(const struct member *row, struct node_space disk) {
+    return disk.space_bytes < member_space(row) / 4 * 3;
+}
+
+void survey_anticipate(const struct roster *r, struct member *row) {
+    const struct node_space disk = survey_space_of(r, row);
+    if (groups_has_feature(r->params.groups, FEATURE_REAL_SPACE) && survey_has_shrunk(row, disk)) {
+        row->fit.space = MAX(disk.space_bytes, 1);
+    }
+}
+
+uint64_t survey_data_bytes(const struct member *row, uint64_t used_bytes) {
+    return saturating_sub(used_bytes, disk_budget_segment(row->capacity));
+}
+
+static void count_votes(struct space_survey *s) {
+    const struct groups *g = s->roster->params.groups;
+    for (uint32_t arc = 0; arc < s->arcs; arc++) {
+        const struct route *route = groups_route(g, arc + 1);
+        s->is_complete &= route->count > 0;
+        for (unsigned k = 0; k < route->count; k++) {
+            s->nodes[route->nodes[k] < s->size ? route->nodes[k] : 0].votes++;
+        }
+    }
+}
+
+/* A node that is still filling up has data of arcs in which it does not vote yet, so it is no measure of their size. */
+static void measure_members(struct space_survey *s) {
+    const struct roster *r = s->roster;
+    uint64_t used_bytes = 0, replicas = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        struct surveyed_node *node = &s->nodes[row->node];
+        node->disk = survey_space_of(r, row);
+        node->placed = placement_load(r->placement, row->node);
+        s->has_leaver |= node->votes > 0 && !member_serves(row);
+        const bool is_filled = node->votes > 0 && node->votes >= node->placed;
+        if (is_filled && node->disk.is_measured && !groups_is_witness(r->params.groups, row->node)) {
+            used_bytes += survey_data_bytes(row, node->disk.used_bytes);
+            replicas += node->votes;
+        }
+    }
+    s->is_complete &= replicas > 0;
+    s->arc_bytes = MIN(used_bytes / MAX(replicas, 1), HOLDS_MAX / s->arcs) + 1;
+}
+
+struct space_survey *survey_new(const struct roster *r) {
+    if (r->state != ROSTER_RUNNING || members_count(r->members) == 0) {
+        return NULL;
+    }
+    const uint32_t last = members_at(r->members, members_count(r->members) - 1)->node;
+    if (last > MEMBERS_MAX) {
+        return NULL;
+    }
+    struct space_survey *s = calloc(1, sizeof(*s) + (last + 1) * sizeof(s->nodes[0]));
+    if (!s) {
+        return NULL;
+    }
+    *s = (struct space_survey){
+        .roster = r, .arcs = UINT32_C(1) << r->swarm.settings.bits, .is_complete = true, .size = last + 1};
+    count_votes(s);
+    measure_members(s);
+    return s;
+}
+
+/* ---- other layouts ----------------------------------------------------------------------------------------------- */
+
+static int fill_table(const struct space_survey *s, struct swarm_layout layout, struct members *table) {
+    const struct members *now = s->roster->members;
+    bool has_data_node = false;
+    for (size_t i = 0; i < members_count(now); i++) {
+        struct member row = *members_at(now, i);
+        row.fit.is_limited = false;
+        survey_anticipate(s->roster, &row);
+        if (row.node == layout.node) {
+            row.role = layout.role;
+        }
+        if (member_serves(&row) && s->nodes[row.node].is_omitted) {
+            row.state = MEMBER_DRAINING;
+        }
+        has_data_node |= member_keeps_data(&row);
+        TRY(members_apply(table, &row, members_epoch(now)));
+    }
+    return has_data_node ? 0 : ERR_NOT_FOUND;
+}
+
+static struct layout_outlook outlook_of(const struct space_survey *s, const struct placement *placement) {
+    const uint32_t *voters = NULL;
+    struct layout_outlook outlook = {.holds_bytes = UINT64_MAX, .voters = placement_of(placement, 0, &voters)};
+    uint64_t replicas = 0;
+    for (uint32_t node = 1; node < s->size; node++) {
+        const uint32_t load = placement_load(placement, node);
+        if (load == 0) {
+            continue;
+        }
+        const uint64_t holds_bytes = MIN(s->nodes[node].disk.space_bytes / load, HOLDS_MAX / s->arcs) * s->arcs;
+        if (holds_bytes < outlook.holds_bytes) {
+            outlook.holds_bytes = holds_bytes;
+            outlook.tightest = node;
+        }
+        replicas += load;
+    }
+    outlook.witness = placement_witness(placement);
+    outlook.copies = (unsigned)(replicas / s->arcs);
+    CHECK(outlook.copies > 0);
+    return outlook;
+}
+
+struct layout_outlook survey_assess(const struct space_survey *s, struct swarm_layout layout) {
+    struct layout_outlook outlook = {0};
+    struct members *table = NULL;
+    struct placement *placement = NULL;
+    if (members_new(&table) != 0 || fill_table(s, layout, table) != 0) {
+        goto done;
+    }
+    if (placement_new(table, s->roster->swarm.settings.bits, layout.replicas, &placement) == 0) {
+        outlook = outlook_of(s, placement);
+    }
+done:
+    placement_free(placement);
+    members_free(table);
+    return outlook;
+}
