@@ -147,6 +147,8 @@ if(NOT SHOAL_SANITIZE)
     add_test(NAME ${name} COMMAND shoal-simnet --disaster ${kind} --seeds 1..4)
     set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 600)
   endforeach()
+  add_test(NAME sim_disaster_household COMMAND shoal-simnet --disaster household --seeds 1..24)
+  set_tests_properties(sim_disaster_household PROPERTIES LABELS "sim;slow" TIMEOUT 600)
 
   foreach(number RANGE 1 4)
     add_test(NAME sim_fresh_seed_${number} COMMAND sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})

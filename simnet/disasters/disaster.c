@@ -167,6 +167,9 @@ void disaster_play(const struct run_options *options, struct run_result *result)
     swarm_metrics(&d->stage.swarm, &result->metrics);
     revival_release(d);
     swarm_release(&d->stage.swarm);
+    if (d->plan.swarm) {
+        plan_release(&d->plan);
+    }
     history_release(&d->stage.history);
     free(d);
 }

@@ -25,6 +25,7 @@ struct disaster {
     const struct run_options *options;
     struct stage stage;
     struct prng prng;
+    struct plan plan; /* Only household.c has one. */
     struct user_result response;
     struct inventory_file files[INVENTORY_MAX];
     uint32_t file_count;
@@ -57,6 +58,24 @@ const struct disaster_kind *disaster_kind_at(size_t index); /* NULL after the la
 /* Crashes nodes, or destroys another disk, while a rescue in place runs. */
 bool disaster_disturb_rescue(struct disaster *d);
 
+/* household.c */
+void household_shape(struct prng *prng, struct swarm_options *out);
+bool household_play(struct disaster *d);
+
+/* household_check.c */
+struct redundancy { /* of the weakest group; a full disk does not count */
+    int spare;      /* voters that may fail */
+    bool has_second_copy;
+};
+struct redundancy household_redundancy(struct disaster *d);
+struct redundancy household_possible(struct disaster *d); /* The steady machines easily have the space for this. */
+bool household_await(struct disaster *d, struct redundancy wanted);
+bool household_has_other_steady(struct disaster *d, uint32_t host);
+/* These two check that a lack of space explains d->response. */
+bool household_check_refusal(struct disaster *d);
+bool household_check_failed_drain(struct disaster *d, uint32_t host);
+bool household_follow_advice(struct disaster *d); /* as an operator who has no further machines */
+
 /* revival.c */
 void revival_keep_disk(struct disaster *d, uint32_t host); /* Call it before the host is wiped. */
 /* Starts the node of the kept disk, and then reclaims its chunks. */
@@ -69,6 +88,7 @@ bool given_up_play(struct disaster *d);
 
 /* inventory.c: the files, and the checker of their fate */
 bool inventory_store(struct disaster *d, uint32_t count);
+bool inventory_try_store(struct disaster *d);  /* One file, which may be refused; see d->response. */
 void inventory_begin_puts(struct disaster *d); /* They run in the background, and may fail. */
 /* Removes each file that has whole chunks, and puts the same content again. */
 bool inventory_rewrite_files(struct disaster *d);

@@ -53,6 +53,16 @@ bool inventory_store(struct disaster *d, uint32_t count) {
     return true;
 }
 
+bool inventory_try_store(struct disaster *d) {
+    if (!console_request(d, add_file(d))) {
+        return false;
+    }
+    struct inventory_file *file = &d->files[d->file_count - 1];
+    file->is_unacknowledged = d->response.status != 0;
+    file->has_name = !file->is_unacknowledged;
+    return true;
+}
+
 static void put_ended(void *ctx, const struct user_result *result) {
     struct inventory_file *file = ctx;
     file->is_unacknowledged = result->status != 0;

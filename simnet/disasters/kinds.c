@@ -346,6 +346,7 @@ static const struct disaster_kind kinds[] = {
     {"bad-page", shape_unreplicated, strike_page, .is_drawn = true},
     {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true},
     {"given-up", given_up_shape, .play = given_up_play, .is_drawn = true},
+    {"household", household_shape, .play = household_play},
 };
 
 const struct disaster_kind *disaster_kind_at(size_t index) {

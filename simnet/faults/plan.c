@@ -324,6 +324,32 @@ void plan_start(struct plan *p) {
     sim_at(s, &p->watch, sim_now_us(s) + PLAN_WATCH_US);
 }
 
+void plan_keep_disks_and_members(struct plan *p) {
+    for (int i = PLAN_COMMIT; i < PLAN_KINDS; i++) {
+        p->weights[i] = 0;
+    }
+    p->clock_boot_number = 0;
+}
+
+void plan_pause(struct plan *p) {
+    sim_cancel(p->swarm->sim, &p->next);
+    sim_cancel(p->swarm->sim, &p->watch);
+}
+
+bool plan_is_quiet(const struct plan *p) {
+    for (int i = 0; i < PLAN_ACTIVE_MAX; i++) {
+        if (p->faults[i].active) {
+            return false;
+        }
+    }
+    for (uint32_t number = 1; number <= p->swarm->count; number++) {
+        if (swarm_present(p->swarm, number) && !swarm_node(p->swarm, number)->ready) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void plan_heal(struct plan *p) {
     struct sim *s = p->swarm->sim;
     sim_cancel(s, &p->next);

@@ -147,6 +147,11 @@ struct plan {
 
 void plan_init(struct plan *p, struct swarm *w);
 void plan_release(struct plan *p);
+/* Leaves out the faults that change the members, or the contents of a disk. */
+void plan_keep_disks_and_members(struct plan *p);
+/* No fault begins until the next plan_start. The active faults end in their own time. */
+void plan_pause(struct plan *p);
+bool plan_is_quiet(const struct plan *p); /* No fault is active, and every member is ready. */
 /*
  * Replaces the seed's profile with one that isolates leader after leader, each for a little longer than an election
  * takes. This suits runs with many requests on few names. Call it before plan_start.

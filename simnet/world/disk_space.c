@@ -180,6 +180,10 @@ uint64_t sim_disk_size_bytes(const struct sim_host *h) {
     return h->size_bytes;
 }
 
+uint64_t sim_disk_chunk_bytes(const struct sim_host *h) {
+    return h->file_bytes[DISK_CHUNKS];
+}
+
 void sim_disk_resize(struct sim_host *h, uint64_t size_bytes) {
     CHECK(size_bytes <= h->sim->options.capacity_bytes);
     sim_record_event(h->sim, SIM_FAULT, h->number, size_bytes, "resize", 6);

@@ -13,6 +13,7 @@ void sim_disk_pin_pages(struct sim_host *h, bool pinned);
 void sim_disk_refuse_holes(struct sim_host *h, bool refused);
 /* The size of the host's file system: at first, and at most, the world's `capacity_bytes`. */
 uint64_t sim_disk_size_bytes(const struct sim_host *h);
+uint64_t sim_disk_chunk_bytes(const struct sim_host *h); /* including spare pages */
 void sim_disk_resize(struct sim_host *h, uint64_t size_bytes);
 /* Commits a lazy transaction as soon as it has this size, as a node with a small capacity does. 0 for the default. */
 void sim_disk_limit_txns(struct sim_host *h, uint64_t bytes);

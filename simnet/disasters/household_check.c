@@ -1,0 +1,248 @@
+/* The checker of household.c. It computes from the disks what the machines could do without the later ones, and uses
+ * neither the placement nor the forecasts. Hosts join in the order of their numbers. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/store/disk_budget.h"
+#include "simnet/disasters/internal.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/swarm/copies.h"
+#include "simnet/world/disk_space.h"
+
+#define OVERHEAD_BYTES ((uint64_t)2 << 20) /* the space for one more chunk, and the metadata */
+#define UNEVEN_FACTOR 2                    /* A few arcs are neither equally large nor evenly divided. */
+#define SECOND_NODE_FACTOR 5 /* The exception of I22: a second disk of a comparable size limits the swarm. */
+#define AWAIT_SECONDS 180
+#define LAYOUTS_MAX 3
+#define ROUNDS_MAX 12
+#define ROUND_SECONDS 20
+
+static const struct members *table_of(struct disaster *d) {
+    uint32_t host = stage_next(&d->stage, 0);
+    while (!swarm_node(&d->stage.swarm, host)->ready) {
+        host = stage_next(&d->stage, host);
+    }
+    return node_members(swarm_node(&d->stage.swarm, host)->node);
+}
+
+static bool has_role(struct disaster *d, uint32_t host, enum member_role role) {
+    const struct member *row = members_find(table_of(d), swarm_node(&d->stage.swarm, host)->number);
+    return swarm_present(&d->stage.swarm, host) && row && row->role == role;
+}
+
+static unsigned replicas_of(struct disaster *d) {
+    return members_replicas(table_of(d), d->stage.swarm.replicas).count;
+}
+
+static uint64_t space_of(struct disaster *d, uint32_t host) {
+    const struct sim_host *h = sim_host(d->stage.swarm.sim, host);
+    const uint64_t chunks = sim_disk_chunk_bytes(h);
+    const uint64_t kept = disk_budget_reserve(sim_disk_size_bytes(h)) + OVERHEAD_BYTES;
+    return saturating_sub(sim_disk_free_bytes(h) + chunks, kept);
+}
+
+static uint64_t stored_bytes(const struct disaster *d) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        bytes += d->files[i].size;
+    }
+    return bytes;
+}
+
+/* The steady hosts up to `last`, without the host `except`. */
+struct steady_hosts {
+    unsigned count;
+    unsigned copies; /* that they can hold of `factor` times the data */
+};
+
+static struct steady_hosts steady_hosts(struct disaster *d, uint32_t last, uint32_t except, unsigned factor) {
+    const uint64_t bytes = factor * stored_bytes(d);
+    struct steady_hosts hosts = {0};
+    uint64_t held = 0;
+    for (uint32_t host = 1; host <= last; host++) {
+        if (host != except && has_role(d, host, MEMBER_STEADY)) {
+            hosts.count++;
+            held += MIN(space_of(d, host), bytes);
+        }
+    }
+    hosts.copies = (unsigned)(held / MAX(bytes, 1));
+    return hosts;
+}
+
+static bool hold_all_copies(struct disaster *d, struct steady_hosts hosts) {
+    return hosts.count > 0 && hosts.copies >= MIN(hosts.count, replicas_of(d));
+}
+
+bool household_has_other_steady(struct disaster *d, uint32_t host) {
+    return steady_hosts(d, d->stage.swarm.count, host, 1).count > 0;
+}
+
+bool household_check_refusal(struct disaster *d) {
+    d->stage.checking = RUN_WRITING;
+    console_log(d, "at %" PRIu64 " KiB: %s", stored_bytes(d) >> 10, d->response.message);
+    for (uint32_t last = 1; last <= d->stage.swarm.count; last++) {
+        struct steady_hosts hosts = steady_hosts(d, last, 0, UNEVEN_FACTOR);
+        if (hosts.count == 1 && replicas_of(d) > 1) {
+            hosts = steady_hosts(d, last, 0, SECOND_NODE_FACTOR);
+        }
+        if (hold_all_copies(d, hosts)) {
+            return stage_fail(&d->stage, "a put fails with %s, but the hosts up to %" PRIu32 " have the space for it",
+                              err_name(d->response.status), last);
+        }
+    }
+    return true;
+}
+
+bool household_check_failed_drain(struct disaster *d, uint32_t host) {
+    const struct steady_hosts rest = steady_hosts(d, d->stage.swarm.count, host, UNEVEN_FACTOR);
+    const char *failure = d->response.status == 0 ? "it does not end" : d->response.message;
+    console_log(d, "%s", failure);
+    d->stage.checking = RUN_HEALTH;
+    if (rest.copies >= replicas_of(d)) {
+        return stage_fail(&d->stage, "the others have the space for a drain of host %" PRIu32 ", but %s", host,
+                          failure);
+    }
+    return true;
+}
+
+/* ---- redundancy -------------------------------------------------------------------------------------------------- */
+
+static struct redundancy redundancy_of(struct disaster *d, const struct raft_config *config) {
+    int voters = 0, working = 0, copies = 0;
+    for (const struct raft_replica *row = config->replicas; row < config->replicas + config->count; row++) {
+        const uint32_t host = copies_host(&d->stage.swarm, row->node);
+        if (!(row->flags & RAFT_VOTER)) {
+            continue;
+        }
+        voters++;
+        const struct swarm_node *n = host != 0 ? swarm_node(&d->stage.swarm, host) : NULL;
+        if (n && n->ready && !disk_full(n->ports.disk)) {
+            working++;
+            copies += !has_role(d, host, MEMBER_WITNESS);
+        }
+    }
+    return (struct redundancy){.spare = MAX(working - voters / 2 - 1, 0), .has_second_copy = copies > 1};
+}
+
+struct redundancy household_redundancy(struct disaster *d) {
+    const struct raft_checker *checker = d->stage.swarm.raft_checker;
+    struct redundancy least = {.spare = RAFT_REPLICAS_MAX, .has_second_copy = true};
+    for (uint32_t group = 0; group < checker->groups; group++) {
+        const struct redundancy own = redundancy_of(d, checker_config(checker, group));
+        least.spare = MIN(least.spare, own.spare);
+        least.has_second_copy &= own.has_second_copy;
+    }
+    return least;
+}
+
+struct redundancy household_possible(struct disaster *d) {
+    const struct steady_hosts hosts = steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR);
+    const int copies = (int)MIN(hosts.copies, replicas_of(d));
+    if (!hold_all_copies(d, hosts)) {
+        return (struct redundancy){0};
+    }
+    return (struct redundancy){.spare = (copies - 1) / 2, .has_second_copy = copies > 1};
+}
+
+bool household_await(struct disaster *d, struct redundancy wanted) {
+    d->stage.checking = RUN_TOLERANCE;
+    for (int second = 0; second < AWAIT_SECONDS; second++) {
+        const struct redundancy now = household_redundancy(d);
+        if (now.spare >= wanted.spare && now.has_second_copy >= wanted.has_second_copy) {
+            return true;
+        }
+        if (!console_wait(d, 1)) {
+            return false;
+        }
+    }
+    return stage_fail(&d->stage, "the swarm %s, although it could",
+                      wanted.spare > 0 ? "does not survive a failure" : "does not keep two copies");
+}
+
+/* ---- the advice -------------------------------------------------------------------------------------------------- */
+
+static bool needs_hardware(enum remedy_kind kind) {
+    return kind == REMEDY_ADD_NODES || kind == REMEDY_ADD_STEADY_NODE || kind == REMEDY_ADD_CAPACITY ||
+           kind == REMEDY_ENLARGE_NODE || kind == REMEDY_REMOVE_FILES || kind == REMEDY_REMOVE_FILES_UNDER;
+}
+
+/* A part-time node that the data has outgrown keeps its copies, and is truly reported as full. */
+static bool lacks_hardware(struct disaster *d) {
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        const bool is_outgrown = has_role(d, host, MEMBER_PART_TIME) && space_of(d, host) < stored_bytes(d) &&
+                                 disk_full(swarm_node(&d->stage.swarm, host)->ports.disk);
+        if (space_of(d, host) == 0 || is_outgrown) {
+            return true;
+        }
+    }
+    return steady_hosts(d, d->stage.swarm.count, 0, UNEVEN_FACTOR).copies < replicas_of(d);
+}
+
+/* Whether the verdict is ok, or states truly that these machines do not suffice. */
+static bool is_final(struct disaster *d, const struct swarm_verdict *verdict) {
+    bool asks_for_hardware = false;
+    for (uint32_t i = 0; i < verdict->count && verdict->reasons[i].state != VERDICT_OK; i++) {
+        const enum remedy_kind kind = verdict->reasons[i].advice.kind;
+        const bool is_consequence = kind == REMEDY_NONE || kind == REMEDY_AWAIT_SHARDS;
+        if (!needs_hardware(kind) && !is_consequence) {
+            return false;
+        }
+        asks_for_hardware |= needs_hardware(kind);
+    }
+    return verdict->state == VERDICT_OK || (asks_for_hardware && lacks_hardware(d));
+}
+
+static const struct remedy *find_layout(const struct swarm_verdict *verdict) {
+    for (uint32_t i = 0; i < verdict->count; i++) {
+        if (strcmp(verdict->reasons[i].name, "layout") == 0) {
+            return &verdict->reasons[i].advice;
+        }
+    }
+    return NULL;
+}
+
+/* No advised command may be refused. */
+static bool change_layout(struct disaster *d, const struct remedy *advice) {
+    const enum member_role role = advice->kind == REMEDY_SET_WITNESS ? MEMBER_WITNESS : MEMBER_STEADY;
+    const struct user_request set_role = {.kind = USER_MEMBER,
+                                          .action = CLIENT_SET,
+                                          .member = advice->nodes.first[0],
+                                          .settings = {.which = SETTING_ROLE, .role = role}};
+    const struct user_request set_count = {.kind = USER_REPLICAS, .replicas = (uint32_t)advice->number};
+    if (advice->nodes.count > 0 && !console_require(d, set_role)) {
+        return false;
+    }
+    return advice->number == 0 || console_require(d, set_count);
+}
+
+bool household_follow_advice(struct disaster *d) {
+    struct swarm_verdict verdict;
+    unsigned layouts = 0;
+    d->stage.checking = RUN_HEALTH;
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        if (!console_status(d, console_host(d), &verdict)) {
+            return false;
+        }
+        for (uint32_t i = 0; i < verdict.count; i++) {
+            const struct verdict_reason *reason = &verdict.reasons[i];
+            console_log(d, "%s: %s; %s", verdict_name(reason->state), reason->problem, reason->remedy);
+        }
+        const struct remedy *layout = find_layout(&verdict);
+        if (layout && ++layouts > LAYOUTS_MAX) {
+            return stage_fail(&d->stage, "the advice leads from one layout to the next");
+        }
+        if (layout && !change_layout(d, layout)) {
+            return false;
+        }
+        if (!layout && is_final(d, &verdict)) {
+            return true;
+        }
+        if (!console_wait(d, ROUND_SECONDS)) {
+            return false;
+        }
+    }
+    return stage_fail(&d->stage, "the advice does not help: %s; %s", verdict.reasons[0].problem,
+                      verdict.reasons[0].remedy);
+}
