@@ -7,7 +7,7 @@
 
 #define SPACE_BITS 5         /* significant bits of a reported space, so that equal disks report the same */
 #define CHANGE_HOLD_MS 60000 /* for which other programs must have changed the space */
-#define LEARNING_MS 120000   /* for which the share of a learner counts as new */
+#define LEARNING_MS 120000   /* for which a larger share counts as new */
 #define RAISE_HOLD_MS 10000  /* for which more arcs must have fitted */
 #define SWEEP_MS 4000        /* until the chunks of an arc that has left are deleted */
 #define SWEEP_BYTES_PER_MS ((uint64_t)1 << 20) /* A large store takes longer. */
@@ -33,6 +33,7 @@ struct fit_look {
     uint32_t arriving, leaving; /* votes that it has yet to get, and to give up */
     uint64_t fitting;           /* arcs of the mean size that reach the target fill */
     bool is_full;
+    bool has_new_share;
     bool is_pressed; /* it is full, or has become nearly full while it ran */
     bool overflows;  /* it has yet to receive a share that does not fit */
 };
@@ -183,14 +184,16 @@ static bool judge_limit(const struct fit_look *look) {
         return false;
     }
 
-    const bool is_replaced = rest.voters >= all.voters && rest.copies >= MIN(all.copies, 2);
+    const bool is_replaced =
+        rest.voters >= all.voters && rest.copies >= MIN(all.copies, 2) && rest.host_limit <= all.host_limit;
     if (is_replaced || look->row->fit.is_limited) {
         return true;
     }
     if (look->survey->has_leaver) {
         return false; /* Its replicas would be dropped instead of moved. */
     }
-    if (look->overflows) {
+    const bool keeps_its_votes = look->fitting >= look->survey->nodes[look->row->node].votes;
+    if (look->overflows && (look->has_new_share || keeps_its_votes)) {
         return true;
     }
     if (!stops_writes(look)) {
@@ -234,7 +237,7 @@ static void lower_limit(const struct fit_look *look) {
         state->may_yield = false;
         return;
     }
-    const bool may_act = is_short && (state->may_yield || look->overflows);
+    const bool may_act = is_short && (state->may_yield || (look->overflows && look->has_new_share));
     if (may_act || state->judged_epoch != epoch || look->now_ms >= state->judged_ms + JUDGE_EVERY_MS) {
         state->may_yield = judge_limit(look);
         state->judged_epoch = epoch;
@@ -290,8 +293,8 @@ static void measure(struct fit_look *look) {
         state->learns_until_ms = look->now_ms + LEARNING_MS;
     }
     state->placed = look->placed;
-    const bool is_new_learner =
-        look->now_ms < state->learns_until_ms && look->survey->nodes[look->row->node].votes == 0;
+    look->has_new_share = look->now_ms < state->learns_until_ms;
+    const bool is_new_learner = look->has_new_share && look->survey->nodes[look->row->node].votes == 0;
     const bool is_too_much = look->is_full || look->placed * look->survey->arc_bytes > look->disk.space_bytes;
     look->overflows = (look->arriving > 0 || is_new_learner) && is_too_much;
     if (look->leaving > 0) {
@@ -317,6 +320,12 @@ static void adjust(struct fit_look *look) {
     }
 }
 
+/* A separate file system of log/ or meta/ is no measure of the space for arcs. */
+static bool lacks_only_metadata_space(const struct roster *r) {
+    const struct disk_space space = disk_space(r->params.disk);
+    return space.metadata_size_bytes > 0 && space.metadata_free_bytes == 0 && space.usable_bytes == 0;
+}
+
 void fit_run(struct roster *r) {
     struct fit_state *state = &r->fit;
     const enum disk_state disk = groups_disk_state(r->params.groups);
@@ -334,12 +343,15 @@ void fit_run(struct roster *r) {
     }
 
     state->is_pending = state->is_pending && !member_fit_equal(fit_wanted(r), look.row->fit);
-    if (!state->is_pending && member_serves(look.row) && (disk == DISK_WORKS || look.is_full)) {
+    if (!state->is_pending && member_serves(look.row) && (disk == DISK_WORKS || look.is_full) &&
+        !lacks_only_metadata_space(r)) {
         look.survey = survey_new(r);
     }
     if (look.survey) {
         adjust(&look);
         free(look.survey);
+    } else if (!state->is_pending) {
+        state->may_yield = false;
     }
 
     if (!look.is_full) {

@@ -84,7 +84,9 @@ static void count_after(const struct roster *r, const struct placement *placemen
 /* The most that a change may put on the member. A capacity that the change raises is taken to be free. */
 static uint64_t usable_bytes(const struct roster *r, const struct member *row, uint64_t capacity) {
     const uint64_t planned = capacity - capacity / FORECAST_SPARE_PARTS;
-    if (capacity > row->capacity) {
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, row->node);
+    const bool may_predate_capacity = row->allowed > 0 && ping && ping->epoch < row->changed;
+    if (capacity > row->capacity || may_predate_capacity) {
         return planned;
     }
     return MIN(planned, survey_space_of(r, row).space_bytes);

@@ -129,6 +129,7 @@ static struct layout_outlook outlook_of(const struct space_survey *s, const stru
         }
         replicas += load;
     }
+    outlook.host_limit = placement_host_limit(placement);
     outlook.witness = placement_witness(placement);
     outlook.copies = (unsigned)(replicas / s->arcs);
     CHECK(outlook.copies > 0);

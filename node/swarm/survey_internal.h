@@ -44,6 +44,7 @@ struct swarm_layout {
 struct layout_outlook {
     uint64_t holds_bytes; /* of files with all their copies, until `tightest` is full */
     uint32_t tightest;
+    unsigned host_limit;
     uint32_t witness;        /* the one that votes, or 0 */
     unsigned voters, copies; /* of each arc; a witness is no copy */
 };

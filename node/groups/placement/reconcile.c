@@ -530,7 +530,8 @@ static struct raft_config plan_removal(const struct replica *r, const struct raf
     for (struct raft_replica *row = joint.replicas; row < joint.replicas + joint.count; row++) {
         const bool lacks_space = is_limited(r->groups, row->node) || is_full(r->groups, row->node);
         if ((row->flags & RAFT_VOTER) && lacks_space && !groups_places(r->groups, r->group, row->node)) {
-            row->flags = RAFT_VOTER_OLD;
+            const bool stays = roles_places_learner(r->groups, r->group, row->node);
+            row->flags = stays ? RAFT_VOTER_OLD | RAFT_LEARNER : RAFT_VOTER_OLD;
         }
     }
     roles_drop_witnesses(r->groups, &joint);
