@@ -259,6 +259,7 @@ tests_of() { # STAGE
         list_tests dev -L serial | grep -xF "$leading"
         # The tests that always run must not use up the time of the latest change.
         say "$leading"
+        list_tests dev -L slow -L 'lint|scenarios'
         sample_tests 1 dev -L seeds
         sample_tests 2 dev -L regression
         list_tests dev -L slow -LE 'e2e|long|previous|seeds|regression'

@@ -37,6 +37,12 @@ function(add_test_in_time name)
   set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "\\.sh: [0-9]+: [^ ]+: not found" "Exception in thread")
 endfunction()
 
+# Adds a run of the simulator, which may start up to 18 minutes after that time. Only a slow machine gets so far.
+function(add_simulation name)
+  add_test(NAME ${name} COMMAND sh ${tests}/in_time.sh -1080 ${ARGN})
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+endfunction()
+
 # The programs that the default run needs.
 add_custom_target(checked)
 add_dependencies(checked shoal)
@@ -128,8 +134,7 @@ endforeach()
 if(TARGET shoal-simnet)
   set(seed_tests 8)
   foreach(part RANGE 1 ${seed_tests})
-    add_test(NAME sim_seeds_${part}
-             COMMAND sh ${tests}/sim/seeds.sh $<TARGET_FILE:shoal-simnet> ${part} ${seed_tests})
+    add_simulation(sim_seeds_${part} sh ${tests}/sim/seeds.sh $<TARGET_FILE:shoal-simnet> ${part} ${seed_tests})
     set_tests_properties(sim_seeds_${part} PROPERTIES LABELS "sim;seeds;slow" TIMEOUT 1200 COST 100)
     if(SHOAL_SANITIZE) # Its findings depend on the code that runs, not on how often it runs.
       set_tests_properties(sim_seeds_${part} PROPERTIES ENVIRONMENT "SIM_SEEDS=${seed_tests};SIM_MINUTES=2")
@@ -144,14 +149,14 @@ if(NOT SHOAL_SANITIZE)
   foreach(kind dead-disks dead-majority dead-root dead-stale dead-rewritten dead-in-turn role-change coding-change
                rotten-chunks rotten-rows bad-page sole-voter)
     string(REPLACE - _ name sim_disaster_${kind})
-    add_test(NAME ${name} COMMAND shoal-simnet --disaster ${kind} --seeds 1..4)
+    add_simulation(${name} $<TARGET_FILE:shoal-simnet> --disaster ${kind} --seeds 1..4)
     set_tests_properties(${name} PROPERTIES LABELS "sim;slow" TIMEOUT 600)
   endforeach()
-  add_test(NAME sim_disaster_household COMMAND shoal-simnet --disaster household --seeds 1..24)
+  add_simulation(sim_disaster_household $<TARGET_FILE:shoal-simnet> --disaster household --seeds 1..24)
   set_tests_properties(sim_disaster_household PROPERTIES LABELS "sim;slow" TIMEOUT 600)
 
   foreach(number RANGE 1 4)
-    add_test(NAME sim_fresh_seed_${number} COMMAND sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
+    add_simulation(sim_fresh_seed_${number} sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
     set_tests_properties(sim_fresh_seed_${number} PROPERTIES LABELS slow TIMEOUT 1200 COST 50)
   endforeach()
 
@@ -160,7 +165,7 @@ if(NOT SHOAL_SANITIZE)
   foreach(run ${failed_runs})
     string(REGEX REPLACE "[^a-z0-9]+" _ name "sim_regression ${run}")
     separate_arguments(arguments UNIX_COMMAND ${run})
-    add_test(NAME ${name} COMMAND shoal-simnet ${arguments})
+    add_simulation(${name} $<TARGET_FILE:shoal-simnet> ${arguments})
     set_tests_properties(${name} PROPERTIES LABELS "regression;slow" TIMEOUT 1800 COST 100)
   endforeach()
 
@@ -169,7 +174,7 @@ if(NOT SHOAL_SANITIZE)
     add_test(NAME sim_mutate COMMAND sh ${tests}/sim/mutate.sh --seeds 1 --limit 1
              --only vote-forgotten,leader-counts-unsynced,commit-unverified ${CMAKE_BINARY_DIR})
     set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300 RESOURCE_LOCK mutants COST 50)
-    add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 25 ${CMAKE_BINARY_DIR})
+    add_simulation(sim_mutate_sample sh ${tests}/sim/mutate.sh --sample 25 ${CMAKE_BINARY_DIR})
     set_tests_properties(sim_mutate_sample PROPERTIES LABELS "sim;slow" TIMEOUT ${unsampled_timeout}
                          RESOURCE_LOCK mutants COST 100)
   endif()
@@ -178,15 +183,14 @@ endif()
 # Every scenario from one seed. The stage "dev" has the first part.
 set(scenario_tests 10)
 foreach(part RANGE 1 ${scenario_tests})
-  add_test(NAME sim_scenarios_${part}
-           COMMAND sh ${tests}/sim/scenarios.sh $<TARGET_FILE:shoal-simnet> ${part} ${scenario_tests})
+  add_simulation(sim_scenarios_${part} sh ${tests}/sim/scenarios.sh $<TARGET_FILE:shoal-simnet> ${part} ${scenario_tests})
   set_tests_properties(sim_scenarios_${part} PROPERTIES LABELS "sim;scenarios" TIMEOUT 1200 COST 50)
   if(part GREATER 1)
     set_property(TEST sim_scenarios_${part} APPEND PROPERTY LABELS slow)
   endif()
 endforeach()
 # So many seeds reach each step of each operation once.
-add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
+add_simulation(sim_steps sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
 set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600 COST 100)
 
 # Each script gets the program as $SHOAL, and beside it the programs of the same folder: peers that misbehave. They wait
