@@ -123,6 +123,7 @@ static const struct {
     {"du", "human-readable"},
     {"rm", "force verbose"},
     {"undo", "dry-run"},
+    {"sync", "hold no-hold"},
     {"backup restore", "space bucket-settings lost"},
     {"drain maintain remove", "host"},
     {"rescue", "save-to"},
