@@ -256,7 +256,7 @@ endif()
 foreach(name agent backup coordination file_commands jobs keys leading_options objects python recipes remote_clients s3 slow_cli
         slow_python slow_s3 slow_submit tree_folders tree_safety trees txns versions)
   add_test_in_time(previous_${name} sh ${tests}/compat/previous/run.sh ${name})
-  set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 900
+  set_tests_properties(previous_${name} PROPERTIES LABELS "previous;slow" TIMEOUT 1800
                        ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
 endforeach()
 

@@ -15,7 +15,7 @@ tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 chmod 755 "$tree" # Some tests run scripts as another user.
 (cd "$top" && cp -R CMakeLists.txt cli crypto dht node "$tree")
-git -C "$top" archive "$release" tests cli/manual | tar -x -C "$tree" # Some tests run the manual's examples.
+git -C "$top" archive "$release" tests cli/manual CHANGELOG.md | tar -x -C "$tree" # Some tests run their examples.
 
 awk -F ' [|] ' -v name="$name" '
     /^(#|$)/ { next }
