@@ -164,12 +164,13 @@ shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_fs node/fs shoal_files shoal_spaces)
 shoal_library(shoal_service node/service shoal_fs shoal_members)
 shoal_library(shoal_node node/runtime shoal_service)
+shoal_library(shoal_recovery node/recovery shoal_node)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node shoal_system PkgConfig::UV PkgConfig::CARES Threads::Threads)
 shoal_library(shoal_daemon node/daemon shoal_node shoal_text)
 shoal_library(shoal_import node/daemon/import shoal_store shoal_dht shoal_system)
 # Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
-shoal_library(shoal_world simnet/world shoal_node shoal_jobs shoal_mount)
+shoal_library(shoal_world simnet/world shoal_recovery shoal_jobs shoal_mount)
 shoal_library(shoal_judges simnet/judges shoal_world)
 shoal_library(shoal_swarm simnet/swarm shoal_judges shoal_station)
 shoal_library(shoal_faults simnet/faults shoal_swarm)
@@ -182,7 +183,7 @@ endforeach()
 
 # The program. Everything except main.c is also a library, so that tests can link it.
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import
+target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_recovery shoal_uv shoal_import
                       PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
                            ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS} ${NGHTTP2_INCLUDE_DIRS} ${LDNS_INCLUDE_DIRS}

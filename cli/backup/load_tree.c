@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 
 #include "cli/backup/fs_access.h"
-#include "cli/backup/histories.h"
+#include "cli/backup/merge.h"
 #include "cli/backup/inodes.h"
 #include "cli/term/format.h"
 #include "crypto/count_of.h"

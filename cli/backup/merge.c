@@ -1,367 +1,198 @@
-/* A chunk is named by its content, and a replica that receives one replaces its corrupt copy. So a version is repaired
- * in place by sending its content as the part of a multipart upload, which is then aborted. The name does not change,
- * and neither an object lock nor a fence is in the way. That cannot repair a version that was composed from other
- * chunks. If such a version is current, a new one takes its place.
- *
- * Every write is conditional on the version that was examined. */
+/* The order of a merge, and its report. Restrictions of access come before the keys and files that they concern, and
+ * fences and the limits of buckets after the files, whose writes they would refuse or alter. */
+#include "cli/backup/merge.h"
+
 #include <inttypes.h>
-#include <poll.h>
+#include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/listing.h"
-#include "cli/backup/load.h"
-#include "cli/backup/partial.h"
-#include "cli/backup/selection.h"
+#include "cli/backup/era.h"
+#include "cli/backup/maintain.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/tree/file_time.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "crypto/minmax.h"
-#include "node/system/system.h"
 
-#define BRIEF_MS 5000        /* By default, a bucket may drop a version that is replaced within this time. */
-#define CLOCK_MARGIN_MS 5000 /* by which this machine's clock may be ahead of the swarm's */
+#define TAG_SIZE 4
 
-struct merger {
-    const struct partial_params *params;
-    bool only_repairs;
-    struct load_sender sender;
-    atomic_uint_fast64_t restored, repaired, unchanged, differing;
-    atomic_int failure; /* an exit code */
-};
+static const struct {
+    const char *member, *heading;
+    const char *planned_heading; /* replaces the heading in a dry run, or is NULL */
+    const char *advice;          /* follows the lines, or is NULL */
+} sections[NOTE_KINDS] = {
+    [NOTE_ADDED] = {.member = "added",
+                    .heading = "Added from the backup:",
+                    .planned_heading = "Would be added from the backup:"},
+    [NOTE_CONFLICT] = {.member = "conflicts",
+                       .heading = "Conflicts, in which the swarm's content stays in place:",
+                       .advice = "A later time does not prove newer content, and a backup has no times of keys. "
+                                 "Compare both sides before you\n"
+                                 "remove one: see \"Choose a side of a conflict\" in rescue.md."},
+    [NOTE_LEFT_OUT] = {.member = "left_out",
+                       .heading = "Left out, so keep the backup until you have decided on these:"},
+    [NOTE_REVIEW] = {.member = "review",
+                     .heading = "Review these, because someone may have removed or restricted them on purpose:"}};
 
-/* One name, on one worker. */
-struct name_merge {
-    struct merger *merger;
-    struct shoal *shoal;
-    const char *name;
-    const char *shown; /* decrypted, if this machine has the key */
-};
+/* ---- the report ------------------------------------------------------------------------------------------------- */
 
-enum health { VERSION_ABSENT, VERSION_READABLE, VERSION_REPAIRED, VERSION_CORRUPT };
-
-/* Returns true in a dry run, after it has printed the action. */
-static bool only_plans(const struct name_merge *m, const char *verb) {
-    const struct partial_params *params = m->merger->params;
-    if (params->dry_run && !params->json) {
-        flockfile(stdout);
-        format_planned(verb, m->shown);
-        funlockfile(stdout);
-    }
-    return params->dry_run;
+void histories_note(struct histories *h, enum note_kind kind, const char *subject, const char *name, const char *format,
+                    ...) {
+    char *text = NULL;
+    va_list args;
+    va_start(args, format);
+    CHECK(vasprintf(&text, format, args) >= 0);
+    va_end(args);
+    catalog_set(&h->notes, record_text(record_pack("[isss]", (int)kind, subject, name, text)),
+                record_text(json_object()));
+    free(text);
 }
 
-static int read_version(const struct name_merge *m, struct shoal_version id, enum health *out) {
-    const uint8_t *bytes;
-    size_t size;
-    int status;
-    struct shoal_op *op = shoal_get(m->shoal, m->name, SHOAL_OPTIONS(shoal_get_options, .version = id, .raw = true));
-    while ((status = shoal_read(op, &bytes, &size)) == 0) {
-        progress_add(&m->merger->sender.progress, size);
+void histories_suffix(const char *word, const struct digest *tag, char out[MERGE_SUFFIX_SIZE]) {
+    char digits[HEX_SIZE(TAG_SIZE)];
+    hex_encode(tag->bytes, TAG_SIZE, digits);
+    (void)snprintf(out, MERGE_SUFFIX_SIZE, ".%.8s-%s", word, digits);
+}
+
+/* Prints the notes as elements of the array `json`, or as lines if that is NULL. */
+static void print_section(struct histories *h, enum note_kind kind, struct json_writer *json) {
+    const char prefix[] = {'[', (char)('0' + kind), '\0'};
+    struct catalog_cursor *cursor = catalog_scan(&h->notes, prefix);
+    const struct catalog_entry *entry = catalog_next(cursor);
+    const bool has_lines = entry && !json;
+    if (has_lines) {
+        const char *planned = sections[kind].planned_heading;
+        puts(h->dry_run && planned ? planned : sections[kind].heading);
     }
+    for (; entry; entry = catalog_next(cursor)) {
+        const char *subject, *name, *text;
+        json_t *note = json_loads(entry->key, 0, NULL);
+        CHECK(json_unpack(note, "[isss]", &(int){0}, &subject, &name, &text) == 0);
+        if (json) {
+            JSON_PUT_OBJECT(json, NULL, json_text("kind", subject), json_text("name", name), json_text("text", text));
+        } else {
+            printf("  %s ", subject);
+            format_name(stdout, name, strlen(name));
+            fputs(": ", stdout);
+            format_name(stdout, text, strlen(text));
+            putchar('\n');
+        }
+        json_decref(note);
+    }
+    if (has_lines && sections[kind].advice) {
+        puts(sections[kind].advice);
+    }
+    catalog_cursor_free(cursor);
+}
+
+static void print_json(struct histories *h) {
+    struct json_writer writer = json_begin_object(stdout);
+    JSON_PUT(&writer, json_uint("snapshot", h->params->snapshot->number), json_uint("files", h->files),
+             json_uint("old_versions", h->old_versions), json_uint("keys", h->space_keys),
+             json_uint("repaired", h->repaired), json_uint("failed", h->failed),
+             json_uint("corrupt_versions", h->corrupt));
+    for (enum note_kind kind = 0; kind < NOTE_KINDS; kind++) {
+        json_open_array(&writer, sections[kind].member);
+        print_section(h, kind, &writer);
+        json_close(&writer);
+    }
+    json_end(&writer);
+}
+
+static void print_text(struct histories *h) {
+    for (enum note_kind kind = 0; kind < NOTE_KINDS; kind++) {
+        print_section(h, kind, NULL);
+    }
+    puts("A backup has no logins, so also review 'shoal client ls'.");
+    if (h->dry_run && !h->skips_corrupt) {
+        puts("This dry run has not checked the saved content; add --skip-corrupt to see which files are corrupt.");
+    }
+    printf("%s snapshot %" PRIu64 ": added files %" PRIu64 ", old versions %" PRIu64 ", keys of spaces %" PRIu64
+           "; repaired %" PRIu64 "; failed %" PRIu64,
+           h->dry_run ? "would merge" : "merged", h->params->snapshot->number, (uint64_t)h->files,
+           (uint64_t)h->old_versions, (uint64_t)h->space_keys, (uint64_t)h->repaired, (uint64_t)h->failed);
+    printf(h->corrupt > 0 ? "; left out CORRUPT versions %" PRIu64 "\n" : "\n", h->corrupt);
+}
+
+/* ---- the steps -------------------------------------------------------------------------------------------------- */
+
+/* A failure costs only its subject (I18), unless the swarm is unavailable. */
+static int merge_each(struct histories *h, const char *prefix,
+                      int (*merge)(struct histories *h, const struct catalog_item *item)) {
+    struct catalog_cursor *cursor = catalog_scan(h->params->catalog, prefix);
     int rc = CLI_DONE;
-    *out = VERSION_ABSENT;
-    if (status == SHOAL_DONE) {
-        *out = VERSION_READABLE;
-    } else if (status_is_corrupt(status)) {
-        *out = VERSION_CORRUPT;
-    } else if (status != SHOAL_ERR_NOT_FOUND) {
-        rc = cli_report(op, status);
-    }
-    shoal_op_free(op);
-    return rc;
-}
-
-static int send_chunks(const struct name_merge *m, const struct saved_version *version) {
-    const struct shoal_file *upload;
-    struct shoal_version part;
-    struct shoal_op *op = shoal_upload_begin(m->shoal, m->name, NULL);
-    int rc = cli_report(op, shoal_file_info(op, &upload));
-    if (rc == CLI_DONE) {
-        rc = load_content(&m->merger->sender, m->shoal, m->name, version,
-                          SHOAL_OPTIONS(shoal_change_options, .upload = upload->version, .part = 1), &part);
-        const int aborted = cli_finish(shoal_upload_abort(m->shoal, m->name, &upload->version));
-        if (rc == CLI_DONE) {
-            rc = aborted;
+    for (const struct catalog_entry *entry; rc != CLI_UNAVAILABLE && (entry = catalog_next(cursor));) {
+        struct catalog_item item;
+        catalog_item_init(&item, entry);
+        rc = item.part ? CLI_DONE : merge(h, &item);
+        if (rc != CLI_DONE) {
+            h->failed++;
         }
+        catalog_item_release(&item);
     }
-    shoal_op_free(op);
-    return rc;
+    catalog_cursor_free(cursor);
+    return rc == CLI_UNAVAILABLE ? rc : CLI_DONE;
 }
 
-/* Reads the swarm's version `id`, which has the content of `version`, and tries to repair it. */
-static int check_version(const struct name_merge *m, struct shoal_version id, const struct saved_version *version,
-                         enum health *out) {
-    TRY(read_version(m, id, out));
-    if (*out != VERSION_CORRUPT) {
-        return CLI_DONE;
-    }
-    if (!only_plans(m, "repair")) {
-        TRY(send_chunks(m, version));
-        TRY(read_version(m, id, out));
-        if (*out != VERSION_READABLE) {
-            return CLI_DONE;
-        }
-    }
-    *out = VERSION_REPAIRED;
-    m->merger->repaired++;
-    return CLI_DONE;
+static int merge_fence(struct histories *h, const struct catalog_item *item) {
+    histories_note(h, NOTE_ADDED, "lock", "*",
+                   "names that the backup guards accept only new tokens, so restart the holders of locks");
+    return h->dry_run ? CLI_DONE : load_fence(h->params->shoal, item, era_after(h->params->snapshot));
 }
 
-/* A swarm refuses a lock in a bucket without object lock. */
-static int fit_lock(const struct name_merge *m, struct shoal_object_lock *lock) {
-    char bucket[FULL_NAME_SIZE];
-    const struct shoal_bucket *found;
-    if (lock->retention == SHOAL_RETENTION_NONE && !lock->legal_hold) {
-        return CLI_DONE;
+static int merge_all(struct histories *h, uint32_t era) {
+    const struct load_params *p = h->params;
+    if (h->skips_corrupt) {
+        (void)maintain_drop_corrupt(p->archive, p->snapshot, p->catalog, histories_note_corrupt, h);
     }
-    bucket[strcspn(selection_full_name(m->name, bucket), "/")] = '\0';
-    struct shoal_op *op = shoal_bucket_head(m->shoal, bucket);
-    const int status = shoal_bucket_next(op, &found);
-    int rc = CLI_DONE;
-    if (status != SHOAL_ERR_NO_BUCKET) {
-        rc = cli_report(op, status);
+    if (era < era_after(p->snapshot)) {
+        histories_note(h, NOTE_ADDED, "swarm", "*",
+                       "higher revisions, which halt the mirrors of all its buckets; if one was working until the "
+                       "merge, copy nothing back, and restart it once with the --source-id from its message");
     }
-    if (rc == CLI_DONE && (status != 0 || !found->record.object_lock)) {
-        cli_error("warning: %s is restored without its object lock, because its bucket has none", m->shown);
-        *lock = (struct shoal_object_lock){0};
+    if (!h->dry_run) {
+        TRY(cli_finish(shoal_era(p->shoal, era_after(p->snapshot)))); /* above the tokens of both (I15) */
     }
-    shoal_op_free(op);
-    return rc;
+    TRY(merge_each(h, CATALOG_KIND("bucket"), histories_merge_bucket));
+    TRY(histories_merge_keys(h));
+    TRY(histories_merge_files(h));
+    TRY(merge_each(h, CATALOG_KIND("bucket"), histories_complete_bucket));
+    TRY(merge_each(h, CATALOG_KIND("space"), histories_merge_space));
+    if (h->failed == 0) {
+        TRY(merge_each(h, CATALOG_KIND("fence"), merge_fence));
+    }
+    return h->failed > 0 ? CLI_FAILED : CLI_DONE;
 }
 
-static int store(const struct name_merge *m, const struct saved_version *version,
-                 struct shoal_change_options *options) {
-    struct shoal_version stored;
-    int rc = fit_lock(m, &options->lock);
-    if (rc == CLI_DONE) {
-        rc = load_content(&m->merger->sender, m->shoal, m->name, version, options, &stored);
-    }
-    if (rc == CLI_PRECONDITION) {
-        cli_error("%s was written during the restore, and was not replaced", m->shown);
-    }
-    return rc;
-}
+int histories_merge(struct histories *h) {
+    uint32_t era = 0;
+    TRY(histories_check_added_keys(h));
+    TRY(era_read(h->params->shoal, &era, &(struct digest){0})); /* It needs admin access too. */
+    h->sender.archive = h->params->archive;
+    h->buckets = record_pack("{}");
+    h->created = record_pack("{}");
+    catalog_init(&h->notes, h->params->archive);
+    progress_init(&h->sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
 
-/* The swarm's current version has the saved content. Its metadata may be newer than the saved one, and stays. */
-static int check_current(const struct name_merge *m, const struct shoal_file *current,
-                         const struct saved_version *version) {
-    enum health health;
-    TRY(check_version(m, current->version, version, &health));
-    load_compare_master_key(&m->merger->sender, m->shoal, m->name, version);
-    if (health == VERSION_READABLE) {
-        m->merger->unchanged++;
-    } else if (health != VERSION_REPAIRED) {
-        TRY(store(m, version,
-                  SHOAL_OPTIONS(shoal_change_options, .if_version = current->version,
-                                .attributes = attributes_of_copy(current->attributes, current->modified_ms),
-                                .system = current->system, .lock = current->lock)));
-        cli_error("warning: %s was composed from parts, so it is repaired as a new version; if the bucket keeps the "
-                  "replaced one, that stays unreadable",
-                  m->shown);
-        m->merger->repaired++;
-    }
-    return CLI_DONE;
-}
-
-/* Waits until the bucket will keep a version that is replaced, because the backup may lack its content. */
-static void outlast_brief_version(uint64_t stored_ms) {
-    const uint64_t safe_ms = stored_ms + BRIEF_MS + CLOCK_MARGIN_MS;
-    const uint64_t now_ms = sys_wall_ms();
-    if (now_ms < safe_ms) {
-        (void)poll(NULL, 0, (int)MIN(safe_ms - now_ms, BRIEF_MS));
-    }
-}
-
-static int restore_version(const struct name_merge *m, const struct saved_version *version, bool if_absent,
-                           struct shoal_version if_version, uint64_t stored_ms) {
-    if (m->merger->only_repairs) {
-        return CLI_DONE;
-    }
-    if (!if_absent && !m->merger->params->overwrite) {
-        cli_error("%s has other content in the swarm, and was not replaced; restore it with --to, or use --overwrite, "
-                  "which may displace a kept version that is newer than the backup: see 'shoal ls --versions' first",
-                  m->shown);
-        m->merger->differing++;
-        return CLI_DONE;
-    }
-    if (!if_absent) {
-        TRY(load_protect_sse(m->shoal, m->name, version));
-    }
-    if (!only_plans(m, if_absent ? "restore" : "overwrite")) {
-        outlast_brief_version(stored_ms);
-        TRY(store(m, version,
-                  SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
-                                .attributes = attributes_of_copy(version->attributes, version->modified_ms),
-                                .system = version->system, .lock = version->lock)));
-    }
-    m->merger->restored++;
-    return CLI_DONE;
-}
-
-/* Repairs the saved versions that are old ones in the swarm. *ret_last is the state of the newest. */
-static int check_old(const struct name_merge *m, const json_t *versions, struct shoal_version current,
-                     enum health *ret_last) {
-    char id[HEX_SIZE(sizeof(current))];
-    struct saved_version saved;
-    int rc = CLI_DONE;
-    for (size_t i = 0; i < json_array_size(versions); i++) {
-        CHECK(catalog_get_version(json_array_get(versions, i), &saved));
-        *ret_last = VERSION_ABSENT;
-        if (saved.is_marker || memcmp(&saved.id, &current, sizeof(current)) == 0) {
-            continue;
-        }
-        const int checked = check_version(m, saved.id, &saved, ret_last);
-        if (rc == CLI_DONE) {
-            rc = checked;
-        }
-        if (checked == CLI_DONE && *ret_last == VERSION_CORRUPT) {
-            hex_encode(saved.id.bytes, sizeof(saved.id), id);
-            cli_error("the old version %s of %s cannot be repaired in place; restore it with --version and --to", id,
-                      m->shown);
-            rc = CLI_FAILED;
-        }
-    }
-    return rc;
-}
-
-/* If a rescue has lost the current version in a bucket with versioning, shoal_head returns the newest old one. */
-static bool has_current_version(const struct name_merge *m) {
-    const struct shoal_file *file;
-    struct shoal_op *op = shoal_stat(m->shoal, m->name, NULL);
-    const bool has_one = shoal_file_info(op, &file) != SHOAL_ERR_NOT_FOUND;
-    shoal_op_free(op);
-    return has_one;
-}
-
-/* Restores or repairs one name, given the lookup of its current version. If the metadata is corrupt, that version is
- * unknown and may be newer than the saved one, so it is replaced only with --overwrite. */
-static int merge_with_head(const struct name_merge *m, const json_t *file, struct shoal_op *head) {
-    const struct shoal_file *current;
-    struct saved_version saved;
-    enum health as_old = VERSION_ABSENT;
-    const int status = shoal_file_info(head, &current);
-    const bool exists = status == 0 && !current->is_marker && has_current_version(m);
-    const bool absent = (status == 0 && !exists) || status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
-    const struct shoal_version id = exists ? current->version : (struct shoal_version){0};
-    const bool is_hidden = status_is_corrupt(status);
-
-    if (!absent && !is_hidden) {
-        TRY(cli_report(head, status));
-    }
-    if (is_hidden && !m->merger->params->overwrite) {
-        cli_error("%s has corrupt metadata in the swarm, and may have been newer; use --overwrite to replace it",
-                  m->shown);
-        return CLI_FAILED;
-    }
-
-    /* The current version is restored even if an old one fails. */
-    int old_rc = CLI_DONE;
-    if (!is_hidden) {
-        old_rc = check_old(m, json_object_get(file, "versions"), id, &as_old);
-    }
-    if (!catalog_current_version(file)) {
-        return old_rc;
-    }
-    CHECK(catalog_get_version(catalog_current_version(file), &saved));
-    if (exists && saved_version_matches(&saved, current)) {
-        TRY(check_current(m, current, &saved));
-    } else if (absent || as_old != VERSION_REPAIRED || m->merger->params->overwrite) {
-        TRY(restore_version(m, &saved, absent, id, exists ? current->modified_ms : 0));
-    }
-    return old_rc;
-}
-
-static int merge_file(const struct name_merge *m, const json_t *file) {
-    struct shoal_op *head = shoal_head(m->shoal, m->name, NULL);
-    const int rc = merge_with_head(m, file, head);
-    shoal_op_free(head);
-    return rc;
-}
-
-static int merge_entry(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
-    struct merger *merger = ctx;
-    char plain[SHOAL_NAME_MAX + 1];
-    const struct name_merge m = {.merger = merger,
-                                 .shoal = shoal,
-                                 .name = item->name,
-                                 .shown = saved_keys_plain_name(merger->params->keys, item->name, plain)};
-    if (catalog_file_is_fs(item->value)) {
-        return CLI_DONE;
-    }
-    int rc;
-    if (strcmp(item->kind, "file") == 0) {
-        rc = merge_file(&m, item->value);
+    int rc = merge_all(h, era);
+    progress_clear(&h->sender.progress);
+    if (h->json) {
+        print_json(h);
     } else {
-        rc = load_selected_bucket(merger->params, shoal, item);
+        print_text(h);
     }
-    if (rc != CLI_DONE) {
-        merger->failure = rc;
-    }
-    return rc;
-}
-
-static int merge_all(struct merger *m, const char *prefix, uint64_t *ret_failed) {
-    struct catalog_work work = {.args = m->params->args, .workers_max = MERGE_WORKERS, .work = merge_entry, .ctx = m};
-    const int rc = catalog_each_item(m->params->catalog, prefix, &work);
-    *ret_failed = work.failed;
-    return m->failure ? m->failure : rc;
-}
-
-int partial_repair(const struct partial_params *params, uint64_t *ret_repaired, uint64_t *ret_failed) {
-    struct merger m = {.params = params, .only_repairs = true, .sender.archive = params->archive};
-    progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
-    const int rc = merge_all(&m, CATALOG_KIND("file"), ret_failed);
-    progress_clear(&m.sender.progress);
-    *ret_repaired = m.repaired;
-    return rc;
-}
-
-int partial_merge(const struct partial_params *params) {
-    struct merger m = {.params = params, .only_repairs = params->only_repairs, .sender.archive = params->archive};
-    struct tree_load trees = {.args = params->args,
-                              .catalog = params->catalog,
-                              .sender = &m.sender,
-                              .overwrite = params->overwrite,
-                              .dry_run = params->dry_run,
-                              .json = params->json};
-    uint64_t failed = 0;
-    progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
-
-    TRY(load_check_keys(params->args, params->catalog, false));
-    TRY(merge_all(&m, CATALOG_KIND("bucket"), &failed));
-    int rc = merge_all(&m, CATALOG_KIND("file"), &failed);
-    if (rc != CLI_UNAVAILABLE) {
-        const int loaded = load_trees(&trees);
-        if (rc == CLI_DONE) {
-            rc = loaded;
-        }
-    }
-
-    m.restored += trees.restored;
-    m.repaired += trees.repaired;
-    m.unchanged += trees.unchanged;
-    failed += trees.failed;
-    progress_clear(&m.sender.progress);
-    if (params->json) {
-        JSON_LINE(stdout, json_uint("restored", m.restored), json_uint("repaired", m.repaired),
-                  json_uint("unchanged", m.unchanged), json_uint("failed", failed + m.differing));
-    } else if (!params->dry_run) {
-        printf("%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
-               (uint64_t)m.restored, (uint64_t)m.repaired, (uint64_t)m.unchanged, failed + m.differing);
-    } else if (rc == CLI_DONE && m.restored + m.repaired + m.differing == 0) {
-        cli_error("no file would be restored or repaired; %" PRIu64 " unchanged", (uint64_t)m.unchanged);
-    }
-    if (params->updates_buckets && !params->overwrite && failed + m.differing > 0) {
-        cli_error("note: --bucket-settings needs neither these files nor --overwrite; to restore only the settings, "
-                  "name one unchanged file of the bucket");
-    }
-
     const int written = cli_finish_output();
     if (rc != CLI_DONE) {
-        return rc;
+        cli_error("the merge is incomplete; keep the backup, correct the errors above, and run the command again%s",
+                  h->sender.corrupt ? "; if no copy of the backup is intact, add --skip-corrupt" : "");
+    } else if (written != CLI_DONE) {
+        rc = written;
+    } else if (h->is_incomplete) {
+        rc = CLI_DEGRADED;
     }
-    return m.differing > 0 ? CLI_FAILED : written;
+    catalog_clear(&h->notes);
+    json_decref(h->created);
+    json_decref(h->buckets);
+    return rc;
 }

@@ -5,7 +5,7 @@
 #include "cli/backup/keys.h"
 #include "cli/term/command.h"
 
-#define MERGE_WORKERS 48
+#define PARTIAL_WORKERS 48
 
 struct partial_params {
     const struct cli_args *args;
@@ -19,9 +19,9 @@ struct partial_params {
     bool dry_run, json;
 };
 
-/* merge.c: into a running swarm. It also repairs the saved versions that the swarm has but cannot read. */
-int partial_merge(const struct partial_params *params);
-/* merge.c: only repairs them, outside file systems, and prints no summary. */
+/* partial.c: into a running swarm. It also repairs the saved versions that the swarm has but cannot read. */
+int partial_restore(const struct partial_params *params);
+/* partial.c: only repairs them, outside file systems, and prints no summary. */
 int partial_repair(const struct partial_params *params, uint64_t *ret_repaired, uint64_t *ret_failed);
 /* extract.c: into DIRECTORY/BUCKET/KEY, without a swarm. */
 int partial_extract(const struct partial_params *params, const char *directory);

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "cli/backup/keys.h"
-#include "cli/backup/lost_rows.h"
+#include "cli/recovery/lost_rows.h"
 #include "cli/lib/shoal_encryption.h"
-#include "cli/status/lost_check.h"
+#include "cli/recovery/lost_check.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "cli/backup/bucket_kinds.h"
-#include "cli/backup/histories.h"
-#include "cli/backup/lost_selection.h"
+#include "cli/backup/merge.h"
+#include "cli/recovery/lost_selection.h"
 #include "cli/backup/maintain.h"
 #include "cli/backup/selection.h"
 #include "cli/gateways/etcd/hidden_keys.h"
 #include "cli/jobs/job_print.h"
-#include "cli/status/lost_check.h"
+#include "cli/recovery/lost_check.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
@@ -406,7 +406,7 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
         rc = partial_copy(&params, o->folder);
     } else {
         note_merge(o);
-        rc = partial_merge(&params);
+        rc = partial_restore(&params);
     }
     if (rc == CLI_DONE && is_incomplete) {
         rc = CLI_DEGRADED;
@@ -449,7 +449,7 @@ static int repair_lost(struct shoal *shoal, const struct partial_params *params,
     if (!has_rows) {
         TRY(listed);
     }
-    TRY(partial_merge(params));
+    TRY(partial_restore(params));
     TRY(listed);
 
     if (gap) {

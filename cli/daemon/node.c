@@ -20,7 +20,7 @@
 #include "node/daemon/descriptors.h"
 #include "cli/term/format.h"
 #include "cli/lib/system_dir.h"
-#include "cli/daemon/deleted_files.h"
+#include "cli/recovery/deleted_files.h"
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
 #include "cli/proc/notify.h"

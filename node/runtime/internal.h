@@ -12,6 +12,7 @@
 #include "node/base/codec.h"
 #include "node/base/corruption.h"
 #include "node/base/metrics.h"
+#include "node/runtime/local_rows.h"
 #include "node/runtime/monitor_internal.h"
 #include "node/runtime/node.h"
 #include "node/service/local.h"
@@ -28,21 +29,6 @@
  */
 enum node_state { NODE_NEW, NODE_LOADING, NODE_ENROLLING, NODE_JOINING, NODE_STARTING, NODE_RUNNING, NODE_STOPPED };
 
-/* A pending rescue: from its next start on, this node continues without the other members. */
-struct rescue_row {
-    bool found;
-    uint8_t swarm[SWARM_ID_SIZE]; /* id of the swarm before the rescue */
-    uint32_t others;              /* number of members abandoned */
-    uint32_t arcs;                /* number of arcs without a surviving replica; they start empty */
-    uint32_t next_node;           /* lowest member number that was never assigned */
-};
-
-/* The progress of state_repair.h, in DISK_META. The next start deletes the row. */
-struct repair_row {
-    enum { REPAIR_ROW_ABSENT, REPAIR_ROW_BEGUN, REPAIR_ROW_DONE } phase;
-    uint32_t tables; /* a bit for each enum txn_table that has lost rows */
-};
-
 /* The corruption that a start has found in one environment.  NONE ──▶ FOUND ──▶ REPAIRED ──▶ REPLACED */
 struct store_damage {
     struct disk_op op; /* deletes the originals */
@@ -50,9 +36,6 @@ struct store_damage {
     enum disk_env env;
     enum { DAMAGE_NONE, DAMAGE_FOUND, DAMAGE_REPAIRED, DAMAGE_REPLACED } phase;
 };
-
-/* POSSIBLE: this start has found it, and the node may still learn that its groups have other voters. */
-enum journal_loss { JOURNAL_LOSS_NONE, JOURNAL_LOSS_POSSIBLE, JOURNAL_LOSS_STANDS };
 
 struct voter_poll {
     uint32_t node;   /* the last one that this round has queried; 0: none */
@@ -123,34 +106,15 @@ static inline void join_begin(struct node *n, struct report *report) {
     roster_join(n->roster, &n->ticket, &joiner, n->watched, report);
 }
 
-/* local_rows.c */
-int part_row_put(struct txn *txn, const struct part_row *row);
-int rescue_row_put(struct txn *txn, const struct rescue_row *row);
-/* An absent row is no error, and leaves out->found false. ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION. */
-int rescue_row_get(struct txn *txn, struct rescue_row *out);
-int rescue_row_del(struct txn *txn);
-int repair_row_put(struct txn *txn, struct repair_row row); /* REPAIR_ROW_ABSENT deletes it */
-int repair_row_get(struct txn *txn, struct repair_row *out);
-
-/* rescue.c: further details of a stopped node, for merge.c and state_repair.c */
-struct groups_row;
-struct rescue;
-const struct swarm_row *rescue_swarm_row(const struct rescue *r);
-const struct groups_row *rescue_group(const struct rescue *r, uint32_t group);
-bool rescue_is_pending(const struct rescue *r);    /* the node has not started since rescue_alone() */
-uint32_t rescue_last_node(const struct rescue *r); /* the highest member number that it knows of */
-
 /* rescue_start.c: the first start after a rescue */
 void rescue_start_begin(struct node *n); /* call before groups_start() */
 void rescue_start_done(struct node *n);  /* call when groups_start() has completed */
 
 /* journal_loss.c: lost records of a sole voter */
-int journal_loss_get(struct txn *txn, enum journal_loss *out); /* from DISK_LOG */
 void journal_loss_start(struct node *n); /* call after groups_start(), and before the roster settles the journal */
 void journal_loss_check(struct node *n); /* call periodically */
 
 /* generation.c: every start gives the environments a new generation number. */
-uint64_t generation_draw(struct random *random);
 /*
  * Writes the first generation of a node that has just joined. The log is written last, which makes the directory a
  * member's. Then calls `then`.
@@ -172,6 +136,7 @@ void boot_start(void *node);
 void boot_check_ready(void *node);
 
 /* store_damage.c */
+struct groups_row;
 bool store_damage_needs_survey(const struct node *n);
 /* Reports a failure and returns false if the node must not use its state. */
 bool store_damage_allows_start(struct node *n, const struct groups_row *rows, uint32_t count);

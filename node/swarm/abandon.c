@@ -1,7 +1,7 @@
 /* `shoal abandon`: shows what a rescue in place would give up, and records the operator's consent to it.
  *
- *   census ──▶ report ──confirmed──▶ propose ROOT_ABANDON
- *                           └──the root group is stranded──▶ its census ──▶ its heir appends ROOT_ABANDON */
+ *   roll call ──▶ report ──confirmed──▶ propose ROOT_ABANDON
+ *                              └──the root group is stranded──▶ its roll call ──▶ its heir appends ROOT_ABANDON */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -23,7 +23,7 @@
 struct abandonment {
     struct waiter waiter;
     struct roster *roster;
-    struct rescue_census_params census;
+    struct roll_call_params roll_call;
     bool confirms;
     bool is_root_stranded;
     uint32_t stranded, empty, undecided; /* arcs */
@@ -90,7 +90,7 @@ static void print_removed(struct abandonment *a) {
     uint32_t count = 0;
     for (size_t i = members_count(members); i > 0; i--) {
         const struct member *row = members_at(members, i - 1);
-        if (row->state != MEMBER_GONE || rescue_is_lost(&a->census.query, row->node)) {
+        if (row->state != MEMBER_GONE || rescue_is_lost(&a->roll_call.query, row->node)) {
             continue;
         }
         if (++count <= REMOVED_LISTED_MAX) {
@@ -179,9 +179,9 @@ static void print_backlog(struct abandonment *a) {
 }
 
 static void print_summary(struct abandonment *a) {
-    const struct rescue_query *query = &a->census.query;
+    const struct rescue_query *query = &a->roll_call.query;
     print(a, "%" PRIu32 " of %" PRIu32 " arcs have lost their quorum, and %" PRIu32 " of them every replica.\n",
-          a->stranded, a->census.groups - 1, a->empty);
+          a->stranded, a->roll_call.groups - 1, a->empty);
     if (a->stranded > 0) {
         print(a, "They lose the changes that reached only the lost nodes. A file is lost if no copy of one of\n"
                  "its chunks is left, or too few shards; that affects nearly all coded chunks of these arcs.\n"
@@ -212,7 +212,7 @@ static void print_summary(struct abandonment *a) {
 /* ---- the consent ---- */
 
 static struct command consent_of(const struct abandonment *a, uint8_t lost[CLIENT_ABANDON_MAX * sizeof(uint32_t)]) {
-    const struct rescue_query *query = &a->census.query;
+    const struct rescue_query *query = &a->roll_call.query;
     struct command command = {.kind = COMMAND_ROOT_ABANDON,
                               .u.abandon = {.settings = a->roster->swarm.settings,
                                             .node = a->roster->swarm.self,
@@ -274,7 +274,7 @@ static void appoint_root_heir(struct abandonment *a) {
 }
 
 /* Returns false, and ends the request, unless every member that is not lost has reported. */
-static bool check_census(struct abandonment *a, const struct rescue_census_result *result) {
+static bool check_roll_call(struct abandonment *a, const struct roll_call_result *result) {
     if (result->status == ERR_IN_USE && rivals_is_writer(a->roster, result->node)) {
         refuse(a, ERR_REFUSED, "node %" PRIu32 " is still running, without this node; follow 'shoal status'",
                result->node);
@@ -307,19 +307,19 @@ static void root_surveyed(void *ctx, const struct group_survey *survey, uint64_t
     a->root_heir = survey->newest ? survey->newest->node : a->roster->swarm.self;
 }
 
-static void root_census_taken(void *ctx, const struct rescue_census_result *result) {
-    if (check_census(ctx, result)) {
+static void root_roll_call_taken(void *ctx, const struct roll_call_result *result) {
+    if (check_roll_call(ctx, result)) {
         appoint_root_heir(ctx);
     }
 }
 
 static void record_consent(struct abandonment *a) {
     if (a->is_root_stranded) {
-        a->census.groups = GROUPS_ROOT + 1;
-        a->census.gives_orders = true;
-        a->census.surveyed = root_surveyed;
-        a->census.done = root_census_taken;
-        rescue_census_take(a->roster, &a->census);
+        a->roll_call.groups = GROUPS_ROOT + 1;
+        a->roll_call.gives_orders = true;
+        a->roll_call.surveyed = root_surveyed;
+        a->roll_call.done = root_roll_call_taken;
+        roll_call_take(a->roster, &a->roll_call);
         return;
     }
     uint8_t lost[CLIENT_ABANDON_MAX * sizeof(uint32_t)];
@@ -334,12 +334,12 @@ static uint64_t choose_era(const struct abandonment *a, uint32_t reported) {
     const uint32_t begun = members_rescue(members).begun;
     const uint32_t next_node = members_at(members, members_count(members) - 1)->node + 1;
     const uint64_t used = MAX(reported, MAX(begun, next_node));
-    return used + 1 + (a->is_root_stranded ? a->census.query.lost_count : 0);
+    return used + 1 + (a->is_root_stranded ? a->roll_call.query.lost_count : 0);
 }
 
 static bool ends_suspension(const struct abandonment *a) {
-    for (uint32_t i = 0; i < a->census.query.lost_count; i++) {
-        const enum fork_mark mark = suspension_mark_of(a->roster, a->census.query.lost[i]);
+    for (uint32_t i = 0; i < a->roll_call.query.lost_count; i++) {
+        const enum fork_mark mark = suspension_mark_of(a->roster, a->roll_call.query.lost[i]);
         if (mark == FORK_GAVE_US_UP || mark == FORK_SUSPENDED) {
             return true;
         }
@@ -350,8 +350,8 @@ static bool ends_suspension(const struct abandonment *a) {
 /* A stolen machine could otherwise keep the status degraded for ever. Returns whether the request names a rival. */
 static bool ignore_rivals(struct abandonment *a) {
     buf_clear(&a->report);
-    for (uint32_t i = 0; i < a->census.query.lost_count; i++) {
-        const uint32_t node = a->census.query.lost[i];
+    for (uint32_t i = 0; i < a->roll_call.query.lost_count; i++) {
+        const uint32_t node = a->roll_call.query.lost[i];
         if (rivals_include(a->roster, node) && groups_member_state(a->roster->params.groups, node) == MEMBER_GONE) {
             suspension_set(a->roster, node, FORK_IGNORED);
             print(a, "node %" PRIu32 " was given up earlier; 'shoal status' no longer reports that it runs\n", node);
@@ -368,10 +368,10 @@ static void finish_without_rescue(struct abandonment *a) {
     }
 }
 
-static void census_taken(void *ctx, const struct rescue_census_result *result) {
+static void roll_call_taken(void *ctx, const struct roll_call_result *result) {
     struct abandonment *a = ctx;
     const uint64_t era = choose_era(a, result->era);
-    if (!check_census(a, result)) {
+    if (!check_roll_call(a, result)) {
         return;
     }
     if (a->stranded == 0 && !a->is_root_stranded && !ends_suspension(a)) {
@@ -407,10 +407,10 @@ void roster_abandon(struct roster *r, const struct client_abandon *request, rost
     CHECK(a && request->count <= CLIENT_ABANDON_MAX);
     *a = (struct abandonment){.waiter.free = abandonment_free,
                               .roster = r,
-                              .census = {.groups = groups_count(r->params.groups),
-                                         .surveyed = group_surveyed,
-                                         .done = census_taken,
-                                         .ctx = a},
+                              .roll_call = {.groups = groups_count(r->params.groups),
+                                            .surveyed = group_surveyed,
+                                            .done = roll_call_taken,
+                                            .ctx = a},
                               .confirms = request->confirms,
                               .done = done,
                               .ctx = ctx};
@@ -421,7 +421,7 @@ void roster_abandon(struct roster *r, const struct client_abandon *request, rost
         return;
     }
 
-    struct rescue_query *query = &a->census.query;
+    struct rescue_query *query = &a->roll_call.query;
     query->lost_count = request->count;
     memcpy(query->lost, request->nodes, request->count * sizeof(query->lost[0]));
     if (request->count == 0 && !request->confirms) {
@@ -443,7 +443,7 @@ void roster_abandon(struct roster *r, const struct client_abandon *request, rost
         }
     }
     print_removed(a);
-    rescue_census_take(r, &a->census);
+    roll_call_take(r, &a->roll_call);
 }
 
 /* ---- repeating the walks ---- */

@@ -183,7 +183,7 @@ struct roster {
         struct absences *absences; /* indexed by node; NULL until one is away */
     } advice;
     struct {
-        uint64_t ballot;  /* of the last census that may give orders */
+        uint64_t ballot;  /* of the last roll call that may give orders */
         bool is_followed; /* by rescue_lead.c */
     } rescue;
     struct {

@@ -1,4 +1,4 @@
-/* The root group's leader carries out the rescue that the member table records. Each turn begins with a census, and
+/* The root group's leader carries out the rescue that the member table records. Each turn begins with a roll call, and
  * then takes the first step that is unfinished. Nothing is stored, so a new leader starts over.
  *
  *   stranded arcs get heirs ──▶ all arcs are walked ──▶ the rescued arcs have their chunks ──▶ ROOT_RESCUED */
@@ -237,7 +237,7 @@ static void take_next_step(struct rescue_lead *l) {
     }
 }
 
-static void census_taken(void *ctx, const struct rescue_census_result *result) {
+static void roll_call_taken(void *ctx, const struct roll_call_result *result) {
     struct rescue_lead *l = ctx;
     if (result->status == 0 && l->all_elect) {
         take_next_step(l);
@@ -282,12 +282,12 @@ static void begin_turn(struct timer *timer) {
     for (uint32_t group = 0; group < l->count && !l->all_walked; group++) {
         l->gatherings[group] = (struct gathering){.lead = l};
     }
-    rescue_census_take(r, &(const struct rescue_census_params){.query.epoch = rescue.epoch,
-                                                               .groups = l->count,
-                                                               .gives_orders = true,
-                                                               .surveyed = group_surveyed,
-                                                               .done = census_taken,
-                                                               .ctx = l});
+    roll_call_take(r, &(const struct roll_call_params){.query.epoch = rescue.epoch,
+                                                       .groups = l->count,
+                                                       .gives_orders = true,
+                                                       .surveyed = group_surveyed,
+                                                       .done = roll_call_taken,
+                                                       .ctx = l});
 }
 
 void rescue_lead_table(struct roster *r) {

@@ -1,4 +1,5 @@
-/* A member's side of a rescue: it reports its replicas to a census, and carries out the orders of the last census. */
+/* A member's side of a rescue: it reports its replicas to a roll call, and carries out the orders of the last roll
+ * call. */
 #include <stdlib.h>
 
 #include "crypto/errors.h"
@@ -8,7 +9,7 @@
 
 #define CONTACT_MS 10000
 
-struct census_reply {
+struct roll_call_reply {
     struct disk_op op;
     struct roster *roster;
     struct peers_call *call;
@@ -30,7 +31,7 @@ static uint32_t find_reached(const struct roster *r, const struct rescue_query *
     return 0;
 }
 
-static void send_report(struct census_reply *reply) {
+static void send_report(struct roll_call_reply *reply) {
     const struct roster *r = reply->roster;
     struct buf list, body;
     uint32_t count = 0;
@@ -64,7 +65,7 @@ static int take_ballot(struct roster *r, const struct rescue_query *query) {
 }
 
 static void eras_read(struct disk_op *op, int status) {
-    struct census_reply *reply = (struct census_reply *)op;
+    struct roll_call_reply *reply = (struct roll_call_reply *)op;
     if (reply->roster->state == ROSTER_STOPPED) {
         goto done;
     }
@@ -81,7 +82,7 @@ done:
 }
 
 static int read_eras(struct txn *txn, struct disk_op *op) {
-    struct census_reply *reply = (struct census_reply *)op;
+    struct roll_call_reply *reply = (struct roll_call_reply *)op;
     for (uint32_t i = 0; i < reply->query.count; i++) {
         struct machine_arc arc;
         groups_arc(reply->roster->params.groups, reply->query.first + i, &arc);
@@ -94,7 +95,7 @@ static int read_eras(struct txn *txn, struct disk_op *op) {
 }
 
 static void table_durable(struct disk_op *op, int status) {
-    struct census_reply *reply = (struct census_reply *)op;
+    struct roll_call_reply *reply = (struct roll_call_reply *)op;
     if (status != 0 || reply->roster->state == ROSTER_STOPPED) {
         eras_read(op, status);
         return;
@@ -114,17 +115,17 @@ static int begin_report(struct roster *r, struct peers_call *call, const uint8_t
     if ((uint64_t)query.first + query.count > groups_count(r->params.groups)) {
         return ERR_INVALID;
     }
-    struct census_reply *reply = malloc(sizeof(*reply) + query.count * sizeof(reply->survivors[0]));
+    struct roll_call_reply *reply = malloc(sizeof(*reply) + query.count * sizeof(reply->survivors[0]));
     if (!reply) {
         return ERR_NOMEM;
     }
-    *reply = (struct census_reply){
+    *reply = (struct roll_call_reply){
         .op = {.run = disk_barrier, .done = table_durable}, .roster = r, .call = call, .query = query};
     disk_write(r->params.disk, DISK_LOG, &reply->op);
     return 0;
 }
 
-void rescue_serve_census(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
+void rescue_serve_roll_call(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
     const int rc = begin_report(r, call, body, size);
     if (rc != 0) {
         peers_reply(call, rc, NULL, 0);

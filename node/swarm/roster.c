@@ -115,7 +115,7 @@ bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, 
                                                    [OP_MEMBERS] = table_serve,
                                                    [OP_CENSUS] = census_serve,
                                                    [OP_FACTS] = status_facts_serve,
-                                                   [OP_RESCUE_CENSUS] = rescue_serve_census,
+                                                   [OP_RESCUE_CENSUS] = rescue_serve_roll_call,
                                                    [OP_RESCUE_ORDER] = rescue_serve_order,
                                                    [OP_STANCE] = rivals_serve,
                                                    [OP_TABLE_PROOF] = endorsements_serve};

@@ -6,10 +6,10 @@
 #define CAPACITY_BYTES ((uint64_t)1 << 32)
 
 struct combining {
-    const struct combine_params *params;
+    const struct combine_request *params;
     struct sim *sim;
     struct sim_host *target;
-    struct sim_ports ports[MERGE_SOURCES_MAX + 1]; /* Indexed by host number - 1. */
+    struct sim_ports ports[COMBINE_SOURCES_MAX + 1]; /* Indexed by host number - 1. */
     uint64_t events_left;
     bool is_step_done;
     struct combine_result result;
@@ -59,30 +59,30 @@ static bool run_step(struct combining *c) {
     return c->is_step_done && c->result.status == 0;
 }
 
-static bool run_steps(struct combining *c, struct merge *merge, const struct identity *identity) {
+static bool run_steps(struct combining *c, struct combiner *combiner, const struct identity *identity) {
     if (!run_step(c)) {
         return false;
     }
-    merge_build(merge, c->ports[c->params->count].disk, identity == NULL);
+    combine_build(combiner, c->ports[c->params->count].disk, identity == NULL);
     if (!run_step(c)) {
         return false;
     }
-    c->result.corrupt_arcs = merge_report(merge)->corrupt_count;
+    c->result.corrupt_arcs = combine_report(combiner)->corrupt_count;
     if (!identity) {
         return true;
     }
-    CHECK(merge_commit(merge, identity) == 0);
+    CHECK(combine_commit(combiner, identity) == 0);
     return run_step(c);
 }
 
-/* Returns whether the merge has completed before the power cut. */
+/* Returns whether the combiner has completed before the power cut. */
 static bool attempt(struct combining *c, const struct identity *identity) {
     const uint32_t count = c->params->count;
-    struct merge_params params = {
+    struct combine_params params = {
         .source_count = count,
         .left_behind = left_behind,
         .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = c}};
-    struct merge *merge;
+    struct combiner *combiner;
     sim_disk_lose(c->target, DISK_LOG);
     sim_disk_lose(c->target, DISK_META);
     for (uint32_t i = 0; i < count; i++) {
@@ -94,22 +94,22 @@ static bool attempt(struct combining *c, const struct identity *identity) {
     c->result.unreadable_files = 0;
     c->events_left = c->params->cut_events > 0 ? (c->result.cuts + 1) * c->params->cut_events : UINT64_MAX;
 
-    CHECK(merge_new(&params, &merge) == 0);
-    const bool is_complete = run_steps(c, merge, identity);
-    merge_stop(merge);
+    CHECK(combine_new(&params, &combiner) == 0);
+    const bool is_complete = run_steps(c, combiner, identity);
+    combine_stop(combiner);
     for (uint32_t host = 1; host <= count + 1; host++) {
         sim_host_crash(sim_host(c->sim, host), SIM_CRASH_POWER);
     }
-    merge_free(merge);
+    combine_free(combiner);
     return is_complete;
 }
 
 /* `heir` receives the result; NULL for a dry run. */
-static struct combine_result combine(const struct combine_params *params, struct swarm_node *heir) {
+static struct combine_result combine(const struct combine_request *params, struct swarm_node *heir) {
     struct combining c = {.params = params};
     const struct sim_options options = {
         .seed = params->seed, .hosts = params->count + 1, .capacity_bytes = CAPACITY_BYTES};
-    CHECK(params->count > 0 && params->count <= MERGE_SOURCES_MAX);
+    CHECK(params->count > 0 && params->count <= COMBINE_SOURCES_MAX);
     c.sim = sim_new(&options, &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &c});
     c.target = sim_host(c.sim, params->count + 1);
     for (uint32_t i = 0; i < params->count; i++) {
@@ -120,21 +120,21 @@ static struct combine_result combine(const struct combine_params *params, struct
     }
 
     if (heir) {
-        struct sim_copy *merged = sim_disk_copy(c.target);
-        sim_disk_restore(heir->host, merged, SIM_ENVS_ALL);
-        sim_copy_free(merged);
+        struct sim_copy *combined = sim_disk_copy(c.target);
+        sim_disk_restore(heir->host, combined, SIM_ENVS_ALL);
+        sim_copy_free(combined);
         heir->key = PARTS_KEY_WHOLE;
     }
     sim_free(c.sim);
     return c.result;
 }
 
-struct combine_result combine_preview(const struct combine_params *params) {
+struct combine_result combine_preview(const struct combine_request *params) {
     return combine(params, NULL);
 }
 
 /* The ledgers are reset, because the new groups share no history with the old. */
-struct combine_result combine_into(struct swarm *w, const struct combine_params *params) {
+struct combine_result combine_into(struct swarm *w, const struct combine_request *params) {
     const struct raft_checker old = *w->raft_checker;
     for (uint32_t host = 1; host <= w->count; host++) {
         swarm_wipe_host(w, host);

@@ -1,11 +1,11 @@
 /* `shoal rescue --from`. It runs in a world of its own, which has one host for each copy and one for the target. */
-#ifndef SHOAL_COMBINE_H
-#define SHOAL_COMBINE_H
+#ifndef SHOAL_SIM_COMBINE_H
+#define SHOAL_SIM_COMBINE_H
 
-#include "node/runtime/merge.h"
+#include "node/recovery/combine.h"
 #include "simnet/swarm/swarm.h"
 
-struct combine_params {
+struct combine_request {
     struct sim_copy *const *copies;
     uint32_t count;
     uint64_t seed;
@@ -21,8 +21,8 @@ struct combine_result {
 };
 
 /* The dry run. */
-struct combine_result combine_preview(const struct combine_params *params);
+struct combine_result combine_preview(const struct combine_request *params);
 /* Wipes all hosts, which must be down, and gives host 1 the combined directory. */
-struct combine_result combine_into(struct swarm *w, const struct combine_params *params);
+struct combine_result combine_into(struct swarm *w, const struct combine_request *params);
 
 #endif

@@ -132,10 +132,10 @@ static void loss_printed(void *ctx, enum file_loss kind, const struct name *name
 
 static enum action_outcome combine_directories(struct disaster *d, const struct remedy *remedy) {
     struct swarm *w = &d->stage.swarm;
-    struct sim_copy *copies[MERGE_SOURCES_MAX];
-    struct combine_params params = {.copies = copies, .seed = w->seed, .lost = loss_printed, .ctx = d};
+    struct sim_copy *copies[COMBINE_SOURCES_MAX];
+    struct combine_request params = {.copies = copies, .seed = w->seed, .lost = loss_printed, .ctx = d};
     (void)remedy;
-    CHECK(w->count <= MERGE_SOURCES_MAX);
+    CHECK(w->count <= COMBINE_SOURCES_MAX);
     if (!inventory_needs_rescue(d)) {
         return taken_if(stage_fail(&d->stage, "a rescue is advised, although every group has a quorum"));
     }

@@ -26,7 +26,7 @@
 /* Repeats the merge with a later power cut each time, and starts node 1 from its result. */
 static void start_merged(struct sim_fixture *d, struct sim_copy *const *copies) {
     struct script *s = d->script;
-    const struct combine_params params = {
+    const struct combine_request params = {
         .copies = copies, .count = NODES, .seed = s->seed, .cut_events = CUT_STEP_EVENTS};
     const struct combine_result merged = combine_into(&d->stage.swarm, &params);
     script_expect(s, merged.status == 0, "the merge fails: %s", err_name(merged.status));
@@ -157,7 +157,7 @@ static void count_left_behind(void *count, enum file_loss kind, const struct nam
 static void expect_left_behind(struct script *s, struct sim_copy *first, struct sim_copy *second, uint32_t expected) {
     struct sim_copy *const copies[] = {first, second};
     uint32_t count = 0;
-    const struct combine_params params = {
+    const struct combine_request params = {
         .copies = copies, .count = 2, .seed = s->seed, .lost = count_left_behind, .ctx = &count};
     const int status = combine_preview(&params).status;
     script_expect(s, status == 0, "the merge fails: %s", err_name(status));
@@ -249,7 +249,7 @@ static bool snapshot_notices(struct sim_host *h) {
 static bool rescue_notices(struct sim_host *h) {
     struct sim_copy *copy = sim_disk_copy(h);
     const struct combine_result preview =
-        combine_preview(&(const struct combine_params){.copies = &copy, .count = 1, .seed = 1});
+        combine_preview(&(const struct combine_request){.copies = &copy, .count = 1, .seed = 1});
     sim_copy_free(copy);
     return preview.status == 0 && preview.corrupt_arcs == 1;
 }

@@ -9,7 +9,7 @@
 #include "node/runtime/bootstrap.h"
 #include "node/runtime/node.h"
 #include "node/runtime/parts.h"
-#include "node/runtime/state_repair.h"
+#include "node/recovery/state_repair.h"
 #include "simnet/world/prng.h"
 #include "simnet/world/sim.h"
 

@@ -1,7 +1,7 @@
 /* I23, I15: an arc that is rescued in place gets one heir, which keeps every entry that a survivor has applied.
  *
- * The operator gives up a majority of the voters. A census collects the ends of the survivors' logs, and the newest
- * survivor continues as the only voter, in a new era. Either survivor may take the census, and both may at once.
+ * The operator gives up a majority of the voters. A roll call collects the ends of the survivors' logs, and the newest
+ * survivor continues as the only voter, in a new era. Either survivor may take the roll call, and both may at once.
  *
  * The majority is one node here, whose vote and acknowledgement decide. The operator may be wrong about its death, so it
  * keeps running throughout. The entries that it commits alone are the loss to which the operator has consented. An arc
@@ -10,7 +10,7 @@
  * Assumptions: all survivors know the same consent, and an append delivers the leader's whole log. Left out: joint
  * configurations, and a second loss during the rescue.
  *
- * The node freezes a replica only towards the lost majority. rescue_census.pml covers the survivors among themselves. */
+ * The node freezes a replica only towards the lost majority. rescue_roll_call.pml covers the survivors among themselves. */
 #include "rules.pml"
 
 #define RULE_REPORT_FREEZES_REPLICA 1        /* begin_report */
@@ -31,7 +31,7 @@ typedef Replica { byte term, last, applied, log[LOG_MAX + 1]; bool leads, is_fro
 typedef Census { bool has[2]; byte rank[2] }
 
 Replica replica[3];
-Census census[2];
+Census roll_call[2];
 byte committed[LOG_MAX + 1], revision; /* of the old era */
 byte survived;                         /* the highest index that a survivor has applied */
 byte i = LOG_MAX + 1;                  /* as each loop leaves it */
@@ -89,14 +89,14 @@ proctype old_era(byte n) {
 
 inline report(taker, member) {
     d_step {
-        !census[taker].has[member] ->
-        census[taker].has[member] = true;
-        census[taker].rank[member] = (HOLDS(RULE_TERM_OUTRANKS_INDEX) -> NEWNESS(member) : replica[member].last);
+        !roll_call[taker].has[member] ->
+        roll_call[taker].has[member] = true;
+        roll_call[taker].rank[member] = (HOLDS(RULE_TERM_OUTRANKS_INDEX) -> NEWNESS(member) : replica[member].last);
         replica[member].is_frozen = HOLDS(RULE_REPORT_FREEZES_REPLICA)
     }
 }
 
-#define IS_COMPLETE(n) (census[n].has[n] && (census[n].has[1 - n] || !HOLDS(RULE_CENSUS_AWAITS_ALL)))
+#define IS_COMPLETE(n) (roll_call[n].has[n] && (roll_call[n].has[1 - n] || !HOLDS(RULE_CENSUS_AWAITS_ALL)))
 #define WINS_TIE(n) (n == 0 || !HOLDS(RULE_LOWEST_NODE_WINS_TIE))
 
 proctype survivor(byte n) {
@@ -105,7 +105,7 @@ proctype survivor(byte n) {
     :: report(n, 1 - n)
     :: d_step { !HOLDS(RULE_FREEZE_IS_DURABLE) -> replica[n].is_frozen = false; replica[n].leads = false } /* a restart */
     :: d_step {
-        IS_COMPLETE(n) && census[n].rank[n] + WINS_TIE(n) > census[n].rank[1 - n] ->
+        IS_COMPLETE(n) && roll_call[n].rank[n] + WINS_TIE(n) > roll_call[n].rank[1 - n] ->
         replica[n].is_heir = true;
         assert(HOLDS(RULE_ERA_RAISES_REVISIONS) * ERA_START + replica[n].last + 1 > revision)
     }

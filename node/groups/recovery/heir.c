@@ -124,7 +124,7 @@ struct empty_heir {
     uint8_t command[];
 };
 
-/* After a crash before the log is durable, the start wipes this state, and the next census repeats the order. */
+/* After a crash before the log is durable, the start wipes this state, and the next roll call repeats the order. */
 static void empty_state_durable(const struct state_job *job) {
     struct groups *g = job->groups;
     struct empty_heir *heir = job->ctx;

@@ -16,7 +16,7 @@ uint32_t groups_next_member(const struct groups *g, uint32_t after);
 /* Returns false if this node has never had a replica of the group. */
 bool groups_describe_survivor(const struct groups *g, uint32_t group, struct survivor *out);
 /* Makes the local replica, or a new empty one, the group's only voter. The result is not durable yet. ERR_STALE: the
- * replica has changed since the census. */
+ * replica has changed since the roll call. */
 int groups_inherit(struct groups *g, const struct rescue_order *order);
 
 /* The leader of this arc refuses with ERR_BUSY to make old versions current. GROUPS_ROOT ends that. */

@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/daemon/deleted_files.h"
+#include "cli/recovery/deleted_files.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/test.h"
 

@@ -1,4 +1,4 @@
-/* Which groups a census finds stranded, and their heirs. In these tests, a replica's id is its node's number. */
+/* Which groups a roll call finds stranded, and their heirs. In these tests, a replica's id is its node's number. */
 #include "node/swarm/rescue_internal.h"
 #include "tests/unit/test.h"
 
