@@ -16,20 +16,14 @@
 #include "node/base/buf.h"
 #include "node/base/time_units.h"
 #include "node/store/file_read_internal.h"
+#include "node/store/repair/page_walk_internal.h"
 #include "node/store/store_impl.h"
 
 #define META_MAGIC 0xBEEFC0DEu
 #define META_VERSION 1
-#define METAS 2
 #define PAGE_HEAD 16
 #define NODE_HEAD 8
-#define NODE_BIG 0x01     /* the value is in an overflow run */
-#define NODE_TREE 0x02    /* the value is a tree header */
-#define TREE_NUMBERS 0x08 /* keys are native integers */
-#define NO_PAGE UINT64_MAX
-#define DEPTH_MAX 32
-#define PAGE_MIN 512
-#define PAGE_MAX 65536
+#define NODE_BIG 0x01 /* the value is in an overflow run */
 #define READS_PER_CLOCK 64
 #define HEADS_MAX 65536      /* overflow headers to rewrite; with more, the file counts as corrupt */
 #define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
@@ -44,29 +38,6 @@ struct meta {
     uint64_t last_page, txn;
 };
 _Static_assert(sizeof(struct meta) == 136, "as LMDB has it");
-
-/* One check or scan of a file. */
-struct page_walk {
-    const char *file;
-    int fd;
-    const struct pages_options *options;
-    const struct pages_range *range;   /* of a scan, which does not track page use; NULL: the whole file is checked */
-    const struct pages_position *from; /* of a slice; NULL: the check starts at the first row */
-    struct pages_position next;        /* of a slice: the first row that it has left out */
-    uint64_t txn;                      /* of a slice: the transaction to check */
-    struct store_report *report;
-    uint64_t file_bytes;
-    uint32_t page_size;
-    uint64_t last_page;
-    uint8_t *used;    /* bitmap of the pages claimed so far */
-    uint8_t *kept;    /* bitmap of pages that a run's header includes but its value does not need */
-    struct buf heads; /* struct page_head: replacements for corrupt overflow headers */
-    uint64_t faults;
-    bool given_up;
-    uint64_t until_ns, reads_max; /* 0: no limit */
-    uint64_t reads, reads_at_clock;
-    int error;
-};
 
 /* A tree being checked, with the pages and entries counted so far. */
 struct page_tree {
@@ -84,15 +55,6 @@ struct key_range {
 };
 
 static const struct key_range all_keys = {{0}, {0}};
-
-struct page_node {
-    uint16_t flags;
-    struct slice key;
-    uint64_t child;      /* in a branch page */
-    const uint8_t *data; /* in a leaf page */
-    uint32_t size;
-    size_t bytes; /* space that the node takes in the page */
-};
 
 static uint16_t u16_at(const uint8_t *p) {
     uint16_t v;
@@ -160,10 +122,6 @@ static void leave_out(struct page_tree *t, struct slice first) {
 
 /* ---- pages ------------------------------------------------------------------------------------------------------- */
 
-static bool is_marked(const uint8_t *bits, uint64_t page) {
-    return bits[page / 8] & (1u << page % 8);
-}
-
 static void mark(uint8_t *bits, uint64_t page) {
     bits[page / 8] |= (uint8_t)(1u << page % 8);
 }
@@ -174,7 +132,7 @@ static bool claim(struct page_walk *w, uint64_t page, uint64_t count) {
         return false;
     }
     /* A scan ends without the bitmap too: the depth is limited, and the key ranges of siblings do not overlap. */
-    for (uint64_t i = page; i < page + count && !w->range; i++) {
+    for (uint64_t i = page; i < page + count && w->used; i++) {
         if (is_marked(w->used, i)) {
             return false;
         }
@@ -325,8 +283,6 @@ bool pages_leaf_is_intact(const uint8_t *page, uint64_t number, uint32_t page_si
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
 
-static void check_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free);
-
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
  * the page has no other use. An unreadable page is not rewritten here, because a later read may succeed (I23).
@@ -385,7 +341,7 @@ static bool check_overflow_run(struct page_tree *t, uint64_t leaf, const struct 
         row->has_bad_header = true;
         return w->options->salvages && t->named;
     }
-    for (uint64_t page = first + count; page < first + h.u.pages && page <= w->last_page && !w->range; page++) {
+    for (uint64_t page = first + count; page < first + h.u.pages && page <= w->last_page && w->used; page++) {
         mark(w->kept, page);
     }
     t->overflows += h.u.pages;
@@ -486,7 +442,7 @@ static void check_table(struct page_tree *t, uint64_t leaf, const struct page_no
     if (visit && visit->table) {
         visit->table(visit->ctx, node->key, head.entries);
     }
-    check_tree(t->walk, &head, &node->key, false);
+    page_walk_tree(t->walk, &head, &node->key, false);
 }
 
 static void check_entry(struct page_tree *t, const uint8_t *page, uint64_t number, const struct page_node *node) {
@@ -602,11 +558,13 @@ static void check_page(struct page_tree *t, uint64_t number, unsigned depth, str
     free(page);
 }
 
-static void check_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free) {
+void page_walk_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free) {
     struct page_tree t = {.walk = w, .head = *head, .named = name != NULL, .is_free = is_free};
     const uint64_t faults_before = w->faults;
     if (name) {
         t.name = *name;
+    } else {
+        t.partial = w->lacks_counts;
     }
 
     const bool has_valid_flags = head->flags == (is_free ? TREE_NUMBERS : 0);
@@ -631,25 +589,60 @@ static void check_tree(struct page_walk *w, const struct tree_head *head, const 
     }
 }
 
-/*
- * Every page of a commit is in a tree or on the free list. A leaf that neither has claimed therefore lies below a
- * corrupt page, and is no older version. Overflow runs are skipped, because a user's data may look like a leaf.
- */
-static void visit_cut_off_leaves(struct page_walk *w) {
-    struct page_tree nameless = {.walk = w, .head.depth = 1, .named = true};
+/* ---- pages outside the trees ------------------------------------------------------------------------------------- */
+
+/* Claimed pages are skipped. So are overflow runs, because a user's data may look like a leaf. */
+unsigned page_walk_find(const struct page_walk *w, uint64_t *number) {
     const uint64_t end = MIN(w->last_page + 1, w->file_bytes / w->page_size);
-    for (uint64_t page = METAS; page < end && w->error == 0; page++) {
+    for (uint64_t page = *number; page < end; page++) {
         struct page_head h;
-        if (is_marked(w->used, page) || is_marked(w->kept, page)) {
+        if (w->used && (is_marked(w->used, page) || is_marked(w->kept, page))) {
             continue;
         }
         if (!file_read(w->fd, &h, sizeof(h), page * w->page_size) || h.number != page) {
             continue;
         }
-        if (h.kind == KIND_LEAF) {
-            check_page(&nameless, page, 1, all_keys);
-        } else if (h.kind == KIND_OVERFLOW && h.u.pages > 0) {
+        if (h.kind == KIND_LEAF || h.kind == KIND_BRANCH) {
+            *number = page;
+            return h.kind;
+        }
+        if (h.kind == KIND_OVERFLOW && h.u.pages > 0) {
             page += h.u.pages - 1;
+        }
+    }
+    return 0;
+}
+
+unsigned page_walk_last_entry(const struct page_walk *w, uint64_t root, uint8_t *page, struct page_node *out) {
+    uint64_t number = root;
+    for (unsigned depth = 1; depth <= DEPTH_MAX; depth++) {
+        if (number > w->last_page || !file_read(w->fd, page, w->page_size, number * w->page_size)) {
+            return 0;
+        }
+        const struct page_head h = head_of(page);
+        const bool leaf = h.kind == KIND_LEAF;
+        if (head_fault(w, page, number, leaf) || !node_at(w, page, node_count(&h) - 1, leaf, out)) {
+            return 0;
+        }
+        if (leaf) {
+            return depth;
+        }
+        number = out->child;
+    }
+    return 0;
+}
+
+/* Every page of a commit is in a tree or on the free list. A leaf that neither has claimed therefore lies below a
+ * corrupt page, and is no older version. */
+static void visit_unclaimed_leaves(struct page_walk *w) {
+    struct page_tree nameless = {.walk = w, .head.depth = 1, .named = true};
+    for (uint64_t page = METAS; w->error == 0; page++) {
+        const unsigned kind = page_walk_find(w, &page);
+        if (kind == 0) {
+            return;
+        }
+        if (kind == KIND_LEAF) {
+            check_page(&nameless, page, 1, all_keys);
         }
     }
 }
@@ -761,6 +754,35 @@ static bool read_live_meta(struct page_walk *w, struct meta *out) {
     return w->faults == 0 && w->error == 0;
 }
 
+/* The corrupt meta page may have been the newer one. Returns whether *meta is valid now. */
+static bool replace_meta(struct page_walk *w, bool is_valid, struct meta *meta) {
+    struct found_commit commit;
+    const int rc = commit_search(w->fd, w->file_bytes, &commit);
+    if (rc == ERR_NOT_FOUND) {
+        return is_valid;
+    }
+    if (rc != 0) {
+        w->error = rc;
+        return false;
+    }
+    if (is_valid && (!commit.is_whole || commit.txn <= meta->txn)) {
+        return true;
+    }
+    memcpy(meta->trees, commit.trees, sizeof(meta->trees));
+    w->page_size = commit.page_size;
+    w->last_page = commit.last_page;
+    w->lacks_counts = true;
+    return true;
+}
+
+/* Without the bitmaps, no page is claimed. */
+static void visit_all_leaves(struct page_walk *w) {
+    free(w->used);
+    w->used = NULL;
+    w->last_page = w->file_bytes / w->page_size;
+    visit_unclaimed_leaves(w);
+}
+
 static void check_trees(struct page_walk *w) {
     static const struct slice none = {0};
     const struct pages_visit *visit = w->options->visit;
@@ -771,8 +793,12 @@ static void check_trees(struct page_walk *w) {
     } else {
         found = read_metas(w, &meta);
     }
-    if (w->faults > 0 && visit && visit->lost) {
+    const bool has_intact_metas = w->faults == 0;
+    if (!has_intact_metas && visit && visit->lost) {
         visit->lost(visit->ctx, NULL, none, none);
+    }
+    if (!has_intact_metas && w->options->salvages) {
+        found = replace_meta(w, found, &meta);
     }
     if (!found) {
         return;
@@ -788,7 +814,7 @@ static void check_trees(struct page_walk *w) {
         w->last_page = pages + numbers;
     }
     if (w->range) {
-        check_tree(w, &meta.trees[MAIN_TREE], NULL, false);
+        page_walk_tree(w, &meta.trees[MAIN_TREE], NULL, false);
         return;
     }
 
@@ -798,7 +824,7 @@ static void check_trees(struct page_walk *w) {
         w->error = ERR_NOMEM;
         return;
     }
-    check_tree(w, &meta.trees[MAIN_TREE], NULL, false);
+    page_walk_tree(w, &meta.trees[MAIN_TREE], NULL, false);
 
     /* A slice always checks the free list, however long the tables took. */
     if (w->from) {
@@ -809,10 +835,16 @@ static void check_trees(struct page_walk *w) {
         return;
     }
     const uint64_t table_faults = w->faults;
-    check_tree(w, &meta.trees[FREE_TREE], NULL, true);
+    page_walk_tree(w, &meta.trees[FREE_TREE], NULL, true);
     const bool knows_free_pages = w->faults == table_faults;
-    if (w->options->salvages && table_faults > 0 && knows_free_pages) {
-        visit_cut_off_leaves(w);
+    if (!w->options->salvages || table_faults == 0) {
+        return;
+    }
+    if (knows_free_pages) {
+        visit_unclaimed_leaves(w);
+    }
+    if (w->options->takes_any_age && !(knows_free_pages && has_intact_metas)) {
+        visit_all_leaves(w);
     }
 }
 

@@ -73,6 +73,9 @@ struct pages_options {
     bool allows_unreadable_heads; /* with exact_runs: a header that fails with EIO is no fault; see map_check_run() */
     /* Writes nothing, and finally visits the leaves that a corrupt page has cut off. Their rows have no table name. */
     bool salvages;
+    /* With `salvages`: if it is not certain which leaves are current, finally visits all. Rows then repeat, and those
+     * of older commits may have overwritten values. */
+    bool takes_any_age;
 };
 
 /*

@@ -67,13 +67,16 @@ static bool has_pieces(struct txn *txn, const struct kept_piece *pieces, size_t 
     return true;
 }
 
+/* Leaves of different ages may list one key. Its checksum shows which of them is right. */
 static int load_pieces(struct refill *r, struct txn *scratch, const struct kept_piece *pieces, size_t count) {
     for (const struct kept_piece *piece = pieces; piece < pieces + count; piece++) {
-        if (!file_read(r->fd, r->bytes, piece->size, piece->offset)) {
-            return ERR_CORRUPT;
+        const struct slice stored = {r->bytes, piece->size};
+        if (has_pieces(scratch, piece, 1) || !file_read(r->fd, r->bytes, piece->size, piece->offset)) {
+            continue;
         }
-        TRY(txn_put_stored(scratch, TABLE_CHUNKS, key_of(piece), (struct slice){r->bytes, piece->size},
-                           (struct slice){0}));
+        if (store_row_is_intact(TABLE_CHUNKS, key_of(piece), stored)) {
+            TRY(txn_put_stored(scratch, TABLE_CHUNKS, key_of(piece), stored, (struct slice){0}));
+        }
     }
     return 0;
 }
@@ -127,7 +130,7 @@ static int refill_some(struct refill *r, const struct kept_piece **next, const s
 
 static int refill_all(struct refill *r, const char *file) {
     const struct pages_visit visit = {.ctx = r, .row = list_piece};
-    const struct pages_options options = {.visit = &visit, .exact_runs = true, .salvages = true};
+    const struct pages_options options = {.visit = &visit, .exact_runs = true, .salvages = true, .takes_any_age = true};
     const int rc = pages_check(file, &options, NULL);
     if (rc != 0 && rc != ERR_CORRUPT) {
         return rc;

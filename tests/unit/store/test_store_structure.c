@@ -17,6 +17,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/repair/originals.h"
 #include "node/store/store.h"
 #include "node/store/tables/lmdb_env_internal.h"
 #include "tests/unit/test.h"
@@ -39,6 +40,7 @@
 #define RUNS 40
 #define CHANGES 30
 #define PASSING 50
+#define CHURNED_ROWS 300
 #define MANY_ROWS 20000
 
 /* The number and the size of the rows in each table. */
@@ -873,4 +875,68 @@ TEST(a_corrupt_table_name_does_not_end_the_copy, setup, teardown) {
     assert_int_equal(open_store(w), 0);
     assert_true(w->report.copied);
     assert_int_equal(check_rows(w), 0);
+}
+
+/* Rewrites and removes rows, so that free pages hold their older versions. A size of 0 stands for an absent row. */
+static void churn(struct world *w, uint32_t sizes[CHURNED_ROWS]) {
+    uint8_t key[KEY_SIZE];
+    struct txn *t = begin(w->store, true);
+    for (uint64_t left = 1 + draw(w, CHANGES); left > 0; left--) {
+        const uint32_t row = (uint32_t)draw(w, CHURNED_ROWS);
+        sizes[row] = draw(w, 4) == 0 ? 0 : (uint32_t)draw(w, draw(w, 8) == 0 ? VALUE_MAX : 900);
+        if (sizes[row] > 0) {
+            assert_int_equal(txn_put(t, TABLE_STAGE, key_of(TABLES, row, key), (struct slice){w->value, sizes[row]}),
+                             0);
+        } else {
+            (void)txn_del(t, TABLE_STAGE, key_of(TABLES, row, key));
+        }
+    }
+    assert_int_equal(store_commit(t), 0);
+}
+
+static void check_churned(struct world *w, const uint32_t sizes[CHURNED_ROWS]) {
+    uint8_t key[KEY_SIZE];
+    struct txn *t = begin(w->store, false);
+    for (uint32_t row = 0; row < CHURNED_ROWS; row++) {
+        struct slice value = {0};
+        assert_int_equal(txn_get(t, TABLE_STAGE, key_of(TABLES, row, key), &value), sizes[row] > 0 ? 0 : ERR_NOT_FOUND);
+        assert_int_equal(value.size, sizes[row]);
+    }
+    store_abort(t);
+}
+
+/* A reader keeps pages from being reused, which gives the free list several levels. */
+static void churn_often(struct world *w, uint32_t sizes[CHURNED_ROWS]) {
+    struct txn *reader = draw(w, 8) == 0 ? begin(w->store, false) : NULL;
+    for (uint64_t commits = reader ? PASSING : 1 + draw(w, 4); commits > 0; commits--) {
+        churn(w, sizes);
+    }
+    if (reader) {
+        store_abort(reader);
+    }
+}
+
+TEST(the_last_commit_is_found_without_meta_pages, setup, teardown) {
+    struct world *w = *state;
+    static const uint8_t zeros[2 * PAGE];
+    uint32_t sizes[CHURNED_ROWS] = {0};
+    for (int round = 0; round < RUNS; round++) {
+        assert_int_equal(open_store(w), 0);
+        churn_often(w, sizes);
+        close_store(w);
+        read_file(w);
+
+        const bool loses_both = round % 4 != 0;
+        const int fd = open(w->file, O_WRONLY);
+        assert_true(pwrite(fd, zeros, loses_both ? 2 * PAGE : PAGE, loses_both ? 0 : (off_t)newer_head(w) * PAGE) > 0);
+        close(fd);
+        assert_int_equal(open_store(w), 0);
+        assert_true(w->report.copied && w->report.incomplete);
+        assert_int_equal(check_rows(w), 0);
+        check_churned(w, sizes);
+        store_settle(w->store);
+        assert_int_equal(originals_remove(w->directory), 0);
+        close_store(w);
+        write_file(w, w->whole, w->size);
+    }
 }
