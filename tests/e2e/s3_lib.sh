@@ -5,7 +5,7 @@
 # shellcheck shell=dash
 # shellcheck disable=SC2154 # lib.sh sets $e2e and $work
 s3_venv=${SHOAL_S3_VENV:-$(realpath -m "$TOOLS/../s3-venv")}
-s3_packages='boto3 awscli fsspec pytest pyarrow s3cmd'
+s3_packages='boto3 awscli fsspec pytest pyarrow pyiceberg s3cmd sqlalchemy'
 
 install_s3_clients() (
     flock 9

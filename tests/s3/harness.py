@@ -25,6 +25,7 @@ from waiting import wait_for as wait_for
 
 SHOAL = os.environ["SHOAL"]
 SESSION = boto3.session.Session()
+ROLE = {"RoleArn": "arn:aws:iam::000000000000:role/any", "RoleSessionName": "test"}
 
 
 def error_of(call, *args, **kwargs):
@@ -41,6 +42,7 @@ class Key:
     name: str
     access_key: str
     secret_key: str
+    token: str | None = None
 
 
 @dataclasses.dataclass
@@ -86,21 +88,26 @@ class Gateway(Process):
         self.host = f"127.0.0.1:{self.port}"
         self.url = f"{'https' if certificate else 'http'}://{self.host}"
 
-    def client(self, key=..., **config):
+    def client(self, key=..., service="s3", **config):
         """A boto3 client that does not retry. The default is the key "main", and None is anonymous."""
         key = self.key if key is ... else key
         config = {"retries": {"total_max_attempts": 1}, "read_timeout": LIMIT_S, "max_pool_connections": 64, **config}
         if key is None:
             config["signature_version"] = botocore.UNSIGNED
         return SESSION.client(
-            "s3",
+            service,
             endpoint_url=self.url,
             region_name=config.pop("region_name", "us-east-1"),
             aws_access_key_id=key and key.access_key,
             aws_secret_access_key=key and key.secret_key,
+            aws_session_token=key and key.token,
             verify=self.certificate,
             config=botocore.config.Config(**config),
         )
+
+    def assume_role(self, key=..., **parameters):
+        found = self.client(key, service="sts").assume_role(**ROLE, **parameters)["Credentials"]
+        return Key("temporary", found["AccessKeyId"], found["SecretAccessKey"], found["SessionToken"])
 
     def connect(self):
         connection = socket.create_connection(("127.0.0.1", self.port), LIMIT_S)
@@ -116,6 +123,8 @@ class Gateway(Process):
         given = {name.lower(): value for name, value in (headers or {}).items()}
         headers = {"host": self.host, "content-length": str(len(body)), **given}
         headers = {name: value for name, value in headers.items() if value is not None}
+        if key and key.token:
+            headers["x-amz-security-token"] = key.token
         if key:
             signing.sign(key, method, target, headers, body, **options)
         return signing.head_bytes(method, target, headers)

@@ -15,10 +15,10 @@ def sha256(data):
 class Signer:
     """Each signature continues from the previous one, as the chunks of a body do."""
 
-    def __init__(self, key, region="us-east-1", age_s=0):
+    def __init__(self, key, region="us-east-1", age_s=0, service="s3"):
         time = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(seconds=age_s)
         self.date = time.strftime("%Y%m%dT%H%M%SZ")
-        self.scope = f"{self.date[:8]}/{region}/s3/aws4_request"
+        self.scope = f"{self.date[:8]}/{region}/{service}/aws4_request"
         self.credential = f"{key.access_key}/{self.scope}"
         self.key = b"AWS4" + key.secret_key.encode()
         for part in self.scope.split("/"):

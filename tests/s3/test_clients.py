@@ -3,15 +3,19 @@
 import hashlib
 import io
 import os
+import pathlib
 import random
+import re
 import shutil
 import subprocess
 
 import pytest
 
 from harness import LIMIT_S, wait_for
+from policies import table_policy
 
 pytestmark = pytest.mark.slow
+HERE = pathlib.Path(__file__).resolve().parent
 FILE_COUNT = int(os.environ.get("S3_FILES", "1000"))
 LARGE = random.Random(3).randbytes((17 << 20) + 1)  # a multipart upload for every client
 
@@ -167,3 +171,53 @@ def test_pyarrow_writes_a_partitioned_data_set(gateway, bucket):
     assert stored.count_rows(filter=pyarrow.dataset.field("day") == "day 1") == 25000
     store.delete_dir(path)
     assert store.get_file_info(path).type == pyarrow.fs.FileType.NotFound
+
+
+def test_the_manual_on_temporary_credentials(gateway, s3, tmp_path, monkeypatch):
+    page = (HERE.parents[1] / "cli/manual/s3-temporary.md").read_text()
+    policy, script, output = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
+    s3.create_bucket(Bucket="lake")
+    s3.put_object(Bucket="lake", Key="orders/1.csv")
+    (tmp_path / "orders.json").write_text(policy)
+    monkeypatch.chdir(tmp_path)
+    printed = runner(gateway, tmp_path)("sh", "-c", script.replace("http://127.0.0.1:3900", gateway.url) + "true")
+    for line in output.replace("alice", "main").splitlines():
+        assert line in printed
+
+
+@needs("go")
+def test_minio_go_with_temporary_credentials(gateway, bucket, tmp_path):
+    build = ["go", "-C", HERE / "minio_go", "build", "-buildvcs=false", "-o", tmp_path / "client"]
+    subprocess.run(build, env=os.environ | {"CGO_ENABLED": "0"}, check=True)
+    printed = runner(gateway, tmp_path)(tmp_path / "client", gateway.host, bucket, table_policy(bucket, "table"))
+    read_back, other_put, ldap = printed.splitlines()
+    assert (read_back, other_put) == ("true", "AccessDenied")
+    assert "call AssumeRole with a key" in ldap
+
+
+def test_pyiceberg_with_temporary_credentials(gateway, bucket, tmp_path):
+    import pyarrow
+    from pyiceberg.catalog.sql import SqlCatalog
+
+    def catalog(table, writes):
+        key = gateway.assume_role(Policy=table_policy(bucket, table, writes))
+        properties = {
+            "s3.endpoint": gateway.url,
+            "s3.region": "us-east-1",
+            "s3.resolve-region": "false",
+            "s3.access-key-id": key.access_key,
+            "s3.secret-access-key": key.secret_key,
+            "s3.session-token": key.token,
+        }
+        return SqlCatalog("test", uri=f"sqlite:///{tmp_path}/catalog", **properties)
+
+    rows = pyarrow.table({"id": [1, 2, 3]})
+    writer = catalog("orders", writes=True)
+    writer.create_namespace("shop")
+    writer.create_table("shop.orders", rows.schema, location=f"s3://{bucket}/orders").append(rows)
+    table = catalog("orders", writes=False).load_table("shop.orders")
+    assert table.scan().to_arrow() == rows
+    with pytest.raises(OSError, match="(?i)access.denied"):
+        table.append(rows)
+    with pytest.raises(OSError, match="(?i)access.denied"):
+        catalog("users", writes=True).load_table("shop.orders")

@@ -76,6 +76,9 @@ def test_mc(gateway, bucket, tmp_path):
     mc("alias", "set", "--", "new", gateway.url, gateway.key.access_key, gateway.key.secret_key)
     assert "is ready" in mc("ready", "new")
     assert "is ready" in mc("ready", "--cluster-read", "new")
+    with pytest.raises(subprocess.CalledProcessError) as refusal:
+        mc("--json", "admin", "user", "list", "new")
+    assert "use 'shoal key'" in refusal.value.output
     mc("mirror", "--preserve", tmp_path / "files", f"new/{bucket}")
     mc("cp", "--preserve", "--tags", "t=1", tmp_path / "files/a", f"new/{bucket}/b")
     mc("mv", "--preserve", f"new/{bucket}/a", f"new/{bucket}/c")

@@ -48,7 +48,7 @@ struct s3_call {
     struct http_request *http;
     const char *raw_path;
     struct s3_credentials credentials;
-    const char *access_key; /* once the signature has been verified */
+    const char *access_key; /* once the signature has been verified; for temporary credentials, their issuer's */
     struct s3_body *body;
     LIST_HEAD(, s3_waiter) waiters;
     struct s3_cleanup *cleanups;

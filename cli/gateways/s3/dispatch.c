@@ -1,8 +1,9 @@
 /* The steps before a handler:
  *
  *     route -> [form fields] -> credentials -> key -> signature -> [form policy] -> authorization -> [document]
+ *     for STS: body -> route -> credentials -> key -> signature
  *
- * Only the access key is looked up before the signature has been verified, and no body is read but a form's fields. */
+ * Only the access key is looked up before the signature has been verified. */
 #include "cli/gateways/s3/dispatch_internal.h"
 
 #include <string.h>
@@ -10,6 +11,9 @@
 #include "cli/gateways/s3/auth/access.h"
 #include "cli/gateways/s3/body/body_internal.h"
 #include "cli/gateways/s3/auth/form_policy.h"
+#include "cli/gateways/s3/auth/session_policy.h"
+#include "cli/gateways/s3/auth/sts.h"
+#include "cli/gateways/s3/auth/token.h"
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/objects/website_object.h"
 #include "cli/gateways/s3/routes.h"
@@ -77,6 +81,10 @@ static bool route(struct s3_request *r) {
     if (r->route) {
         return true;
     }
+    if (!r->on_website && r->name && http_starts_with(r->name, "minio/admin/")) {
+        s3_failf(r, S3_NotImplemented, S3_NO_MINIO_ADMIN);
+        return false;
+    }
     if (r->query_count == 0 && (r->on_website || (r->bucket && strcmp(r->method, "POST") == 0))) {
         if (r->on_website) {
             s3_add_header(r, "Allow", "GET, HEAD, OPTIONS");
@@ -93,6 +101,11 @@ static void request_authenticated(struct s3_call *c) {
     struct s3_request *r = &c->request;
     r->signature = c->credentials.version;
     r->signed_in = c->credentials.place;
+    if (r->on_sts) {
+        /* The key must not be loaded again, or a request with its old secret could get a token under a new one. */
+        r->route->handler(r);
+        return;
+    }
     if (r->signed_in == S3_IN_FORM && s3_rejected(r, accept_form(c))) {
         return;
     }
@@ -107,18 +120,34 @@ static void request_authenticated(struct s3_call *c) {
     }
 }
 
+static struct s3_verdict apply_token(struct s3_request *r) {
+    struct s3_refusal why;
+    if (r->time_ms >= r->token->expires_ms) {
+        return S3_REJECT(ExpiredToken, NULL);
+    }
+    if (r->token->policy[0] != '\0' && !s3_session_restrict(r, r->token->policy, &why)) {
+        return S3_REJECT(AccessDenied, s3_printf(r, "This gateway cannot apply the session policy: %s", why.message));
+    }
+    return S3_ACCEPT;
+}
+
 static void key_loaded(struct s3_request *r) {
     struct s3_call *c = s3_call_of(r);
     struct s3_verdict verdict =
-        s3_verify_signature(r, c->raw_path, &c->credentials, s3_key_secret(r->caller), &c->service->signing_keys);
+        s3_verify_signature(r, c->raw_path, &c->credentials, s3_signing_secret(r), &c->service->signing_keys);
     if (verdict.error) {
         s3_add_error_detail(r, "AWSAccessKeyId", c->credentials.access_key);
-        s3_add_error_detail(r, "StringToSign", c->credentials.string_to_sign);
-        s3_add_error_detail(r, "CanonicalRequest", c->credentials.canonical_request);
+        if (!r->token) { /* These texts would repeat it, and clients log errors. */
+            s3_add_error_detail(r, "StringToSign", c->credentials.string_to_sign);
+            s3_add_error_detail(r, "CanonicalRequest", c->credentials.canonical_request);
+        }
         (void)s3_rejected(r, verdict);
         return;
     }
-    c->access_key = c->credentials.access_key;
+    c->access_key = r->token ? r->token->issuer_access_key : c->credentials.access_key;
+    if (r->token && s3_rejected(r, apply_token(r))) {
+        return;
+    }
     request_authenticated(c);
 }
 
@@ -129,7 +158,7 @@ static void authenticate(struct s3_call *c, struct s3_verdict parsed) {
     if (c->credentials.version == S3_ANONYMOUS) {
         request_authenticated(c);
     } else {
-        s3_load_key(&c->request, c->credentials.access_key, key_loaded);
+        s3_load_key(&c->request, c->credentials.access_key, c->credentials.token, key_loaded);
     }
 }
 
@@ -165,6 +194,13 @@ static void form_fields_read(struct s3_request *r) {
     }
 }
 
+static void sts_body_read(struct s3_request *r) {
+    struct s3_call *c = s3_call_of(r);
+    if (!s3_rejected(r, s3_sts_route(r))) {
+        authenticate(c, s3_parse_sts_credentials(r, &c->credentials));
+    }
+}
+
 /* A client that names its bucket in an unknown host would take the list of buckets for an empty listing. */
 static bool lists_objects_without_bucket(const struct s3_request *r) {
     return !r->bucket && (s3_query(r, "list-type") || s3_query(r, "delimiter") || s3_query(r, "marker") ||
@@ -175,6 +211,12 @@ void s3_dispatch(struct s3_call *c) {
     struct s3_request *r = &c->request;
     if (r->on_website) {
         s3_website_begin(r, c->http->target);
+    }
+    r->on_sts = s3_is_sts_request(r);
+    if (r->on_sts) {
+        s3_body_of(c)->payload.size = r->body_size;
+        s3_read_body(r, &(struct s3_body_options){.size_max = S3_STS_BODY_MAX, .complete = sts_body_read});
+        return;
     }
     if (lists_objects_without_bucket(r)) {
         s3_failf(r, S3_InvalidRequest,

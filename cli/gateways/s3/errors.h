@@ -17,6 +17,7 @@
     X(ConditionalRequestConflict, 409, "Another request has changed the object; retry.")                  \
     X(EntityTooLarge, 400, "The upload is larger than allowed.")                                          \
     X(EntityTooSmall, 400, "The upload is smaller than allowed.")                                         \
+    X(ExpiredToken, 400, "The temporary credentials have expired; call AssumeRole again.")                \
     X(IllegalVersioningConfigurationException, 400, "The versioning configuration is invalid.")           \
     X(IncompleteBody, 400, "The body does not have the declared length.")                                 \
     X(InternalError, 500, "The gateway has failed; retry.")                                               \
@@ -41,6 +42,7 @@
     X(MalformedACLError, 400, "The ACL is malformed.")                                                    \
     X(MalformedPOSTRequest, 400, "The body is not well-formed multipart/form-data.")                      \
     X(MalformedPolicy, 400, "The policy is malformed.")                                                   \
+    X(MalformedPolicyDocument, 400, "The session policy is malformed.")                                   \
     X(MalformedTrailerError, 400, "The trailer of the body is malformed.")                                \
     X(MalformedXML, 400, "The XML document is malformed, or does not follow the schema.")                 \
     X(MaxMessageLengthExceeded, 400, "The request body is too large.")                                    \
@@ -65,6 +67,7 @@
     X(ObjectLockConfigurationNotFoundError, 404, "The bucket has no object lock configuration.")          \
     X(OperationAborted, 409, "Another request is changing the resource; retry.")                          \
     X(OwnershipControlsNotFoundError, 404, "The bucket has no ownership controls.")                       \
+    X(PackedPolicyTooLarge, 400, "The session policy is too large.")                                      \
     X(PreconditionFailed, 412, "A precondition does not hold.")                                           \
     X(QuotaExceeded, 403, "The bucket is over its quota; raise it with 'shoal bucket set'.")              \
     X(RequestHeaderSectionTooLarge, 400, "The request headers are too large.")                            \
@@ -76,9 +79,12 @@
     X(StorageFull, 507, "A disk of the swarm is full.")                                                   \
     X(UnexpectedContent, 400, "The request cannot have a body.")                                          \
     X(UnresolvableGrantByEmailAddress, 400, "The gateway cannot grant rights by email address.")          \
+    X(ValidationError, 400, "A parameter is invalid.")                                                    \
     X(XAmzContentSHA256Mismatch, 400, "The body does not match x-amz-content-sha256.")
 
 #define S3_NO_KMS "The gateway does not support SSE-KMS (aws:kms); use AES256 (SSE-S3) or SSE-C."
+#define S3_NO_MINIO_ADMIN \
+    "The gateway does not support MinIO's admin API; use 'shoal key', 'shoal bucket' and 'shoal status'."
 
 enum s3_error {
     S3_OK,

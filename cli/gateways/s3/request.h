@@ -59,6 +59,10 @@ struct s3_request {
     const char *tls_version;    /* such as "1.3"; NULL without TLS */
     bool virtual_host;          /* the Host header names the bucket */
     bool on_website;            /* and not on the API */
+    bool on_sts;                /* sts.h */
+
+    const struct s3_token *token;             /* of temporary credentials, whose issuer is the caller; or NULL */
+    struct s3_session_policy *session_policy; /* of that token, or NULL */
 
     enum s3_signature signature;
     enum s3_signed_in signed_in;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/gateways/s3/auth/sts.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/term/command.h"
@@ -91,7 +92,11 @@ void s3_send_stream(struct s3_request *r, unsigned status, uint64_t size, s3_sou
 struct s3_xml *s3_begin_xml(struct s3_request *r, const char *root) {
     struct s3_xml *x = &s3_call_of(r)->xml;
     s3_xml_release(x);
-    s3_xml_init(x, root);
+    if (r->on_sts) {
+        s3_xml_init_with(x, root, S3_STS_NAMESPACE);
+    } else {
+        s3_xml_init(x, root);
+    }
     return x;
 }
 
@@ -143,6 +148,24 @@ static void put_readable(struct s3_call *c, const char *name, const char *text) 
     s3_xml_text(&c->xml, name, copy);
 }
 
+static void begin_s3_error(struct s3_call *c, const struct s3_error_info *info, const char *message) {
+    s3_xml_text(s3_begin_xml(&c->request, "Error"), "Code", info->code);
+    put_readable(c, "Message", message);
+    put_readable(c, "BucketName", c->request.bucket);
+    put_readable(c, "Key", c->request.key);
+    for (const struct s3_detail *detail = c->details; detail; detail = detail->next) {
+        put_readable(c, detail->name, detail->text);
+    }
+}
+
+static void begin_sts_error(struct s3_call *c, const struct s3_error_info *info, const char *message) {
+    s3_xml_open(s3_begin_xml(&c->request, "ErrorResponse"), "Error");
+    s3_xml_text(&c->xml, "Type", info->status >= 500 ? "Receiver" : "Sender");
+    s3_xml_text(&c->xml, "Code", info->code);
+    put_readable(c, "Message", message);
+    s3_xml_close(&c->xml);
+}
+
 /* An outage fails many requests alike, so most of them are only counted. */
 static void warn(struct s3_call *c, const char *message) {
     uint64_t now_ms = uv_now(c->service->loop);
@@ -179,12 +202,10 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
         return;
     }
 
-    s3_xml_text(s3_begin_xml(r, "Error"), "Code", info->code);
-    put_readable(c, "Message", message);
-    put_readable(c, "BucketName", r->bucket);
-    put_readable(c, "Key", r->key);
-    for (const struct s3_detail *detail = c->details; detail; detail = detail->next) {
-        put_readable(c, detail->name, detail->text);
+    if (r->on_sts) {
+        begin_sts_error(c, info, message);
+    } else {
+        begin_s3_error(c, info, message);
     }
     s3_xml_text(&c->xml, "RequestId", r->id);
     send_document(c, info->status);

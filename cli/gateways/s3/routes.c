@@ -71,3 +71,12 @@ const struct s3_route *s3_route_find(const struct s3_request *r) {
     }
     return NULL;
 }
+
+const struct s3_route *s3_sts_route_named(const char *name) {
+    for (const struct s3_route *route = routes; route->name; route++) {
+        if (route->scope == S3_ON_STS && strcmp(route->name, name) == 0) {
+            return route;
+        }
+    }
+    return NULL;
+}

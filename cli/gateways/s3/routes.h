@@ -5,7 +5,7 @@
 #include "cli/gateways/s3/auth/actions.h"
 #include "cli/gateways/s3/request.h"
 
-enum s3_scope { S3_ON_SERVICE, S3_ON_BUCKET, S3_ON_OBJECT, S3_ON_WEBSITE };
+enum s3_scope { S3_ON_SERVICE, S3_ON_BUCKET, S3_ON_OBJECT, S3_ON_WEBSITE, S3_ON_STS };
 enum s3_body_kind {
     S3_BODY_NONE,     /* a body is ignored */
     S3_BODY_DOCUMENT, /* at most 2 MiB; it is verified and in r->body when the handler starts */
@@ -105,9 +105,14 @@ enum s3_body_kind {
     X(ListMultipartUploads, "GET", S3_ON_BUCKET, "uploads", S3_LIST_BUCKET_MULTIPART_UPLOADS, S3_BODY_NONE, \
       s3_list_multipart_uploads) \
     /* The end of the operations on objects. */
+
+/* The operation's name selects these (sts.h). They need a signature, but no right. */
+#define S3_STS_ROUTES(X) \
+    X(AssumeRole, "POST", S3_ON_STS, "", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_assume_role) \
+    X(GetCallerIdentity, "POST", S3_ON_STS, "", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_get_caller_identity)
 /* clang-format on */
 
-#define S3_ROUTES(X) S3_OBJECT_ROUTES(X) S3_BUCKET_ROUTES(X)
+#define S3_ROUTES(X) S3_OBJECT_ROUTES(X) S3_BUCKET_ROUTES(X) S3_STS_ROUTES(X)
 
 #define S3_DECLARE_HANDLER(operation, method, scope, selector, action, body, handler) s3_step handler;
 S3_ROUTES(S3_DECLARE_HANDLER)
@@ -132,6 +137,7 @@ struct s3_route {
 const struct s3_route *s3_route_of(enum s3_operation operation);
 /* Returns NULL if no row matches. OPTIONS ignores the selector. */
 const struct s3_route *s3_route_find(const struct s3_request *r);
+const struct s3_route *s3_sts_route_named(const char *name); /* or NULL */
 /* Whether a query parameter selects an operation of S3, supported or not. */
 bool s3_is_subresource(const char *name);
 /* The same, but it ignores case. */

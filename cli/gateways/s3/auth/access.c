@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/auth/token.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/cors.h"
 #include "cli/gateways/s3/buckets/lookup.h"
@@ -34,44 +35,79 @@ static struct access_state *state_of(struct s3_request *r) {
 static bool take_key(struct s3_request *r) {
     struct access_state *a = r->access;
     const struct s3_key *key = s3_config_key(r->config, a->access_key);
-    if (key) {
-        s3_key_ref(key);
-        s3_key_unref(a->caller);
-        r->caller = a->caller = key;
+    if (!key) {
+        return false;
     }
-    return key != NULL;
+    if (key == a->caller) {
+        return true;
+    }
+    if (r->token && !s3_token_is_from(r->token, key)) {
+        return false;
+    }
+    s3_key_ref(key);
+    s3_key_unref(a->caller);
+    r->caller = a->caller = key;
+    return true;
+}
+
+static void refuse_key(struct s3_request *r) {
+    if (r->token) {
+        s3_failf(r, S3_InvalidAccessKeyId,
+                 "The key of these temporary credentials was removed or rotated; call AssumeRole again.");
+    } else if (http_starts_with(state_of(r)->access_key, S3_TEMPORARY_KEY_PREFIX)) {
+        s3_failf(r, S3_InvalidAccessKeyId,
+                 "The access key does not exist; if it is temporary, send its whole session token with it.");
+    } else {
+        s3_fail(r, S3_InvalidAccessKeyId);
+    }
 }
 
 static void keys_refreshed(struct s3_request *r) {
     if (take_key(r)) {
         state_of(r)->next(r);
     } else {
-        s3_fail(r, S3_InvalidAccessKeyId);
+        refuse_key(r);
     }
 }
 
-void s3_load_key(struct s3_request *r, const char *access_key, s3_step *next) {
-    struct access_state *a = state_of(r);
-    a->access_key = http_arena_copy(&r->arena, access_key, strlen(access_key));
-    a->next = next;
-    if (!s3_access_key_is_valid(access_key)) {
-        s3_fail(r, S3_InvalidAccessKeyId);
-    } else if (s3_config_is_latest(r->config) && take_key(r)) {
+static void load_caller(struct s3_request *r, s3_step *next) {
+    state_of(r)->next = next;
+    if (s3_config_is_latest(r->config) && take_key(r)) {
         next(r);
     } else {
         s3_refresh_config(r, keys_refreshed);
     }
 }
 
-const char *s3_key_secret(const struct s3_key *key) {
-    return key->secret_key;
+void s3_load_key(struct s3_request *r, const char *access_key, const char *token, s3_step *next) {
+    if (!s3_access_key_is_valid(access_key)) {
+        s3_fail(r, S3_InvalidAccessKeyId);
+        return;
+    }
+    const struct s3_token *parsed = NULL;
+    if (token) {
+        parsed = s3_token_parse(&r->arena, token);
+    }
+    if (parsed && strcmp(parsed->access_key, access_key) == 0) {
+        r->token = parsed;
+        access_key = parsed->issuer_access_key;
+    }
+    state_of(r)->access_key = http_arena_copy(&r->arena, access_key, strlen(access_key));
+    load_caller(r, next);
+}
+
+const char *s3_signing_secret(struct s3_request *r) {
+    if (r->token) {
+        return s3_token_secret_key(&r->arena, r->token, r->caller);
+    }
+    return r->caller->secret_key;
 }
 
 /* ---- authorization ---------------------------------------------------------------------------------------------- */
 
 static bool allows(const struct s3_request *r, enum s3_action action) {
     if (strcmp(r->route->selector, "minioMode") == 0) {
-        return s3_has_owner_right(r); /* A key could otherwise rewrite the policy that restricts it. */
+        return s3_allows_as_owner(r, action); /* A key could otherwise rewrite the policy that restricts it. */
     }
     bool lists = s3_action_info(action)->resource == S3_RESOURCE_LISTING;
     if (lists) {
@@ -83,14 +119,15 @@ static bool allows(const struct s3_request *r, enum s3_action action) {
 static void check_access(struct s3_request *r) {
     const char *expected_owner = s3_header(r, "x-amz-expected-bucket-owner");
     if (!r->settings && r->name && http_starts_with(r->name, "minio/")) {
-        s3_failf(r, S3_NotImplemented, "The gateway has neither MinIO's admin API nor a bucket named minio.");
+        s3_failf(r, S3_NotImplemented, S3_NO_MINIO_ADMIN " No bucket is named minio.");
     } else if (!r->settings && r->bucket && r->route->operation != S3_OP_CreateBucket) {
         s3_fail(r, S3_NoSuchBucket);
     } else if (r->settings && expected_owner && strcmp(expected_owner, r->settings->record.owner) != 0) {
         s3_failf(r, S3_AccessDenied, "The bucket does not have the expected owner.");
     } else if (r->route->action != S3_ACTION_NONE && !allows(r, r->route->action)) {
-        s3_failf(r, S3_AccessDenied, "Access Denied: %s may not perform s3:%s here.",
-                 r->caller ? r->caller->name : "an anonymous request", s3_action_info(r->route->action)->name);
+        s3_failf(r, S3_AccessDenied, "Access Denied: %s may not perform s3:%s here%s.",
+                 r->caller ? r->caller->name : "an anonymous request", s3_action_info(r->route->action)->name,
+                 r->session_policy ? " with this session policy" : "");
     } else {
         state_of(r)->next(r);
     }
@@ -109,7 +146,7 @@ static void decide(struct s3_request *r) {
 
 static void rights_refreshed(struct s3_request *r) {
     if (!take_key(r)) {
-        s3_fail(r, S3_InvalidAccessKeyId);
+        refuse_key(r);
     } else if (r->settings) {
         s3_load_bucket(r, r->bucket, &r->settings, decide);
     } else {
@@ -174,7 +211,7 @@ static void key_reloaded(struct s3_request *r) {
 void s3_authorize_again(struct s3_request *r, s3_step *next) {
     state_of(r)->after_recheck = next;
     if (r->caller) {
-        s3_load_key(r, r->caller->access_key, key_reloaded);
+        load_caller(r, key_reloaded);
     } else {
         key_reloaded(r);
     }

@@ -9,9 +9,11 @@
 #include "cli/gateways/s3/request.h"
 
 /* Sets r->caller, which stays valid as long as the request, or responds with InvalidAccessKeyId. The signature has not
- * been verified yet. */
-void s3_load_key(struct s3_request *r, const char *access_key, s3_step *next);
-const char *s3_key_secret(const struct s3_key *key);
+ * been verified yet. If `token` belongs to the access key, it sets r->token, and the caller is the token's issuer.
+ * Any other token is ignored, because clients send one that their environment holds for another service. */
+void s3_load_key(struct s3_request *r, const char *access_key, const char *token, s3_step *next);
+/* The secret key with which the request must be signed. */
+const char *s3_signing_secret(struct s3_request *r);
 
 /* Sets r->settings, adds the CORS headers, and checks the action of r->route. */
 void s3_authorize(struct s3_request *r, s3_step *next);

@@ -68,7 +68,9 @@
     X(GET_PUBLIC_ACCESS_BLOCK, "GetBucketPublicAccessBlock", BUCKET, OWNER, BUCKET, NONE) \
     X(PUT_PUBLIC_ACCESS_BLOCK, "PutBucketPublicAccessBlock", BUCKET, OWNER, BUCKET, NONE) \
     X(GET_OWNERSHIP_CONTROLS, "GetBucketOwnershipControls", BUCKET, OWNER, BUCKET, NONE) \
-    X(PUT_OWNERSHIP_CONTROLS, "PutBucketOwnershipControls", BUCKET, OWNER, BUCKET, NONE)
+    X(PUT_OWNERSHIP_CONTROLS, "PutBucketOwnershipControls", BUCKET, OWNER, BUCKET, NONE) \
+    X(CREATE_BUCKET, "CreateBucket", BUCKET, OWNER, BUCKET, NONE) \
+    X(LIST_ALL_MY_BUCKETS, "ListAllMyBuckets", BUCKET, ANY, BUCKET, NONE)
 /* clang-format on */
 
 enum s3_action {

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "cli/gateways/s3/auth/session_policy.h"
+
 static bool is_caller(const struct s3_request *r, const char *user) {
     return r->caller && strcmp(r->caller->name, user) == 0;
 }
@@ -38,8 +40,8 @@ static bool acl_allows(const struct s3_request *r, const struct s3_bucket *bucke
            action->permission;
 }
 
-bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum s3_action action, const char *key,
-               const struct s3_object_facts *object) {
+static bool caller_may(const struct s3_request *r, const struct s3_bucket *bucket, enum s3_action action,
+                       const char *key, const struct s3_object_facts *object) {
     const struct s3_action_info *info = s3_action_info(action);
     const struct s3_attempt attempt = {r, action, bucket->name, key, object};
     enum s3_decision by_key = key_verdict(r, bucket, key, info->right);
@@ -75,6 +77,12 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     return acl_allows(r, bucket, info, object);
 }
 
+bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum s3_action action, const char *key,
+               const struct s3_object_facts *object) {
+    return caller_may(r, bucket, action, key, object) &&
+           s3_session_allows(&(struct s3_attempt){r, action, bucket->name, key, object});
+}
+
 /* The bucket's owner can read every object anyway, so these canned ACLs give nobody a new right. */
 static bool grants_only_to_owner(const struct s3_request *r) {
     const char *canned = s3_header(r, "x-amz-acl");
@@ -84,6 +92,9 @@ static bool grants_only_to_owner(const struct s3_request *r) {
 bool s3_put_may_also(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object) {
     const struct s3_bucket *bucket = r->settings;
     const struct s3_attempt attempt = {r, action, bucket->name, r->key, object};
+    if (!s3_session_allows(&attempt)) {
+        return false;
+    }
     if (bucket->key_policy) {
         return true; /* MinIO requires only s3:PutObject. */
     }
@@ -92,7 +103,7 @@ bool s3_put_may_also(const struct s3_request *r, enum s3_action action, const st
         (action == S3_PUT_OBJECT_ACL && grants_only_to_owner(r))) {
         return !bucket->policy || s3_policy_verdict(bucket->policy, &attempt) != S3_DENIED;
     }
-    return s3_allows(r, bucket, action, r->key, object);
+    return caller_may(r, bucket, action, r->key, object);
 }
 
 bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *bucket, const char *key) {
@@ -102,8 +113,9 @@ bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *buc
     return s3_allows(r, bucket, S3_LIST_BUCKET, key, NULL);
 }
 
-bool s3_has_owner_right(const struct s3_request *r) {
-    return key_verdict(r, r->settings, NULL, S3_RIGHT_OWNER) == S3_ALLOWED;
+bool s3_allows_as_owner(const struct s3_request *r, enum s3_action action) {
+    return key_verdict(r, r->settings, NULL, S3_RIGHT_OWNER) == S3_ALLOWED &&
+           s3_session_allows(&(struct s3_attempt){.request = r, .action = action, .bucket = r->settings->name});
 }
 
 bool s3_is_hidden(const struct s3_request *r, const char *key) {

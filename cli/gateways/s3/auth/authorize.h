@@ -5,7 +5,9 @@
  *     3. A Deny statement of the policy refuses.
  *     4. Owning the bucket, or a right from `shoal key allow`, allows.
  *     5. An Allow statement or an ACL allows, as far as the public access block and the ownership controls let it.
- *     6. Everything else is refused. */
+ *     6. Everything else is refused.
+ *
+ * A session policy must allow the action as well. */
 #ifndef SHOAL_S3_AUTHORIZE_H
 #define SHOAL_S3_AUTHORIZE_H
 
@@ -30,7 +32,7 @@ bool s3_is_hidden(const struct s3_request *r, const char *key);
 const char *s3_new_object_owner(const struct s3_request *r);
 /* The owner of an existing object. `stored` may be NULL or empty. */
 const char *s3_object_owner(const struct s3_bucket *bucket, const char *stored);
-/* Whether the caller owns the request's bucket, or has that right by a rule of its key. No policy can grant this. */
-bool s3_has_owner_right(const struct s3_request *r);
+/* For an action that no policy can grant: the caller must own the request's bucket, or have that right by a rule. */
+bool s3_allows_as_owner(const struct s3_request *r, enum s3_action action);
 
 #endif

@@ -3,9 +3,9 @@
 #include <strings.h>
 
 #include "cli/gateways/s3/auth/signature.h"
+#include "cli/gateways/s3/auth/token.h"
 
 #define V4_ALGORITHM "AWS4-HMAC-SHA256"
-#define V4_SCOPE_END "/s3/aws4_request"
 #define V4_DATE_SIZE 16 /* 20130524T000000Z */
 #define V4_DAY_SIZE 8
 #define V4_SCOPE_PARTS 4
@@ -29,19 +29,21 @@ static const char *find_scope(const char *credential) {
     return slash;
 }
 
-static bool is_scope(const char *text) {
-    size_t size = strlen(text), end_size = strlen(V4_SCOPE_END);
+static bool is_scope(const char *text, const char *end) {
+    size_t size = strlen(text), end_size = strlen(end);
     if (size <= V4_DAY_SIZE + end_size || size > S3_SCOPE_MAX) {
         return false;
     }
-    return text[V4_DAY_SIZE] == '/' && strcmp(text + size - end_size, V4_SCOPE_END) == 0;
+    return text[V4_DAY_SIZE] == '/' && strcmp(text + size - end_size, end) == 0;
 }
 
-/* Any region is accepted, because many clients sign for us-east-1 whatever they are told. */
+/* Any region is accepted, because many clients sign for us-east-1 whatever they are told. The service must
+ * match, so that a program that signs S3 requests for others does not sign AssumeRole for them. */
 static struct s3_verdict read_scope(struct s3_request *r, const char *credential, struct s3_credentials *c) {
     const char *slash = find_scope(credential);
-    if (!slash || !is_scope(slash + 1)) {
-        return malformed(c, "The credential must be ACCESS_KEY/DATE/REGION/s3/aws4_request.");
+    const char *end = r->on_sts ? "/sts/aws4_request" : "/s3/aws4_request";
+    if (!slash || !is_scope(slash + 1, end)) {
+        return malformed(c, s3_printf(r, "The credential must be ACCESS_KEY/DATE/REGION%s.", end));
     }
     c->access_key = http_arena_copy(&r->arena, credential, (size_t)(slash - credential));
     c->scope = slash + 1;
@@ -148,7 +150,7 @@ static struct s3_verdict parse_v4_header(struct s3_request *r, const char *text,
         return missing_date();
     }
 
-    if (!c->payload_hash && r->body_size > 0) {
+    if (!c->payload_hash && r->body_size > 0 && !r->on_sts) {
         return S3_REJECT(InvalidRequest, "A signed request with a body needs the header x-amz-content-sha256.");
     }
     if (!c->payload_hash) {
@@ -236,6 +238,16 @@ static struct s3_verdict check_access_key(const struct s3_credentials *c) {
     return S3_ACCEPT;
 }
 
+/* The two versions of presigned URLs write the name in different cases. */
+static const char *find_token(const struct s3_request *r) {
+    for (size_t i = 0; i < r->query_count; i++) {
+        if (strcasecmp(r->query[i].name, S3_TOKEN_HEADER) == 0) {
+            return r->query[i].value;
+        }
+    }
+    return s3_header(r, S3_TOKEN_HEADER);
+}
+
 struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentials *out) {
     const char *header = s3_header(r, "authorization");
     bool v4_query = s3_query(r, "X-Amz-Algorithm") || s3_query(r, "X-Amz-Credential");
@@ -243,7 +255,7 @@ struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentia
     if (header && !header[0]) {
         header = NULL;
     }
-    *out = (struct s3_credentials){.place = v4_query || v2_query ? S3_IN_QUERY : S3_IN_HEADER};
+    *out = (struct s3_credentials){.place = v4_query || v2_query ? S3_IN_QUERY : S3_IN_HEADER, .token = find_token(r)};
     if ((v4_query && v2_query) || (header && out->place == S3_IN_QUERY)) {
         return S3_REJECT(InvalidArgument, "The request has more than one signature.");
     }
@@ -272,6 +284,20 @@ struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentia
     return S3_ACCEPT;
 }
 
+/* The body holds the session policy, so the signature must cover it, whatever x-amz-content-sha256 declares. */
+struct s3_verdict s3_parse_sts_credentials(struct s3_request *r, struct s3_credentials *out) {
+    S3_TRY(s3_parse_credentials(r, out));
+    if (out->version != S3_SIGV4) {
+        return S3_REJECT(AccessDenied, "STS needs an access key and Signature Version 4; see 'shoal key new'.");
+    }
+    uint8_t digest[S3_SHA256_SIZE];
+    char *text = s3_alloc(r, 2 * sizeof(digest) + 1);
+    s3_hash_bytes(S3_SHA256, r->body, r->body_size, digest);
+    http_hex(digest, sizeof(digest), text);
+    out->payload_hash = text;
+    return S3_ACCEPT;
+}
+
 struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct http_pair *fields, size_t count,
                                             struct s3_credentials *out) {
     const char *credential = http_pair_value(fields, count, "x-amz-credential");
@@ -281,6 +307,7 @@ struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct h
         .place = S3_IN_FORM,
         .access_key = http_pair_value(fields, count, "awsaccesskeyid"),
         .signature = http_pair_value(fields, count, credential ? "x-amz-signature" : "signature"),
+        .token = http_pair_value(fields, count, S3_TOKEN_HEADER),
         .date = http_pair_value(fields, count, "x-amz-date"),
         .policy = http_pair_value(fields, count, "policy"),
     };

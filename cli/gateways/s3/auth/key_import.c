@@ -4,12 +4,12 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/text/text.h"
+#include "node/system/system.h"
 
 #define IMPORT_ATTEMPTS_MAX 100
 
@@ -162,7 +162,7 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
                                    .import_revision = found->import_revision,
                                    .grants = grants ? import->grants->text : NULL};
     if (is_new) {
-        key->created_ms = (uint64_t)time(NULL) * 1000;
+        key->created_ms = sys_wall_ms();
         memcpy(key->name, out->name, sizeof(key->name));
         (void)snprintf(key->access_key, sizeof(key->access_key), "%s", import->access_key);
     }

@@ -1,4 +1,4 @@
-/* Parses and evaluates bucket policies. */
+/* Parses and evaluates policies. */
 #include "cli/gateways/s3/auth/policy.h"
 
 #include <jansson.h>
@@ -10,6 +10,8 @@
 
 #define RESOURCE_PREFIX "arn:aws:s3:::"
 #define ACTION_MATCH (S3_MATCH_WILDCARDS | S3_MATCH_ANY_CASE)
+/* These concern no existing bucket, so only a session policy affects them. */
+#define SESSION_ACTIONS (S3_ACTION_BIT(S3_CREATE_BUCKET) | S3_ACTION_BIT(S3_LIST_ALL_MY_BUCKETS))
 
 struct policy_statement {
     bool denies;
@@ -28,16 +30,13 @@ struct s3_policy {
     const char *flaw;
 };
 
-/* Actions of S3 that a bucket policy cannot affect here, because they always fail or do not concern an existing bucket.
- * Common policies name them. */
-static const char *const inert_actions[] = {"CreateBucket",
-                                            "GetAccelerateConfiguration",
+/* Actions of S3 that a policy cannot affect here, because they always fail. Common policies name them. */
+static const char *const inert_actions[] = {"GetAccelerateConfiguration",
                                             "GetBucketLogging",
                                             "GetObjectTorrent",
                                             "GetObjectVersionForReplication",
                                             "GetObjectVersionTorrent",
                                             "GetReplicationConfiguration",
-                                            "ListAllMyBuckets",
                                             "PutAccelerateConfiguration",
                                             "PutBucketLogging",
                                             "PutBucketRequestPayment",
@@ -49,7 +48,7 @@ static const char *const inert_actions[] = {"CreateBucket",
 
 struct policy_parser {
     struct http_arena *arena;
-    const char *bucket;
+    const char *bucket; /* NULL for a session policy */
     bool has_variables;
     struct s3_refusal *why;
 };
@@ -128,6 +127,13 @@ static json_t *member_or_negation(struct policy_parser *p, json_t *statement, co
 }
 
 static bool read_principals(struct policy_parser *p, json_t *object, struct policy_statement *statement) {
+    if (!p->bucket) {
+        if (json_object_get(object, "Principal") || json_object_get(object, "NotPrincipal")) {
+            return MALFORMED(p, "A session policy cannot have a Principal.");
+        }
+        statement->everyone = true;
+        return true;
+    }
     json_t *json = member_or_negation(p, object, "Principal", &statement->not_principal), *value;
     const char *kind;
     if (!json) {
@@ -186,7 +192,8 @@ static bool read_actions(struct policy_parser *p, json_t *object, struct policy_
     }
 
     for (size_t i = 0; i < patterns.count; i++) {
-        bool known = false;
+        /* Catalogs add these for SSE-KMS, whether or not a table uses it. */
+        bool known = !p->bucket && http_starts_with(patterns.items[i], "kms:");
         for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
             if (action_matches(patterns.items[i], s3_action_info(action)->name)) {
                 statement->actions |= S3_ACTION_BIT(action);
@@ -202,6 +209,9 @@ static bool read_actions(struct policy_parser *p, json_t *object, struct policy_
     }
     if (negated) {
         statement->actions = ~statement->actions;
+    }
+    if (p->bucket) {
+        statement->actions &= ~SESSION_ACTIONS;
     }
     return true;
 }
@@ -222,7 +232,10 @@ static bool read_resources(struct policy_parser *p, json_t *object, struct polic
             pattern += strlen(RESOURCE_PREFIX);
         }
         const char *bucket = http_arena_copy(p->arena, pattern, strcspn(pattern, "/"));
-        if ((!is_arn && strcmp(arn, "*") != 0) || !s3_pattern_matches(bucket, p->bucket, NULL, S3_MATCH_WILDCARDS)) {
+        if (!is_arn && strcmp(arn, "*") != 0) {
+            return MALFORMED(p, "The resource '%s' does not begin with " RESOURCE_PREFIX ".", arn);
+        }
+        if (p->bucket && !s3_pattern_matches(bucket, p->bucket, NULL, S3_MATCH_WILDCARDS)) {
             return MALFORMED(p, "The resource '%s' is not within " RESOURCE_PREFIX "%s.", arn, p->bucket);
         }
         statement->resources.items[i] = pattern;
@@ -280,6 +293,9 @@ static bool read_statement(struct policy_parser *p, json_t *json, struct policy_
     if (!read_actions(p, json, statement)) {
         return false;
     }
+    if (!p->bucket && statement->actions == 0) {
+        return true; /* It never applies, and its resources and conditions may be those of KMS. */
+    }
     if (!read_resources(p, json, statement)) {
         return false;
     }
@@ -295,11 +311,18 @@ static bool allows_everyone(const struct policy_statement *statement, bool (*res
     return !statement->denies && statement->everyone;
 }
 
+static bool can_match_bucket(const struct policy_parser *p, const char *pattern) {
+    if (!p->bucket) {
+        return !strchr(pattern, '/');
+    }
+    return s3_pattern_matches(pattern, p->bucket, NULL, S3_MATCH_WILDCARDS);
+}
+
 /* The actions of the statement that can apply to one of its resources. */
 static uint64_t possible_actions(const struct policy_parser *p, const struct policy_statement *statement) {
     bool on_bucket = statement->not_resource, on_objects = statement->not_resource;
     for (size_t i = 0; i < statement->resources.count; i++) {
-        on_bucket = on_bucket || s3_pattern_matches(statement->resources.items[i], p->bucket, NULL, S3_MATCH_WILDCARDS);
+        on_bucket = on_bucket || can_match_bucket(p, statement->resources.items[i]);
         on_objects = on_objects || strpbrk(statement->resources.items[i], "/*");
     }
     uint64_t possible = 0;
@@ -316,10 +339,11 @@ static const char *find_flaw(const struct policy_parser *p, struct policy_statem
     const uint64_t actions = possible_actions(p, statement);
     const char *first = NULL;
     if (actions == 0 && statement->actions != 0) {
+        const char *bucket = p->bucket ? p->bucket : "BUCKET";
         return http_arena_printf(p->arena,
                                  "No action of a statement applies to its resources; the bucket is " RESOURCE_PREFIX
                                  "%s, and its objects are " RESOURCE_PREFIX "%s/*.",
-                                 p->bucket, p->bucket);
+                                 bucket, bucket);
     }
     for (size_t i = 0; i < statement->condition_count; i++) {
         const char *flaw = s3_condition_bind(&statement->conditions[i], actions, p->arena);
@@ -355,7 +379,9 @@ static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy 
             return false;
         }
         const char *flaw = find_flaw(p, &policy->statements[i]);
-        if (!policy->flaw) {
+        /* A flawed Allow grants less, as in AWS. Users cannot edit the session policies that a catalog writes. */
+        const bool is_tolerated = !p->bucket && !policy->statements[i].denies;
+        if (!policy->flaw && !is_tolerated) {
             policy->flaw = flaw;
         }
         policy->is_public |= allows_everyone(&policy->statements[i], s3_condition_identifies);
@@ -421,6 +447,27 @@ const char *s3_policy_flaw(const struct s3_policy *policy) {
 }
 
 /* ---- evaluation ------------------------------------------------------------------------------------------------- */
+
+/* Only the part of a pattern from its first '*' on is compared more than once. */
+static uint64_t patterns_cost(const struct s3_texts *patterns) {
+    uint64_t cost = patterns->count;
+    for (size_t i = 0; i < patterns->count; i++) {
+        cost += strlen(patterns->items[i]) - strcspn(patterns->items[i], "*");
+    }
+    return cost;
+}
+
+uint64_t s3_policy_cost_per_byte(const struct s3_policy *policy) {
+    uint64_t cost = 0;
+    for (size_t i = 0; i < policy->count; i++) {
+        const struct policy_statement *statement = &policy->statements[i];
+        cost += patterns_cost(&statement->resources);
+        for (size_t k = 0; k < statement->condition_count; k++) {
+            cost += patterns_cost(&statement->conditions[k].values);
+        }
+    }
+    return cost;
+}
 
 static bool statement_applies(const struct policy_statement *statement, const struct s3_attempt *attempt,
                               const char *resource) {

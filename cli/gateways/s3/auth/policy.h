@@ -1,4 +1,4 @@
-/* Bucket policies, in the JSON policy language of AWS IAM. Pure.
+/* Bucket policies and session policies, in the JSON policy language of AWS IAM. Pure.
  *
  * The parser refuses every element, principal, action, operator, condition key and variable that the evaluation does
  * not implement, so a policy is never applied in part. A policy that is well formed can still have a flaw: a condition
@@ -32,12 +32,15 @@ struct s3_attempt {
 };
 
 struct s3_policy;
-/* Returns NULL if the policy is refused. It lives in the arena. */
+/* Returns NULL if the policy is refused. It lives in the arena. `bucket` is NULL for a session policy, which has no
+ * principals and may name any bucket. */
 const struct s3_policy *s3_policy_parse(struct http_arena *arena, const char *bucket, const char *json, size_t size,
                                         struct s3_refusal *why);
 /* Why the policy cannot be enforced as it is written, or NULL. A new policy with a flaw must be refused. */
 const char *s3_policy_flaw(const struct s3_policy *policy);
 enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
+/* Bounds the comparisons of one verdict, for each byte of the attempt's longest text. */
+uint64_t s3_policy_cost_per_byte(const struct s3_policy *policy);
 /* Whether it allows anything to callers that it identifies neither by name nor by a narrow range of addresses. */
 bool s3_policy_is_public(const struct s3_policy *policy);
 /* Whether it allows anything without a signature, if only from a narrow range of addresses. */

@@ -58,10 +58,10 @@ static void derive_key(struct s3_credentials *c, const char *secret, struct s3_s
 
     struct s3_signing_key *cached = &cache->keys[slot % S3_SIGNING_KEYS];
     if (!s3_secrets_equal(cached->source, source, (size_t)size + 1)) {
-        const char *region = strchr(c->scope, '/') + 1;
+        const char *region = strchr(c->scope, '/') + 1, *service = strchr(region, '/') + 1;
         s3_hmac(S3_SHA256, source, strlen("AWS4") + strlen(secret), c->scope, strcspn(c->scope, "/"), cached->key);
         s3_hmac(S3_SHA256, cached->key, S3_SHA256_SIZE, region, strcspn(region, "/"), cached->key);
-        s3_hmac(S3_SHA256, cached->key, S3_SHA256_SIZE, "s3", strlen("s3"), cached->key);
+        s3_hmac(S3_SHA256, cached->key, S3_SHA256_SIZE, service, strcspn(service, "/"), cached->key);
         s3_hmac(S3_SHA256, cached->key, S3_SHA256_SIZE, "aws4_request", strlen("aws4_request"), cached->key);
         memcpy(cached->source, source, (size_t)size + 1);
     }

@@ -14,10 +14,11 @@ struct s3_credentials {
     enum s3_signature version;
     enum s3_signed_in place;
     const char *access_key, *signature;
+    const char *token;  /* the session token, or NULL */
     const char *date;   /* as it is signed; for a presigned URL of version 2, the expiry */
     const char *policy; /* of a form, in base64 */
     /* Version 4: */
-    const char *scope; /* DATE/REGION/s3/aws4_request */
+    const char *scope; /* DATE/REGION/SERVICE/aws4_request */
     const char *signed_headers, *payload_hash;
     /* Set by s3_verify_signature: */
     uint8_t signing_key[S3_SHA256_SIZE];
@@ -34,6 +35,8 @@ struct s3_signing_cache {
 
 /* Reads the credentials, and checks everything that needs no secret, such as the time. */
 struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentials *out);
+/* The same for STS, which needs a signature of version 4 over r->body. */
+struct s3_verdict s3_parse_sts_credentials(struct s3_request *r, struct s3_credentials *out);
 /* The same for the fields of a form, whose names are in lowercase. */
 struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct http_pair *fields, size_t count,
                                             struct s3_credentials *out);

@@ -31,7 +31,8 @@ struct s3_body *s3_body_of(struct s3_call *c) {
 }
 
 static struct s3_verdict too_large(struct s3_call *c) {
-    bool is_object = c->request.route->body == S3_BODY_STREAM || c->body->form;
+    const struct s3_route *route = c->request.route;
+    bool is_object = (route && route->body == S3_BODY_STREAM) || c->body->form;
     return (struct s3_verdict){
         is_object ? S3_EntityTooLarge : S3_MaxMessageLengthExceeded,
         s3_printf(&c->request, "The body is larger than the limit of %" PRIu64 " bytes.", c->body->size_max)};

@@ -4,6 +4,7 @@
 
 #include "cli/gateways/s3/auth/acl_request.h"
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/auth/session_policy.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/objects/tags.h"
@@ -28,6 +29,16 @@ static bool is_signed(struct s3_request *r) {
         s3_failf(r, S3_AccessDenied, "This request needs an access key; see 'shoal key new'.");
     }
     return r->caller != NULL;
+}
+
+/* For the actions that concern no existing bucket, and so do not pass through s3_allows. */
+static struct s3_verdict check_session(struct s3_request *r, enum s3_action action) {
+    const struct s3_attempt attempt = {.request = r, .action = action, .bucket = r->bucket ? r->bucket : ""};
+    if (s3_session_allows(&attempt)) {
+        return S3_ACCEPT;
+    }
+    return S3_REJECT(AccessDenied,
+                     s3_printf(r, "The session policy does not allow s3:%s.", s3_action_info(action)->name));
 }
 
 /* ---- ListBuckets ------------------------------------------------------------------------------------------------ */
@@ -95,7 +106,7 @@ void s3_list_buckets(struct s3_request *r) {
         .prefix = s3_query(r, "prefix"), .after = s3_query(r, "continuation-token"), .left = LISTED_BUCKETS_MAX};
     if (most && (!http_parse_number(most, &l->left) || l->left < 1 || l->left > LISTED_BUCKETS_MAX)) {
         s3_failf(r, S3_InvalidArgument, "max-buckets must be from 1 to %d.", LISTED_BUCKETS_MAX);
-    } else if (is_signed(r)) {
+    } else if (is_signed(r) && !s3_rejected(r, check_session(r, S3_LIST_ALL_MY_BUCKETS))) {
         l->xml = s3_begin_xml(r, "ListAllMyBucketsResult");
         s3_xml_user(l->xml, "Owner", r->caller->name);
         s3_xml_open(l->xml, "Buckets");
@@ -203,6 +214,24 @@ static bool read_configuration(struct s3_request *r, struct s3_bucket *draft) {
     return !s3_is_over(r);
 }
 
+/* As in AWS, each first setting needs the action that would set it later. */
+static struct s3_verdict check_session_creates(struct s3_request *r, const struct s3_bucket *draft) {
+    if (draft->acl[0] != '\0') {
+        S3_TRY(check_session(r, S3_PUT_BUCKET_ACL));
+    }
+    if (draft->documents[S3_SETTING_OWNERSHIP]) {
+        S3_TRY(check_session(r, S3_PUT_OWNERSHIP_CONTROLS));
+    }
+    if (draft->documents[S3_SETTING_TAGS]) {
+        S3_TRY(check_session(r, S3_PUT_BUCKET_TAGGING));
+    }
+    if (draft->record.object_lock) {
+        S3_TRY(check_session(r, S3_PUT_BUCKET_OBJECT_LOCK));
+        S3_TRY(check_session(r, S3_PUT_BUCKET_VERSIONING));
+    }
+    return check_session(r, S3_CREATE_BUCKET);
+}
+
 void s3_create_bucket(struct s3_request *r) {
     struct s3_refusal why;
     if (!is_signed(r)) {
@@ -214,7 +243,12 @@ void s3_create_bucket(struct s3_request *r) {
     }
     if (!read_first_settings(r, draft, &why)) {
         s3_fail_as(r, &why);
-    } else if (r->settings) {
+        return;
+    }
+    if (s3_rejected(r, check_session_creates(r, draft))) {
+        return;
+    }
+    if (r->settings) {
         report_existing(r);
     } else if (!s3_bucket_may_create(r->caller, r->bucket, &why)) {
         s3_fail_as(r, &why);

@@ -247,7 +247,8 @@ static void copy_whole(struct s3_request *r, struct s3_copy *c) {
             return;
         }
     }
-    const bool checks_tags = !c->replaces_tags && target->tag_count > 0 && !c->from.bucket->key_policy;
+    const bool follows_minio = c->from.bucket->key_policy && !r->session_policy;
+    const bool checks_tags = !c->replaces_tags && target->tag_count > 0 && !follows_minio;
     if (checks_tags && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
         s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");
         return;

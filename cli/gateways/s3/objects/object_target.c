@@ -64,7 +64,7 @@ bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *object) 
         refused = S3_PUT_OBJECT_TAGGING;
     }
     if (refused != S3_ACTION_NONE) {
-        s3_failf(r, S3_AccessDenied, "The bucket policy does not allow s3:%s with this ACL and these tags.",
+        s3_failf(r, S3_AccessDenied, "A policy does not allow s3:%s with this ACL and these tags.",
                  s3_action_info(refused)->name);
     }
     return refused == S3_ACTION_NONE;

@@ -20,6 +20,8 @@ struct s3_xml {
 };
 /* Writes the declaration and opens the root, which has the namespace of S3 unless it is Error or PostResponse. */
 void s3_xml_init(struct s3_xml *x, const char *root);
+/* The same with these attributes of the root, which may be NULL. */
+void s3_xml_init_with(struct s3_xml *x, const char *root, const char *attributes);
 void s3_xml_release(struct s3_xml *x);
 void s3_xml_open(struct s3_xml *x, const char *name);
 /* `attributes` is written as it is. */

@@ -11,12 +11,16 @@ static void put(struct s3_xml *x, const char *text) {
     buf_append(&x->text, text, strlen(text));
 }
 
-void s3_xml_init(struct s3_xml *x, const char *root) {
+void s3_xml_init_with(struct s3_xml *x, const char *root, const char *attributes) {
     *x = (struct s3_xml){0};
     buf_init(&x->text, S3_XML_OUTPUT_MAX);
     put(x, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
+    s3_xml_open_with(x, root, attributes);
+}
+
+void s3_xml_init(struct s3_xml *x, const char *root) {
     bool is_plain = strcmp(root, "Error") == 0 || strcmp(root, "PostResponse") == 0;
-    s3_xml_open_with(x, root, is_plain ? NULL : "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
+    s3_xml_init_with(x, root, is_plain ? NULL : "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
 }
 
 void s3_xml_release(struct s3_xml *x) {

@@ -47,7 +47,7 @@ def read(source: Server, report: Report) -> list[Caller]:
         else:
             report.note(f"key {name}: it is disabled")
     for name in sorted({*iam.get("stsuser_mappings", ()), *iam["group_mappings"].keys() - iam["groups"].keys()}):
-        report.note(f"the rights of {name}: Shoal has no LDAP, OpenID or STS")
+        report.note(f"the rights of {name}: Shoal has no LDAP or OpenID")
 
     callers = list(users.values())
     for name, account in iam["svcaccts"].items():

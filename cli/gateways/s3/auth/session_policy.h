@@ -1,0 +1,12 @@
+/* The session policy of temporary credentials, as it applies to one request. It only takes rights away. Pure. */
+#ifndef SHOAL_S3_SESSION_POLICY_H
+#define SHOAL_S3_SESSION_POLICY_H
+
+#include "cli/gateways/s3/auth/policy.h"
+
+/* Sets r->session_policy. Returns false if the policy is refused. */
+bool s3_session_restrict(struct s3_request *r, const char *json, struct s3_refusal *why);
+/* Whether the attempt's request has no session policy, or one that allows it. */
+bool s3_session_allows(const struct s3_attempt *attempt);
+
+#endif
