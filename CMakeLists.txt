@@ -134,6 +134,7 @@ shoal_library(shoal_base node/base shoal_crypto PkgConfig::CBOR PkgConfig::BSD P
 shoal_library(shoal_raft node/raft shoal_base)
 shoal_library(shoal_wire node/wire shoal_base shoal_raft shoal_dht)
 shoal_library(shoal_system node/system shoal_crypto)
+include(node/system/forms.cmake)
 shoal_library(shoal_text node/text shoal_system)
 shoal_library(shoal_client cli/lib/core shoal_wire)
 shoal_library(shoal_jobs cli/jobs/scheduler shoal_client)

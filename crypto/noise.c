@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/noise_aead_internal.h"
@@ -175,7 +176,7 @@ int noise_new(const struct noise_params *params, struct noise **ret_noise) {
     }
 
     /* The AES key schedule needs a stricter alignment than malloc guarantees on some processors. */
-    struct noise *n = aligned_alloc(alignof(struct noise), sizeof(*n));
+    struct noise *n = aligned_new(alignof(struct noise), sizeof(*n));
     if (!n) {
         return ERR_NOMEM;
     }
@@ -199,7 +200,7 @@ int noise_new(const struct noise_params *params, struct noise **ret_noise) {
 void noise_free(struct noise *n) {
     if (n) {
         sodium_memzero(n, sizeof(*n));
-        free(n);
+        aligned_free(n);
     }
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -148,7 +149,7 @@ int session_new(const struct session_params *params, struct session **ret_sessio
     if (params->hello_size > SESSION_HELLO_MAX) {
         return ERR_TOO_LARGE;
     }
-    struct session *s = aligned_alloc(alignof(struct session), sizeof(*s)); /* aligned for its keys; see noise_new */
+    struct session *s = aligned_new(alignof(struct session), sizeof(*s)); /* aligned for its keys; see noise_new */
     if (!s) {
         return ERR_NOMEM;
     }
@@ -175,7 +176,7 @@ void session_free(struct session *s) {
         noise_free(s->noise);
         free_in(s);
         sodium_memzero(s, sizeof(*s));
-        free(s);
+        aligned_free(s);
     }
 }
 
@@ -493,7 +494,7 @@ struct session_records {
 
 int session_records_new(struct session *s, size_t size, struct session_records **ret_records) {
     CHECK(s->state == SESSION_OPEN && s->directions != ONLY_RECEIVES && !s->sending && size > 0);
-    struct session_records *r = aligned_alloc(alignof(struct session_records), sizeof(*r));
+    struct session_records *r = aligned_new(alignof(struct session_records), sizeof(*r));
     if (!r) {
         return ERR_NOMEM;
     }
@@ -529,12 +530,12 @@ void session_records_encrypt(struct session_records *r, const uint8_t *plain, ui
 
 void session_records_free(struct session_records *r) {
     noise_key_release(&r->key);
-    free(r);
+    aligned_free(r);
 }
 
 int session_detach_receiver(struct session *s, struct session **ret_receiver) {
     CHECK(s->state == SESSION_OPEN && s->directions == SENDS_AND_RECEIVES && !s->receiving);
-    struct session *receiver = aligned_alloc(alignof(struct session), sizeof(*receiver));
+    struct session *receiver = aligned_new(alignof(struct session), sizeof(*receiver));
     if (!receiver) {
         return ERR_NOMEM;
     }

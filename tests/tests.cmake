@@ -81,6 +81,9 @@ function(shoal_test name sources library)
 endfunction()
 
 file(GLOB unit_tests CONFIGURE_DEPENDS ${tests}/unit/*/test_*.c)
+if(NOT SHOAL_SYSTEM STREQUAL "linux")
+  list(FILTER unit_tests EXCLUDE REGEX "/test_(resources|store_extents|store_holes)\\.c$") # cgroups and holes
+endif()
 foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)
   if(name MATCHES "^test_uv_|_threads$|^test_cli_s3_md5$")

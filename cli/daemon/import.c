@@ -1,6 +1,5 @@
 /* shoal import: copies the files of a stopped 8c580d7 swarm into the swarm of the local node. */
 #include <errno.h>
-#include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include "cli/daemon/import_report.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/threads.h"
 
 #define LARGE_TRANSFERS_MAX 8 /* at a time; each holds one chunk in memory */
 
@@ -23,7 +23,7 @@ struct import_command {
     bool has_node;
     struct worker_pool workers;
     struct progress progress;
-    sem_t large_transfers;
+    struct sys_semaphore large_transfers;
     pthread_mutex_t lock; /* guards the following */
     struct import_report report;
     int stopped; /* the exit status of an error that every further file would meet too */
@@ -132,12 +132,12 @@ static void import_file(struct import_command *c, const struct old_file *file, s
 static int run_job(void *ctx, struct pool_worker *worker, void *data) {
     struct import_command *c = ctx;
     struct import_job *job = data;
-    while (!job->file.is_inline && sem_wait(&c->large_transfers) != 0) {
-        CHECK(errno == EINTR);
+    if (!job->file.is_inline) {
+        sys_semaphore_wait(&c->large_transfers);
     }
     import_file(c, &job->file, worker->shoal);
     if (!job->file.is_inline) {
-        CHECK(sem_post(&c->large_transfers) == 0);
+        sys_semaphore_post(&c->large_transfers);
     }
     free(job);
     return CLI_DONE; /* the report counts failures */
@@ -162,7 +162,7 @@ static bool submit_file(void *ctx, const struct old_file *file) {
 
 static int import_files(struct import_command *c) {
     const struct pool_params params = {.args = c->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = c};
-    CHECK(sem_init(&c->large_transfers, 0, LARGE_TRANSFERS_MAX) == 0);
+    sys_semaphore_init(&c->large_transfers, LARGE_TRANSFERS_MAX);
     CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
     import_report_begin(&c->report);
     pool_start(&c->workers, &params);
@@ -170,7 +170,7 @@ static int import_files(struct import_command *c) {
     int stopped = pool_finish(&c->workers);
     progress_clear(&c->progress);
     pthread_mutex_destroy(&c->lock);
-    sem_destroy(&c->large_transfers);
+    sys_semaphore_release(&c->large_transfers);
     return import_report_end(&c->report, c->swarm, stopped ? stopped : c->stopped);
 }
 

@@ -44,6 +44,7 @@
 #include "node/uv/uv_world.h"
 #include "crypto/minmax.h"
 #include "node/system/libc.h"
+#include "node/system/local_socket.h"
 
 #define READY_ID 6 /* bytes of an id in the ready line */
 #define NODE_LINE_MAX 512
@@ -333,7 +334,7 @@ static bool may_start_empty(const struct node_options *o) {
 static int host_open_dir(struct host *h, const char *path) {
     enum parts_aim aim = may_start_empty(&h->options) ? PARTS_JOIN : PARTS_START;
     int size = snprintf(h->local, sizeof(h->local), "%s/" NODE_SOCKET_NAME, path);
-    if (size < 0 || (size_t)size >= NODE_SOCKET_PATH_SIZE) {
+    if (size < 0 || (size_t)size >= sizeof(h->local) || !sys_local_path_fits(h->local)) {
         cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
         return ERR_INVALID;
     }

@@ -2,8 +2,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -31,17 +29,12 @@ static int system_failed(const char *call) {
 }
 
 static int open_descriptors(struct shoal *s) {
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = &s->wake_fd};
-    s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (s->epoll_fd < 0) {
-        return system_failed("epoll_create1");
+    s->poll_set = sys_poller_open();
+    if (!s->poll_set || !sys_waker_open(&s->waker)) {
+        return system_failed("cannot open a handle");
     }
-    s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (s->wake_fd < 0) {
-        return system_failed("eventfd");
-    }
-    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &event) != 0) {
-        return system_failed("epoll_ctl");
+    if (!sys_poller_change(s->poll_set, s->waker.fd, 0, SYS_POLL_IN, &s->waker)) {
+        return system_failed("cannot poll a handle");
     }
     return 0;
 }
@@ -89,8 +82,7 @@ int lib_open(const struct shoal_open_options *options, const struct lib_target *
     }
 
     *s = (struct shoal){.mutex = PTHREAD_MUTEX_INITIALIZER,
-                        .epoll_fd = -1,
-                        .wake_fd = -1,
+                        .waker = SYS_WAKER_CLOSED,
                         .spool_fd = -1,
                         .interrupt_fd = -1,
                         .received = malloc(LIB_RECEIVE_SIZE),
@@ -197,8 +189,8 @@ void shoal_close(struct shoal *s) {
 
     client_free(s->core);
     lib_sockets_free(s, true);
-    sys_close(s->wake_fd);
-    sys_close(s->epoll_fd);
+    sys_poller_close(s->poll_set);
+    sys_waker_close(&s->waker);
     pthread_mutex_destroy(&s->mutex);
     free(s->received);
     free(s);

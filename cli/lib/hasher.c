@@ -9,6 +9,7 @@
 #include "crypto/errors.h"
 #include "crypto/identity.h"
 #include "crypto/minmax.h"
+#include "node/system/threads.h"
 
 #define SCALAR_BATCHES 4 /* without vector lanes, a batch is one chunk */
 #define VECTOR_BATCHES 2
@@ -104,7 +105,7 @@ void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
         memcpy(*content + at, next, take);
         batch->size += take;
         if (batch->size == h->batch_size && !h->no_thread) {
-            batch->runs = lib_start_thread(&batch->thread, batch_digest, batch);
+            batch->runs = sys_thread_start(&batch->thread, batch_digest, batch);
         }
         h->size += take;
         next += take;

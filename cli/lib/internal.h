@@ -9,6 +9,7 @@
 
 #include "cli/lib/shoal.h"
 #include "cli/lib/core/op.h"
+#include "node/system/poller.h"
 
 #define LIB_RECEIVE_SIZE ((size_t)64 * 1024)
 
@@ -39,7 +40,8 @@ struct shoal {
     size_t due_count, callback_count;
     uint32_t dispatching; /* threads that are running callbacks */
 
-    int epoll_fd, wake_fd;
+    struct sys_poller *poll_set;
+    struct sys_waker waker;
     int spool_fd; /* or -1 */
     int interrupt_fd;
     bool interrupt_armed;
@@ -144,15 +146,13 @@ void lib_wake_op(struct shoal_op *op);
 /* Makes sure that the core runs while the caller does other things, because it has a lease to renew. Returns 0, or
  * ERR_NOMEM if the thread cannot be started. */
 int lib_keep_running(struct shoal *s);
-/* Starts a thread that receives no signals. This needs no mutex. */
-bool lib_start_thread(pthread_t *ret_thread, void *(*run)(void *arg), void *arg);
 void lib_stop_thread(struct shoal *s); /* without the mutex */
 
 /* ---- socket.c; all with the mutex held ---- */
 
 /* Carries out an output other than READY. */
 void lib_socket_output(struct shoal *s, const struct client_output *out);
-void lib_socket_ready(struct shoal *s, struct lib_socket *sock, uint32_t epoll_events);
+void lib_socket_ready(struct shoal *s, struct lib_socket *sock, unsigned events);
 /* Whether output waits for space in a socket. */
 bool lib_sockets_are_full(const struct shoal *s);
 /* Frees the closed sockets, and with `all` also closes and frees the others. */

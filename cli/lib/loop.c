@@ -1,22 +1,18 @@
 /* The blocking driver: polling, the threads that wait meanwhile, callbacks, and the thread that renews leases.
  *
- * One waiting thread at a time is the poller: it waits in epoll without the mutex, and drives the core for all. The
+ * One waiting thread at a time is the poller: it polls without the mutex, and drives the core for all. The
  * others sleep on their own condition variables. When the poller leaves, it wakes one of them to take over. */
 #include <errno.h>
 #include <limits.h>
-#include <signal.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <time.h>
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "node/base/time_units.h"
+#include "node/system/threads.h"
 
-#define EVENTS_MAX 64
+#define INTERRUPT_EVENTS (SYS_POLL_IN | SYS_POLL_ONCE)
 #define REFRESH_AFTER_MS 100 /* well below the time after which a node may close an idle connection */
 #define SLEEP_MS_MAX 60000
 
@@ -35,7 +31,7 @@ static int timeout_until(uint64_t until_ms) {
 
 static void wake(struct shoal *s, struct lib_waiter *waiter) {
     if (waiter->polls) {
-        (void)eventfd_write(s->wake_fd, 1);
+        sys_waker_wake(&s->waker);
     } else if (waiter->sleeps) {
         waiter->sleeps = false;
         TAILQ_REMOVE(&s->sleepers, waiter, link);
@@ -57,7 +53,7 @@ static void wake_callback_runner(struct shoal *s) {
         }
     }
     if (s->dispatching == 0) {
-        (void)eventfd_write(s->wake_fd, 1); /* for a caller's loop that waits on shoal_fd */
+        sys_waker_wake(&s->waker); /* for a caller's loop that waits on shoal_fd */
     }
 }
 
@@ -90,17 +86,16 @@ static void interrupt_fired(struct shoal *s) {
 }
 
 static void arm_interrupt(struct shoal *s) {
-    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &s->interrupt_fd};
     if (s->interrupt_fd >= 0 && !s->interrupt_armed) {
-        s->interrupt_armed = epoll_ctl(s->epoll_fd, EPOLL_CTL_MOD, s->interrupt_fd, &event) == 0;
+        s->interrupt_armed =
+            sys_poller_change(s->poll_set, s->interrupt_fd, INTERRUPT_EVENTS, INTERRUPT_EVENTS, &s->interrupt_fd);
     }
 }
 
 int shoal_set_interrupt(struct shoal *s, int fd) {
-    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &s->interrupt_fd};
     pthread_mutex_lock(&s->mutex);
     if (s->interrupt_fd >= 0) {
-        (void)epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, s->interrupt_fd, NULL);
+        (void)sys_poller_change(s->poll_set, s->interrupt_fd, INTERRUPT_EVENTS, 0, NULL);
     }
 
     int rc = 0;
@@ -109,7 +104,7 @@ int shoal_set_interrupt(struct shoal *s, int fd) {
     if (fd < 0) {
         goto done;
     }
-    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
+    if (!sys_poller_change(s->poll_set, fd, 0, INTERRUPT_EVENTS, &s->interrupt_fd)) {
         rc = lib_set_error(ERR_INVALID, "descriptor %d cannot be polled", fd);
         goto done;
     }
@@ -146,9 +141,8 @@ void lib_flush(struct shoal *s) {
 }
 
 static void poll_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
-    struct epoll_event events[EVENTS_MAX];
+    struct sys_poll_event events[SYS_POLL_EVENTS_MAX];
     uint64_t tick_ms = client_next_tick_ms(s->core);
-    eventfd_t ignored;
     CHECK(!s->poller);
     s->poller = waiter;
     s->poll_until_ms = MIN(tick_ms, until_ms);
@@ -156,17 +150,17 @@ static void poll_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until
 
     waiter->polls = true;
     pthread_mutex_unlock(&s->mutex);
-    int count = epoll_wait(s->epoll_fd, events, EVENTS_MAX, timeout);
+    int count = sys_poller_wait(s->poll_set, timeout, events);
     pthread_mutex_lock(&s->mutex);
     waiter->polls = false;
 
     for (int i = 0; i < count; i++) {
-        if (events[i].data.ptr == &s->wake_fd) {
-            (void)eventfd_read(s->wake_fd, &ignored);
-        } else if (events[i].data.ptr == &s->interrupt_fd) {
+        if (events[i].data == &s->waker) {
+            sys_waker_clear(&s->waker);
+        } else if (events[i].data == &s->interrupt_fd) {
             interrupt_fired(s);
         } else {
-            lib_socket_ready(s, events[i].data.ptr, events[i].events);
+            lib_socket_ready(s, events[i].data, events[i].events);
         }
     }
 
@@ -179,13 +173,6 @@ static void poll_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until
     s->poller = NULL;
 }
 
-static struct timespec monotonic_after(int delay_ms) {
-    struct timespec now;
-    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
-    const int64_t ns = now.tv_nsec + (int64_t)delay_ms * NS_PER_MS;
-    return (struct timespec){.tv_sec = now.tv_sec + ns / NS_PER_SECOND, .tv_nsec = ns % NS_PER_SECOND};
-}
-
 static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
     int timeout = timeout_until(until_ms);
 
@@ -194,8 +181,7 @@ static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t unti
     if (timeout < 0) {
         pthread_cond_wait(&waiter->woken, &s->mutex);
     } else {
-        const struct timespec deadline = monotonic_after(timeout);
-        (void)pthread_cond_timedwait(&waiter->woken, &s->mutex, &deadline);
+        sys_cond_wait_ms(&waiter->woken, &s->mutex, timeout);
     }
     if (waiter->sleeps) {
         waiter->sleeps = false;
@@ -204,12 +190,8 @@ static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t unti
 }
 
 void lib_waiter_init(struct lib_waiter *waiter, bool interruptible) {
-    pthread_condattr_t monotonic;
     *waiter = (struct lib_waiter){.interruptible = interruptible};
-    CHECK(pthread_condattr_init(&monotonic) == 0);
-    CHECK(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-    CHECK(pthread_cond_init(&waiter->woken, &monotonic) == 0);
-    pthread_condattr_destroy(&monotonic);
+    sys_cond_init(&waiter->woken);
 }
 
 void lib_waiter_block(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
@@ -288,7 +270,7 @@ int shoal_run(struct shoal *s, uint64_t wait_ms) {
 }
 
 int shoal_fd(const struct shoal *s) {
-    return s->epoll_fd;
+    return sys_poller_fd(s->poll_set);
 }
 
 int shoal_poll_timeout(struct shoal *s) {
@@ -318,20 +300,11 @@ static void *thread_main(void *handle) {
     return NULL;
 }
 
-bool lib_start_thread(pthread_t *ret_thread, void *(*run)(void *arg), void *arg) {
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = pthread_create(ret_thread, NULL, run, arg) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return started;
-}
-
 int lib_keep_running(struct shoal *s) {
     if (s->no_thread || s->has_thread) {
         return 0;
     }
-    s->has_thread = lib_start_thread(&s->thread, thread_main, s);
+    s->has_thread = sys_thread_start(&s->thread, thread_main, s);
     return s->has_thread ? 0 : ERR_NOMEM;
 }
 
@@ -341,7 +314,7 @@ void lib_stop_thread(struct shoal *s) {
     }
     pthread_mutex_lock(&s->mutex);
     s->closing = true;
-    (void)eventfd_write(s->wake_fd, 1);
+    sys_waker_wake(&s->waker);
     while (!TAILQ_EMPTY(&s->sleepers)) {
         wake(s, TAILQ_FIRST(&s->sleepers));
     }

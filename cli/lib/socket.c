@@ -1,17 +1,12 @@
-/* The sockets of a handle: carries out the core's outputs, and turns epoll's events into the core's. */
+/* The sockets of a handle: carries out the core's outputs, and turns the poller's events into the core's. */
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "cli/lib/internal.h"
@@ -20,6 +15,8 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/system/libc.h"
+#include "node/system/local_socket.h"
+#include "node/system/sharing.h"
 
 #define LISTEN_QUEUE_WAIT_S 10 /* for a local node whose listen queue is full */
 #define READS_MAX 16           /* of one socket in one turn */
@@ -28,7 +25,7 @@ struct lib_socket {
     struct client_conn *conn; /* NULL once it is closed */
     int fd;
     bool connecting, reads, writes;
-    uint32_t events; /* registered with epoll; 0: not registered */
+    unsigned events; /* registered with the poller; 0: not registered */
     char address[CLIENT_ENDPOINT_SIZE];
     LIST_ENTRY(lib_socket) link;
 };
@@ -43,28 +40,20 @@ static void report_failure(struct shoal *s, struct client_conn *conn, int status
     report(s, conn, (struct client_event){.kind = CLIENT_EVENT_FAILED, .status = status, .message = message});
 }
 
-/* A socket that waits for nothing leaves the set, because epoll would still report its hangup, again and again. */
+/* A socket that waits for nothing leaves the set, because the poller would still report its hangup, again and again. */
 static void update_events(struct shoal *s, struct lib_socket *sock) {
-    uint32_t events = 0;
+    unsigned events = 0;
     if (sock->reads) {
-        events |= EPOLLIN;
+        events |= SYS_POLL_IN;
     }
     if (sock->writes || sock->connecting) {
-        events |= EPOLLOUT;
+        events |= SYS_POLL_OUT;
     }
 
-    struct epoll_event event = {.events = events, .data.ptr = sock};
     if (events == sock->events) {
         return;
     }
-
-    int action = EPOLL_CTL_MOD;
-    if (events == 0) {
-        action = EPOLL_CTL_DEL;
-    } else if (sock->events == 0) {
-        action = EPOLL_CTL_ADD;
-    }
-    if (epoll_ctl(s->epoll_fd, action, sock->fd, &event) != 0) {
+    if (!sys_poller_change(s->poll_set, sock->fd, sock->events, events, sock)) {
         report_failure(s, sock->conn, ERR_NOMEM, NULL);
         return;
     }
@@ -106,35 +95,12 @@ static void connect_failed(struct shoal *s, struct lib_socket *sock, bool remote
     report_failure(s, sock->conn, status, message);
 }
 
-/* A Unix socket cannot connect in the background, so this blocks while the node's listen queue is full. Returns a
- * value of errno. */
-static int connect_unix(struct lib_socket *sock) {
-    const struct timeval limit = {.tv_sec = LISTEN_QUEUE_WAIT_S};
-    struct sockaddr_un sa = {.sun_family = AF_UNIX};
-    int size = snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/" NODE_SOCKET_NAME, sock->address);
-    if (size < 0 || (size_t)size >= sizeof(sa.sun_path)) {
-        return ENAMETOOLONG;
-    }
-    sock->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (sock->fd < 0) {
-        return errno;
-    }
-    if (setsockopt(sock->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) != 0) {
-        return errno;
-    }
-
-    while (connect(sock->fd, (const struct sockaddr *)&sa, sizeof(sa)) != 0) {
-        if (errno != EINTR) {
-            return errno;
-        }
-    }
-    return 0;
-}
-
 static void connect_local(struct shoal *s, struct lib_socket *sock) {
-    const int error = connect_unix(sock);
-    if (error != 0) {
-        connect_failed(s, sock, false, error);
+    char path[CLIENT_ENDPOINT_SIZE + sizeof(NODE_SOCKET_NAME)];
+    (void)snprintf(path, sizeof(path), "%s/" NODE_SOCKET_NAME, sock->address);
+    sock->fd = sys_local_connect(path, LISTEN_QUEUE_WAIT_S);
+    if (sock->fd < 0) {
+        connect_failed(s, sock, false, errno);
         return;
     }
     sock->reads = true;
@@ -233,46 +199,15 @@ static void connect_ended(struct shoal *s, struct lib_socket *sock) {
 /* ---- sending and receiving -------------------------------------------------------------------------------------- */
 
 static void unmap_shared(void *bytes) {
-    (void)munmap(bytes, MULTIPLEX_SHARED_SIZE);
+    sys_shared_unmap(bytes, MULTIPLEX_SHARED_SIZE);
 }
 
-/* A file that is too short, or may become so, would end the program with SIGBUS. */
 static void map_shared(struct shoal *s, struct lib_socket *sock, int fd) {
-    const int seals = fcntl(fd, F_GET_SEALS);
-    if (seals < 0 || !(seals & F_SEAL_SHRINK)) {
-        return;
-    }
-    struct stat file;
-    if (fstat(fd, &file) != 0 || file.st_size != (off_t)MULTIPLEX_SHARED_SIZE) {
-        return;
-    }
-    void *bytes = mmap(NULL, MULTIPLEX_SHARED_SIZE, PROT_READ, MAP_SHARED, fd, 0);
-    if (bytes == MAP_FAILED) {
-        return;
-    }
-    /* A forked child would see all later downloads, even after it has closed its descriptors and changed its user. */
-    if (madvise(bytes, MULTIPLEX_SHARED_SIZE, MADV_DONTFORK) != 0) {
-        unmap_shared(bytes);
+    void *bytes = sys_shared_map(fd, MULTIPLEX_SHARED_SIZE);
+    if (!bytes) {
         return;
     }
     report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_MAPPED, .mapping = {bytes, unmap_shared, bytes}});
-}
-
-/* As recv. Sets *ret_fd to a descriptor that came with the bytes, or to -1. The kernel closes any further ones. */
-static ssize_t receive_with_descriptor(const struct lib_socket *sock, struct iovec buffer, int *ret_fd) {
-    _Alignas(struct cmsghdr) uint8_t control[CMSG_LEN(sizeof(*ret_fd))];
-    struct msghdr message = {
-        .msg_iov = &buffer, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof(control)};
-    *ret_fd = -1;
-    const ssize_t got = recvmsg(sock->fd, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-    if (got <= 0 || message.msg_controllen != sizeof(control)) {
-        return got;
-    }
-    const struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    if (header->cmsg_level == SOL_SOCKET && header->cmsg_type == SCM_RIGHTS) {
-        memcpy(ret_fd, CMSG_DATA(header), sizeof(*ret_fd));
-    }
-    return got;
 }
 
 /* Returns whether more input may be waiting. */
@@ -283,7 +218,7 @@ static bool receive(struct shoal *s, struct lib_socket *sock) {
         buffer = s->received;
     }
     int shared_fd;
-    ssize_t got = receive_with_descriptor(sock, (struct iovec){buffer, size}, &shared_fd);
+    ssize_t got = sys_receive_descriptors(sock->fd, buffer, size, &shared_fd, 1);
     if (got > 0) {
         report(s, sock->conn,
                (struct client_event){.kind = CLIENT_EVENT_RECEIVED, .bytes = buffer, .size = (size_t)got});
@@ -309,7 +244,7 @@ static void socket_send(struct shoal *s, struct lib_socket *sock, const uint8_t 
     report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_SENT, .size = (size_t)MAX(sent, 0)});
 }
 
-void lib_socket_ready(struct shoal *s, struct lib_socket *sock, uint32_t epoll_events) {
+void lib_socket_ready(struct shoal *s, struct lib_socket *sock, unsigned events) {
     if (!sock->conn) {
         return;
     }
@@ -318,11 +253,11 @@ void lib_socket_ready(struct shoal *s, struct lib_socket *sock, uint32_t epoll_e
         return;
     }
 
-    bool more = sock->reads && (epoll_events & (EPOLLIN | EPOLLHUP | EPOLLERR));
+    bool more = sock->reads && (events & SYS_POLL_IN);
     for (int i = 0; more && i < READS_MAX; i++) {
         more = receive(s, sock);
     }
-    if (sock->writes && (epoll_events & (EPOLLOUT | EPOLLHUP | EPOLLERR))) {
+    if (sock->writes && (events & SYS_POLL_OUT)) {
         report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_WRITABLE});
     }
 }
@@ -342,7 +277,7 @@ bool lib_sockets_are_full(const struct shoal *s) {
 /* A forked child may hold the descriptor too, so closing it alone would neither end the connection nor its events. */
 static void socket_close(struct shoal *s, struct lib_socket *sock) {
     if (sock->events != 0) {
-        (void)epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, sock->fd, NULL);
+        (void)sys_poller_change(s->poll_set, sock->fd, sock->events, 0, NULL);
     }
     if (sock->fd >= 0) {
         (void)shutdown(sock->fd, SHUT_WR);

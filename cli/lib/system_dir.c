@@ -5,11 +5,11 @@
 #include <glob.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "cli/lib/node_config.h"
+#include "node/system/local_socket.h"
+#include "node/system/system.h"
 
 bool system_node_find_default(char *out, size_t size) {
     struct node_config config;
@@ -28,18 +28,11 @@ bool system_node_find_default(char *out, size_t size) {
 
 /* A node that has crashed leaves its socket behind, so only a connection shows that one runs. */
 static bool is_running(const char *dir) {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    const int size = snprintf(address.sun_path, sizeof(address.sun_path), "%s/" NODE_SOCKET_NAME, dir);
-    if ((size_t)size >= sizeof(address.sun_path)) {
-        return false;
-    }
-    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return false;
-    }
-    const bool accepts = connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 || errno == EAGAIN;
-    (void)close(fd);
-    return accepts;
+    char path[NODE_SOCKET_PATH_SIZE + sizeof(NODE_SOCKET_NAME)];
+    (void)snprintf(path, sizeof(path), "%s/" NODE_SOCKET_NAME, dir);
+    const int fd = sys_local_connect(path, 0);
+    sys_close(fd);
+    return fd >= 0 || errno == EAGAIN;
 }
 
 static bool find_disk(char *out, size_t size) {

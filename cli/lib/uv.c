@@ -1,9 +1,10 @@
-/* The driver for a caller's libuv loop. The loop watches the handle's epoll descriptor and its next timeout. */
+/* The driver for a caller's libuv loop. The loop watches the handle's descriptor and its next timeout. */
 #include <stdlib.h>
 #include <uv.h>
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
+#include "node/system/native_socket.h"
 
 #define LOOP_HANDLES 3 /* poll, timer and prepare */
 
@@ -67,7 +68,7 @@ int shoal_attach_uv(struct shoal *s, struct uv_loop_s *loop) {
     struct lib_uv *u = calloc(1, sizeof(*u));
     int rc = UV_ENOMEM;
     if (u) {
-        rc = uv_poll_init(loop, &u->poll, s->epoll_fd);
+        rc = uv_poll_init_socket(loop, &u->poll, (uv_os_sock_t)sys_socket_to_native(shoal_fd(s)));
     }
     if (rc != 0) {
         free(u);

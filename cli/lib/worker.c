@@ -3,6 +3,7 @@
 
 #include "cli/lib/files_internal.h"
 #include "crypto/check.h"
+#include "node/system/threads.h"
 
 struct worker_task {
     pthread_t thread;
@@ -22,7 +23,7 @@ static void *task_start(void (*run)(void *arg), void *arg) {
         return NULL;
     }
     *t = (struct worker_task){.run = run, .arg = arg};
-    if (!lib_start_thread(&t->thread, task_main, t)) {
+    if (!sys_thread_start(&t->thread, task_main, t)) {
         free(t);
         return NULL;
     }

@@ -98,7 +98,7 @@ void system_services_running(void (*visit)(void *ctx, const struct system_servic
 }
 
 static bool holds_deleted_files(const char *dir) {
-    struct ucred node;
+    struct sys_peer node;
     const int fd = held_socket_connect(dir, &node);
     sys_close(fd);
     return fd >= 0;

@@ -206,7 +206,7 @@ bool deleted_files_save(struct deleted_files *d) {
 /* ---- shoal rescue --save-to -------------------------------------------------------------------------------------- */
 
 /* Root gives a directory that it creates to the node's user. */
-static int open_for_node(const char *path, const struct ucred *node) {
+static int open_for_node(const char *path, const struct sys_peer *node) {
     const bool is_new = mkdir(path, 0700) == 0;
     if (!is_new && errno != EEXIST) {
         return -1;
@@ -224,7 +224,7 @@ static int open_for_node(const char *path, const struct ucred *node) {
 }
 
 static int report_result(const char *result, const char *dir, const char *path, const struct held_target *target,
-                         const struct ucred *node) {
+                         const struct sys_peer *node) {
     if (result[0] == '\0') {
         cli_error("the node in %s has not responded: run this as root or as uid %u, and read its log", dir, node->uid);
         return CLI_FAILED;
@@ -254,7 +254,7 @@ static int report_result(const char *result, const char *dir, const char *path, 
 
 int deleted_files_request(const char *dir, const char *path) {
     char result[HELD_ERROR_SIZE] = "";
-    struct ucred node;
+    struct sys_peer node;
     struct held_target target;
     int exit_code = CLI_FAILED;
     held_target_init(&target, held_socket_same_dir(dir, path));

@@ -6,6 +6,7 @@
 #include <sys/file.h>
 
 #include "node/daemon/datadir.h"
+#include "node/system/file_lock.h"
 #include "node/system/system.h"
 
 #define LMDB_LOCK_PATH "meta/lock.mdb"
@@ -14,21 +15,20 @@ bool dir_lock_take(int fd) {
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
         return false;
     }
-    (void)fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}); /* Only advice depends on it. */
+    (void)sys_lock_visibly(fd); /* Only advice depends on it. */
     return true;
 }
 
 static enum dir_lock_state test_file(const char *dir, const char *name) {
     char path[PATH_MAX];
-    struct flock lock = {.l_type = F_WRLCK};
     (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
     const int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) {
         return errno == EACCES ? DIR_LOCK_HIDDEN : DIR_LOCK_FREE;
     }
-    const int rc = fcntl(fd, F_GETLK, &lock);
+    const bool is_held = sys_is_visibly_locked(fd);
     sys_close(fd);
-    return rc == 0 && lock.l_type != F_UNLCK ? DIR_LOCK_HELD : DIR_LOCK_FREE;
+    return is_held ? DIR_LOCK_HELD : DIR_LOCK_FREE;
 }
 
 /* Up to 0.6.0, a node's only record locks are those of LMDB. They come second, because a process that closes any

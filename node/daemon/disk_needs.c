@@ -9,13 +9,13 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "crypto/count_of.h"
 #include "node/runtime/parts.h"
+#include "node/system/file_lock.h"
+#include "node/system/local_socket.h"
 #include "node/system/system.h"
 
 /* A leftover is hidden, so its directory still counts as empty. The socket's name is as long as that of a node. */
@@ -42,27 +42,16 @@ static int try_modes(const struct trial_file *file) {
 }
 
 static int try_socket(const struct trial_file *file) {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    const int size = snprintf(address.sun_path, sizeof(address.sun_path), "%s" SOCKET_SUFFIX, file->path);
-    if ((size_t)size >= sizeof(address.sun_path)) {
-        return ENAMETOOLONG;
-    }
-    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return 0; /* This is no fault of the file system. */
-    }
-    const int rc = bind(fd, (const struct sockaddr *)&address, sizeof(address));
-    const int error = rc == 0 ? 0 : errno;
-    sys_close(fd);
-    const bool was_created = unlink(address.sun_path) == 0;
-    return was_created && error == EIO ? EOPNOTSUPP : error; /* exFAT through FUSE creates a regular file instead. */
+    char path[TRIAL_PATH_SIZE + sizeof(SOCKET_SUFFIX)];
+    (void)snprintf(path, sizeof(path), "%s" SOCKET_SUFFIX, file->path);
+    return sys_local_try(path);
 }
 
 static int try_locks(const struct trial_file *file) {
     if (flock(file->fd, LOCK_SH | LOCK_NB) != 0) {
         return errno;
     }
-    if (fcntl(file->fd, F_SETLK, &(struct flock){.l_type = F_RDLCK}) != 0) {
+    if (!sys_lock_visibly(file->fd) && errno != EINVAL) { /* an old kernel or a sandbox lacks only this kind */
         return errno;
     }
     return 0;

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include "node/daemon/dir_lock.h"
 #include "node/runtime/parts.h"
 #include "node/store/store.h"
+#include "node/system/disk.h"
 #include "node/system/system.h"
 #include "node/system/storage.h"
 
@@ -211,7 +211,7 @@ static bool copy_range(int from, int to, off_t offset, off_t end) {
         return false;
     }
     while (offset < end) {
-        const ssize_t sent = sendfile(to, from, &offset, (size_t)(end - offset));
+        const ssize_t sent = sys_copy_range(to, from, &offset, (size_t)(end - offset));
         if (sent == 0) {
             errno = ENODATA; /* another program has truncated it */
         }

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/time.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "crypto/digest.h"
+#include "node/system/sharing.h"
 #include "node/system/system.h"
 
 #define NAME_PREFIX "shoal-held-"
@@ -23,9 +23,13 @@ struct save_request {
     uint8_t has_store[DISK_ENVS];
 };
 
-static struct sockaddr_un address_of(const char *dir) {
+struct held_address {
+    char name[sizeof(NAME_PREFIX) + HEX_SIZE(NAME_DIGEST)];
+};
+
+static struct held_address address_of(const char *dir) {
     char path[2 * PATH_MAX] = "", hex[HEX_SIZE(NAME_DIGEST)];
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct held_address address = {""};
     struct digest digest;
     size_t size = 0;
     if (dir[0] != '/' && getcwd(path, PATH_MAX)) {
@@ -38,50 +42,32 @@ static struct sockaddr_un address_of(const char *dir) {
     }
     digest_of((const uint8_t *)path, size, &digest);
     hex_encode(digest.bytes, NAME_DIGEST, hex);
-    (void)snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, NAME_PREFIX "%s", hex);
+    (void)snprintf(address.name, sizeof(address.name), NAME_PREFIX "%s", hex);
     return address;
 }
 
 bool held_socket_same_dir(const char *a, const char *b) {
-    const struct sockaddr_un of_a = address_of(a), of_b = address_of(b);
+    const struct held_address of_a = address_of(a), of_b = address_of(b);
     return memcmp(&of_a, &of_b, sizeof(of_a)) == 0;
-}
-
-static bool read_peer(int fd, struct ucred *out) {
-    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, out, &(socklen_t){sizeof(*out)}) == 0;
 }
 
 /* ---- the node ---------------------------------------------------------------------------------------------------- */
 
 int held_socket_listen(const char *dir) {
-    const struct sockaddr_un address = address_of(dir);
-    const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 || listen(fd, SOMAXCONN) != 0) {
-        sys_close(fd);
-        return -1;
-    }
-    return fd;
+    const struct held_address address = address_of(dir);
+    return sys_abstract_listen(address.name);
 }
 
 static bool receive_target(int fd, struct held_target *out) {
     struct save_request request;
     int fds[REQUEST_FDS];
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(fds))];
-    struct msghdr message = {.msg_iov = &(struct iovec){&request, sizeof(request)},
-                             .msg_iovlen = 1,
-                             .msg_control = control,
-                             .msg_controllen = sizeof(control)};
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = REQUEST_TIMEOUT_S},
                      sizeof(struct timeval));
-    if (recvmsg(fd, &message, MSG_CMSG_CLOEXEC) != (ssize_t)sizeof(request)) {
-        return false;
-    }
-    const struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    if (!header || header->cmsg_type != SCM_RIGHTS || header->cmsg_len != CMSG_LEN(sizeof(fds))) {
+    const ssize_t size = sys_receive_descriptors(fd, &request, sizeof(request), fds, REQUEST_FDS);
+    if (size != (ssize_t)sizeof(request) || fds[REQUEST_FDS - 1] < 0) {
         return false;
     }
 
-    memcpy(fds, CMSG_DATA(header), sizeof(fds));
     held_target_init(out, request.is_own != 0);
     out->dir = fds[0];
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
@@ -95,9 +81,9 @@ static bool receive_target(int fd, struct held_target *out) {
 }
 
 int held_socket_accept(int listener, struct held_target *out) {
-    struct ucred peer;
+    struct sys_peer peer;
     const int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-    const bool is_allowed = fd >= 0 && read_peer(fd, &peer) && (peer.uid == 0 || peer.uid == geteuid());
+    const bool is_allowed = fd >= 0 && sys_local_peer(fd, &peer) && (peer.uid == 0 || peer.uid == geteuid());
     if (!is_allowed || !receive_target(fd, out)) {
         sys_close(fd);
         return -1;
@@ -107,12 +93,10 @@ int held_socket_accept(int listener, struct held_target *out) {
 
 /* ---- commands ---------------------------------------------------------------------------------------------------- */
 
-/* A listener with a full queue must not block a command. */
-int held_socket_connect(const char *dir, struct ucred *ret_node) {
-    const struct sockaddr_un address = address_of(dir);
-    const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    const bool connected = fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
-    if (!connected || !read_peer(fd, ret_node) || fcntl(fd, F_SETFL, 0) != 0) {
+int held_socket_connect(const char *dir, struct sys_peer *ret_node) {
+    const struct held_address address = address_of(dir);
+    const int fd = sys_abstract_connect(address.name);
+    if (fd < 0 || !sys_local_peer(fd, ret_node)) {
         sys_close(fd);
         return -1;
     }
@@ -126,22 +110,11 @@ bool held_socket_send(int connection, const struct held_target *target) {
         request.has_store[env] = target->stores[env] >= 0;
         fds[1 + env] = request.has_store[env] ? target->stores[env] : target->dir;
     }
-
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(fds))] = "";
-    const struct msghdr message = {.msg_iov = &(struct iovec){&request, sizeof(request)},
-                                   .msg_iovlen = 1,
-                                   .msg_control = control,
-                                   .msg_controllen = sizeof(control)};
-    struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    header->cmsg_level = SOL_SOCKET;
-    header->cmsg_type = SCM_RIGHTS;
-    header->cmsg_len = CMSG_LEN(sizeof(fds));
-    memcpy(CMSG_DATA(header), fds, sizeof(fds));
-    return sendmsg(connection, &message, MSG_NOSIGNAL) >= 0;
+    return sys_send_descriptors(connection, &request, sizeof(request), fds, REQUEST_FDS) >= 0;
 }
 
 bool held_socket_explain(const char *dir, bool own_user_only, char *out, size_t size) {
-    struct ucred node;
+    struct sys_peer node;
     const int fd = held_socket_connect(dir, &node);
     sys_close(fd);
     if (fd < 0 || (own_user_only && node.uid != geteuid())) {

@@ -12,12 +12,13 @@
 #include <sys/socket.h>
 
 #include "node/daemon/held_files.h"
+#include "node/system/local_socket.h"
 
 int held_socket_listen(const char *dir);
 /* Returns a connection of the node's own user or of root, on which to send the result. Close it and the target. */
 int held_socket_accept(int listener, struct held_target *out);
 
-int held_socket_connect(const char *dir, struct ucred *ret_node);
+int held_socket_connect(const char *dir, struct sys_peer *ret_node);
 bool held_socket_send(int connection, const struct held_target *target);
 /* Whether two paths, which need not exist, are spelled alike apart from the working directory and final slashes. */
 bool held_socket_same_dir(const char *a, const char *b);

@@ -6,6 +6,7 @@
 
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "node/system/machine.h"
 
 #define MACHINE_ID_SIZE 16
 #define HOST_BYTES 8
@@ -33,14 +34,18 @@ static bool read_id(const char *path, uint8_t id[MACHINE_ID_SIZE]) {
 
 /* machine-id(5) calls the id confidential, and recommends a keyed hash with a fixed key for each application. The key
  * must never change: nodes of different releases on one machine have to compute the same name. */
-int machine_id_host_from(const char *const *paths, char out[MEMBER_HOST_SIZE]) {
+static void name_host(const uint8_t id[MACHINE_ID_SIZE], char out[MEMBER_HOST_SIZE]) {
     static const uint8_t key[32] = "shoal host v1";
-    uint8_t id[MACHINE_ID_SIZE];
     struct digest digest;
+    digest_keyed(key, id, MACHINE_ID_SIZE, &digest);
+    hex_encode(digest.bytes, HOST_BYTES, out);
+}
+
+int machine_id_host_from(const char *const *paths, char out[MEMBER_HOST_SIZE]) {
+    uint8_t id[MACHINE_ID_SIZE];
     for (; *paths; paths++) {
         if (read_id(*paths, id)) {
-            digest_keyed(key, id, sizeof(id), &digest);
-            hex_encode(digest.bytes, HOST_BYTES, out);
+            name_host(id, out);
             return 0;
         }
     }
@@ -49,5 +54,10 @@ int machine_id_host_from(const char *const *paths, char out[MEMBER_HOST_SIZE]) {
 
 int machine_id_host(char out[MEMBER_HOST_SIZE]) {
     const char *const paths[] = {"/etc/machine-id", "/var/lib/dbus/machine-id", NULL};
+    uint8_t guid[SYS_MACHINE_GUID_SIZE];
+    if (sys_machine_guid(guid)) {
+        name_host(guid, out);
+        return 0;
+    }
     return machine_id_host_from(paths, out);
 }

@@ -8,7 +8,5 @@
 
 /* Reads exactly `size` bytes at `offset`. Returns false at the end of the file or on a read error. */
 bool file_read(int fd, void *out, size_t size, uint64_t offset);
-/* Allocates a buffer for a whole file, to be free()d. Returns NULL if memory runs out. */
-uint8_t *file_memory(size_t size);
 
 #endif

@@ -4,33 +4,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/fs.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
-#include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/disk.h"
 
 #define PROBE_NAME "probe"
 #define PROBE_BYTES ((off_t)4 << 20)
-
-/* See statfs(2). <linux/magic.h> lacks the file systems that are maintained outside the kernel. */
-#define MAGIC_BTRFS 0x9123683Eu
-#define MAGIC_ZFS 0x2FC12FC1u
-
-static const struct {
-    uint32_t magic;
-    const char *name;
-} network_types[] = {
-    {0x00006969u, "NFS"},  {0x0000517Bu, "SMB"},  {0xFF534D42u, "SMB"},    {0xFE534D42u, "SMB"},
-    {0x01021997u, "9P"},   {0x00C36400u, "Ceph"}, {0x5346414Fu, "AFS"},    {0x6B414653u, "AFS"},
-    {0x73757245u, "Coda"}, {0x47504653u, "GPFS"}, {0x0BD00BD0u, "Lustre"},
-};
 
 struct file_system_space file_system_space(const char *dir) {
     struct statvfs fs;
@@ -78,7 +62,7 @@ int file_system_probe_holes(const char *dir) {
         return ERR_IO;
     }
     int rc = 0;
-    if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, PROBE_BYTES) != 0) {
+    if (!sys_punch_hole(fd, 0, PROBE_BYTES)) {
         rc = errno == EOPNOTSUPP || errno == ENOSYS ? ERR_REFUSED : ERR_IO;
     }
     (void)close(fd);
@@ -116,29 +100,10 @@ uint64_t file_system_file_limit(const char *dir) {
     return MIN(process.rlim_cur, limit);
 }
 
-const char *file_system_network_name(const char *dir) {
-    struct statfs fs;
-    if (statfs(dir, &fs) != 0) {
-        return NULL;
-    }
-    for (size_t i = 0; i < COUNT_OF(network_types); i++) {
-        if ((uint32_t)fs.f_type == network_types[i].magic) {
-            return network_types[i].name;
-        }
-    }
-    return NULL;
-}
-
-/* btrfs overwrites a file with the attribute C in place, so rewriting its data would free nothing. */
 enum file_system_holes file_system_holes(int fd) {
-    struct statfs fs;
-    int flags = 0;
-    if (fstatfs(fd, &fs) != 0) {
-        return HOLES_PLAIN;
-    }
-    uint32_t magic = (uint32_t)fs.f_type;
-    if (magic == MAGIC_BTRFS && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL)) {
+    const enum sys_file_layout layout = sys_file_layout(fd);
+    if (layout == SYS_LAYOUT_BTRFS) {
         return HOLES_WHOLE_EXTENTS;
     }
-    return magic == MAGIC_ZFS ? HOLES_SLOW_SEEK : HOLES_PLAIN;
+    return layout == SYS_LAYOUT_ZFS ? HOLES_SLOW_SEEK : HOLES_PLAIN;
 }

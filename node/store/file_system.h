@@ -18,8 +18,6 @@ bool file_system_accepts_writes(const char *dir);
 int file_system_probe_holes(const char *dir);
 /* The size to which this process can grow a file in `dir`: the lower of `ulimit -f` and the file system's limit. */
 uint64_t file_system_file_limit(const char *dir);
-/* The name of the network file system that holds `dir`, such as "NFS", or NULL. */
-const char *file_system_network_name(const char *dir);
 
 enum file_system_holes {
     HOLES_PLAIN,

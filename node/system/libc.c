@@ -1,7 +1,6 @@
 /* Uses the extensions of glibc, or their nearest equivalents in POSIX. */
 #include "node/system/libc.h"
 
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +10,7 @@ const char *sys_base_name(const char *path) {
 }
 
 #ifdef __GLIBC__
+#include <malloc.h>
 
 #define HEAP_BLOCK_MAX (4 << 20) /* above the largest frame; larger buffers get a mapping of their own */
 #define BYPASS_BLOCK (1 << 20)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "node/system/kernel.h"
 
 static uint64_t clock_ms(clockid_t clock) {
     struct timespec now;
@@ -26,7 +27,7 @@ uint64_t sys_monotonic_ms(void) {
 }
 
 uint64_t sys_boot_ms(void) {
-    return clock_ms(CLOCK_BOOTTIME);
+    return clock_ms(sys_boot_clock());
 }
 
 void sys_close(int fd) {

@@ -2,12 +2,11 @@
 #include "node/uv/address_space_internal.h"
 
 #include <stdbool.h>
-#include <stddef.h>
-#include <sys/mman.h>
 #include <time.h>
 
 #include "crypto/check.h"
 #include "node/system/libc.h"
+#include "node/system/process.h"
 
 /* Margin for thread stacks, heaps, journal files in memory, and client requests. */
 #define MARGIN_BYTES ((uint64_t)512 << 20)
@@ -18,29 +17,16 @@
 #define TRIAL_BYTES ((uint64_t)4 << 30)
 #define TRIAL_NS 3000000
 
-/* Maps and unmaps an inaccessible range, which uses no memory. */
-static bool can_map(uint64_t bytes) {
-    if (bytes > PTRDIFF_MAX) {
-        return false;
-    }
-    void *at = mmap(NULL, (size_t)bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (at == MAP_FAILED) {
-        return false;
-    }
-    CHECK(munmap(at, (size_t)bytes) == 0);
-    return true;
-}
-
 uint64_t address_space(uint64_t wanted) {
     CHECK(wanted < UINT64_MAX - MARGIN_BYTES);
-    if (can_map(wanted + MARGIN_BYTES)) {
+    if (sys_can_map(wanted + MARGIN_BYTES)) {
         return wanted;
     }
     sys_heap_limit_arenas(HEAPS);
     uint64_t fits = 0, fails = wanted;
     while (fails - fits > PRECISION_BYTES) {
         uint64_t middle = fits + (fails - fits) / 2;
-        if (can_map(middle + MARGIN_BYTES)) {
+        if (sys_can_map(middle + MARGIN_BYTES)) {
             fits = middle;
         } else {
             fails = middle;
@@ -57,12 +43,12 @@ static uint64_t cpu_ns(void) {
 
 bool address_space_is_ample(uint64_t wanted) {
     const uint64_t began_ns = cpu_ns();
-    if (!can_map(TRIAL_BYTES)) {
+    if (!sys_can_map(TRIAL_BYTES)) {
         return false;
     }
     const bool is_cheap = cpu_ns() - began_ns < TRIAL_NS;
     if (!is_cheap || wanted >= UINT64_MAX / 4) {
         return false;
     }
-    return can_map(2 * wanted + MARGIN_BYTES);
+    return sys_can_map(2 * wanted + MARGIN_BYTES);
 }

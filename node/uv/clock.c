@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/kernel.h"
 #include "node/uv/uv_ports_internal.h"
 
 #define CLOCK_MAGIC 0x636c6f63u
@@ -37,7 +38,7 @@ struct turn_time {
 
 static uint64_t boot_us(void) {
     struct timespec ts;
-    CHECK(clock_gettime(CLOCK_BOOTTIME, &ts) == 0);
+    CHECK(clock_gettime(sys_boot_clock(), &ts) == 0);
     return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
 }
 

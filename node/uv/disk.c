@@ -3,13 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "crypto/minmax.h"
 #include "node/store/repair/originals.h"
+#include "node/system/disk.h"
 #include "node/system/storage.h"
+#include "node/system/threads.h"
 #include "node/uv/address_space_internal.h"
 #include "node/uv/disk_internal.h"
 #include "node/uv/fingerprint_internal.h"
@@ -21,7 +22,9 @@
 #define CHECK_STATE_MS 1000
 #define CHECK_STATE_READS 2048
 #define CHECK_RETRY_MS 20
-#define CUT_FILE_SHARE 16            /* of a limited address space, for one chunk file */
+#define CUT_FILE_SHARE 16      /* of a limited address space, for one chunk file */
+#define DRAINED_FILE_SHARE 256 /* of the capacity, for one chunk file without holes */
+#define DRAINED_FILE_LEAST (32u << 20)
 #define IDLE_FILES_MAX 128           /* chunk files that stay open */
 #define IDLE_FILES_SHARE 64          /* of the descriptors; node/daemon/descriptors.c reserves them */
 #define GROWTH_MAX 16                /* the factor by which a file system can grow while its stores are open */
@@ -53,7 +56,7 @@ uint64_t uv_disk_total_bytes(const char *dir) {
 
 const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
-    return file_system_network_name(d->writers[env].dir);
+    return sys_network_file_system(d->writers[env].dir);
 }
 
 /* The bytes that a store may hold because of the address space and the file size limit; 0: neither limits it. */
@@ -463,6 +466,10 @@ static void set_chunk_options(const struct disk *d, struct store_options *option
         options->file_bytes = MIN(options->map_size / CUT_FILE_SHARE, DISK_BUDGET_CHUNK_FILE);
         options->idle_files_max = 0;
     }
+    if (!sys_has_holes()) { /* A file returns its space only when all its chunks have found room elsewhere. */
+        const uint64_t drainable_bytes = MAX(d->capacity / DRAINED_FILE_SHARE, DRAINED_FILE_LEAST);
+        options->file_bytes = MIN(options->file_bytes, drainable_bytes);
+    }
 }
 
 static void open_store(void *arg) {
@@ -544,7 +551,7 @@ static int open_stores(struct disk *d, const struct uv_disk_options *options) {
 
 static void checker_main(void *disk) {
     struct disk *d = disk;
-    (void)prctl(PR_SET_NAME, "shoal-checker");
+    sys_thread_set_name("shoal-checker");
     while (disk_checking(d) && !atomic_load(&d->checker_stop)) {
         int rc = store_check_slice(d->stores[DISK_META]);
         if (rc == ERR_CORRUPT) {

@@ -1,6 +1,6 @@
 /* The thread pool, for reads of committed data and for work without a transaction. */
-#include <sys/prctl.h>
 
+#include "node/system/threads.h"
 #include "node/uv/disk_internal.h"
 
 #define READ_THREADS_DEFAULT 3
@@ -123,7 +123,7 @@ static void pool_finish(struct disk *d, struct pool_lane *lane, struct disk_op *
 static void pool_main(void *disk) {
     struct disk *d = disk;
     struct pool_thread t = {0};
-    (void)prctl(PR_SET_NAME, "shoal-pool");
+    sys_thread_set_name("shoal-pool");
     struct disk_op *op = pool_take(d, &t);
     while (op) {
         const uint64_t began_ns = uv_hrtime();

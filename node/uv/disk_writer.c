@@ -1,9 +1,9 @@
 /* The writer threads, one for each environment. A writer commits its operations in as few transactions as possible. */
-#include <sys/prctl.h>
 #include <time.h>
 
 #include "crypto/minmax.h"
 #include "node/base/time_units.h"
+#include "node/system/threads.h"
 #include "node/uv/disk_internal.h"
 
 #define REFRESH_BUSY_NS 100000000u /* between measurements of the sizes during writes */
@@ -472,7 +472,7 @@ static int writer_loop(struct writer *w) {
 
 void writer_main(void *writer) {
     struct writer *w = writer;
-    (void)prctl(PR_SET_NAME, "shoal-writer");
+    sys_thread_set_name("shoal-writer");
     w->may_pause = w->disk->waits_for_space;
     int rc = writer_loop(w);
     if (w->txn) {

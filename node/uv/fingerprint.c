@@ -7,6 +7,7 @@
 
 #include "crypto/digest.h"
 #include "node/system/kernel.h"
+#include "node/system/machine.h"
 #include "node/system/system.h"
 #include "node/uv/uv_disk.h"
 
@@ -29,28 +30,26 @@ struct birth {
 };
 
 static void read_id(const char *path, char out[MACHINE_ID_SIZE]) {
-    FILE *f = fopen(path, "re");
-    if (f) {
-        if (fread(out, 1, MACHINE_ID_SIZE, f) != MACHINE_ID_SIZE) {
-            memset(out, 0, MACHINE_ID_SIZE); /* too short to be an id, such as "uninitialized" */
-        }
-        (void)fclose(f);
+    if (sys_read_file(AT_FDCWD, path, 0, out, MACHINE_ID_SIZE) != MACHINE_ID_SIZE) {
+        memset(out, 0, MACHINE_ID_SIZE); /* too short to be an id, such as "uninitialized" */
     }
 }
 
-static void own_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]) {
+static void own_fingerprint(int dir, const char *path, uint8_t out[DISK_FINGERPRINT_SIZE]) {
     struct sys_birth found;
     struct birth birth;
     struct digest d;
     memset(out, 0, DISK_FINGERPRINT_SIZE);
     memset(&birth, 0, sizeof(birth));
-    if (!sys_read_birth(dir, &found)) {
+    if (!sys_read_birth(dir, path, &found)) {
         return;
     }
     birth.inode = found.inode;
     birth.seconds = found.time.tv_sec;
     birth.nanoseconds = (uint64_t)found.time.tv_nsec;
-    read_id(MACHINE_ID, birth.machine);
+    if (!sys_machine_guid((uint8_t *)birth.machine)) {
+        read_id(MACHINE_ID, birth.machine);
+    }
     digest_of((const uint8_t *)&birth, sizeof(birth), &d);
     memcpy(out, d.bytes, DISK_FINGERPRINT_SIZE);
 }
@@ -58,7 +57,7 @@ static void own_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE])
 void directory_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]) {
     char path[PATH_MAX];
     struct inheritance found;
-    own_fingerprint(dir, out);
+    own_fingerprint(AT_FDCWD, dir, out);
     (void)snprintf(path, sizeof(path), "%s/" INHERITED_NAME, dir);
     const bool inherits = sys_read_file(AT_FDCWD, path, 0, &found, sizeof(found)) == (ssize_t)sizeof(found);
     if (inherits && memcmp(found.own, out, sizeof(found.own)) == 0) {
@@ -67,10 +66,8 @@ void directory_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]) 
 }
 
 bool uv_disk_inherit_fingerprint(int log_fd, const uint8_t fingerprint[DISK_FINGERPRINT_SIZE]) {
-    char path[PATH_MAX];
     struct inheritance made;
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", log_fd);
-    own_fingerprint(path, made.own);
+    own_fingerprint(log_fd, ".", made.own);
     memcpy(made.reported, fingerprint, sizeof(made.reported));
     const struct sys_file file = {.bytes = &made, .size = sizeof(made), .mode = 0600};
     return sys_replace_file(log_fd, INHERITED_NAME ".new", INHERITED_NAME, &file);

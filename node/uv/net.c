@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -103,7 +104,7 @@ int net_new(uv_loop_t *loop, unsigned cores, struct net **ret_net) {
     }
     /* The kernel copies from the start of pages. On AMD Zen 3, that is nine times slower if the destination lies 1 to
      * 31 bytes into a page, as a large block of malloc does. */
-    n->read_buffer = aligned_alloc(NET_READ_ALIGNMENT, NET_READ_MAX);
+    n->read_buffer = aligned_new(NET_READ_ALIGNMENT, NET_READ_MAX);
     if (!n->read_buffer) {
         free(n);
         return ERR_NOMEM;
@@ -189,7 +190,7 @@ void net_free(struct net *n) {
         free(n->spare[--n->spare_count]);
     }
     workers_release(&n->workers);
-    free(n->read_buffer);
+    aligned_free(n->read_buffer);
     n->magic = 0;
     free(n);
 }

@@ -1,17 +1,16 @@
 /* Connections: their states, reading, sending, closing. */
-#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
-#include "node/system/kernel.h"
+#include "node/system/native_socket.h"
+#include "node/system/sockets.h"
 #include "node/uv/net_internal.h"
 
 #define KEEPALIVE_S 1
@@ -47,6 +46,14 @@ int net_error(int uv_error) {
     default:
         return ERR_IO;
     }
+}
+
+int net_fd_of(const uv_handle_t *handle) {
+    uv_os_fd_t native;
+    if (uv_fileno(handle, &native) != 0) {
+        return -1;
+    }
+    return sys_socket_from_native((uintptr_t)native);
 }
 
 struct net_conn *conn_of(void *data) {
@@ -626,22 +633,14 @@ size_t net_unsent(const struct net_conn *c) {
 }
 
 size_t net_undelivered(const struct net_conn *c) {
-    uv_os_fd_t fd;
-    int in_kernel = 0;
     CHECK(c->magic == CONN_MAGIC);
-    if (uv_fileno(&c->handle.base, &fd) == 0) {
-        (void)ioctl(fd, SIOCOUTQ, &in_kernel);
-    }
-    return c->unsent - c->in_flight + uv_stream_get_write_queue_size(&c->handle.stream) + (size_t)in_kernel;
+    const size_t in_kernel = sys_socket_undelivered(net_fd_of(&c->handle.base));
+    return c->unsent - c->in_flight + uv_stream_get_write_queue_size(&c->handle.stream) + in_kernel;
 }
 
 uint32_t net_round_trip_us(const struct net_conn *c) {
-    uv_os_fd_t fd;
     CHECK(c->magic == CONN_MAGIC);
-    if (uv_fileno(&c->handle.base, &fd) != 0) {
-        return 0;
-    }
-    return sys_tcp_round_trip_us(fd);
+    return sys_tcp_round_trip_us(net_fd_of(&c->handle.base));
 }
 
 /* --- opening and closing ---------------------------------------------------------------------------------------- */
@@ -651,21 +650,15 @@ uint32_t net_round_trip_us(const struct net_conn *c) {
  * 5482) ends the connection if they are not acknowledged.
  */
 static void watch_other_end(struct net_conn *c) {
-    const int stall_ms = NET_STALL_MS, interval_s = KEEPALIVE_S;
-    uv_os_fd_t fd;
+    const int fd = net_fd_of(&c->handle.base), interval_s = KEEPALIVE_S;
     uv_tcp_keepalive(&c->handle.tcp, 1, KEEPALIVE_S);
-    if (uv_fileno(&c->handle.base, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof(stall_ms));
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
-    }
+    sys_tcp_set_stall_ms(fd, NET_STALL_MS);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
 }
 
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
-    uv_os_fd_t fd;
     CHECK(c->magic == CONN_MAGIC && c->kind == NET_PEER);
-    if (uv_fileno(&c->handle.base, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof(stall_ms));
-    }
+    sys_tcp_set_stall_ms(net_fd_of(&c->handle.base), stall_ms);
 }
 
 /*

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "node/system/sockets.h"
 #include "node/uv/net_internal.h"
 
 #define PORT "7440"
@@ -134,8 +135,6 @@ static void open_socket(struct net *n, bool v6) {
     struct net_discovery *discovery = &n->discovery;
     uv_udp_t *socket = &discovery->sockets[v6];
     struct net_addr addr;
-    uv_os_fd_t fd;
-    const int off = 0;
     CHECK(uv_udp_init(n->loop, socket) == 0);
     socket->data = n;
     if (!choose_address(discovery, v6, &addr)) {
@@ -148,9 +147,8 @@ static void open_socket(struct net *n, bool v6) {
         return;
     }
     discovery->open[v6] = true;
-    /* Otherwise the socket also receives from interfaces on which only other programs have joined the group. */
-    if (!v6 && uv_fileno((uv_handle_t *)socket, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off));
+    if (!v6) {
+        sys_udp_only_joined_groups(net_fd_of((uv_handle_t *)socket));
     }
 }
 

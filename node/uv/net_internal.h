@@ -84,7 +84,7 @@ union stream_handle {
 
 struct send_job {
     struct worker_job work;
-    uv_os_fd_t fd;
+    int fd;
     struct send_piece {
         struct net_filler *filler;
         uint8_t *bytes;
@@ -97,7 +97,7 @@ struct send_job {
 
 struct receive_job {
     struct worker_job work;
-    uv_os_fd_t fd;
+    int fd;
     bool (*decode)(void *owner, const uint8_t *bytes, size_t size);
     void *owner;
     size_t size;
@@ -214,6 +214,8 @@ void net_discovery_shut(struct net *n);
 void net_find_shut(struct net *n);
 
 /* net_conn.c */
+/* The descriptor of a handle, or -1 if it has none. */
+int net_fd_of(const uv_handle_t *handle);
 int net_error(int uv_error);
 void net_arm(struct net *n);
 /* A conn with an initialised, unconnected handle. ERR_NOMEM, ERR_IO. */

@@ -5,12 +5,12 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/local_socket.h"
 #include "node/uv/net_internal.h"
 
 static void conn_name_peer(struct net_conn *c) {
@@ -27,14 +27,9 @@ static void conn_name_peer(struct net_conn *c) {
 }
 
 uint32_t net_peer_uid(const struct net_conn *c) {
-    struct ucred peer;
-    socklen_t size = sizeof(peer);
-    uv_os_fd_t fd;
+    struct sys_peer peer;
     CHECK(c->kind == NET_LOCAL);
-    if (uv_fileno((const uv_handle_t *)&c->handle, &fd) != 0) {
-        return UINT32_MAX;
-    }
-    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) {
+    if (!sys_local_peer(net_fd_of(&c->handle.base), &peer)) {
         return UINT32_MAX;
     }
     return peer.uid;
@@ -69,7 +64,8 @@ void listener_accept(struct net_listener *l) {
     }
 
     int uv_error = uv_accept(&l->handle.stream, &c->handle.stream);
-    c->no_callbacks = full || uv_error != 0;
+    const bool is_admitted = l->kind != NET_LOCAL || sys_local_admits(net_fd_of(&c->handle.base));
+    c->no_callbacks = full || uv_error != 0 || !is_admitted;
     if (c->no_callbacks) {
         conn_destroy(c, 0);
         return;
@@ -142,24 +138,6 @@ static int listen_tcp(struct net_listener *l, const char *text) {
 
 /* --- Unix sockets ----------------------------------------------------------------------------------------------- */
 
-/* Whether the path is a socket without a listener, as a killed node leaves behind. */
-static bool local_is_stale(const char *path) {
-    struct stat st;
-    struct sockaddr_un sa = {.sun_family = AF_UNIX};
-    if (lstat(path, &st) != 0 || !S_ISSOCK(st.st_mode)) {
-        return false;
-    }
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0) {
-        return false;
-    }
-    CHECK(strlen(path) < sizeof(sa.sun_path));
-    memcpy(sa.sun_path, path, strlen(path) + 1);
-    bool stale = connect(fd, (const struct sockaddr *)&sa, sizeof(sa)) != 0 && errno == ECONNREFUSED;
-    close(fd);
-    return stale;
-}
-
 static bool local_set_access(const struct net *n, const char *path) {
     if (!n->local_shared) {
         return chmod(path, S_IRUSR | S_IWUSR) == 0;
@@ -175,17 +153,15 @@ static bool local_set_access(const struct net *n, const char *path) {
  * clients and a change of the umask, which other threads share.
  */
 static int listen_local(struct net_listener *l, const char *path) {
-    struct sockaddr_un limit;
-    if (path[0] == '\0' || strlen(path) >= sizeof(limit.sun_path)) {
+    char name[SYS_LOCAL_NAME_SIZE];
+    if (path[0] == '\0' || !sys_local_path_fits(path)) {
         return ERR_INVALID;
     }
-    int uv_error = uv_pipe_bind(&l->handle.pipe, path);
-    if (uv_error == UV_EADDRINUSE && local_is_stale(path)) {
-        if (unlink(path) != 0) {
-            return ERR_IN_USE;
-        }
-        uv_error = uv_pipe_bind(&l->handle.pipe, path);
+    const int error = sys_local_prepare(path, name);
+    if (error != 0) {
+        return error == EADDRINUSE ? ERR_IN_USE : ERR_IO;
     }
+    int uv_error = uv_pipe_bind(&l->handle.pipe, name);
     if (uv_error != 0) {
         return net_error(uv_error);
     }

@@ -6,9 +6,12 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/minmax.h"
 #include "node/base/container.h"
+#include "node/system/native_socket.h"
+#include "node/system/sockets.h"
 #include "node/uv/net_internal.h"
 
 /* libuv cannot wait for space in a socket without writing, so the loop writes this much when a job has found none. */
@@ -19,11 +22,11 @@
 /* Returns whether the socket took the whole piece. */
 static bool send_piece(struct send_job *job, const struct send_piece *piece) {
     const bool is_last = job->sent + piece->size == job->size;
-    const ssize_t sent = send(job->fd, piece->bytes, piece->size, is_last ? 0 : MSG_MORE);
+    const ssize_t sent = sys_socket_send(job->fd, piece->bytes, piece->size, !is_last);
     if (sent >= 0) {
         job->sent += (size_t)sent;
     } else if (errno != EAGAIN && errno != EINTR) {
-        job->uv_error = uv_translate_sys_error(errno);
+        job->uv_error = uv_translate_sys_error(sys_socket_native_error());
     }
     return sent == (ssize_t)piece->size;
 }
@@ -69,7 +72,7 @@ void conn_offload_send(struct net_conn *c, size_t most) {
     struct send_job *job = &c->send_job;
     CHECK(!job->work.pending && most > 0 && most <= c->unsent);
     *job = (struct send_job){.work = {.run = send_run, .done = send_done}};
-    CHECK(uv_fileno(&c->handle.base, &job->fd) == 0);
+    job->fd = net_fd_of(&c->handle.base);
 
     struct net_segment *segment = STAILQ_FIRST(&c->out);
     for (; job->size < most && job->count < NET_JOB_PIECES; segment = STAILQ_NEXT(segment, link)) {
@@ -92,7 +95,7 @@ void conn_offload_send(struct net_conn *c, size_t most) {
 /* Without memory the job reads nothing, and the loop continues with its own buffer. */
 static void receive_run(struct worker_job *work) {
     struct receive_job *job = CONTAINER(work, struct receive_job, work);
-    uint8_t *buffer = aligned_alloc(NET_READ_ALIGNMENT, NET_READ_MAX);
+    uint8_t *buffer = aligned_new(NET_READ_ALIGNMENT, NET_READ_MAX);
     if (!buffer) {
         return;
     }
@@ -102,14 +105,14 @@ static void receive_run(struct worker_job *work) {
         job->has_more = size == NET_READ_MAX;
         if (size <= 0) { /* The loop finds the end of the stream again, but an error is reported only once. */
             if (size < 0 && errno != EAGAIN && errno != EINTR) {
-                job->uv_error = uv_translate_sys_error(errno);
+                job->uv_error = uv_translate_sys_error(sys_socket_native_error());
             }
             break;
         }
         job->size += (size_t)size;
         has_result = job->decode(job->owner, buffer, (size_t)size);
     } while (!has_result && job->size < NET_JOB_BYTES);
-    free(buffer);
+    aligned_free(buffer);
 }
 
 static void receive_done(struct worker_job *work);
@@ -131,7 +134,7 @@ static void report_decoded(struct net_conn *c, size_t size, bool has_more) {
     if (has_more && c->state == CONN_OPEN) {
         *job = (struct receive_job){
             .work = {.run = receive_run, .done = receive_done}, .decode = c->handler->decode, .owner = c->owner};
-        CHECK(uv_fileno(&c->handle.base, &job->fd) == 0);
+        job->fd = net_fd_of(&c->handle.base);
         workers_submit(&c->net->workers, &job->work);
     }
     conn_update_reading(c);

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "crypto/check.h"
+#include "node/system/process.h"
 
 #define STOP_SIGNALS 2
 
@@ -22,7 +23,7 @@ static void signal_arrived(uv_signal_t *handle, int number) {
 }
 
 struct stop_signals *stop_signals_open(void) {
-    static const int numbers[STOP_SIGNALS] = {SIGTERM, SIGINT};
+    const int numbers[STOP_SIGNALS] = {sys_stop_signal(), SIGINT};
     struct stop_signals *s = calloc(1, sizeof(*s));
     CHECK(s && uv_loop_init(&s->loop) == 0);
     for (int i = 0; i < STOP_SIGNALS; i++) {

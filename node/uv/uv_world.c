@@ -9,6 +9,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/process.h"
 #include "node/system/resources.h"
 #include "node/uv/fault_internal.h"
 #include "node/uv/memory_internal.h"
@@ -30,7 +31,7 @@ struct uv_signals {
 static void signals_on(uv_signal_t *handle, int number) {
     struct uv_signals *s = handle->data;
     CHECK(s->magic == SIGNALS_MAGIC);
-    if (number == SIGHUP) {
+    if (number == SIGHUP && number != sys_stop_signal()) {
         s->hangup(s->ctx);
         return;
     }

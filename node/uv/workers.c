@@ -2,10 +2,9 @@
  * awaited. */
 #include "node/uv/workers_internal.h"
 
-#include <sys/prctl.h>
-
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/system/threads.h"
 
 #define STACK_BYTES (1u << 20)
 
@@ -30,7 +29,7 @@ static void run_first(struct workers *w) {
 
 static void worker_main(void *workers) {
     struct workers *w = workers;
-    (void)prctl(PR_SET_NAME, "shoal-net");
+    sys_thread_set_name("shoal-net");
     uv_mutex_lock(&w->mutex);
     while (!w->stop) {
         if (TAILQ_EMPTY(&w->queued)) {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -18,7 +19,7 @@ struct layout_list {
 };
 
 struct file_layout *file_layout_new(uint64_t size, const struct digest *digest) {
-    struct file_layout *l = aligned_alloc(_Alignof(struct file_layout), sizeof(*l));
+    struct file_layout *l = aligned_new(_Alignof(struct file_layout), sizeof(*l));
     if (l) {
         *l = (struct file_layout){.digest = *digest, .size = size};
         buf_init(&l->chunk_sizes, FILE_LAYOUT_CHUNKS_MAX * SIZE_BYTES);
@@ -31,7 +32,7 @@ struct file_layout *file_layout_new(uint64_t size, const struct digest *digest) 
 void file_layout_free(struct file_layout *l) {
     if (l) {
         buf_release(&l->chunk_sizes);
-        free(l);
+        aligned_free(l);
     }
 }
 

@@ -29,6 +29,8 @@ sources | xargs awk -f "$here/strip.awk" | awk -v everywhere="$everywhere" -v no
             file !~ /^node\/(daemon|system|text)\//
         pure = library && file !~ /^node\/(uv|store)\//
         if (code ~ /^#[ ]*if.*[^A-Za-z_]TEST([^A-Za-z_]|$)/) print place ": production code does not know of tests"
+        if (code ~ /(^|[^A-Za-z_])(_WIN(32|64)|__(APPLE|MACH|linux|unix|MINGW(32|64))__)/ && file !~ /^(node\/system|tests)\//)
+            print place ": only node/system may test for a system"
         while (match(code, /[A-Za-z_][A-Za-z0-9_]*[ ]*\(/)) {
             name = substr(code, RSTART, RLENGTH - 1); gsub(/ /, "", name)
             before = RSTART > 1 ? substr(code, RSTART - 1, 1) : ""

@@ -19,8 +19,9 @@ sources | xargs awk -f "$here/strip.awk" | awk '
         if (code ~ /define (NS|US|MS)_PER_(US|MS|S|SECOND) / && file !~ /time_units\.h$/) print place ": time_units.h defines this"
     }' | fail_if_any || status=1
 
-# Within a program a tag names one type. What a port declares is there twice: in the real world, and in the simulated one.
-sources | grep -v '^tests/' | xargs awk '
+# Within a program a tag names one type. A program has one form of each file of node/system.
+# What a port declares is there twice: in the real world, and in the simulated one.
+sources | grep -vE '^(tests|node/system/(linux|macos))/' | xargs awk '
     /^struct [a-z_]*;/ && FILENAME ~ /^node\/port\// { port[substr($2, 1, length($2) - 1)] = 1 }
     /^(struct|enum|union) [a-z_0-9]* \{/ { where[$2] = where[$2] " " FILENAME; count[$2]++ }
     END { for (tag in count) if (count[tag] > 1 && !(tag in port)) print tag " is defined in" where[tag] }' |

@@ -1,8 +1,8 @@
 # Reads "file PATH" for every C file, then "include PATH LINE <-or-quote NAME" for every include; prints violations.
 
-# The subfolders of these five only group files by subject, and count as their parent.
+# The subfolders of these six only group files by subject, and count as their parent.
 function folder_of(path) {
-    if (match(path, /^(node\/store|node\/machine|node\/groups|cli\/gateways\/s3|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
+    if (match(path, /^(node\/store|node\/system|node\/machine|node\/groups|cli\/gateways\/s3|tests\/unit)\//)) return substr(path, 1, RLENGTH - 1)
     return sub(/\/[^\/]*$/, "", path) ? path : "."
 }
 
@@ -38,6 +38,7 @@ BEGIN {
     allow("dht", "crypto")
     allow("node/base", "crypto")
     allow("node/port", "")
+    allow("node/system", "crypto")
     allow("node/store", "node/base")
     allow("node/raft", "node/base")
     allow("node/wire", "node/base node/raft dht")
@@ -54,7 +55,6 @@ BEGIN {
     allow("node/runtime", "node/service")
     allow("node/recovery", "node/runtime")
     allow("node/uv", "node/runtime node/store node/port node/system")
-    allow("node/system", "crypto")
     allow("node/daemon/import", "node/store node/system dht")
     allow("node/text", "node/system")
     allow("node/daemon", "node/runtime node/text")
@@ -118,8 +118,9 @@ BEGIN {
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
+    may["node/store", "node/system"] = 1 # last, so that the logic above the store does not inherit it
 
-    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/system node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/gateways/grpc cli/gateways/etcd cli/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree cli/gateways/etcd")
     foreign("^lmdb\\.h$", "node/store tests/unit")
@@ -138,8 +139,6 @@ BEGIN {
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|syslog)\\.h$", world)
     foreign("^dlfcn\\.h$", "tests/unit tests/e2e/powercut tests/e2e/preload") # the product uses crypto/library.h
     foreign("^(sys|net|netinet|arpa|linux)/", world)
-    except("node/store/tables/store_lmdb.c", "node/system/libc.h") # the allocator; no system call
-    except("node/store/chunk_files/store_span.c", "node/system/libc.h") # the text of an error; no system call
     except("crypto/library.c", "dlfcn.h")
     except("crypto/libcrypto.h", "openssl/evp.h openssl/md5.h openssl/sha.h")
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call

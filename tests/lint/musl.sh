@@ -19,7 +19,7 @@ for directory in /usr/include "/usr/include/$triplet"; do
     printf '%s\n' "$directory"/* | grep -vxFf "$headers/glibc" | xargs ln -s -t "$headers/${directory##*/}"
 done
 
-find crypto dht node cli -name '*.c' ! -path 'cli/packaging/*' | sort |
+find crypto dht node cli -name '*.c' ! -path 'cli/packaging/*' ! -path 'node/system/windows/*' ! -path 'node/system/macos/*' | sort |
     xargs gcc -fsyntax-only -std=c17 -Wall -Werror -D_GNU_SOURCE -DSHOAL_VERSION='""' -I. -Icli/lib -I"$build/generated" -nostdinc \
         -isystem "$musl" -isystem "$(gcc -print-file-name=include)" -isystem "$headers/include" \
         -isystem "$headers/$triplet" -isystem /usr/include/fuse3

@@ -61,6 +61,7 @@ fresh && add dht/r.c 'int f(void) {\n    return o->time(0);\n}\n' && expect "own
 fresh && add tests/unit/t.c 'int f(void) {\n    return time(0);\n}\n' && expect "not a core" pass banned.sh
 fresh && add dht/ring.c '/* TO''DO: later */\n' && expect "unfinished" refuse banned.sh "unfinished"
 fresh && add dht/ring.c '#ifdef TEST\n#endif\n' && expect "test hook" refuse banned.sh "does not know of tests"
+fresh && add dht/ring.c '#if defined(__APPLE__)\n#endif\n' && expect "system" refuse banned.sh "only node/system"
 
 fresh && add crypto/digest.c '#include "dht/ring.h"\n' && add dht/ring.h '\n'
 expect "upward" refuse includes.sh 'crypto may not include "dht/ring.h"'

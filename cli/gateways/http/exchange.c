@@ -12,6 +12,7 @@
 #include "crypto/check.h"
 #include "node/base/buf.h"
 #include "node/base/container.h"
+#include "node/system/sockets.h"
 
 #define BLOCK_SIZE ((size_t)128 * 1024) /* a streamed response is sent in such blocks */
 #define SKIP_SIZE_MAX 65536             /* an unread body up to this size is skipped to keep the connection */
@@ -446,13 +447,20 @@ void http_exchange_finish(struct http_connection *connection) {
     connection->exchange = NULL;
 }
 
+/* A client may stop sending once its response has begun. */
+static bool client_has_gone(const struct http_connection *connection) {
+    if (connection->exchange->queued) {
+        return poll(&(struct pollfd){.fd = connection->fd}, 1, 0) > 0;
+    }
+    return sys_socket_input_ended(connection->fd);
+}
+
 /* The library does not watch a suspended connection, and misses an end of input that arrives together with data. */
 void http_exchange_check(struct http_connection *connection) {
     struct http_exchange *x = connection->exchange;
-    struct pollfd p = {.fd = connection->fd, .events = x->queued ? 0 : POLLRDHUP};
     bool trickles = x->phase == IN_BODY && !x->suspended &&
                     uv_now(connection->worker->loop) - x->progress_ms > connection->server->options.timeout_ms;
-    if (trickles || poll(&p, 1, 0) > 0) {
+    if (trickles || client_has_gone(connection)) {
         http_abort(&x->request);
     }
 }

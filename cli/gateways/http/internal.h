@@ -19,6 +19,7 @@
     X(add_connection)                \
     X(stop_daemon)                   \
     X(run)                           \
+    X(get_fdset2)                    \
     X(get_timeout)                   \
     X(get_daemon_info)               \
     X(get_connection_info)           \
@@ -62,6 +63,7 @@ struct http_connection {
     char *target;                   /* of the request whose head is arriving */
     struct http_exchange *exchange; /* NULL between requests */
     uint64_t idle_since_ms;         /* when the server last began to wait for the client */
+    unsigned events;                /* in the worker's `sockets` */
     bool unread_input;              /* the client may still be sending a body that was refused */
 };
 
@@ -83,6 +85,7 @@ struct http_worker {
     void *ctx;
     struct MHD_Daemon *daemon;
     uv_loop_t *loop;
+    struct sys_poller *sockets; /* NULL if the library uses epoll */
     uv_poll_t poll;
     uv_prepare_t prepare;
     uv_idle_t idle; /* active while the library has work that no socket announces */
@@ -135,6 +138,7 @@ bool http_exchange_is_busy(const struct http_connection *connection);
 void http_exchange_abort(struct http_connection *connection);
 
 /* socket.c */
+int http_poll_init(uv_loop_t *loop, uv_poll_t *handle, int fd);
 void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]);
 
 /* linger.c. Keeps a copy of `fd` open for a while, and discards its input. */

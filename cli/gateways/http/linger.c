@@ -51,7 +51,7 @@ void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
     }
     *lingerer =
         (struct http_lingerer){.owner = l, .fd = fcntl(fd, F_DUPFD_CLOEXEC, 0), .until_ms = uv_now(loop) + LINGER_MS};
-    if (lingerer->fd < 0 || uv_poll_init(loop, &lingerer->poll, lingerer->fd) != 0) {
+    if (lingerer->fd < 0 || http_poll_init(loop, &lingerer->poll, lingerer->fd) != 0) {
         sys_close(lingerer->fd);
         free(lingerer);
         return;

@@ -2,14 +2,13 @@
 #include "cli/gateways/http/listener.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "cli/gateways/http/internal.h"
 #include "crypto/check.h"
+#include "node/system/sockets.h"
 #include "node/system/system.h"
 
 #define ACCEPTS_MAX 16 /* in one turn of the loop */
@@ -125,14 +124,8 @@ const char *http_listener_address(const struct http_listener *l) {
     return l->address;
 }
 
-/* For a listening socket, Linux reports this length in the place of the unacknowledged segments. */
 size_t http_listener_queue_length(const struct http_listener *l) {
-    struct tcp_info info = {0};
-    socklen_t size = sizeof(info);
-    if (getsockopt(l->fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
-        return 0;
-    }
-    return info.tcpi_unacked;
+    return sys_tcp_listen_queue(l->fd);
 }
 
 /* ---- opening and closing ----------------------------------------------------------------------------------------- */
@@ -159,7 +152,7 @@ struct http_listener *http_listener_open(uv_loop_t *loop, const struct http_list
         return NULL;
     }
 
-    CHECK(uv_poll_init(loop, &l->poll, l->fd) == 0);
+    CHECK(http_poll_init(loop, &l->poll, l->fd) == 0);
     CHECK(uv_timer_init(loop, &l->timer) == 0);
     CHECK(uv_signal_init(loop, &l->hangup) == 0);
     l->poll.data = l->timer.data = l->hangup.data = l;

@@ -10,6 +10,7 @@
 #define METRICS_SIZE_MAX ((size_t)1 << 20)
 #define CONNECTIONS_MAX 16
 #define CLIENT_TIMEOUT_MS 30000
+#define TICK_MS 50 /* on Windows, where a loop has no descriptor */
 
 struct metrics_server {
     uv_loop_t loop;
@@ -86,11 +87,12 @@ int metrics_server_fd(const struct metrics_server *server) {
 }
 
 int metrics_server_run(struct metrics_server *server, bool is_readable, int timeout_ms) {
+    const bool ticks = metrics_server_fd(server) < 0;
     uv_update_time(&server->loop);
-    if (is_readable || uv_backend_timeout(&server->loop) == 0) {
+    if (ticks || is_readable || uv_backend_timeout(&server->loop) == 0) {
         (void)uv_run(&server->loop, UV_RUN_NOWAIT);
     }
-    const int own_ms = uv_backend_timeout(&server->loop);
+    const int own_ms = ticks ? TICK_MS : uv_backend_timeout(&server->loop);
     if (own_ms >= 0 && (timeout_ms < 0 || own_ms < timeout_ms)) {
         return own_ms;
     }

@@ -6,6 +6,8 @@
 #include "cli/gateways/http/internal.h"
 #include "crypto/check.h"
 #include "crypto/library.h"
+#include "crypto/minmax.h"
+#include "node/system/poller.h"
 
 static bool is_full(void *ctx) {
     const struct http_server *s = ctx;
@@ -73,6 +75,9 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
         return NULL;
     }
     *s = (struct http_server){.options = *options, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    if (!sys_has_epoll()) { /* The library then closes a socket that does not fit into an fd_set. */
+        s->options.connections_max = MIN(options->connections_max, FD_SETSIZE / 2);
+    }
     CHECK(uv_async_init(loop, &s->vacancy, resume_listening) == 0);
     s->vacancy.data = s;
     if (!start(s, loop, error)) {

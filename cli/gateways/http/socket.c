@@ -2,12 +2,13 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/gateways/http/internal.h"
+#include "node/system/native_socket.h"
+#include "node/system/sockets.h"
 #include "node/system/system.h"
 
 #define HOST_SIZE 256
@@ -26,6 +27,10 @@ void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE])
     } else {
         (void)inet_ntop(AF_INET6, v6, out, HTTP_ADDRESS_SIZE);
     }
+}
+
+int http_poll_init(uv_loop_t *loop, uv_poll_t *handle, int fd) {
+    return uv_poll_init_socket(loop, handle, (uv_os_sock_t)sys_socket_to_native(fd));
 }
 
 static bool is_port(const char *text) {
@@ -59,7 +64,7 @@ static bool bind_and_listen(int fd, const struct addrinfo *at, struct sockaddr *
     if (at->ai_family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)); /* [::] includes IPv4 */
     }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_MAX}, sizeof(int)); /* connections inherit it */
+    sys_tcp_limit_unsent(fd, UNSENT_MAX);
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0) {
         return false;
     }

@@ -1,5 +1,5 @@
 /* The connections of one loop. libuv polls the epoll descriptor of a libmicrohttpd daemon, which has neither a thread
- * nor a listening socket. */
+ * nor a listening socket. Without epoll, it polls a set of the sockets that the daemon waits for. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +7,8 @@
 
 #include "cli/gateways/http/internal.h"
 #include "crypto/check.h"
+#include "node/system/native_socket.h"
+#include "node/system/poller.h"
 
 /* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
  * once for each request, which is the largest cost of a small one. */
@@ -15,6 +17,32 @@
 /* MHD_USE_NO_THREAD_SAFETY, which older headers lack and older libraries ignore. Without it, version 1.0 queues an
  * added connection for a later run; see adopt. */
 #define USE_NO_THREAD_SAFETY (1U << 19)
+
+/* ---- systems without epoll -------------------------------------------------------------------------------------- */
+
+/* After a failure, the next sweep serves the connection. */
+static void set_events(struct http_worker *w, struct http_connection *c, unsigned events) {
+    if (events != c->events && sys_poller_change(w->sockets, c->fd, c->events, events, c)) {
+        c->events = events;
+    }
+}
+
+static void watch_sockets(struct http_worker *w) {
+    struct sys_poll_event ignored[SYS_POLL_EVENTS_MAX];
+    struct http_connection *c;
+    fd_set reads, writes, errors;
+    FD_ZERO(&reads);
+    FD_ZERO(&writes);
+    FD_ZERO(&errors);
+    (void)w->server->mhd.get_fdset2(w->daemon, &reads, &writes, &errors, NULL, FD_SETSIZE);
+    LIST_FOREACH(c, &w->connections, link) {
+        const MHD_socket native = (MHD_socket)sys_socket_to_native(c->fd);
+        const unsigned in = FD_ISSET(native, &reads) ? SYS_POLL_IN : 0;
+        const unsigned out = FD_ISSET(native, &writes) ? SYS_POLL_OUT : 0;
+        set_events(w, c, in | out);
+    }
+    (void)sys_poller_wait(w->sockets, 0, ignored); /* resets the set's descriptor */
+}
 
 /* ---- callbacks of the library ----------------------------------------------------------------------------------- */
 
@@ -39,6 +67,7 @@ static struct http_connection *connection_started(struct http_worker *w, struct 
 }
 
 static void connection_closed(struct http_worker *w, struct http_connection *c) {
+    set_events(w, c, 0);
     http_exchange_finish(c);
     if (c->unread_input) {
         http_linger(&w->lingering, w->loop, c->fd);
@@ -103,6 +132,9 @@ static void work_pending(uv_idle_t *idle) {
     for (int i = 0; i < RUNS_MAX; i++) {
         w->resumed = false;
         (void)w->server->mhd.run(w->daemon);
+        if (w->sockets) {
+            watch_sockets(w);
+        }
         if (w->server->mhd.get_timeout(w->daemon, &timeout_ms) != MHD_YES || timeout_ms > 0) {
             (void)uv_idle_stop(idle);
             return;
@@ -164,8 +196,9 @@ static void sweep_due(uv_timer_t *timer) {
 
 /* The library reports the start of the connection during the call, and closes the socket after a failure. */
 static void adopt(struct http_worker *w, struct http_connection *c) {
+    const MHD_socket native = (MHD_socket)sys_socket_to_native(c->fd);
     w->adopting = c;
-    (void)w->server->mhd.add_connection(w->daemon, c->fd, (const struct sockaddr *)&c->peer, c->peer_size);
+    (void)w->server->mhd.add_connection(w->daemon, native, (const struct sockaddr *)&c->peer, c->peer_size);
     if (w->adopting) {
         w->adopting = NULL;
         http_connection_free(c);
@@ -192,8 +225,11 @@ static void worker_woken(uv_async_t *wake) {
 static struct MHD_Daemon *start_daemon(struct http_worker *w) {
     const struct http_options *o = &w->server->options;
     const struct http_certificate *tls = http_server_certificate(w->server);
-    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | USE_NO_THREAD_SAFETY;
+    unsigned flags = MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | USE_NO_THREAD_SAFETY;
     const char *chain = NULL, *key = NULL;
+    if (sys_has_epoll()) {
+        flags |= MHD_USE_EPOLL;
+    }
     if (tls) {
         flags |= MHD_USE_TLS;
         chain = tls->chain.bytes;
@@ -209,6 +245,18 @@ static struct MHD_Daemon *start_daemon(struct http_worker *w) {
         MHD_OPTION_HTTPS_MEM_KEY, key, MHD_OPTION_HTTPS_PRIORITIES, HTTP_TLS_PRIORITIES, MHD_OPTION_END);
 }
 
+/* Returns a descriptor that is readable when the daemon has work, or -1. */
+static int open_readiness(struct http_worker *w) {
+    if (sys_has_epoll()) {
+        return w->server->mhd.get_daemon_info(w->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    }
+    w->sockets = sys_poller_open();
+    if (!w->sockets) {
+        return -1;
+    }
+    return sys_poller_fd(w->sockets);
+}
+
 struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop, void *ctx) {
     struct http_worker *w = malloc(sizeof(*w));
     if (!w) {
@@ -222,8 +270,15 @@ struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop
         return NULL;
     }
 
-    const int epoll_fd = server->mhd.get_daemon_info(w->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
-    CHECK(uv_poll_init(loop, &w->poll, epoll_fd) == 0);
+    const int fd = open_readiness(w);
+    if (fd < 0) {
+        server->mhd.stop_daemon(w->daemon);
+        sys_poller_close(w->sockets);
+        free(w);
+        return NULL;
+    }
+
+    CHECK(http_poll_init(loop, &w->poll, fd) == 0);
     CHECK(uv_async_init(loop, &w->wake, worker_woken) == 0);
     (void)uv_idle_init(loop, &w->idle); /* these cannot fail */
     (void)uv_timer_init(loop, &w->timer);
@@ -239,6 +294,7 @@ struct http_worker *http_worker_open(struct http_server *server, uv_loop_t *loop
 static void handle_closed(uv_handle_t *handle) {
     struct http_worker *w = handle->data;
     if (--w->closing_handles == 0) {
+        sys_poller_close(w->sockets);
         free(w);
     }
 }

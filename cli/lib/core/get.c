@@ -11,6 +11,7 @@
 #include "cli/lib/core/chunk_queue_internal.h"
 #include "cli/lib/core/content.h"
 #include "cli/lib/core/stored_internal.h"
+#include "crypto/aligned.h"
 #include "node/wire/file_layout.h"
 #include "crypto/minmax.h"
 
@@ -144,7 +145,7 @@ static int begin_digest(struct client_get *g) {
         return 0;
     }
 
-    g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
+    g->digester = aligned_new(_Alignof(struct file_digester), sizeof(*g->digester));
     if (!g->digester) {
         return ERR_NOMEM;
     }
@@ -526,7 +527,7 @@ static void get_release(struct client_op *op) {
         (void)g->hasher->finish(g->hasher_state, NULL);
     }
     chunk_queue_free(g->chunks);
-    free(g->digester);
+    aligned_free(g->digester);
     file_layout_free(g->layout);
     buf_release(&g->head_frame);
 }

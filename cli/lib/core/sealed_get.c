@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/lib/core/sealed_internal.h"
+#include "crypto/aligned.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 
@@ -53,7 +54,7 @@ static bool take_head(struct sealed_get *g, const struct client_message *message
     g->end = MIN(g->end, g->seal.size);
     g->needs_header = g->block == 0 && message->u.head.size > 0;
     if (g->params->resumes && g->start > 0 && g->end == g->seal.size) {
-        g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
+        g->digester = aligned_new(_Alignof(struct file_digester), sizeof(*g->digester));
         if (!g->digester) {
             return sealed_fail(&g->s, ERR_NOMEM, err_text(ERR_NOMEM));
         }
@@ -218,7 +219,7 @@ static void get_release(struct client_op *op) {
     struct sealed_get *g = (struct sealed_get *)op;
     buf_release(&g->partial);
     buf_release(&g->out);
-    free(g->digester);
+    aligned_free(g->digester);
 }
 
 struct client_op *sealed_get(struct client_op *gate, const struct bucket_key *key,

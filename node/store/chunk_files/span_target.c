@@ -4,6 +4,7 @@
 #include "crypto/minmax.h"
 #include "node/store/disk_budget.h"
 #include "node/store/chunk_files/span_internal.h"
+#include "node/system/disk.h"
 
 /* LMDB may merge, search and rewrite the whole free list in each commit. For this many bytes it has 32 KiB. */
 #define FREE_BYTES_MAX ((uint64_t)16 << 20)
@@ -214,6 +215,9 @@ static int choose_first_with_space(struct span_store *s) {
 }
 
 static bool is_fresh(const struct span_store *s, const struct span_file *f) {
+    if (f == s->home && !sys_has_holes()) {
+        return false; /* It is never drained, so it would never shrink. */
+    }
     return f->file_bytes < full_bytes(s) && f->file_bytes <= f->used_bytes + FREE_BYTES_MAX;
 }
 

@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/store/chunk_files/span_internal.h"
+#include "node/system/disk.h"
 
 #define SPARE_SHARE 16 /* of a file's used bytes; a pass over its free list waits for that much spare space */
 #define SPARSE_SHARE 8 /* a file is drained when less of it is in use, which adds at most 1/7 to the bytes written */
@@ -102,6 +103,10 @@ static struct span_file *find_punchable(const struct span_store *s, bool all) {
 
 static void punch(struct span_store *s, struct span_file *f, bool all) {
     f->punching = false;
+    if (!sys_has_holes()) {
+        f->kept_bytes = f->spare_bytes;
+        return;
+    }
     if (span_file_acquire(s, f->number, SPAN_WRITABLE, &f) != 0) {
         f->kept_bytes = f->spare_bytes; /* the other files go first, and unpin() tries again */
         f->unpinned = false;
@@ -391,9 +396,18 @@ static int drain_step(struct span_store *s, uint64_t step_bytes) {
     return 1;
 }
 
+/* Without holes, the target returns its free pages only when it has been replaced, which must not wait for a write. */
+static int retire_step(struct span_store *s, uint64_t step_bytes) {
+    (void)step_bytes;
+    if (sys_has_holes() || s->target == s->home) {
+        return 0;
+    }
+    return span_choose_target(s);
+}
+
 int store_span_maintain(struct store *base, uint64_t step_bytes) {
-    static int (*const steps[])(struct span_store *, uint64_t) = {drain_step, unpin_step, index_step, measure_step,
-                                                                  summary_step};
+    static int (*const steps[])(struct span_store *, uint64_t) = {retire_step, drain_step,   unpin_step,
+                                                                  index_step,  measure_step, summary_step};
     struct span_store *s = (struct span_store *)base;
     int result = 0;
     CHECK(step_bytes > 0);

@@ -13,6 +13,7 @@
 #include "crypto/minmax.h"
 #include "node/base/time_units.h"
 #include "node/store/chunk_files/span_internal.h"
+#include "node/system/disk.h"
 #include "node/system/libc.h"
 
 #define PATH_SUFFIX_MAX 64 /* such as "/4294967294/new/data.mdb" */
@@ -186,11 +187,11 @@ static int by_number(const struct span_file *a, const struct span_file *b) {
 /*
  * A deletion needs new pages in its own file. Without holes, a full disk cannot give it the free pages of another file,
  * so the chunks stay in as few files as possible, and a store with many is refused (I21). The probe itself may fail on
- * a full disk, which must not prevent a start.
+ * a full disk, which must not prevent a start. A system that has no holes at all drains files instead.
  */
 static int limit_layout(struct span_store *s, struct store_report *report) {
     s->layout_max = SPAN_SUMMARIZED;
-    if (s->options.read_only) {
+    if (s->options.read_only || !sys_has_holes()) {
         return 0;
     }
     const int rc = file_system_probe_holes(s->path);

@@ -5,13 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/crc64.h"
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
-#include "node/store/file_read_internal.h"
 #include "node/store/format.h"
+#include "node/system/pages.h"
 
 #define PATH_SIZE 4096
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
@@ -164,7 +165,7 @@ static int reserve_loaded(struct wal *w, size_t size) {
         return 0;
     }
     free(w->loaded.bytes);
-    w->loaded.bytes = file_memory(size);
+    w->loaded.bytes = sys_large_buffer(size);
     if (!w->loaded.bytes) {
         w->loaded.capacity = 0;
         return ERR_NOMEM;
@@ -425,14 +426,14 @@ static int buffer_reserve(struct wal *w, size_t size) {
         wanted *= 2;
     }
 
-    uint8_t *larger = aligned_alloc(WAL_BLOCK, wanted);
+    uint8_t *larger = aligned_new(WAL_BLOCK, wanted);
     if (!larger) {
         return ERR_NOMEM;
     }
     if (w->size > 0) {
         memcpy(larger, w->buffer, w->size);
     }
-    free(w->buffer);
+    aligned_free(w->buffer);
     w->buffer = larger;
     w->buffer_size = wanted;
     return 0;
@@ -440,7 +441,7 @@ static int buffer_reserve(struct wal *w, size_t size) {
 
 int wal_begin(struct wal *w) {
     if (w->buffer_size > BUFFER_KEPT) {
-        free(w->buffer);
+        aligned_free(w->buffer);
         w->buffer = NULL;
         w->buffer_size = 0;
     }
@@ -585,12 +586,12 @@ static int slot_take(struct wal *w, uint32_t *ret_slot) {
 }
 
 static int write_head(struct wal *w, struct log_segment *s) {
-    uint8_t *p = aligned_alloc(WAL_BLOCK, WAL_BLOCK);
+    uint8_t *p = aligned_new(WAL_BLOCK, WAL_BLOCK);
     if (!p) {
         return ERR_NOMEM;
     }
     if (w->files->ops->draw_salt(w->files, &s->salt) != 0) {
-        free(p);
+        aligned_free(p);
         return ERR_IO;
     }
 
@@ -602,7 +603,7 @@ static int write_head(struct wal *w, struct log_segment *s) {
     put_u64(p + CHECKED_FILE_HEAD, checksum(p, CHECKED_FILE_HEAD, NULL, 0));
     memcpy(p + JOURNAL_HEADER_COPY, p, FILE_HEAD);
     int rc = write_durable(w, p, WAL_BLOCK, 0);
-    free(p);
+    aligned_free(p);
     return rc;
 }
 
@@ -839,7 +840,7 @@ static int sync_segment(struct wal *w, const struct log_segment *s) {
     if (rc != 0) {
         goto done;
     }
-    copy = aligned_alloc(WAL_BLOCK, size);
+    copy = aligned_new(WAL_BLOCK, size);
     if (!copy) {
         rc = ERR_NOMEM;
         goto done;
@@ -848,7 +849,7 @@ static int sync_segment(struct wal *w, const struct log_segment *s) {
     memset(copy + present, 0, size - present);
     rc = write_durable(w, copy, size, s->tail);
 done:
-    free(copy);
+    aligned_free(copy);
     slot_close(w);
     return rc;
 }
@@ -931,6 +932,6 @@ void wal_close(struct wal *w) {
     forget_files(w);
     slot_close(w);
     free(w->segments);
-    free(w->buffer);
+    aligned_free(w->buffer);
     free(w);
 }

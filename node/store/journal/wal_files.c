@@ -4,15 +4,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
+#include "crypto/aligned.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
@@ -20,6 +19,7 @@
 #include "node/store/format.h"
 #include "node/store/in_place_internal.h"
 #include "node/store/open_retry_internal.h"
+#include "node/system/disk.h"
 
 #define PATH_SIZE 4096
 #define NAME_SIZE 16
@@ -181,20 +181,6 @@ static bool waited_for_space(const struct wal_directory *d) {
     return again;
 }
 
-static bool set_direct(int fd, bool direct) {
-    const int flags = fcntl(fd, F_GETFL);
-    if (flags < 0) {
-        return false;
-    }
-    return fcntl(fd, F_SETFL, direct ? flags | O_DIRECT : flags & ~O_DIRECT) == 0;
-}
-
-/* With copy on write, every sync writes metadata, and only the first write of a block uses its preallocation. */
-static bool overwrites_in_place(int fd) {
-    struct statfs st;
-    return fstatfs(fd, &st) == 0 && (st.f_type == EXT4_SUPER_MAGIC || st.f_type == XFS_SUPER_MAGIC);
-}
-
 /* Uses O_DIRECT if the file system supports it. */
 static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_t allocate_bytes) {
     struct wal_directory *d = directory_of(f);
@@ -222,9 +208,10 @@ static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_
     if (rc != 0 && create && ftruncate(d->fd, 0) != 0) {
         return io_error();
     }
-    d->direct = set_direct(d->fd, true);
+    d->direct = sys_set_direct(d->fd, true);
     d->blank_from = d->blank_end = 0;
-    if (rc == 0 && overwrites_in_place(d->fd)) {
+    /* With copy on write, every sync writes metadata, and only the first write of a block uses its preallocation. */
+    if (rc == 0 && sys_file_layout(d->fd) == SYS_LAYOUT_IN_PLACE) {
         d->blank_end = allocate_bytes;
     }
     return 0;
@@ -270,13 +257,13 @@ static int zero_ahead(struct wal_directory *d, size_t written, uint64_t end) {
         return 0;
     }
 
-    uint8_t *zeros = aligned_alloc(WAL_BLOCK, ZEROED_STEP);
+    uint8_t *zeros = aligned_new(WAL_BLOCK, ZEROED_STEP);
     if (!zeros) {
         return 0;
     }
     memset(zeros, 0, ZEROED_STEP);
     const int rc = write_all(d, zeros, ZEROED_STEP, (off_t)end);
-    free(zeros);
+    aligned_free(zeros);
     return rc;
 }
 
@@ -292,7 +279,7 @@ static int current_write(struct wal_files *f, const uint8_t *bytes, size_t size,
     }
 
     d->direct = false;
-    if (!set_direct(d->fd, false)) {
+    if (!sys_set_direct(d->fd, false)) {
         return rc;
     }
     return write_all(d, bytes, size, offset);

@@ -2,16 +2,12 @@
 #include "node/store/tables/evict_internal.h"
 
 #include <fcntl.h>
-#include <sys/mman.h>
 
 #include "crypto/check.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/tables/map_read_internal.h"
 #include "node/store/repair/pages_internal.h"
-
-#ifndef MADV_POPULATE_READ
-#define MADV_POPULATE_READ 22 /* Linux 5.14, which precedes large folios */
-#endif
+#include "node/system/pages.h"
 
 #define CACHED_TAIL ((uint64_t)32 << 20) /* two commits, whose chunks other replicas may still fetch */
 #define EVICTED_MIN ((uint64_t)8 << 20)
@@ -19,7 +15,7 @@
 /* The header of the page at `at`. It is empty if the page has none, or would have to be read from the disk. */
 static struct page_head cached_head(const struct lmdb_store *s, int fd, uint64_t at) {
     struct page_head head;
-    if (!s->map || !map_is_cached(s->map + at)) {
+    if (!s->map || !sys_page_is_cached(s->map + at)) {
         return (struct page_head){0};
     }
     if (!file_read(fd, (uint8_t *)&head, sizeof(head), at) || head.number != at / s->page_size) {
@@ -32,14 +28,6 @@ static void evict_up_to(struct lmdb_store *s, int fd, uint64_t end) {
     if (end > s->evicted_bytes) {
         (void)posix_fadvise(fd, (off_t)s->evicted_bytes, (off_t)(end - s->evicted_bytes), POSIX_FADV_DONTNEED);
         s->evicted_bytes = end;
-    }
-}
-
-/* The kernel evicts only whole folios, of up to 2 MiB. It splits one when a mapped part of it is declared cold. */
-static void split_folio(const struct lmdb_store *s, uint64_t at) {
-    void *page = (void *)(uintptr_t)(s->map + at);
-    if (madvise(page, s->page_size, MADV_POPULATE_READ) == 0) {
-        (void)madvise(page, s->page_size, MADV_COLD);
     }
 }
 
@@ -57,7 +45,7 @@ void evict_appended(struct lmdb_store *s) {
         const struct page_head head = cached_head(s, fd, at);
         const uint64_t run_bytes = (uint64_t)head.u.pages * s->page_size;
         if (head.kind == KIND_LEAF || head.kind == KIND_BRANCH) {
-            split_folio(s, at);
+            sys_pages_isolate(s->map + at, s->page_size);
             evict_up_to(s, fd, at);
             s->evicted_bytes += s->page_size;
         }

@@ -1,7 +1,6 @@
 /* Counts the holes in each region of a file, and rewrites the regions that are largely holes. */
 #include "node/store/tables/extents_internal.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -9,6 +8,7 @@
 
 #include "crypto/minmax.h"
 #include "node/store/file_read_internal.h"
+#include "node/system/disk.h"
 
 #define REGION ((uint64_t)8 << 20) /* twice the extent that a full transaction of chunks writes */
 #define BLOCK 4096
@@ -89,7 +89,7 @@ static void rewrite_region(int fd, uint64_t start) {
         }
     }
     free(bytes);
-    (void)sync_file_range(fd, (off_t)start, (off_t)REGION, SYNC_FILE_RANGE_WRITE);
+    sys_start_writeback(fd, (off_t)start, (off_t)REGION);
 }
 
 static uint64_t available_bytes(int fd) {
@@ -124,7 +124,7 @@ bool extents_rewrite(struct extents *e, int fd) {
         if (data > 0) {
             rewrite_region(fd, e->next * REGION);
             if (free_bytes < FREE_AMPLE) {
-                (void)syncfs(fd);
+                (void)sys_sync_file_system(fd);
             }
             break;
         }

@@ -2,13 +2,13 @@
 #include "node/store/tables/headroom_internal.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "crypto/minmax.h"
 #include "node/store/file_system.h"
+#include "node/system/disk.h"
 
 #define STAT_BLOCK 512
 #define REFILL_SHARE 16                 /* refill once 1/N of the headroom is used */
@@ -46,7 +46,7 @@ static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
         return free_bytes;
     }
 
-    if (fallocate(h->fd, FALLOC_FL_KEEP_SIZE, (off_t)file_bytes, (off_t)h->wanted_bytes) != 0) {
+    if (!sys_reserve_blocks(h->fd, (off_t)file_bytes, (off_t)h->wanted_bytes)) {
         if (errno == ENOSPC || errno == EDQUOT) {
             return 0;
         }

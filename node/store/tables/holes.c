@@ -1,7 +1,6 @@
 /* Walks LMDB's free list in steps, and punches holes into the pages that no reader sees. */
 #include "node/store/tables/holes_internal.h"
 
-#include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "crypto/minmax.h"
+#include "node/system/disk.h"
 
 #define FREE_LIST 0         /* LMDB's free list: transaction id -> a count, then page numbers in descending order */
 #define RUNS_MAX 512        /* runs that are sorted and merged together */
@@ -147,7 +147,7 @@ static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_si
     if (h->kind == HOLES_WHOLE_EXTENTS) {
         extents_note_punch(&h->extents, fd, (uint64_t)data, (uint64_t)end);
     }
-    if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, end - from) != 0) {
+    if (!sys_punch_hole(fd, from, end - from)) {
         return 1;
     }
     return MAX(run.count, PUNCH_PAGES);

@@ -6,6 +6,7 @@
 #include "crypto/minmax.h"
 #include "node/store/repair/pages_internal.h"
 #include "node/store/tables/store_lmdb_internal.h"
+#include "node/system/pages.h"
 
 #define LEAVES_AHEAD 16
 #define STRETCH_BYTES ((uint64_t)64 << 20) /* A seek within it is short. */
@@ -110,7 +111,7 @@ void leaf_prefetch(const struct map_read *read, MDB_txn *txn, const char *table,
             continue;
         }
         const uint8_t *bytes = pages.base + leaf.page * pages.page_size;
-        if (map_is_cached(bytes)) {
+        if (sys_page_is_cached(bytes)) {
             return;
         }
         map_prefetch(read, bytes, pages.page_size);

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "crypto/errors.h"
@@ -13,6 +12,7 @@
 #include "node/store/tables/heap_internal.h"
 #include "node/store/repair/pages_internal.h"
 #include "node/store/store_impl.h"
+#include "node/system/pages.h"
 
 #define PAGE_KIND_AT 10  /* a page starts with its number (8), padding (2) and its type (2) */
 #define PAGE_COUNT_AT 12 /* in an overflow header: the number of pages (4) */
@@ -101,12 +101,6 @@ bool map_is_modified(const struct map_read *r, const void *at) {
     return r->base && !in_map(r, at);
 }
 
-bool map_is_cached(const void *at) {
-    const uintptr_t address = (uintptr_t)at;
-    unsigned char cached = 0;
-    return mincore((void *)(address - address % (uintptr_t)sysconf(_SC_PAGESIZE)), 1, &cached) == 0 && (cached & 1);
-}
-
 /* The advice visits every page, even a cached one. The read of a neighbour may have covered the last page. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size) {
     const uint8_t *bytes = at;
@@ -114,7 +108,7 @@ void map_prefetch(const struct map_read *r, const void *at, size_t size) {
     if (size == 0 || !in_map(r, bytes)) {
         return;
     }
-    if (map_is_cached(bytes + size - 1) && map_is_cached(bytes + size / 2)) {
+    if (sys_page_is_cached(bytes + size - 1) && sys_page_is_cached(bytes + size / 2)) {
         return;
     }
     if (mdb_env_get_fd(r->env, &fd) == 0) {

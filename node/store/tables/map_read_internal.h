@@ -38,8 +38,6 @@ int map_read_into(const struct map_read *r, const void *at, size_t size, uint8_t
 void map_read_end(struct map_read *r);
 /* Whether `at` lies in a page that this transaction has modified. False if the address of the map is unknown. */
 bool map_is_modified(const struct map_read *r, const void *at);
-/* Whether the page of the map that holds `at` is in the page cache. */
-bool map_is_cached(const void *at);
 /* Starts to read these bytes into the page cache, if they lie in the map. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size);
 /*

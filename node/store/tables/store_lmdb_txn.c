@@ -2,8 +2,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -15,6 +13,7 @@
 #include "node/store/tables/leaf_prefetch_internal.h"
 #include "node/store/tables/map_read_internal.h"
 #include "node/store/tables/store_lmdb_internal.h"
+#include "node/system/pages.h"
 
 #define LARGE_MIN 4081         /* a value this large spans several pages, and the check reads only the first */
 #define READ_AHEAD_ROWS 17     /* the rows of one full chunk */
@@ -162,18 +161,13 @@ static int lmdb_txn_get(struct txn *base, enum txn_table table, struct slice key
     return read_result(t->store, get_row(t, table, to_val(key), ret_stored));
 }
 
-static void *first_page(const MDB_val *stored) {
-    return (uint8_t *)stored->mv_data - (uintptr_t)stored->mv_data % (uintptr_t)sysconf(_SC_PAGESIZE);
-}
-
 /*
  * To free a large value, LMDB reads its first page through the map. The following rows are usually deleted next, so
  * prefetch the first pages of them all.
  */
 static void read_ahead(struct lmdb_txn *t, enum txn_table table, MDB_val key, MDB_val stored) {
     MDB_cursor *cursor;
-    unsigned char cached = 1;
-    if (mincore(first_page(&stored), 1, &cached) != 0 || (cached & 1)) {
+    if (sys_page_is_cached(stored.mv_data)) {
         return;
     }
     if (mdb_cursor_open(t->txn, t->store->tables[table], &cursor) != 0) {
@@ -183,7 +177,7 @@ static void read_ahead(struct lmdb_txn *t, enum txn_table table, MDB_val key, MD
         if (mdb_cursor_get(cursor, &key, &stored, i == 0 ? MDB_SET : MDB_NEXT) != 0) {
             break;
         }
-        (void)madvise(first_page(&stored), 1, MADV_WILLNEED);
+        sys_page_prefetch(stored.mv_data);
     }
     mdb_cursor_close(cursor);
 }

@@ -3,11 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/tcp.h>
-#include <netinet/in.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/utsname.h>
@@ -28,9 +25,9 @@ bool sys_syncfs_reports_errors(void) {
     return uname(&kernel) == 0 && strverscmp(kernel.release, "5.8") >= 0;
 }
 
-bool sys_read_birth(const char *path, struct sys_birth *out) {
+bool sys_read_birth(int dir, const char *path, struct sys_birth *out) {
     struct statx extended = {0};
-    if (syscall(SYS_statx, AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &extended) == 0) {
+    if (syscall(SYS_statx, dir, path, 0, STATX_INO | STATX_BTIME, &extended) == 0) {
         *out = (struct sys_birth){.inode = extended.stx_ino};
         if (extended.stx_mask & STATX_BTIME) {
             out->time = (struct timespec){.tv_sec = extended.stx_btime.tv_sec, .tv_nsec = extended.stx_btime.tv_nsec};
@@ -39,7 +36,7 @@ bool sys_read_birth(const char *path, struct sys_birth *out) {
     }
 
     struct stat st;
-    if (errno != ENOSYS || stat(path, &st) != 0) {
+    if (errno != ENOSYS || fstatat(dir, path, &st, 0) != 0) {
         return false;
     }
     *out = (struct sys_birth){.inode = st.st_ino};
@@ -64,11 +61,6 @@ bool sys_is_mount_point(int dir, const char *name) {
     return id >= 0 && id != mount_id(dir, ".");
 }
 
-uint32_t sys_tcp_round_trip_us(int fd) {
-    struct tcp_info info = {0};
-    socklen_t size = sizeof(info);
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_min_rtt == UINT32_MAX) {
-        return 0;
-    }
-    return info.tcpi_min_rtt;
+clockid_t sys_boot_clock(void) {
+    return CLOCK_BOOTTIME;
 }

@@ -1,0 +1,11 @@
+/* A lock that another process can test without taking it, which flock(2) does not allow. */
+#ifndef SHOAL_SYSTEM_FILE_LOCK_H
+#define SHOAL_SYSTEM_FILE_LOCK_H
+
+#include <stdbool.h>
+
+/* The lock lasts until `fd` is closed. Sets errno on failure. */
+bool sys_lock_visibly(int fd);
+bool sys_is_visibly_locked(int fd);
+
+#endif

@@ -1,0 +1,17 @@
+/* The process's address space and signals. */
+#ifndef SHOAL_SYSTEM_PROCESS_H
+#define SHOAL_SYSTEM_PROCESS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Whether this much address space is free in one piece. */
+bool sys_can_map(uint64_t bytes);
+/* The largest map of one file that is cheap while it is unused. */
+uint64_t sys_map_bytes_max(void);
+/* The signal by which the system requests a clean stop, as libuv reports it. */
+int sys_stop_signal(void);
+/* Keeps the process's secrets out of core dumps, and on Linux also from debuggers. */
+void sys_forbid_core_dumps(void);
+
+#endif
