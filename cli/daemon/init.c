@@ -23,6 +23,7 @@
 #include "dht/ring.h"
 #include "node/runtime/bootstrap.h"
 #include "node/port/random.h"
+#include "node/system/machine.h"
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
 
@@ -197,6 +198,9 @@ static int print_result(const struct init *init) {
     char id[HEX_SIZE(IDENTITY_PUBLIC_SIZE)], swarm[HEX_SIZE(FOUND_SWARM_SIZE)];
     hex_encode(init->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
     hex_encode(init->swarm, FOUND_SWARM_SIZE, swarm);
+    if (sys_preview_name()) {
+        cli_error("warning: " PREVIEW_WARNING "; keep a backup, or found the swarm on Linux", sys_preview_name());
+    }
     if (init->json) {
         JSON_LINE(stdout, json_text("swarm", swarm), json_uint("node", 1), json_text("id", id),
                   json_uint("arcs", 1u << init->bits), json_uint("replicas", init->replicas));

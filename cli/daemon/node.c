@@ -45,6 +45,7 @@
 #include "crypto/minmax.h"
 #include "node/system/libc.h"
 #include "node/system/local_socket.h"
+#include "node/system/machine.h"
 
 #define READY_ID 6 /* bytes of an id in the ready line */
 #define NODE_LINE_MAX 512
@@ -68,8 +69,9 @@ struct host {
     struct deleted_files deleted;
     bool has_identity, has_world;
     bool is_draining, has_left;
-    bool served;  /* it has been ready at least once */
-    bool settled; /* the member table has its settings */
+    bool served;            /* it has been ready at least once */
+    bool settled;           /* the member table has its settings */
+    bool warned_of_preview; /* since its role last changed */
     bool failed;
     bool needs_operator;  /* a restart would fail in the same way */
     char local[PATH_MAX]; /* path of the Unix socket */
@@ -102,6 +104,16 @@ static int host_on_joined(void *ctx) {
     return rc;
 }
 
+static void host_warn_of_preview(struct host *h, const struct member *own) {
+    const bool is_at_risk = sys_preview_name() && own->role != MEMBER_PART_TIME;
+    if (is_at_risk && !h->warned_of_preview) {
+        log_event_as(&h->log, LOG_TOLERANCE, LOG_WARNING, NULL,
+                     PREVIEW_WARNING "; keep a backup, or add steady Linux nodes and run 'shoal set %u role=part-time'",
+                     sys_preview_name(), own->node);
+    }
+    h->warned_of_preview = is_at_risk;
+}
+
 /* Compares the options with the member table once per start. Saves the capacity then, and whenever it changes. */
 static void host_on_settled(void *ctx, const struct member *own) {
     struct host *h = ctx;
@@ -116,6 +128,7 @@ static void host_on_settled(void *ctx, const struct member *own) {
     if (!h->settled && !is_founder && own->role == MEMBER_STEADY && sys_has_battery()) {
         log_event_as(&h->log, LOG_TOLERANCE, LOG_INFO, NULL, BATTERY_ADVICE);
     }
+    host_warn_of_preview(h, own);
     const bool must_save = !h->settled || own->allowed != h->allowed;
     if (must_save && settings_keep(&h->dir, own) != 0) {
         log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
@@ -317,7 +330,7 @@ static void host_warn_if_exposed(struct host *h) {
     }
 }
 
-/* An existing node calls this only to explain a failure, so a trial never stops a node that would work. */
+/* On Linux, an existing node calls this only to explain a failure, so a trial never stops a node that would work. */
 static int host_check_file_systems(const char *path) {
     char why[DATADIR_ERROR_MAX];
     if (disk_needs_refuse_node(path, why, sizeof(why))) {
@@ -342,7 +355,7 @@ static int host_open_dir(struct host *h, const char *path) {
         cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
         return ERR_NOT_FOUND;
     }
-    if (aim == PARTS_JOIN && !datadir_is_node(path)) {
+    if (sys_preview_name() || (aim == PARTS_JOIN && !datadir_is_node(path))) {
         TRY(host_check_file_systems(path));
     }
 
@@ -543,6 +556,15 @@ static int host_open_disk(struct host *h) {
     return 0;
 }
 
+/* A part-time node does not vote, so a flush that its system only pretends costs one copy. */
+static enum member_role role_at_joining(const struct node_options *o) {
+    const bool is_chosen = o->settings.which & SETTING_ROLE;
+    if (!is_chosen && o->joining && sys_preview_name()) {
+        return MEMBER_PART_TIME;
+    }
+    return o->settings.role;
+}
+
 static int host_start_node(struct host *h) {
     struct node_params params = {
         .net = h->world.net,
@@ -559,7 +581,7 @@ static int host_start_node(struct host *h) {
         .name = h->name,
         .name_chosen = h->options.settings.which & SETTING_NAME,
         .zone = h->options.settings.zone,
-        .role = h->options.settings.role,
+        .role = role_at_joining(&h->options),
         .host = h->options.host,
         .capacity = h->capacity,
         .allowed = h->allowed,

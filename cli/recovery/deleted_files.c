@@ -117,6 +117,13 @@ static void log_obstacle(struct saving *s) {
         return;
     }
     memcpy(s->logged, held->error, sizeof(s->logged));
+    if (s->listener < 0) {
+        log_event(s->files->log, LOG_DISK, NULL,
+                  "the deleted files are not saved yet: %s. This process may hold their last copy, so do not stop it. "
+                  "Remove that cause; the node retries every few seconds",
+                  held->error);
+        return;
+    }
     log_event(s->files->log, LOG_DISK, NULL,
               "the deleted files are not saved yet: %s. This process may hold their last copy, so do not stop it. Run "
               "'shoal rescue -d %s --save-to %s' as root, or give a new directory on a disk with free space. To "

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,6 +15,8 @@
 #include "node/runtime/parts.h"
 #include "node/system/file_lock.h"
 #include "node/system/local_socket.h"
+#include "node/system/machine.h"
+#include "node/system/process.h"
 #include "node/system/system.h"
 
 /* A leftover is hidden, so its directory still counts as empty. The socket's name is as long as that of a node. */
@@ -58,12 +59,7 @@ static int try_locks(const struct trial_file *file) {
 }
 
 static int try_map(const struct trial_file *file) {
-    void *map = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, file->fd, 0);
-    if (map == MAP_FAILED) {
-        return errno;
-    }
-    (void)munmap(map, 1);
-    return 0;
+    return sys_try_shared_map(file->fd);
 }
 
 static int try_directory_sync(const struct trial_file *file) {
@@ -92,15 +88,38 @@ static bool means_unsupported(int error) {
            error == EPERM;
 }
 
-static bool create_trial_file(const char *dir, struct trial_file *out) {
-    char copy[PATH_MAX];
+/* Returns the directory or its nearest existing parent, or NULL. The result may point into `copy`. */
+static const char *find_existing(const char *dir, char copy[PATH_MAX]) {
     struct stat st;
-    if (dir[0] == '\0' || (size_t)snprintf(copy, sizeof(copy), "%s", dir) >= sizeof(copy)) {
-        return false;
+    if (dir[0] == '\0' || (size_t)snprintf(copy, PATH_MAX, "%s", dir) >= PATH_MAX) {
+        return NULL;
     }
     char *existing = copy;
     while (strcmp(existing, ".") != 0 && lstat(existing, &st) != 0 && errno == ENOENT) {
+        const size_t size = strlen(existing);
         existing = dirname(existing);
+        if (size > 1 && strlen(existing) == size) {
+            return NULL; /* a missing drive on Windows */
+        }
+    }
+    return existing;
+}
+
+static bool refuse_by_type(const char *dir, char *out, size_t size) {
+    char copy[PATH_MAX];
+    const char *existing = find_existing(dir, copy);
+    const char *refusal = existing ? sys_disk_refusal(existing) : NULL;
+    if (refusal) {
+        (void)snprintf(out, size, "%s: %s", dir, refusal);
+    }
+    return refusal != NULL;
+}
+
+static bool create_trial_file(const char *dir, struct trial_file *out) {
+    char copy[PATH_MAX];
+    const char *existing = find_existing(dir, copy);
+    if (!existing) {
+        return false;
     }
     (void)snprintf(out->path, sizeof(out->path), "%s/" TRIAL_NAME, existing);
     out->fd = mkostemp(out->path, O_CLOEXEC);
@@ -111,6 +130,9 @@ static bool refuse(const char *dir, unsigned places, char *out, size_t size) {
     struct trial_file file;
     char missing[LIST_SIZE] = "";
     const char *remedy = "";
+    if (refuse_by_type(dir, out, size)) {
+        return true;
+    }
     if (!create_trial_file(dir, &file)) {
         return false;
     }

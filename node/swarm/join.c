@@ -136,7 +136,7 @@ static void join_failed(struct roster *r, int status) {
     } else if (status == ERR_PROTOCOL && r->own.role != MEMBER_STEADY) {
         report_failed(r->joining.report, status,
                       "cannot join through %s: the swarm does not support roles yet; finish its upgrade (see 'shoal "
-                      "upgrade'), or join without --role. The ticket is still valid",
+                      "upgrade'), or join with --role steady. The ticket is still valid",
                       r->joining.status_address);
     } else {
         report_failed(r->joining.report, status, "cannot join through %s: %s", r->joining.status_address,

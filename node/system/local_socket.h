@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #define SYS_LOCAL_NAME_SIZE 108
+#define SYS_LOCAL_PIPE_PREFIX "\\\\.\\pipe\\shoal-" /* On Windows, the path is a file that begins with this. */
 
 bool sys_local_path_fits(const char *path);
 /* Returns a non-blocking socket, or -1 with errno: ECONNREFUSED if the listener has ended, EACCES if it is not for this

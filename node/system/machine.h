@@ -6,6 +6,9 @@
 #include <stdint.h>
 
 #define SYS_MACHINE_GUID_SIZE 16
+/* A format for sys_preview_name(). */
+#define PREVIEW_WARNING \
+    "Shoal on %s is a preview and has not been tested with power cuts, which could make a steady node lose data"
 
 /* Returns false on a system that keeps its id in a file instead; see machine-id(5). */
 bool sys_machine_guid(uint8_t out[SYS_MACHINE_GUID_SIZE]);

@@ -7,6 +7,8 @@
 
 /* Whether this much address space is free in one piece. */
 bool sys_can_map(uint64_t bytes);
+/* Tests whether the file system of a writable file can map it. Returns 0 or an errno. */
+int sys_try_shared_map(int fd);
 /* The largest map of one file that is cheap while it is unused. */
 uint64_t sys_map_bytes_max(void);
 /* The signal by which the system requests a clean stop, as libuv reports it. */

@@ -9,6 +9,7 @@
 #include "crypto/minmax.h"
 #include "node/store/repair/originals.h"
 #include "node/system/disk.h"
+#include "node/system/process.h"
 #include "node/system/storage.h"
 #include "node/system/threads.h"
 #include "node/uv/address_space_internal.h"
@@ -626,6 +627,8 @@ static int start_up(struct disk *d, const struct uv_disk_options *options, uint6
         grown = disk_budget_capacity(options->capacity, total_bytes * GROWTH_MAX);
     }
     TRY(share_address_space(d, grown));
+    const uint64_t map_bytes_max = sys_map_bytes_max(); /* It does not limit the chunks, which have many files. */
+    d->maps.bytes[DISK_USE_NAMES] = MIN(d->maps.bytes[DISK_USE_NAMES], map_bytes_max);
     TRY(open_stores(d, options));
     return start_threads(d, options);
 }

@@ -13,6 +13,7 @@
 #include "crypto/minmax.h"
 #include "node/store/inspect.h"
 #include "node/store/chunk_files/span_internal.h"
+#include "node/system/disk.h"
 
 #define STAT_BLOCK 512
 #define MAP_STEP 65536                 /* a multiple of every page size */
@@ -51,7 +52,12 @@ static uint64_t map_bytes_of(const struct span_store *s, uint32_t number) {
     }
     (void)stat_file(s, number, &st);
     const uint64_t planned = number == SPAN_INDEX ? s->options.map_size / STORE_INDEX_MAP_SHARE : s->options.file_bytes;
-    return MAX(planned, (uint64_t)st.st_size) + MAP_SLACK;
+    if (sys_has_holes()) {
+        return MAX(planned, (uint64_t)st.st_size) + MAP_SLACK;
+    }
+    /* After a kill on Windows, the length includes the slack already. */
+    const uint64_t wanted = MAX(planned, (uint64_t)st.st_blocks * STAT_BLOCK) + MAP_SLACK;
+    return MAX(wanted, (uint64_t)st.st_size);
 }
 
 /* A map ends at the file size limit, so that LMDB refuses a write before the kernel does. */
@@ -324,6 +330,9 @@ void span_file_set_used(struct span_store *s, struct span_file *f, uint64_t used
 
 void span_file_measure(struct span_store *s, struct span_file *f) {
     span_file_set_used(s, f, store_used_bytes(f->store));
+    if (!sys_has_holes()) { /* On Windows, a file that is open for writing is as long as its map. */
+        f->file_bytes = lmdb_file_bytes((const struct lmdb_store *)f->store);
+    }
     f->measured = true;
 }
 

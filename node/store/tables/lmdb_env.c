@@ -13,6 +13,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/format.h"
 #include "node/store/tables/heap_internal.h"
@@ -20,6 +21,7 @@
 #include "node/store/repair/originals.h"
 #include "node/store/repair/row_salvage_internal.h"
 #include "node/store/store_impl.h"
+#include "node/system/process.h"
 
 #define PATH_SIZE 4096
 #define READERS_MAX 126 /* LMDB's own default: pool threads and open views stay far below */
@@ -102,7 +104,8 @@ int lmdb_env_open(const char *path, uint64_t map_size, unsigned flags, MDB_env *
     if (rc != 0) {
         return lmdb_env_error(rc);
     }
-    rc = configure_and_open(env, path, map_size, flags);
+    const uint64_t map_size_max = sys_map_bytes_max();
+    rc = configure_and_open(env, path, MIN(map_size, map_size_max), flags);
     if (rc != 0) {
         mdb_env_close(env);
         return lmdb_env_error(rc);

@@ -14,9 +14,11 @@ static bool unsupported(void) {
     return false;
 }
 
-/* sync() need not flush the drive's cache. */
+/* sync() need not flush the drive's cache. Windows lacks it, but a flush there includes the volume's journal. */
 bool sys_sync_file_system(int fd) {
+#ifndef _WIN32
     sync();
+#endif
     return fsync(fd) == 0;
 }
 

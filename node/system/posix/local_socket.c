@@ -54,11 +54,20 @@ int sys_local_connect(const char *path, int wait_s) {
     return fd;
 }
 
-/* Whether the path is a socket without a listener, as a killed node leaves behind. */
+static bool is_from_windows(const char *path) {
+    char start[sizeof(SYS_LOCAL_PIPE_PREFIX)] = "";
+    (void)sys_read_file(AT_FDCWD, path, 0, start, sizeof(start) - 1);
+    return strcmp(start, SYS_LOCAL_PIPE_PREFIX) == 0;
+}
+
+/* Whether the path is an endpoint without a listener, as a killed node leaves behind. */
 static bool is_stale(const char *path) {
     struct stat st;
-    if (lstat(path, &st) != 0 || !S_ISSOCK(st.st_mode)) {
+    if (lstat(path, &st) != 0) {
         return false;
+    }
+    if (!S_ISSOCK(st.st_mode)) {
+        return S_ISREG(st.st_mode) && is_from_windows(path);
     }
     const int fd = sys_local_connect(path, 0);
     sys_close(fd);

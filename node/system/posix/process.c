@@ -1,5 +1,6 @@
 #include "node/system/process.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stddef.h>
 #include <sys/mman.h>
@@ -21,6 +22,15 @@ bool sys_can_map(uint64_t bytes) {
     }
     CHECK(munmap(at, (size_t)bytes) == 0);
     return true;
+}
+
+int sys_try_shared_map(int fd) {
+    void *map = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (map == MAP_FAILED) {
+        return errno;
+    }
+    (void)munmap(map, 1);
+    return 0;
 }
 
 uint64_t sys_map_bytes_max(void) {
