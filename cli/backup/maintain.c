@@ -61,6 +61,12 @@ uint64_t maintain_report_lost(const struct saved_snapshot *snapshot, struct cata
         catalog_each_version(catalog, report_if_lost, &report);
         saved_keys_release(&report.keys);
     }
+    if (snapshot->has_gaps) {
+        cli_error("snapshot %" PRIu64 " omits metadata that was corrupt in the swarm, so it may lack files, keys or S3 "
+                  "rules; after a restore, check the access with 'shoal key review'",
+                  snapshot->number);
+        report.count++;
+    }
     return report.count;
 }
 

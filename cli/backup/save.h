@@ -14,7 +14,12 @@ struct save_params {
     bool full;                /* unless this is set */
     struct catalog *rules;    /* receives the S3 rules of each bucket that is listed */
     bool *lacks_bucket;       /* set if a whole bucket is lost */
+    json_t *gaps;             /* receives the set of the parts that have corrupt metadata */
 };
+
+/* Ends a part of the backup, such as "bucket" "photos", whose result is `rc`. If it has met corrupt metadata, it is
+ * added to the gaps, and the backup continues (I18). The handle must have shoal_skip_corrupt. */
+int save_end_part(const struct save_params *params, const char *kind, const char *name, int rc);
 
 /* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content
  * that was downloaded. */
@@ -33,7 +38,8 @@ int save_tree(const struct save_context *params, const char *bucket);
 
 /* Adds the spaces, or the only one that is named, each at one revision. Counts the keys that it leaves out because they
  * have a lease. */
-int save_spaces(struct shoal *shoal, const char *only /* or NULL */, struct catalog *out, uint64_t *ret_leased_keys);
+int save_spaces(const struct save_params *params, const char *only /* or NULL */, struct catalog *out,
+                uint64_t *ret_leased_keys);
 /* After save_spaces: adds the rules of the buckets that were deleted since their files were saved. */
 int save_deleted_rules(const struct save_params *params, struct catalog *out);
 /* Whether a space's revision is lower than in the previous snapshot, which proves that the swarm was rolled back. */

@@ -559,6 +559,16 @@ static bool submit_name(void *saver, struct listed_name *listed) {
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
+int save_end_part(const struct save_params *params, const char *kind, const char *name, int rc) {
+    if (shoal_skip_corrupt(params->shoal, true) == 0) {
+        return rc;
+    }
+    json_t *part = json_sprintf("%s %s", kind, name);
+    CHECK(json_object_set_new(params->gaps, json_string_value(part), json_true()) == 0);
+    json_decref(part);
+    return CLI_DONE;
+}
+
 /* Notes a bucket with the layout fs when it first appears. One snapshot cannot have files of both layouts in a bucket.
  */
 static int check_layout(struct file_saver *s, const struct bucket_description *bucket) {
@@ -616,7 +626,8 @@ static int list_names(struct file_saver *s, struct catalog *names) {
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
     while ((status = shoal_bucket_next(op, &bucket)) == 0) {
-        rc = list_bucket(s, bucket, names);
+        (void)save_end_part(&s->params, "list of", "buckets", CLI_DONE);
+        rc = save_end_part(&s->params, "bucket", bucket->name, list_bucket(s, bucket, names));
         if (rc != CLI_DONE) {
             goto done;
         }
@@ -646,7 +657,9 @@ static int run_pass(struct file_saver *s) {
     s->needs_pass = s->pass < FULL_PASSES;
     int rc = list_names(s, &names);
     if (rc == CLI_DONE) {
+        (void)save_end_part(&s->params, "list of", "buckets", CLI_DONE);
         rc = save_names(s, &names);
+        (void)shoal_skip_corrupt(s->params.shoal, true); /* Its listings only supply the content of known names. */
     }
     catalog_clear(&names);
     return rc;
@@ -658,7 +671,8 @@ static int save_all(struct file_saver *s) {
         TRY(run_pass(s));
     }
     for (size_t i = 0; i < json_array_size(s->trees); i++) {
-        TRY(save_tree(&s->context, json_string_value(json_array_get(s->trees, i))));
+        const char *bucket = json_string_value(json_array_get(s->trees, i));
+        TRY(save_end_part(&s->params, "bucket", bucket, save_tree(&s->context, bucket)));
     }
     return CLI_DONE;
 }

@@ -70,21 +70,22 @@ static int save_space(struct shoal *shoal, const struct shoal_space *space, stru
     return rc;
 }
 
-int save_spaces(struct shoal *shoal, const char *only, struct catalog *out, uint64_t *ret_leased_keys) {
+int save_spaces(const struct save_params *params, const char *only, struct catalog *out, uint64_t *ret_leased_keys) {
     const struct shoal_space *space;
-    struct shoal_op *op = shoal_space_list_current(shoal);
+    struct shoal_op *op = shoal_space_list_current(params->shoal);
     int status = 0, rc = CLI_DONE;
     *ret_leased_keys = 0;
     while ((status = shoal_space_next(op, &space)) == 0) {
         if (is_web_space(space->name) || (only && strcmp(space->name, only) != 0)) {
             continue;
         }
-        rc = save_space(shoal, space, out, ret_leased_keys);
+        (void)save_end_part(params, "list of", "spaces", CLI_DONE);
+        rc = save_end_part(params, "space", space->name, save_space(params->shoal, space, out, ret_leased_keys));
         if (rc != CLI_DONE) {
             goto done;
         }
     }
-    rc = cli_report(op, status);
+    rc = save_end_part(params, "list of", "spaces", cli_report(op, status));
 done:
     shoal_op_free(op);
     return rc;

@@ -26,6 +26,7 @@ struct backup_run {
     struct archive archive;
     struct saved_snapshot snapshot; /* the new one; `keep` is 0 until it is known */
     struct catalog previous, catalog, rules;
+    json_t *gaps; /* see save_params */
     struct catalog_totals totals;
     uint64_t read_bytes, leased_keys;
     uint64_t previous_number;
@@ -68,7 +69,10 @@ static void load_previous(struct backup_run *b) {
 }
 
 static int fill_with_space(struct backup_run *b) {
-    TRY(save_spaces(b->shoal, b->space, &b->catalog, &b->leased_keys));
+    const struct save_params params = {.shoal = b->shoal, .gaps = b->gaps};
+    (void)shoal_skip_corrupt(b->shoal, true);
+    TRY(save_spaces(&params, b->space, &b->catalog, &b->leased_keys));
+    (void)shoal_skip_corrupt(b->shoal, false);
     if (!catalog_has_space(&b->catalog, b->space)) {
         cli_error("backup: there is no space %s; 'shoal space ls' lists the spaces", b->space);
         return CLI_NOT_FOUND;
@@ -83,16 +87,21 @@ static int fill_with_swarm(struct backup_run *b, const struct cli_args *args) {
                                        .previous = &b->previous,
                                        .full = b->full,
                                        .rules = &b->rules,
-                                       .lacks_bucket = &b->lacks_bucket};
+                                       .lacks_bucket = &b->lacks_bucket,
+                                       .gaps = b->gaps};
+    (void)shoal_skip_corrupt(b->shoal, true);
     TRY(save_files(&params, &b->catalog, &b->read_bytes));
-    TRY(save_spaces(b->shoal, NULL, &b->catalog, &b->leased_keys));
-    TRY(save_deleted_rules(&params, &b->catalog));
-    return save_fences(b->shoal, &b->catalog);
+    TRY(save_spaces(&params, NULL, &b->catalog, &b->leased_keys));
+    TRY(save_end_part(&params, "list of", "buckets", save_deleted_rules(&params, &b->catalog)));
+    TRY(save_end_part(&params, "list of", "fences", save_fences(b->shoal, &b->catalog)));
+    (void)shoal_skip_corrupt(b->shoal, false);
+    return CLI_DONE;
 }
 
 static int commit_catalog(struct backup_run *b) {
     catalog_count(&b->catalog, &b->totals);
     b->snapshot.lost_versions = b->totals.lost_versions;
+    b->snapshot.has_gaps = json_object_size(b->gaps) > 0;
     b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
     if (b->totals.sse_buckets > 0 || b->totals.history_spaces > 0) {
         b->snapshot.format = ARCHIVE_FORMAT_SETTINGS;
@@ -196,7 +205,12 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     catalog_init(&b->previous, &b->archive);
     catalog_init(&b->catalog, &b->archive);
     catalog_init(&b->rules, &b->archive);
+    b->gaps = record_pack("{}");
     rc = write_archive(b, args, path);
+    for (void *at = json_object_iter(b->gaps); at; at = json_object_iter_next(b->gaps, at)) {
+        cli_error("the %s has metadata that is corrupt on every node", json_object_iter_key(at));
+    }
+    json_decref(b->gaps);
     catalog_clear(&b->rules);
     bool is_incomplete = false;
     if (rc == CLI_DONE) {
@@ -216,6 +230,10 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
                   "before later runs remove that snapshot, restore from it with --snapshot %" PRIu64
                   " (rescue.md, \"When the backup is newer\")",
                   b->previous_number, b->previous_number);
+        rc = CLI_DEGRADED;
+    } else if (rc == CLI_DONE && b->snapshot.has_gaps) {
+        cli_error("earlier snapshots are kept until that is repaired; restore or remove the files that the nodes' logs "
+                  "name, or run 'shoal rescue --repair' on the stopped node");
         rc = CLI_DEGRADED;
     } else if (rc == CLI_DONE && b->lacks_bucket) {
         cli_error("the snapshot has all other buckets; earlier snapshots are kept until the lost one is removed");

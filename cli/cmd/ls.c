@@ -31,6 +31,7 @@ struct ls_row {
 };
 
 struct ls {
+    bool has_gaps;
     bool details, digest, json, versions, human, reverse;
     uint64_t found;              /* the entries of this operand, before the filters */
     char first[NAMES_TEXT_SIZE]; /* the name of the first one */
@@ -242,11 +243,13 @@ static int ls_execute(struct ls *ls, struct cli_args *args) {
     if (args->operand_count == 0 && ls->found > 0) {
         names_note_other_buckets(args);
     }
-    return cli_finish_output();
+    TRY(cli_finish_output());
+    return ls->has_gaps ? CLI_FAILED : CLI_DONE;
 }
 
 static int ls_run(struct cli_args *args) {
-    struct ls ls = {.at_ms = LISTING_NOW, .listing = {.prefix = ls.prefix, .each = ls_each, .ctx = &ls}};
+    struct ls ls = {.at_ms = LISTING_NOW,
+                    .listing = {.prefix = ls.prefix, .each = ls_each, .ctx = &ls, .ret_has_gaps = &ls.has_gaps}};
     tree_options_init(&ls.tree, args, PLAN_COPY);
     const int exit_code = ls_execute(&ls, args);
     for (size_t i = 0; i < ls.row_count; i++) {

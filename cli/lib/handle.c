@@ -206,6 +206,16 @@ uint64_t shoal_stale_age(struct shoal *s) {
     return age_ms;
 }
 
+uint64_t shoal_skip_corrupt(struct shoal *s, bool skips) {
+    if (!s) {
+        return 0;
+    }
+    pthread_mutex_lock(&s->mutex);
+    const uint64_t count = client_skip_corrupt(s->core, skips);
+    pthread_mutex_unlock(&s->mutex);
+    return count;
+}
+
 struct shoal_op *shoal_connect(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (!op) {

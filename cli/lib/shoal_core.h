@@ -135,6 +135,10 @@ int shoal_set_interrupt(struct shoal *s, int fd);
 /* The greatest age, in milliseconds, of the states that a `stale` handle has read so far: changes within that time
  * before the read may be missing. It is 0 if a quorum has confirmed every read, and may be SHOAL_AGE_UNKNOWN. */
 uint64_t shoal_stale_age(struct shoal *s);
+/* A listing or a read of keys normally fails at metadata that is corrupt on all replicas. While `skips` is set, those
+ * of this handle leave it out. Returns how many requests have met such metadata since the last call. If any has, do not
+ * take an absent name for a removed one. */
+uint64_t shoal_skip_corrupt(struct shoal *s, bool skips);
 
 /* ---- operations ------------------------------------------------------------------------------------------------- */
 

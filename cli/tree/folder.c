@@ -68,15 +68,22 @@ static bool add_listed(void *ctx, const struct shoal_file *file) {
 }
 
 static int list_below(struct folder_listing *l, const char *prefix) {
-    const struct transfer *t = l->side->transfer;
+    struct transfer *t = l->side->transfer;
+    const bool may_have_gaps = l->side == &t->source_side && !t->options->plan.delete_extra;
+    bool has_gaps = false;
     const bool ends_soon = l->scope->needs_one_file && t->options->filter.count == 0;
     const struct listing_params params = {.shoal = l->side->shoal,
                                           .prefix = prefix,
                                           .options.page_size = ends_soon ? SEARCH_PAGE_SIZE : 0,
                                           .each = add_listed,
-                                          .ctx = l};
+                                          .ctx = l,
+                                          .ret_has_gaps = may_have_gaps ? &has_gaps : NULL};
     const uint64_t at_ms = l->side == &t->source_side ? t->options->at_ms : LISTING_NOW;
-    return timed_list(l->side->tree->swarm, &params, at_ms, &l->entries->is_incomplete);
+    const int exit_code = timed_list(l->side->tree->swarm, &params, at_ms, &l->entries->is_incomplete);
+    if (has_gaps) {
+        t->failed++;
+    }
+    return exit_code;
 }
 
 /* A name outside this client's rights is left out, as in a listing; remote_index_find_unlisted protects its copy. */

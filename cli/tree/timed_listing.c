@@ -277,6 +277,19 @@ static int list(struct shoal *shoal, const struct listing_params *params) {
     return exit_code;
 }
 
+static int list_intact(struct shoal *shoal, const struct listing_params *params) {
+    (void)shoal_skip_corrupt(shoal, true);
+    const int exit_code = list(shoal, params);
+    const uint64_t gaps = shoal_skip_corrupt(shoal, false);
+    if (gaps > 0 && exit_code == CLI_DONE) {
+        cli_error("the listing of '%s' omits names whose metadata is corrupt on every node; the nodes' logs name such "
+                  "files: restore or remove them, or run 'shoal rescue --repair' on the stopped node",
+                  params->prefix);
+        *params->ret_has_gaps = true;
+    }
+    return exit_code;
+}
+
 /* A bucket that does not exist has no versions to miss. A client may lack the right to read the settings. */
 static int read_retention(struct shoal *shoal, const char *name, struct timed_listing *s) {
     char lasts[FORMAT_DURATION_MAX];
@@ -386,10 +399,12 @@ int timed_list(const struct cli_args *args, const struct listing_params *params,
     }
 
     int exit_code;
-    if (at_ms == LISTING_NOW) {
-        exit_code = list(shoal, params);
-    } else {
+    if (at_ms != LISTING_NOW) {
         exit_code = list_at_time(shoal, &s);
+    } else if (params->ret_has_gaps) {
+        exit_code = list_intact(shoal, params);
+    } else {
+        exit_code = list(shoal, params);
     }
     if (!params->shoal) {
         cli_disconnect(args, shoal);

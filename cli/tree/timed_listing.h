@@ -14,6 +14,9 @@ struct listing_params {
     bool (*each)(void *ctx, const struct shoal_file *f); /* false ends the listing */
     void (*each_later)(void *ctx, const char *name); /* optional: a file with a later version, and none of that time */
     void *ctx;
+    /* Unless this is NULL, a listing of the present continues behind corrupt metadata. It then prints an error and sets
+     * this, and the caller must fail in the end. */
+    bool *ret_has_gaps;
 };
 
 /* Reads the value of --at as milliseconds since 1970. A time in whole seconds includes all of that second, so that the

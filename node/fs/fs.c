@@ -125,7 +125,10 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
         return call;
     }
     if (fs_is_query(request)) {
-        const struct query query = {.kind = fs_query_kind(request), .name = call->name, .u.fs = *request};
+        const struct query query = {.kind = fs_query_kind(request),
+                                    .name = call->name,
+                                    .skips_corrupt = params->skips_corrupt,
+                                    .u.fs = *request};
         groups_query(groups, group, &query, FILES_TIMEOUT_MS, query_responded, call);
     } else if (fs_is_change(request) && request->data.size <= FS_DATA_MAX) {
         struct command command = {.kind = COMMAND_FS, .u.fs = {.name = call->name, .request = *request}};

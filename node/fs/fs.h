@@ -29,6 +29,7 @@ struct fs_call_params {
     bool is_limited;                  /* the client must learn nothing about the chunks of other buckets */
     const char *caller;               /* of a FS_POLL: the client's name in the log; copied */
     struct staleness staleness;       /* of a FS_READ */
+    bool skips_corrupt;               /* of a query */
     fs_cb *done;
     void *ctx;
 };

@@ -195,7 +195,8 @@ void groups_query(struct groups *g, uint32_t group, const struct query *query, u
 /* A client's permission to read without a quorum, and the greatest age of the states that it has read so. */
 struct staleness {
     bool is_allowed;
-    uint64_t age_ms; /* 0: every read was linearizable. UINT64_MAX: unknown. */
+    bool skips_corrupt; /* It also accepts, with or without a quorum, that corrupt rows are left out. */
+    uint64_t age_ms;    /* 0: every read was linearizable. UINT64_MAX: unknown. */
 };
 /* Runs a client's query, as groups_query. If `staleness` allows it and no quorum responds soon, the query runs on any
  * intact replica, preferably the local one. `staleness` must be valid until the callback, or NULL. */

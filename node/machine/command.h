@@ -506,6 +506,7 @@ struct query {
      * BUCKET, ENTRIES, CONTENTS: the bucket. LIST, OLD_VERSIONS, VERSION_TIMES, CHANGED: the bucket and a prefix. */
     struct name name;
     unsigned partition; /* Where `name` is a bucket: the partition to read. */
+    bool skips_corrupt; /* Corrupt rows count as absent (FEATURE_SKIP_CORRUPT). */
     bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
     uint32_t limit;  /* Paged queries: the maximum number of rows; 0 means as many as fit. */
     bool from_start; /* Pages of a whole arc or of the root group: ignore the place in `u` to start after. */

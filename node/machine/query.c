@@ -731,6 +731,9 @@ static const struct query_row rows[QUERY_KINDS] = {
 
 /* ---- public functions ---- */
 
+#define KIND_SKIPS_CORRUPT 0x80u /* a flag in the encoded kind */
+_Static_assert(QUERY_KINDS <= KIND_SKIPS_CORRUPT, "the flag is no part of a kind");
+
 void query_encode(const struct query *query, struct buf *out) {
     CHECK(query->kind < QUERY_KINDS);
     const struct schema *schema = &rows[query->kind].schema;
@@ -738,7 +741,7 @@ void query_encode(const struct query *query, struct buf *out) {
     CHECK(!query->plain_only || rows[query->kind].is_flat);
     const unsigned omitted = schema_omitted(schema, query);
     cbor_put_array(out, 1u + schema_items(schema) - omitted + (query->plain_only ? 1u : 0u));
-    cbor_put_uint(out, query->kind);
+    cbor_put_uint(out, query->kind | (query->skips_corrupt ? KIND_SKIPS_CORRUPT : 0));
     schema_put_without(schema, query, omitted, out);
     if (query->plain_only) {
         cbor_put_bool(out, true);
@@ -750,7 +753,12 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
     struct query query = {0};
     cbor_reader_init(&reader, bytes, size);
     uint64_t count = cbor_get_array(&reader, UINT8_MAX);
-    query.kind = (enum query_kind)cbor_get_uint(&reader, QUERY_KINDS - 1);
+    const uint64_t kind = cbor_get_uint(&reader, UINT8_MAX);
+    query.skips_corrupt = kind & KIND_SKIPS_CORRUPT;
+    query.kind = (enum query_kind)(kind & ~KIND_SKIPS_CORRUPT);
+    if (query.kind >= QUERY_KINDS) {
+        return ERR_PROTOCOL;
+    }
     const struct query_row *row = &rows[query.kind];
     const uint64_t required = 1u + schema_items(&row->schema);
     query.plain_only = row->is_flat && count == required + 1;
@@ -772,8 +780,8 @@ static uint64_t kind_of(const uint8_t *bytes, size_t size) {
     struct cbor_reader reader;
     cbor_reader_init(&reader, bytes, size);
     (void)cbor_get_array(&reader, UINT8_MAX);
-    uint64_t kind = cbor_get_uint(&reader, UINT64_MAX);
-    return reader.error ? QUERY_KINDS : kind;
+    uint64_t kind = cbor_get_uint(&reader, UINT8_MAX);
+    return reader.error ? QUERY_KINDS : kind & ~KIND_SKIPS_CORRUPT;
 }
 
 bool query_needs_quorum(const uint8_t *bytes, size_t size) {
@@ -836,6 +844,7 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
     const struct query_context context = {
         .txn = txn, .arc = arc, .applied = applied, .query = &decoded, .inodes = inodes, .out = out};
     txn_bound_scans(txn, arc->root ? UINT64_MAX : arc->last);
+    txn_skip_corrupt(txn, decoded.skips_corrupt);
     int rc = check_flat(&context, row);
     if (rc == 0) {
         txn_prefer_heads(txn, row->reads_heads);
@@ -844,6 +853,10 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
         txn_prefer_heads(txn, false);
     }
     txn_bound_scans(txn, UINT64_MAX);
+    txn_skip_corrupt(txn, false);
+    if (rc == ERR_NOT_FOUND && decoded.skips_corrupt) {
+        return ERR_DAMAGED; /* The query cannot do without a skipped row. */
+    }
     CHECK(rc != ERR_NOT_FOUND);
     return rc;
 }

@@ -42,8 +42,9 @@ static void fences_read(void *ctx, int status, const struct raft_config *config,
 
 static void query_fences(struct service_request *r, struct space_bytes after) {
     const struct fence_listing *l = r->work;
-    groups_query(r->node->groups, l->group, &(const struct query){.kind = QUERY_FENCES, .u.after_fence = after},
-                 GROUP_TIMEOUT_MS, fences_read, r);
+    const struct query query = {
+        .kind = QUERY_FENCES, .skips_corrupt = r->staleness.skips_corrupt, .u.after_fence = after};
+    groups_query(r->node->groups, l->group, &query, GROUP_TIMEOUT_MS, fences_read, r);
 }
 
 static int decode_fences(struct fence_listing *listing, const uint8_t *result, size_t size, uint32_t *ret_count) {

@@ -64,6 +64,7 @@ static void start(struct service_request *r) {
                                           .key = r->channel->key,
                                           .is_limited = rights_have_prefixes(&r->channel->principal->rights),
                                           .caller = r->channel->caller,
+                                          .skips_corrupt = r->staleness.skips_corrupt,
                                           .done = call_ended,
                                           .ctx = r};
     w->request.data = fs_bytes_of(&w->body);

@@ -121,6 +121,9 @@ static void begin(struct channel *channel, const struct operation *op, const str
     const bool lacks_key = channel->has_no_key || client_misreads_encryption(&channel->client, op, message);
     channel->plain_only = lacks_key && groups_has_feature(s->params.groups, FEATURE_ENCRYPTION);
     audit_begin(r, message);
+    if (r->staleness.skips_corrupt && !request_needs(r, FEATURE_SKIP_CORRUPT)) {
+        return;
+    }
     if (op->gated) {
         if (!request_needs(r, op->feature)) {
             return;

@@ -89,6 +89,7 @@ static void page_read(void *ctx, int status, const struct space_response *respon
 
 static void query_space(struct service_request *r, const struct client_message *message, enum query_kind kind) {
     const struct query q = {.kind = kind,
+                            .skips_corrupt = r->staleness.skips_corrupt,
                             .u.space.name = message->u.space.name,
                             .u.space.keys = message->u.space.keys,
                             .u.space.after_key = message->u.space.after,
@@ -340,7 +341,8 @@ static void spaces_listed(void *ctx, int status, const struct space_entry *entri
         refuse(r, status);
     } else if (visible == 0 && count > 0 && more && r->channel) {
         const struct client_space *last_hidden = &rows[0]; /* each hidden row has overwritten the one before */
-        spaces_list(r->node->spaces, &last_hidden->id, CLIENT_LIST_MAX, lists_current(r), spaces_listed, r);
+        spaces_list(r->node->spaces, &last_hidden->id, CLIENT_LIST_MAX, lists_current(r), r->staleness.skips_corrupt,
+                    spaces_listed, r);
     } else {
         request_reply_rows(r, &(struct client_message){.kind = CLIENT_SPACES_REPLY, .u.list.more = more}, rows,
                            visible);
@@ -350,7 +352,7 @@ static void spaces_listed(void *ctx, int status, const struct space_entry *entri
 
 static void spaces_begin(struct service_request *r, const struct client_message *message) {
     spaces_list(r->node->spaces, message->u.spaces.from_start ? NULL : &message->u.spaces.id, CLIENT_LIST_MAX,
-                lists_current(r), spaces_listed, r);
+                lists_current(r), r->staleness.skips_corrupt, spaces_listed, r);
 }
 
 static void stat_begin(struct service_request *r, const struct client_message *message) {

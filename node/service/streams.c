@@ -328,6 +328,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     s->channel.has_no_key = open.plain_only;
     s->channel.as_stored = open.as_stored;
     s->channel.staleness.is_allowed = open.stale;
+    s->channel.staleness.skips_corrupt = open.skips_corrupt && multiplex_may_skip_corrupt(message);
     if (open.key != 0 && client_request_is_keyed(message)) {
         s->channel.key = (struct idempotency_key){c->session, open.key, MIN(open.floor, open.key), open.retry};
     }

@@ -78,14 +78,15 @@ static void send_request(struct space_list *l) {
     }
 }
 
-void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, spaces_list_cb *done,
-                 void *ctx) {
+void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, bool skips_corrupt,
+                 spaces_list_cb *done, void *ctx) {
     struct space_list *l = calloc(1, sizeof(*l));
     CHECK(l && limit > 0);
     *l = (struct space_list){.spaces = s, .limit = limit, .current = current, .done = done, .ctx = ctx};
     l->entries = calloc(limit, sizeof(*l->entries)); /* a failure is reported with the first response */
     l->group = GROUPS_ROOT + 1;
-    l->query = (struct query){.kind = QUERY_SPACES, .from_start = after == NULL, .limit = limit};
+    l->query = (struct query){
+        .kind = QUERY_SPACES, .from_start = after == NULL, .limit = limit, .skips_corrupt = skips_corrupt};
     if (after) {
         l->group = groups_of(s->params.groups, ring_position(after));
         l->query.u.after_space = *after;

@@ -65,8 +65,8 @@ void spaces_read(struct spaces *s, const struct query *query, enum spaces_age ag
 /* Lists the spaces after `after`, or from the first if that is NULL, in the order of their digests. `more` means that
  * others may follow. Unless `current` is set, local replicas are read, and they may be behind. */
 typedef void spaces_list_cb(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more);
-void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, spaces_list_cb *done,
-                 void *ctx);
+void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, bool skips_corrupt,
+                 spaces_list_cb *done, void *ctx);
 
 /* Reads one space linearizably. The status is ERR_NOT_FOUND if it does not exist. */
 void spaces_stat(struct spaces *s, struct space_text space, spaces_list_cb *done, void *ctx);

@@ -32,6 +32,7 @@ struct txn {
     struct txn *span; /* the transaction of a span that this one is or wraps, or NULL */
     bool write;
     bool prefers_heads;
+    bool skips_corrupt;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
     uint64_t read_bytes;        /* of the keys and values that reads have returned */

@@ -144,6 +144,14 @@ struct slice txn_corrupt_key(const struct txn *t, enum txn_table table) {
     return (struct slice){t->corrupt.key, t->corrupt.table == table ? t->corrupt.key_size : 0};
 }
 
+void txn_skip_corrupt(struct txn *t, bool skips) {
+    t->skips_corrupt = skips;
+}
+
+bool txn_skips_corrupt(const struct txn *t) {
+    return t->skips_corrupt;
+}
+
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
 int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct txn_destination to,
@@ -156,6 +164,9 @@ int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct t
     int rc = txn_get_stored_into(t, table, key, to, ret_value ? &stored : NULL);
     if (rc == 0 && ret_value) {
         rc = verify(table, key, stored, &value);
+    }
+    if (rc == ERR_DAMAGED && t->skips_corrupt) {
+        return ERR_NOT_FOUND;
     }
     if (rc == ERR_DAMAGED) {
         note_corrupt(t, table, key);
@@ -265,12 +276,42 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
     return rc;
 }
 
+/* No key lies between k and k followed by a zero byte. */
+static struct slice successor_of(struct slice key, uint8_t out[TXN_KEY_MAX + 1]) {
+    memcpy(out, key.bytes, key.size);
+    out[key.size] = 0;
+    return (struct slice){out, key.size + 1};
+}
+
+static int seek_intact(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
+                       struct slice *ret_value) {
+    uint8_t successor[TXN_KEY_MAX + 1];
+    for (;;) {
+        const int rc = seek_checked(t, table, key, ret_key, ret_value);
+        if (rc != ERR_DAMAGED) {
+            return rc;
+        }
+        if (key.size > 0 && store_compare_keys(*ret_key, key) < 0) {
+            return rc; /* A key that is out of order would make this loop endless. */
+        }
+        key = successor_of(*ret_key, successor);
+    }
+}
+
+static int seek(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_value) {
+    struct slice unused;
+    if (t->skips_corrupt) {
+        return seek_intact(t, table, key, ret_key, ret_value ? ret_value : &unused);
+    }
+    return seek_checked(t, table, key, ret_key, ret_value);
+}
+
 int txn_seek(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_value) {
     CHECK(table < TABLE_COUNT);
     if (key.size > TXN_KEY_MAX) {
         return ERR_INVALID;
     }
-    return seek_checked(t, table, key, ret_key, ret_value);
+    return seek(t, table, key, ret_key, ret_value);
 }
 
 int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_value) {
@@ -280,12 +321,9 @@ int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice
         return ERR_INVALID;
     }
     if (key.size == 0) {
-        return seek_checked(t, table, key, ret_key, ret_value);
+        return seek(t, table, key, ret_key, ret_value);
     }
-    /* No key lies between k and k followed by a zero byte. */
-    memcpy(successor, key.bytes, key.size);
-    successor[key.size] = 0;
-    return seek_checked(t, table, (struct slice){successor, key.size + 1}, ret_key, ret_value);
+    return seek(t, table, successor_of(key, successor), ret_key, ret_value);
 }
 
 /* key <= last, or key starts with last. */

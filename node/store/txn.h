@@ -97,6 +97,9 @@ int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice
  * returns ERR_NOT_FOUND. A scan reads one row beyond its range, and must not fail for that row. UINT64_MAX: no bound.
  */
 void txn_bound_scans(struct txn *t, uint64_t last);
+/* While this is set, corrupt rows count as absent. Only for a reader that knows its result to be incomplete. */
+void txn_skip_corrupt(struct txn *t, bool skips);
+bool txn_skips_corrupt(const struct txn *t);
 /*
  * While this is set, a read of NAMES or OLD_VERSIONS may return only the head of a value that is a CBOR array: it ends
  * with the first byte of the last item. The head is verified, and the rest is not read.

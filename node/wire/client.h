@@ -111,7 +111,7 @@
       ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
     X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)", FIELDS(multiplex),        \
       .later = 1)                                                                                                      \
-    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 6)                                      \
+    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 7)                                      \
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \

@@ -483,7 +483,7 @@ static const struct field open_fields[] = {F_NONZERO(message, u.open.id),      F
                                            F_BOOL(message, u.open.retry),      F_BOOL(message, u.open.accepts_chunks),
                                            F_BOOL(message, u.open.plain_only), F_UINT(message, u.open.protocol),
                                            F_BOOL(message, u.open.as_stored),  F_BOOL(message, u.open.trusts_checksums),
-                                           F_BOOL(message, u.open.stale)};
+                                           F_BOOL(message, u.open.stale),      F_BOOL(message, u.open.skips_corrupt)};
 static const struct field stale_age_fields[] = {F_UINT(message, u.stale.age_ms)};
 static const struct field shared_data_fields[] = {F_RANGE(message, u.shared.slot, 0, MULTIPLEX_SLOTS - 1),
                                                   F_RANGE(message, u.shared.size, 1, MULTIPLEX_SLOT_SIZE)};

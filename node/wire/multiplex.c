@@ -5,6 +5,27 @@
 
 #include "node/wire/client.h"
 
+static bool is_tree_listing(enum fs_op op) {
+    return op == FS_READDIR || op == FS_LISTXATTR || op == FS_SNAPSHOTS;
+}
+
+bool multiplex_may_skip_corrupt(const struct client_message *request) {
+    switch (request->kind) {
+    case CLIENT_LS:
+    case CLIENT_LS_TIMES:
+    case CLIENT_ENTRIES:
+    case CLIENT_BUCKETS:
+    case CLIENT_KEYS:
+    case CLIENT_SPACES_CURRENT:
+    case CLIENT_FENCES:
+        return true;
+    case CLIENT_FS_QUERY:
+        return is_tree_listing(request->u.fs.request.op);
+    default:
+        return false;
+    }
+}
+
 bool multiplex_is_pin(const struct client_message *request, uint64_t window) {
     static const uint8_t current[sizeof(request->u.get.version)];
     if (request->kind != CLIENT_GET || window != MULTIPLEX_PIN_WINDOW) {

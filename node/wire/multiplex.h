@@ -78,9 +78,12 @@ struct multiplex_open {
     bool as_stored;
     bool trusts_checksums;
     bool stale;
+    bool skips_corrupt; /* leave out the rows that are corrupt on all replicas (FEATURE_SKIP_CORRUPT) */
 };
 
 struct client_message;
+/* Whether `skips_corrupt` applies. It never does to the content of a file, where a missing row would read as zeros. */
+bool multiplex_may_skip_corrupt(const struct client_message *request);
 /* `window` is that of the request's OPEN. */
 bool multiplex_is_pin(const struct client_message *request, uint64_t window);
 

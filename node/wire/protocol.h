@@ -87,6 +87,7 @@
     X(SPACE_NUMBERS, 12, "the raised revisions and the term of a space")   \
     X(FS_READERS, 12, "locks of read-only mounts")                         \
     X(RESCUE, 12, "a rescue of a running swarm")                           \
+    X(SKIP_CORRUPT, 13, "listings that skip corrupt metadata")             \
     X(REAL_SPACE, 13, "placement by real space")                           \
     X(RIVALS, 13, "choosing between two histories")
 

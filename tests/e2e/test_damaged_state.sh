@@ -126,6 +126,7 @@ stop_node 4
 damage 4 13
 start 4
 refused 1 'corrupt.*logs' "a listing fails at a corrupt row" "$SHOAL" ls -d "$work/4" -r tiny/
+grep -qx tiny/other "$work/stdout" || fail "it omits the intact file"
 grep -q 'the metadata of tiny/folder/13 is corrupt' "$work/4.log" || fail "the log does not name the file"
 expect 0 "that file can be removed" "$SHOAL" rm -d "$work/4" tiny/folder/13
 expect 0 "then the listing succeeds" "$SHOAL" ls -d "$work/4" -r tiny/

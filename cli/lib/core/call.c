@@ -47,6 +47,7 @@ struct client_call {
     bool sent;             /* an attempt has sent the whole request, so the change may have been applied */
     bool earlier_sent;     /* that was an attempt before the current one */
     bool trusts_checksums; /* the current attempt does */
+    bool skips_corrupt;    /* an earlier attempt has failed at a corrupt row */
     bool deduplicated;     /* each such attempt carried the key */
     uint64_t key;
     TAILQ_ENTRY(client_call) keyed_link;
@@ -273,6 +274,18 @@ static bool is_pin(const struct client_call *call) {
 }
 
 /* Schedules another attempt, or fails the call if a retry is unsafe or cannot help. */
+static bool may_skip_corrupt(const struct client_call *call) {
+    const struct client *client = call->op.client;
+    struct client_message request;
+    if (!client->skips_corrupt || call->skips_corrupt || !may_repeat(call)) {
+        return false;
+    }
+    if (client->swarm_protocol < feature_version(FEATURE_SKIP_CORRUPT)) {
+        return false;
+    }
+    return decode_request(call, &request) == 0 && multiplex_may_skip_corrupt(&request);
+}
+
 static void attempt_failed(struct client_call *call, int status, const char *message) {
     struct client *client = call->op.client;
     /* A node that refuses the connection, for example because of its permissions, is as unusable as a dead one. */
@@ -288,6 +301,15 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
     }
     if (status == ERR_NO_SPACE && client->now_ms < call->params.space_due_ms && may_repeat(call)) {
         retry_after(call, SPACE_RETRY_MS);
+        return;
+    }
+
+    if (status == ERR_DAMAGED && client->skips_corrupt) {
+        client->corrupt_requests++;
+    }
+    if (status == ERR_DAMAGED && may_skip_corrupt(call)) {
+        call->skips_corrupt = true;
+        retry_after(call, 0);
         return;
     }
 
@@ -388,6 +410,7 @@ static void send_request(struct client_call *call) {
     if (channel->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
         open.protocol = SOCKET_PROTOCOL_NEWEST;
         open.stale = call->op.client->stale;
+        open.skips_corrupt = call->skips_corrupt;
         open.as_stored = !call->op.client->keyring;
         open.trusts_checksums = call->params.trusts_checksums && !call->op.client->remote;
     }

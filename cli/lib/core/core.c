@@ -136,6 +136,13 @@ size_t client_unsent(const struct client *client) {
     return size;
 }
 
+uint64_t client_skip_corrupt(struct client *client, bool skips) {
+    const uint64_t count = client->corrupt_requests;
+    client->skips_corrupt = skips;
+    client->corrupt_requests = 0;
+    return count;
+}
+
 uint64_t client_stale_age_ms(const struct client *client) {
     return client->stale_age_ms;
 }

@@ -102,7 +102,8 @@ struct client_output {
 int client_new(const struct client_params *params, struct client **ret_client);
 /* Frees all operations and connections without an output. The driver closes its sockets. NULL is fine. */
 void client_free(struct client *client);
-uint64_t client_stale_age_ms(const struct client *client); /* as shoal_stale_age */
+uint64_t client_skip_corrupt(struct client *client, bool skips); /* as shoal_skip_corrupt */
+uint64_t client_stale_age_ms(const struct client *client);       /* as shoal_stale_age */
 
 void client_step(struct client *client, const struct client_event *event);
 /* Returns false when there is no output. */

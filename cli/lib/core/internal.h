@@ -47,6 +47,8 @@ struct client {
     bool has_connected;        /* to any node, at any time */
     uint32_t slow_nodes;       /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
 
+    bool skips_corrupt;
+    uint64_t corrupt_requests;
     bool stale;
     uint64_t stale_age_ms; /* the greatest that a node has reported */
 

@@ -568,7 +568,13 @@ void groups_read(struct groups *g, uint32_t group, const struct query *query, st
                  uint64_t timeout_ms, groups_cb *cb, void *ctx) {
     struct buf encoded;
     buf_init(&encoded, PEER_BODY_MAX);
-    query_encode(query, &encoded);
+    if (staleness && staleness->skips_corrupt) {
+        struct query skipping = *query;
+        skipping.skips_corrupt = true;
+        query_encode(&skipping, &encoded);
+    } else {
+        query_encode(query, &encoded);
+    }
     const uint32_t wait_ms = query->kind == QUERY_CHANGES_PAGE ? query->u.space.options.wait_ms : 0;
     struct group_call *call = call_begin(g, OP_QUERY, group, &encoded, wait_ms + timeout_ms, cb, ctx);
     if (wait_ms > 0) {

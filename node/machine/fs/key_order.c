@@ -54,6 +54,17 @@ static int check_spelling(const struct child_search *s, struct fs_child *child) 
     return 0;
 }
 
+/* An entry is skipped together with its corrupt inode. */
+static int seek_entry(const struct fs_tree *tree, size_t prefix, struct row_key *at) {
+    struct fs_inode inode;
+    TRY(fs_row_seek(tree, prefix, at));
+    while (txn_skips_corrupt(tree->txn) && fs_entry_get(tree, at, &inode) == ERR_NOT_FOUND) {
+        fs_key_add(at, "\1", 1);
+        TRY(fs_row_seek(tree, prefix, at));
+    }
+    return 0;
+}
+
 /* Reads the first row at or after a name, or only after it. ERR_NOT_FOUND. */
 static int read_child(const struct child_search *s, struct space_bytes from, bool is_after, struct fs_child *out) {
     struct row_key key;
@@ -64,7 +75,7 @@ static int read_child(const struct child_search *s, struct space_bytes from, boo
         fs_key_add(&key, "", 1);
     }
     s->tree->listing_work++;
-    TRY(fs_row_seek(s->tree, prefix, &key));
+    TRY(seek_entry(s->tree, prefix, &key));
     const struct space_bytes name = {key.bytes + prefix, key.size - prefix};
     if (name.size == 0 || name.size > FS_NAME_MAX + 1) {
         return ERR_CORRUPT;

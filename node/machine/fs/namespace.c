@@ -43,7 +43,7 @@ int fs_entry_get(const struct fs_tree *tree, const struct row_key *key, struct f
 
     const uint64_t number = get_u64(value.bytes);
     int rc = fs_inode_find(tree, number, out);
-    if (rc == ERR_NOT_FOUND) {
+    if (rc == ERR_NOT_FOUND && !txn_skips_corrupt(tree->txn)) {
         rc = ERR_CORRUPT;
     }
     const bool is_removal = tree->context && tree->request->op == FS_REMOVE;

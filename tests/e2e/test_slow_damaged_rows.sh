@@ -1,0 +1,73 @@
+#!/bin/sh
+# One row of a lone node's state is corrupt, for each row in turn. A backup still saves the rest and keeps the earlier
+# snapshot, and listings show the rest. No command omits a file and succeeds. ROWS limits the sample of each table.
+. "$(dirname "$0")/lib.sh"
+
+BUCKETS='plain coded sealed tree'
+export XDG_CONFIG_HOME="$work/config"
+
+must() {
+    "$@" >"$work/stdout" 2>&1 || fail "$*: $(cat "$work/stdout")"
+}
+
+count_files() { # DIRECTORY
+    find "$1" -type f | wc -l
+}
+
+check_backup() { # ROW
+    run shoal 1 backup --full --keep 1 "$work/backup"
+    saved=$status
+    [ "$saved" -eq 0 ] || [ "$saved" -eq 7 ] || fail "$1 stops the backup: $(cat "$work/stderr")"
+    run "$SHOAL" restore --to "$work/out/restored" "$work/backup"
+    restored=$(count_files "$work/out/restored")
+    [ "$restored" -ge 11 ] || fail "$1 leaves $restored of 12 files in the backup: $(cat "$work/stderr")"
+    [ "$restored" -lt 12 ] || return 0
+    [ "$saved $status" = '7 7' ] || fail "$1: a file is missing, but backup and restore exit with $saved and $status"
+    [ "$(count_files "$work/backup/snapshots")" -eq 2 ] || fail "$1: the snapshot with the last copy is gone"
+    gaps=$((gaps + 1))
+}
+
+check_listings() { # ROW
+    for bucket in $BUCKETS; do
+        run shoal 1 ls -r "$bucket/"
+        listed=$(grep -c '/[abc]$' "$work/stdout")
+        [ "$listed" -lt 3 ] || continue
+        [ "$listed $status" = '2 1' ] || fail "$1: ls shows $listed files, and exits with $status: $(cat "$work/stderr")"
+        run shoal 1 get -r "$bucket/" "$work/out/$bucket"
+        [ "$(count_files "$work/out/$bucket") $status" = '2 1' ] || fail "$1: get -r: $(cat "$work/stderr")"
+        run shoal 1 sync --back --delete "$work/files" "$bucket/"
+        [ "$(count_files "$work/files") $status" = '3 1' ] || fail "$1: sync --delete: $(cat "$work/stderr")"
+    done
+}
+
+mkdir -p "$work/files/folder"
+random_file "$work/files/a" 10
+random_file "$work/files/folder/b" 3000
+random_file "$work/files/c" 100000
+found 0 --arcs 4 --replicas 1
+must shoal 0 bucket create coded class=coded after=0 versioning=enabled
+must shoal 0 bucket create sealed --encrypt
+must shoal 0 bucket create tree layout=fs
+for bucket in $BUCKETS; do
+    must put 0 "$work/files/a" "$bucket/c"
+    must shoal 0 sync "$work/files" "$bucket/"
+    must shoal 0 kv put settings "$bucket" value
+done
+must shoal 0 backup "$work/intact"
+stop_node 0
+
+gaps=0
+rows=$(python3 "$e2e/corrupt_row.py" "$work/0/meta" | grep -Ev '^(local|applied|refs|root|format|heap):' |
+    shuf | awk -F: -v most="${ROWS:-6}" '++seen[$1] <= most')
+for row in $rows; do
+    rm -rf "$work/1" "$work/backup" "$work/out"
+    cp -a "$work/0" "$work/1"
+    cp -a "$work/intact" "$work/backup"
+    must python3 "$e2e/corrupt_row.py" "$work/1/meta" "$row"
+    start 1
+    check_backup "$row"
+    check_listings "$row"
+    kill_nodes 1
+done
+[ "$gaps" -gt 0 ] || fail "no corrupt row has cost a file"
+ok "each of $(echo "$rows" | wc -l) corrupt rows costs at most its own file, and $gaps of them do"
