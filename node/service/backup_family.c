@@ -116,6 +116,9 @@ static void fence_loaded(void *ctx, int status, const struct raft_config *config
 
 static void fence_load_begin(struct service_request *r, const struct client_message *message) {
     struct groups *g = r->node->groups;
+    if (!request_begin_write(r)) {
+        return;
+    }
     if (has_position(r, message->u.fence.id)) {
         groups_command(g, groups_of(g, get_u64(message->u.fence.id.bytes)),
                        &(const struct command){.kind = COMMAND_FENCE_LOAD, .u.loaded = message->u.fence},
@@ -229,6 +232,9 @@ static void era_advance(struct service_request *r) {
 }
 
 static void era_begin(struct service_request *r, const struct client_message *message) {
+    if (message->u.era.number != 0 && !request_begin_write(r)) {
+        return;
+    }
     struct era_walk *w = malloc(sizeof(*w));
     r->work = w;
     if (!w) {

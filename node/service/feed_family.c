@@ -116,6 +116,9 @@ static void feed_begin(struct service_request *r, const struct client_message *m
         request_refuse(r, ERR_INVALID, "a feed needs the name of a bucket, and the creation time in its record");
         return;
     }
+    if (message->u.feed.action >= FEED_START && !request_begin_write(r)) {
+        return;
+    }
     struct feed_work *w = malloc(sizeof(*w));
     r->work = w;
     if (!w) {
