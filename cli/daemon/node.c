@@ -14,6 +14,7 @@
 
 #include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
+#include "node/swarm/report.h"
 #include "node/system/power.h"
 #include "node/daemon/datadir.h"
 #include "node/daemon/disk_needs.h"
@@ -446,7 +447,7 @@ static int host_init_world(struct host *h) {
 static int host_open_world(struct host *h) {
     const int rc = host_init_world(h);
     if (rc != 0) {
-        cli_error("cannot start the event loop: %s", err_text(rc));
+        cli_error("cannot start the event loop: %s; %s", err_text(rc), report_next_step(rc));
     }
     return rc;
 }
@@ -537,6 +538,11 @@ static int host_open_disk(struct host *h) {
         (void)snprintf(reason, sizeof(reason), "check that %s/ is a writable directory on a working disk",
                        parts_env_name(failed));
     }
+    if (rc == ERR_CORRUPT || rc == ERR_DAMAGED || rc == ERR_NO_FILES) {
+        cli_error("%s: cannot open the store: %s%s%s; %s", h->dir.path, err_text(rc), reason[0] != '\0' ? ": " : "",
+                  reason, report_next_step(rc));
+        return rc;
+    }
     if (rc != 0) {
         cli_error("%s: cannot open the store: %s%s%s%s", h->dir.path, err_text(rc),
                   rc == ERR_NOMEM ? " or address space (see ulimit -v), or of threads (see ulimit -u and pids.max)"
@@ -620,7 +626,7 @@ static int host_start_node(struct host *h) {
     }
 
     if (!h->failed) {
-        cli_error("cannot start the node: %s", err_text(rc));
+        cli_error("cannot start the node: %s; %s", err_text(rc), report_next_step(rc));
     }
     return rc;
 }
@@ -688,7 +694,7 @@ static int refuse_founding(struct cli_args *args, const struct node_options *o) 
 static int node_run(struct cli_args *args) {
     struct host *h = calloc(1, sizeof(*h));
     if (!h) {
-        cli_error("cannot start the node: %s", err_text(ERR_NOMEM));
+        cli_error("cannot start the node: %s; %s", err_text(ERR_NOMEM), report_next_step(ERR_NOMEM));
         return CLI_FAILED;
     }
     log_init(&h->log, host_on_event, host_now_ms, h);

@@ -39,9 +39,28 @@ static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d,
     return status;
 }
 
+static const char *next_step(int error) {
+    switch (error) {
+    case EACCES:
+    case EPERM:
+        return "check its owner and mode with 'ls -ld'";
+    case ENOSPC:
+    case EDQUOT:
+        return "free some space, but delete none of the node's files";
+    case EROFS:
+    case EIO:
+        return "check the disk; if it stays so, recover its data with 'shoal rescue -d NEW_DIR --from DIR'";
+    case EMFILE:
+    case ENFILE:
+        return "raise the limit with 'ulimit -n'";
+    default:
+        return "check that path with 'ls -ld', and that its disk is mounted";
+    }
+}
+
 /* Reports errno for an entry of the directory. */
 static int datadir_fail_io(struct datadir *d, const char *name) {
-    return datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    return datadir_fail(d, ERR_IO, "%s/%s: %s; %s", d->path, name, strerror(errno), next_step(errno));
 }
 
 /* Returns the error for the errno of a failed open. */
@@ -137,7 +156,7 @@ int datadir_mark_store_lost(struct datadir *d, enum disk_env env) {
     const char *name = parts_env_name(env);
     snprintf(file, sizeof(file), "%s/" STORE_LOST_NAME, name);
     if (!create_marker(d, name, file)) {
-        return datadir_fail(d, ERR_IO, "cannot create %s/%s: %s", d->path, file, strerror(errno));
+        return datadir_fail(d, ERR_IO, "cannot create %s/%s: %s; %s", d->path, file, strerror(errno), next_step(errno));
     }
     return 0;
 }
@@ -171,7 +190,7 @@ static int datadir_refuse_foreign(struct datadir *d) {
     }
     DIR *list = open_listing(d->fd, ".", 0);
     if (!list) {
-        return datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
+        return datadir_fail(d, ERR_IO, "%s: %s; %s", d->path, strerror(errno), next_step(errno));
     }
 
     const struct dirent *entry = readdir(list);
@@ -420,13 +439,13 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
         return ERR_VERSION;
     }
     if (make && !make_durably(path)) {
-        return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
+        return datadir_fail(d, ERR_IO, "%s: %s; %s", path, strerror(errno), next_step(errno));
     }
 
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct stat st;
     if (d->fd < 0 || fstat(d->fd, &st) != 0) {
-        return datadir_fail(d, open_error(), "%s: %s", path, strerror(errno));
+        return datadir_fail(d, open_error(), "%s: %s; %s", path, strerror(errno), next_step(errno));
     }
     TRY(datadir_check_owner(d, &st));
     TRY(datadir_refuse_foreign(d));
@@ -477,7 +496,7 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
     CHECK(d->fd >= 0 && name);
     int fd = openat(d->fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return datadir_fail(d, open_error(), "%s/%s: %s", d->path, name, strerror(errno));
+        return datadir_fail(d, open_error(), "%s/%s: %s; %s", d->path, name, strerror(errno), next_step(errno));
     }
 
     int rc = identity_file_check(d, name, fd);
@@ -486,7 +505,7 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
     }
     int error = text_read(fd, (size_t)4 * IDENTITY_FILE_MAX, TEXT_LINES, &text);
     if (error != 0 && error != EILSEQ && error != EFBIG) {
-        rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(error));
+        rc = datadir_fail(d, ERR_IO, "%s/%s: %s; %s", d->path, name, strerror(error), next_step(error));
         goto done;
     }
     rc = identity_read(d, name, text.bytes, text.size, out);
@@ -514,7 +533,7 @@ int datadir_read(struct datadir *d, const char *name, char *out, size_t size) {
     const ssize_t got = sys_read_file(d->fd, name, O_NOFOLLOW, out, size);
     if (got < 0) {
         out[0] = '\0';
-        return datadir_fail(d, open_error(), "%s/%s: %s", d->path, name, strerror(errno));
+        return datadir_fail(d, open_error(), "%s/%s: %s; %s", d->path, name, strerror(errno), next_step(errno));
     }
     if ((size_t)got == size) {
         out[0] = '\0';
@@ -555,7 +574,8 @@ int datadir_finish(struct datadir *d, enum parts_key key) {
     const char *final = parts_key_name(PARTS_KEY_WHOLE);
     CHECK(d->fd >= 0 && name && key != PARTS_KEY_WHOLE);
     if (!rename_durably(d->fd, name, final)) {
-        return datadir_fail(d, ERR_IO, "cannot rename %s/%s to %s: %s", d->path, name, final, strerror(errno));
+        return datadir_fail(d, ERR_IO, "cannot rename %s/%s to %s: %s; %s", d->path, name, final, strerror(errno),
+                            next_step(errno));
     }
     return 0;
 }
@@ -615,12 +635,13 @@ int datadir_clear(struct datadir *d) {
     for (int env = 0; env < DISK_ENVS; env++) {
         const char *name = parts_env_name((enum disk_env)env);
         if (remove_directory(d->fd, name, true) != 0) {
-            return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, name, strerror(errno));
+            return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s; %s", d->path, name, strerror(errno),
+                                next_step(errno));
         }
     }
     /* Remove the key last, because it marks whatever remains as an unfinished founding. */
     if (!unlink_last(d->fd, key)) {
-        return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, key, strerror(errno));
+        return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s; %s", d->path, key, strerror(errno), next_step(errno));
     }
     return 0;
 }

@@ -82,7 +82,9 @@ static int listen_for_clients(struct node *n) {
     CHECK(n->local_server);
     const int rc = net_listen(n->params.net, NET_LOCAL, n->local, accept_client, n, NULL, 0);
     if (rc != 0) {
-        report_failed(&n->report, rc, "cannot listen on %s: %s", n->local, err_text(rc));
+        report_failed(&n->report, rc,
+                      "cannot listen on %s: %s; move any other file of that name away, and start the node again",
+                      n->local, err_text(rc));
     }
     return rc;
 }
@@ -145,14 +147,14 @@ static int create_servers(struct node *n) {
 static void groups_started(void *ctx, int status) {
     struct node *n = ctx;
     if (status != 0) {
-        report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
+        report_error(&n->report, status, "cannot load the groups");
         return;
     }
     journal_loss_start(n);
     rescue_start_done(n);
     int rc = create_servers(n);
     if (rc != 0) {
-        report_failed(&n->report, rc, "cannot serve clients: %s", err_text(rc));
+        report_error(&n->report, rc, "cannot serve clients");
         return;
     }
     if (listen_for_clients(n) != 0) {
@@ -208,7 +210,7 @@ void boot_start(void *node) {
 
     int rc = roster_start(n->roster, &n->swarm, &n->own);
     if (rc != 0) {
-        report_failed(&n->report, rc, "cannot place the groups: %s", err_text(rc));
+        report_error(&n->report, rc, "cannot place the groups");
         return;
     }
     if (n->enrol) {
@@ -243,7 +245,7 @@ static void directory_complete(struct node *n) {
     if (n->params.begin == NODE_JOIN && n->params.joined) {
         int rc = n->params.joined(n->params.ctx);
         if (rc != 0) {
-            report_failed(&n->report, rc, "cannot rename the key file to 'identity': %s", err_text(rc));
+            report_error(&n->report, rc, "cannot rename the key file to 'identity'");
             return;
         }
     }
@@ -390,7 +392,7 @@ static void state_surveyed(void *ctx, int status, const struct groups_row *rows,
     struct boot_load *load = ctx;
     struct node *n = load->node;
     if (status != 0) {
-        report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
+        report_error(&n->report, status, "cannot load the groups");
     } else if (n->state != NODE_STOPPED && store_damage_allows_start(n, rows, count)) {
         load_finish(load);
         return;
@@ -469,7 +471,8 @@ static void report_load_failure(const struct boot_load *load, int status) {
                       load->row.settings.protocol, n->params.tuning.members.protocol_newest);
         return;
     }
-    report_failed(&n->report, status, "cannot read %s/: %s", parts_env_name(load->env), err_text(status));
+    report_failed(&n->report, status, "cannot read %s/: %s; %s", parts_env_name(load->env), err_text(status),
+                  report_next_step(status));
 }
 
 static void load_done(struct disk_op *op, int status) {

@@ -231,7 +231,7 @@ static void swarm_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM
     struct enrol *e = ctx;
     (void)swarm;
     if (status != 0) {
-        report_failed(&e->node->report, status, "cannot found the swarm: %s", err_text(status));
+        report_error(&e->node->report, status, "cannot found the swarm");
         return;
     }
     log_event(e->node->params.log, LOG_NODE, NULL, "founded a swarm, with the agreement of all listed nodes");

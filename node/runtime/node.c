@@ -398,7 +398,7 @@ static void on_change_committed(void *ctx, const struct member_settings *applied
 
 static void on_failed(void *ctx, int status, const char *reason) {
     struct node *n = ctx;
-    report_failed(&n->report, status, "%s: %s", reason, err_text(status));
+    report_error(&n->report, status, reason);
 }
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */

@@ -12,6 +12,9 @@ struct report {
 };
 
 void report_failed(struct report *r, int status, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* For a failure without advice of its own. The report ends with report_next_step. */
+void report_error(struct report *r, int status, const char *what);
+const char *report_next_step(int status);
 void report_left(struct report *r);
 
 #endif
