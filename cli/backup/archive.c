@@ -275,6 +275,7 @@ static bool decode_saved_snapshot(const json_t *record, struct saved_snapshot *o
     if (!record_get_number(record, "era", &out->era) || out->era >= UINT16_MAX) {
         return false;
     }
+    out->lacks_keys = json_is_true(json_object_get(record, "key_gaps"));
     out->has_gaps = json_is_true(json_object_get(record, "gaps"));
     if (json_object_get(record, "last_node") && !record_get_number(record, "last_node", &out->last_node)) {
         return false;
@@ -342,6 +343,7 @@ int saved_snapshot_commit(struct archive *a, struct saved_snapshot *snapshot) {
                                  "lost_versions", record_number(snapshot->lost_versions), "catalog", snapshot->catalog);
     if (snapshot->has_gaps) {
         CHECK(json_object_set_new(record, "gaps", json_true()) == 0);
+        CHECK(json_object_set_new(record, "key_gaps", json_boolean(snapshot->lacks_keys)) == 0);
     }
     TRY(write_sealed(a, name, record));
     add_number(a, snapshot->number);

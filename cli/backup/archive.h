@@ -47,6 +47,7 @@ struct saved_snapshot {
     uint64_t number;
     struct digest id; /* of its text */
     bool has_gaps;    /* it omits corrupt metadata, and so unknown files or keys */
+    bool lacks_keys;  /* some of that is in spaces, which also hold the rules of S3 */
     struct digest swarm;
     uint64_t format, began_ms, era, keep, lost_versions;
     uint64_t last_node; /* the highest member number; 0 if an earlier release has written it */

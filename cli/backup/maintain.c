@@ -62,8 +62,7 @@ uint64_t maintain_report_lost(const struct saved_snapshot *snapshot, struct cata
         saved_keys_release(&report.keys);
     }
     if (snapshot->has_gaps) {
-        cli_error("snapshot %" PRIu64 " omits metadata that was corrupt in the swarm, so it may lack files, keys or S3 "
-                  "rules; after a restore, check the access with 'shoal key review'",
+        cli_error("snapshot %" PRIu64 " omits metadata that was corrupt in the swarm, so it may lack files or keys",
                   snapshot->number);
         report.count++;
     }

@@ -25,6 +25,7 @@ struct pruner {
     bool has_wanted;
     uint64_t number;                /* of the snapshot that is being visited */
     bool is_corrupt, has_last_copy; /* of that snapshot */
+    bool has_gaps;                  /* likewise; it then does not count towards `keep` */
     bool verifies;                  /* there are more than `keep` snapshots */
     bool has_unreadable;            /* among those that stay */
     bool is_recent;                 /* fewer than `keep` newer ones have verified */
@@ -152,6 +153,7 @@ static void keep_version(void *ctx, const char *name, const struct saved_version
 static bool visit_saved_snapshot(struct pruner *p, const struct archive *archive, uint64_t number) {
     struct saved_snapshot snapshot;
     struct catalog catalog;
+    p->has_gaps = false;
     p->number = number;
     p->is_corrupt = p->has_last_copy = false;
     if (!p->is_recent && !p->has_wanted) {
@@ -162,7 +164,9 @@ static bool visit_saved_snapshot(struct pruner *p, const struct archive *archive
         cli_error("no space was freed in %s; delete %s/snapshots/%08" PRIu64 " if it stays unreadable", archive->path,
                   archive->path, number);
         p->is_corrupt = p->has_unreadable = true;
-    } else if (!p->is_recent) {
+    } else if (p->is_recent) {
+        p->has_gaps = snapshot.has_gaps;
+    } else {
         catalog_each_version(&catalog, find_last_copy, p);
     }
 
@@ -199,7 +203,7 @@ int maintain_prune(struct archive *archive, uint64_t keep) {
         if (p.is_corrupt) {
             any_corrupt = true;
             is_newest_corrupt |= i == archive->count - 1;
-        } else {
+        } else if (!p.has_gaps) {
             verified++;
         }
     }

@@ -14,12 +14,13 @@ struct save_params {
     bool full;                /* unless this is set */
     struct catalog *rules;    /* receives the S3 rules of each bucket that is listed */
     bool *lacks_bucket;       /* set if a whole bucket is lost */
-    json_t *gaps;             /* receives the set of the parts that have corrupt metadata */
+    bool previous_has_gaps;
+    json_t *gaps; /* receives the set of the parts that have corrupt metadata */
 };
 
-/* Ends a part of the backup, such as "bucket" "photos", whose result is `rc`. If it has met corrupt metadata, it is
- * added to the gaps, and the backup continues (I18). The handle must have shoal_skip_corrupt. */
-int save_end_part(const struct save_params *params, const char *kind, const char *name, int rc);
+/* Ends a part of the backup, such as "bucket" "photos", and adds it to the gaps if it has met corrupt metadata. The
+ * handle must have shoal_skip_corrupt. */
+void save_end_part(const struct save_params *params, const char *kind, const char *name);
 
 /* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content
  * that was downloaded. */

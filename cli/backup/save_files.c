@@ -559,14 +559,19 @@ static bool submit_name(void *saver, struct listed_name *listed) {
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
-int save_end_part(const struct save_params *params, const char *kind, const char *name, int rc) {
+void save_end_part(const struct save_params *params, const char *kind, const char *name) {
     if (shoal_skip_corrupt(params->shoal, true) == 0) {
-        return rc;
+        return;
     }
     json_t *part = json_sprintf("%s %s", kind, name);
     CHECK(json_object_set_new(params->gaps, json_string_value(part), json_true()) == 0);
     json_decref(part);
-    return CLI_DONE;
+}
+
+static bool has_gap(const struct save_params *params, const char *bucket) {
+    char part[sizeof("bucket ") + SHOAL_BUCKET_MAX];
+    (void)snprintf(part, sizeof(part), "bucket %s", bucket);
+    return json_object_get(params->gaps, part) != NULL;
 }
 
 /* Notes a bucket with the layout fs when it first appears. One snapshot cannot have files of both layouts in a bucket.
@@ -600,6 +605,12 @@ static void save_description(struct file_saver *s, const struct bucket_descripti
 static int list_bucket(struct file_saver *s, const struct shoal_bucket *listed, struct catalog *names) {
     struct bucket_description bucket;
     int rc = bucket_describe(s->params.shoal, listed, SHOAL_ACCESS_ADMIN, &bucket);
+    save_end_part(&s->params, "bucket", listed->name);
+    if (rc == CLI_FAILED && has_gap(&s->params, listed->name)) {
+        cli_error("the snapshot omits the bucket %s, because its description is corrupt", listed->name);
+        rc = CLI_DONE;
+        goto done;
+    }
     if (rc != CLI_DONE) {
         goto done;
     }
@@ -626,8 +637,9 @@ static int list_names(struct file_saver *s, struct catalog *names) {
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
     while ((status = shoal_bucket_next(op, &bucket)) == 0) {
-        (void)save_end_part(&s->params, "list of", "buckets", CLI_DONE);
-        rc = save_end_part(&s->params, "bucket", bucket->name, list_bucket(s, bucket, names));
+        save_end_part(&s->params, "list of", "buckets");
+        rc = list_bucket(s, bucket, names);
+        save_end_part(&s->params, "bucket", bucket->name);
         if (rc != CLI_DONE) {
             goto done;
         }
@@ -657,7 +669,7 @@ static int run_pass(struct file_saver *s) {
     s->needs_pass = s->pass < FULL_PASSES;
     int rc = list_names(s, &names);
     if (rc == CLI_DONE) {
-        (void)save_end_part(&s->params, "list of", "buckets", CLI_DONE);
+        save_end_part(&s->params, "list of", "buckets");
         rc = save_names(s, &names);
         (void)shoal_skip_corrupt(s->params.shoal, true); /* Its listings only supply the content of known names. */
     }
@@ -672,7 +684,8 @@ static int save_all(struct file_saver *s) {
     }
     for (size_t i = 0; i < json_array_size(s->trees); i++) {
         const char *bucket = json_string_value(json_array_get(s->trees, i));
-        TRY(save_end_part(&s->params, "bucket", bucket, save_tree(&s->context, bucket)));
+        TRY(save_tree(&s->context, bucket));
+        save_end_part(&s->params, "bucket", bucket);
     }
     return CLI_DONE;
 }

@@ -79,13 +79,15 @@ int save_spaces(const struct save_params *params, const char *only, struct catal
         if (is_web_space(space->name) || (only && strcmp(space->name, only) != 0)) {
             continue;
         }
-        (void)save_end_part(params, "list of", "spaces", CLI_DONE);
-        rc = save_end_part(params, "space", space->name, save_space(params->shoal, space, out, ret_leased_keys));
+        save_end_part(params, "list of", "spaces");
+        rc = save_space(params->shoal, space, out, ret_leased_keys);
+        save_end_part(params, "space", space->name);
         if (rc != CLI_DONE) {
             goto done;
         }
     }
-    rc = save_end_part(params, "list of", "spaces", cli_report(op, status));
+    rc = cli_report(op, status);
+    save_end_part(params, "list of", "spaces");
 done:
     shoal_op_free(op);
     return rc;

@@ -73,7 +73,8 @@ static int describe(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
                     json_t **ret_version) {
     const json_t *inode = json_object_get(catalog_current_version(previous), "inode");
     uint64_t change = 0;
-    const bool is_unchanged = !s->params->save->full && stat->inode != SHOAL_FS_ROOT &&
+    const bool may_reuse = !s->params->save->full && !s->params->save->previous_has_gaps;
+    const bool is_unchanged = may_reuse && stat->inode != SHOAL_FS_ROOT &&
                               record_get_number(inode, "change", &change) && change == stat->change;
     if (is_unchanged) {
         *ret_version = inode_describe(stat, json_incref(json_object_get(inode, "xattrs")));
@@ -359,7 +360,10 @@ int save_tree(const struct save_context *params, const char *bucket) {
     struct fs_reply taken = {0};
     access_open(&present, params->save->shoal, bucket, 0);
     int rc = take_fs_snapshot(params->save->archive, &present, name, &taken);
-    if (rc != CLI_DONE) {
+    if (taken.r.status == ERR_DAMAGED) {
+        cli_error("the snapshot omits the bucket %s, because the head of its file system is corrupt", bucket);
+        rc = CLI_DONE;
+    } else if (rc != CLI_DONE) {
         cli_error("cannot take a snapshot of the bucket %s; see 'shoal snapshot ls %s'", bucket, bucket);
     } else {
         rc = save_fs_snapshot(params, bucket, taken.r.number);

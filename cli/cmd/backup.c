@@ -26,6 +26,7 @@ struct backup_run {
     struct archive archive;
     struct saved_snapshot snapshot; /* the new one; `keep` is 0 until it is known */
     struct catalog previous, catalog, rules;
+    bool previous_has_gaps;
     json_t *gaps; /* see save_params */
     struct catalog_totals totals;
     uint64_t read_bytes, leased_keys;
@@ -58,6 +59,7 @@ static void load_previous(struct backup_run *b) {
                 snapshot->keep = previous.keep;
             }
             b->previous_number = b->archive.numbers[i];
+            b->previous_has_gaps = previous.has_gaps;
             (void)catalog_load(&b->archive, &previous, &b->previous);
             json_decref(previous.catalog);
             break;
@@ -68,10 +70,17 @@ static void load_previous(struct backup_run *b) {
     }
 }
 
+static int fill_with_keys(struct backup_run *b, const struct save_params *params) {
+    const size_t other_gaps = json_object_size(b->gaps);
+    TRY(save_spaces(params, b->space, &b->catalog, &b->leased_keys));
+    b->snapshot.lacks_keys = json_object_size(b->gaps) > other_gaps;
+    return CLI_DONE;
+}
+
 static int fill_with_space(struct backup_run *b) {
     const struct save_params params = {.shoal = b->shoal, .gaps = b->gaps};
     (void)shoal_skip_corrupt(b->shoal, true);
-    TRY(save_spaces(&params, b->space, &b->catalog, &b->leased_keys));
+    TRY(fill_with_keys(b, &params));
     (void)shoal_skip_corrupt(b->shoal, false);
     if (!catalog_has_space(&b->catalog, b->space)) {
         cli_error("backup: there is no space %s; 'shoal space ls' lists the spaces", b->space);
@@ -88,12 +97,15 @@ static int fill_with_swarm(struct backup_run *b, const struct cli_args *args) {
                                        .full = b->full,
                                        .rules = &b->rules,
                                        .lacks_bucket = &b->lacks_bucket,
+                                       .previous_has_gaps = b->previous_has_gaps,
                                        .gaps = b->gaps};
     (void)shoal_skip_corrupt(b->shoal, true);
     TRY(save_files(&params, &b->catalog, &b->read_bytes));
-    TRY(save_spaces(&params, NULL, &b->catalog, &b->leased_keys));
-    TRY(save_end_part(&params, "list of", "buckets", save_deleted_rules(&params, &b->catalog)));
-    TRY(save_end_part(&params, "list of", "fences", save_fences(b->shoal, &b->catalog)));
+    TRY(fill_with_keys(b, &params));
+    TRY(save_deleted_rules(&params, &b->catalog));
+    save_end_part(&params, "list of", "buckets");
+    TRY(save_fences(b->shoal, &b->catalog));
+    save_end_part(&params, "list of", "fences");
     (void)shoal_skip_corrupt(b->shoal, false);
     return CLI_DONE;
 }

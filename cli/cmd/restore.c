@@ -140,9 +140,21 @@ static void note_jobs(const struct load_params *params) {
     catalog_cursor_free(cursor);
 }
 
+/* A missing key may be a rule that denies access, and an overwrite would remove its present value. */
+static int check_key_gaps(const struct saved_snapshot *snapshot, const struct restore_options *o) {
+    if (!snapshot->lacks_keys || o->skip_corrupt) {
+        return CLI_DONE;
+    }
+    cli_error("snapshot %" PRIu64 " lacks keys or S3 rules that were corrupt in the swarm; select an earlier one with "
+              "--snapshot, or restore all of it with --skip-corrupt, and then run 'shoal key review'",
+              snapshot->number);
+    return CLI_FAILED;
+}
+
 static int restore_all(struct opened_snapshot *s, const struct restore_options *o) {
     struct load_result result;
     struct catalog_totals totals;
+    TRY(check_key_gaps(&s->snapshot, o));
     kinds_recover(&s->snapshot, &s->catalog);
     kinds_drop_old_paths(&s->catalog);
     const uint64_t lost = maintain_report_lost(&s->snapshot, &s->catalog);
@@ -172,6 +184,7 @@ static int merge_snapshot(struct opened_snapshot *s, const struct restore_option
                                   .dry_run = o->dry_run,
                                   .json = o->json,
                                   .skips_corrupt = o->skip_corrupt};
+    TRY(check_key_gaps(&s->snapshot, o));
     TRY(cli_connect(s->params.args, NULL, -1, &s->params.shoal));
     kinds_recover(&s->snapshot, &s->catalog);
     kinds_drop_old_paths(&s->catalog);
@@ -201,6 +214,7 @@ static int restore_space(struct opened_snapshot *s, const struct restore_options
     struct load_params *params = &s->params;
     struct space_rollback rollback = {.name = o->space, .overwrite = o->overwrite, .dry_run = o->dry_run};
     const uint64_t number = params->snapshot->number;
+    TRY(check_key_gaps(&s->snapshot, o));
     if (!catalog_has_space(params->catalog, o->space)) {
         cli_error("snapshot %" PRIu64 " has no space %s; check the name, or select another with --snapshot", number,
                   o->space);

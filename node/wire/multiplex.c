@@ -5,8 +5,11 @@
 
 #include "node/wire/client.h"
 
-static bool is_tree_listing(enum fs_op op) {
-    return op == FS_READDIR || op == FS_LISTXATTR || op == FS_SNAPSHOTS;
+static bool is_tree_listing(const struct fs_request *request) {
+    if (request->op == FS_GETATTR) {
+        return request->inode == FS_ROOT; /* It has default attributes. */
+    }
+    return request->op == FS_READDIR || request->op == FS_LISTXATTR || request->op == FS_SNAPSHOTS;
 }
 
 bool multiplex_may_skip_corrupt(const struct client_message *request) {
@@ -15,12 +18,14 @@ bool multiplex_may_skip_corrupt(const struct client_message *request) {
     case CLIENT_LS_TIMES:
     case CLIENT_ENTRIES:
     case CLIENT_BUCKETS:
+    case CLIENT_BUCKET_STORAGE:
+    case CLIENT_BUCKET_KEY:
     case CLIENT_KEYS:
     case CLIENT_SPACES_CURRENT:
     case CLIENT_FENCES:
         return true;
     case CLIENT_FS_QUERY:
-        return is_tree_listing(request->u.fs.request.op);
+        return is_tree_listing(&request->u.fs.request);
     default:
         return false;
     }

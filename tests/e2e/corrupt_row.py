@@ -11,7 +11,7 @@ def rows(directory):
         table = header.split("database=")[1].split()[0]
         lines = [line.strip() for line in data.splitlines()]
         for key, value in zip(lines[::2], lines[1::2], strict=True):
-            yield f"{table}:{key}", bytes.fromhex(key + value)
+            yield f"{table}:{key}", bytes.fromhex(value)
 
 
 def corrupt(directory, row):

@@ -1,6 +1,6 @@
 #!/bin/sh
 # One row of a lone node's state is corrupt, for each row in turn. A backup still saves the rest and keeps the earlier
-# snapshot, and listings show the rest. No command omits a file and succeeds. ROWS limits the sample of each table.
+# snapshot, and listings show the rest. No command omits a file and succeeds. STEP=1 tries three times as many rows.
 . "$(dirname "$0")/lib.sh"
 
 BUCKETS='plain coded sealed tree'
@@ -56,18 +56,54 @@ done
 must shoal 0 backup "$work/intact"
 stop_node 0
 
-gaps=0
-rows=$(python3 "$e2e/corrupt_row.py" "$work/0/meta" | grep -Ev '^(local|applied|refs|root|format|heap):' |
-    shuf | awk -F: -v most="${ROWS:-6}" '++seen[$1] <= most')
-for row in $rows; do
+start_with_corrupt() { # ROW
     rm -rf "$work/1" "$work/backup" "$work/out"
+    mkdir "$work/out"
     cp -a "$work/0" "$work/1"
     cp -a "$work/intact" "$work/backup"
-    must python3 "$e2e/corrupt_row.py" "$work/1/meta" "$row"
+    must python3 "$e2e/corrupt_row.py" "$work/1/meta" "$1"
     start 1
+}
+
+# Patterns of rows. After a position, a key of a file system has its bucket and a tag: h for the head, i for an inode.
+TREE='^hard:.\{16\}0474726565'
+KEY='^spaces:.*6b706c61696e$'
+python3 "$e2e/corrupt_row.py" "$work/0/meta" >"$work/rows" || fail "cannot list the rows"
+head=$(grep "${TREE}68\$" "$work/rows")
+home=$(echo "$head" | sed 's/^hard://; s/68$//') # the key of the bucket's own rows in that partition
+{
+    grep -E '^(names|past|spaces):' "$work/rows"
+    grep "${TREE}\(6[259]\|78\)" "$work/rows"
+    grep -e "$TREE\$" -e '^buckets:' "$work/rows" | grep -v "$home" | awk 'NR % 8 == 0'
+} | awk -v step="${STEP:-3}" 'NR % step == 0' >"$work/chosen"
+
+echo "hard:$home" >>"$work/chosen"
+gaps=0
+while read -r row <&3; do
+    start_with_corrupt "$row"
     check_backup "$row"
     check_listings "$row"
     kill_nodes 1
-done
+done 3<"$work/chosen"
 [ "$gaps" -gt 0 ] || fail "no corrupt row has cost a file"
-ok "each of $(echo "$rows" | wc -l) corrupt rows costs at most its own file, and $gaps of them do"
+ok "each of $(wc -l <"$work/chosen") corrupt rows costs at most its own file, and $gaps of them do"
+
+for row in "$head" "buckets:$home"; do
+    start_with_corrupt "$row"
+    expect 7 "a backup continues without a file system whose head is corrupt" shoal 1 backup "$work/backup"
+    grep -q 'rescue --repair' "$work/stderr" || fail "it names no remedy: $(cat "$work/stderr")"
+    stop_node 1
+    must shoal 1 rescue --repair --yes
+    start 1
+    expect 0 "after the advised repair, the backup is whole" shoal 1 backup "$work/backup"
+    must "$SHOAL" restore --to "$work/out/restored" "$work/backup"
+    must diff -r "$work/files" "$work/out/restored/tree"
+    kill_nodes 1
+done
+
+start_with_corrupt "$(grep "$KEY" "$work/rows")"
+expect 7 "a backup continues behind a corrupt key" shoal 1 backup "$work/backup"
+found 2 --arcs 4
+refused 1 'lacks keys.*--skip-corrupt' "its restore needs consent" shoal 2 restore "$work/backup"
+expect 7 "and then succeeds" shoal 2 restore --skip-corrupt "$work/backup"
+expect 0 "with the later keys" shoal 2 kv get settings tree

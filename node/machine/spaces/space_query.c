@@ -132,11 +132,12 @@ int machine_spaces(struct txn *txn, const struct machine_arc *arc, const struct 
     while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_has_space(page)) {
         struct digest id;
         CHECK(row.size > sizeof(id.bytes));
-        if (row.size != sizeof(id.bytes) + 1 || row.bytes[sizeof(id.bytes)] != SPACE_TAG_HEAD) {
+        if (row.size == sizeof(id.bytes) + 1 && row.bytes[sizeof(id.bytes)] == SPACE_TAG_HEAD) {
+            page_put_space(page, value);
+        } else if (!txn_skips_corrupt(txn)) {
             return ERR_CORRUPT;
         }
         memcpy(id.bytes, row.bytes, sizeof(id.bytes));
-        page_put_space(page, value);
         space_key_of(&id, SPACE_TAG_END, &at);
         rc = txn_seek(txn, TABLE_SPACES, row_key_slice(&at), &row, &value);
     }

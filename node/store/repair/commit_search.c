@@ -24,7 +24,7 @@ struct root {
     uint16_t depth;
 };
 
-struct search {
+struct commit_search {
     struct page_walk walk;
     struct buf roots[2]; /* struct root: the candidates for FREE_TREE and MAIN_TREE */
     size_t bitmap_bytes;
@@ -48,7 +48,7 @@ static uint32_t find_page_size(int fd, uint64_t file_bytes) {
     return 0;
 }
 
-static void add_candidate(struct search *s, uint64_t page) {
+static void add_candidate(struct commit_search *s, uint64_t page) {
     struct page_node last;
     struct root root = {.page = page, .depth = (uint16_t)page_walk_last_entry(&s->walk, page, s->page, &last)};
     if (root.depth == 0) {
@@ -77,7 +77,7 @@ static int compare_newest_first(const void *a, const void *b) {
 }
 
 /* Claims the pages of this free list alone. Returns whether it is intact. */
-static bool walk_free_list(struct search *s, const struct tree_head *head) {
+static bool walk_free_list(struct commit_search *s, const struct tree_head *head) {
     memset(s->walk.used, 0, s->bitmap_bytes);
     memset(s->walk.kept, 0, s->bitmap_bytes);
     s->walk.faults = 0;
@@ -101,7 +101,7 @@ static uint64_t end_without_gaps(const struct page_walk *w) {
 }
 
 /* Completes a commit whose free list has just been walked, if some main tree fits it. */
-static void find_main_tree(struct search *s, struct found_commit *commit) {
+static void find_main_tree(struct commit_search *s, struct found_commit *commit) {
     const struct root *roots = (const void *)s->roots[MAIN_TREE].bytes;
     const size_t count = s->roots[MAIN_TREE].size / sizeof(*roots);
     for (size_t i = 0; i < count && s->pairs < PAIRS_MAX; i++) {
@@ -123,7 +123,7 @@ static void find_main_tree(struct search *s, struct found_commit *commit) {
 }
 
 /* LMDB keeps the commit before the newest one intact. Older ones are partly overwritten, so they are not tried. */
-static void choose_commit(struct search *s, struct found_commit *best) {
+static void choose_commit(struct commit_search *s, struct found_commit *best) {
     struct root *roots = (void *)s->roots[FREE_TREE].bytes;
     const size_t count = s->roots[FREE_TREE].size / sizeof(*roots);
     if (count == 0) {
@@ -145,7 +145,7 @@ static void choose_commit(struct search *s, struct found_commit *best) {
     }
 }
 
-static int search_file(struct search *s, struct found_commit *out) {
+static int search_file(struct commit_search *s, struct found_commit *out) {
     struct page_walk *w = &s->walk;
     w->page_size = find_page_size(w->fd, w->file_bytes);
     if (w->page_size == 0) {
@@ -172,7 +172,7 @@ static int search_file(struct search *s, struct found_commit *out) {
 
 int commit_search(int fd, uint64_t file_bytes, struct found_commit *out) {
     static const struct pages_options options = {.salvages = true};
-    struct search *s = calloc(1, sizeof(*s));
+    struct commit_search *s = calloc(1, sizeof(*s));
     if (!s) {
         return ERR_NOMEM;
     }

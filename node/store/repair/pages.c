@@ -818,6 +818,11 @@ static void check_trees(struct page_walk *w) {
         return;
     }
 
+    if (w->lacks_counts && meta.trees[FREE_TREE].root == NO_PAGE) {
+        visit_all_leaves(w); /* An older leaf must not claim the pages that were once its values. */
+        return;
+    }
+
     w->used = calloc(1, w->last_page / 8 + 1);
     w->kept = calloc(1, w->last_page / 8 + 1);
     if (!w->used || !w->kept) {

@@ -118,7 +118,7 @@ static int commit_rows(struct salvage_copy *c) {
     return lmdb_env_error(rc);
 }
 
-static int put_row(struct salvage_copy *c, unsigned tree, const struct pages_row *row) {
+static int put_row(struct salvage_copy *c, unsigned tree, const struct pages_row *row, bool is_intact) {
     uint8_t key_bytes[TXN_KEY_MAX];
     MDB_val key = {row->key.size, key_bytes}, value = {row->stored.size, NULL};
     MDB_dbi dbi;
@@ -127,7 +127,11 @@ static int put_row(struct salvage_copy *c, unsigned tree, const struct pages_row
     }
     memcpy(key_bytes, row->key.bytes, row->key.size);
     TRY(lmdb_env_error(mdb_dbi_open(c->txn, tree_name(tree), MDB_CREATE, &dbi)));
-    TRY(lmdb_env_error(mdb_put(c->txn, dbi, &key, &value, MDB_RESERVE)));
+    const int rc = mdb_put(c->txn, dbi, &key, &value, is_intact ? MDB_RESERVE : MDB_RESERVE | MDB_NOOVERWRITE);
+    if (rc == MDB_KEYEXIST) {
+        return 0; /* A leaf of another age has supplied this key. */
+    }
+    TRY(lmdb_env_error(rc));
     memcpy(value.mv_data, row->stored.bytes, row->stored.size);
 
     c->has_rows = true;
@@ -153,7 +157,7 @@ static int copy_row(struct salvage_copy *c, const struct pages_row *row, bool is
     } else if (c->is_bulk) {
         return 0;
     }
-    return put_row(c, tree, row);
+    return put_row(c, tree, row, is_intact);
 }
 
 /* Returns false if zeros stand for some unreadable blocks. The rest of a segment still holds other files. */
