@@ -1,0 +1,2 @@
+/* Winsock has one header for all of this. */
+#include <sys/socket.h>

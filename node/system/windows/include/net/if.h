@@ -1,0 +1,4 @@
+/* The flags and numbers of network interfaces. */
+#include <sys/socket.h>
+
+#include <iphlpapi.h>
