@@ -1,7 +1,6 @@
 /* The entry point: finds the command in the table of cli/commands.h and runs it. */
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 
 #include "cli/term/command.h"
 #include "cli/cmd/complete.h"
@@ -11,6 +10,7 @@
 #include "node/daemon/descriptors.h"
 #include "crypto/identity.h"
 #include "node/system/kernel.h"
+#include "node/system/process.h"
 
 static const struct cli_command *command_for(const char *word) {
     if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) {
@@ -73,7 +73,7 @@ int main(int argc, char **argv) {
     }
     /* Disable core dumps: keys, tickets and user data are in too many places to exclude them page by page. This also
      * keeps other processes of the same user from reading the memory; root still can, with a debugger. */
-    (void)prctl(PR_SET_DUMPABLE, 0);
+    sys_forbid_core_dumps();
     const char *unfinished = NULL;
     if (argc > 2 && strcmp(argv[1], "__complete") == 0) {
         unfinished = argv[2];

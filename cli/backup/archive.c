@@ -20,6 +20,7 @@
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/disk.h"
 #include "node/system/kernel.h"
 #include "node/system/system.h"
 
@@ -89,7 +90,7 @@ int archive_write(struct archive *a, const char *name, const void *bytes, size_t
     (void)snprintf(temporary, sizeof(temporary), TEMPORARY "/%" PRIu64, (uint64_t)a->temporary_count++);
     const bool no_sync = !durable && sys_syncfs_reports_errors();
     const struct sys_file file = {.bytes = bytes, .size = size, .mode = 0600, .no_sync = no_sync};
-    if (durable && syncfs(a->fd) != 0) {
+    if (durable && !sys_sync_file_system(a->fd)) {
         return archive_fail(a, "write", name);
     }
     if (!sys_replace_file(a->fd, temporary, name, &file)) {

@@ -25,12 +25,12 @@ void access_open(struct fs_access *a, struct shoal *shoal, const char *bucket, u
     a->shoal = shoal;
     a->bucket = bucket;
     CHECK(a->fs);
-    CHECK(sem_init(&a->large_reads, 0, LARGE_READS_MAX) == 0);
+    sys_semaphore_init(&a->large_reads, LARGE_READS_MAX);
 }
 
 void access_close(struct fs_access *a) {
     shoal_op_free(a->fs);
-    (void)sem_destroy(&a->large_reads);
+    sys_semaphore_release(&a->large_reads);
 }
 
 int access_call(struct fs_access *a, struct shoal_fs_call call, struct fs_reply *reply) {
@@ -242,8 +242,8 @@ int access_read(struct fs_access *a, struct content_read *content) {
     const bool is_large = content->stat->stored > SHOAL_FS_BLOCK;
     struct fs_reply reply = {0};
     struct shoal_digest digest;
-    while (is_large && sem_wait(&a->large_reads) != 0) {
-        /* A signal has interrupted the wait. */
+    if (is_large) {
+        sys_semaphore_wait(&a->large_reads);
     }
 
     struct shoal_hasher *hasher = shoal_hasher_new();
@@ -258,7 +258,7 @@ int access_read(struct fs_access *a, struct content_read *content) {
     }
     CHECK(shoal_hasher_finish(hasher, &digest) == 0);
     if (is_large) {
-        CHECK(sem_post(&a->large_reads) == 0);
+        sys_semaphore_post(&a->large_reads);
     }
 
     memcpy(content->digest.bytes, digest.bytes, DIGEST_SIZE);

@@ -2,11 +2,10 @@
 #ifndef SHOAL_BACKUP_FS_ACCESS_H
 #define SHOAL_BACKUP_FS_ACCESS_H
 
-#include <semaphore.h>
-
 #include "cli/backup/blocks.h"
 #include "cli/lib/shoal_fs.h"
 #include "cli/term/progress.h"
+#include "node/system/threads.h"
 
 #define ACCESS_WORKERS 24
 
@@ -14,7 +13,7 @@ struct fs_access {
     struct shoal *shoal;
     struct shoal_op *fs;
     const char *bucket;
-    sem_t large_reads; /* the digest of a large file needs large buffers */
+    struct sys_semaphore large_reads; /* the digest of a large file needs large buffers */
 };
 void access_open(struct fs_access *a, struct shoal *shoal, const char *bucket, uint64_t snapshot /* or 0 */);
 void access_close(struct fs_access *a);

@@ -16,6 +16,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/system/disk.h"
 #include "node/system/kernel.h"
 #include "node/system/system.h"
 
@@ -404,7 +405,7 @@ static int remove_pack(const struct archive *a, uint32_t number) {
 static int remove_replaced(struct archive *a) {
     struct pack_list *replaced = &a->packs->replaced;
     TRY(packs_finish(a));
-    if (syncfs(a->fd) != 0) {
+    if (!sys_sync_file_system(a->fd)) {
         return archive_fail(a, "sync", ARCHIVE_PACKS);
     }
     while (replaced->count > 0) {

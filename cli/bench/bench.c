@@ -3,17 +3,15 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <sys/random.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "cli/bench/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/interrupt.h"
 #include "node/system/system.h"
 
-#define EVENTS_MAX 64
 #define TICK_NS 5000000
 #define TICK_MS 5
 #define SHOW_NS 200000000
@@ -59,27 +57,27 @@ static void tick(struct bench *b) {
  * signal stays pending and has its usual effect.
  */
 static void take_interrupt(struct bench *b) {
-    struct signalfd_siginfo info;
     bool again = b->result->interrupted;
     b->result->interrupted = true;
     if (b->phase == BENCH_FILLING) {
         return;
     }
-    if (read(b->params->interrupt_fd, &info, sizeof(info)) == (ssize_t)sizeof(info) && again) {
+    sys_interrupt_take(b->params->interrupt_fd);
+    if (again) {
         b->fatal = ERR_ABORTED;
     }
 }
 
 static void poll_once(struct bench *b) {
-    struct epoll_event events[EVENTS_MAX];
+    struct sys_poll_event events[SYS_POLL_EVENTS_MAX];
     const bool has_run = bench_handles_flush(b);
-    int count = epoll_wait(b->epoll, events, EVENTS_MAX, has_run ? 0 : TICK_MS);
+    int count = sys_poller_wait(b->poller, has_run ? 0 : TICK_MS, events);
     b->now_ns = bench_clock_ns();
     for (int i = 0; i < count && b->fatal == 0; i++) {
-        if (!events[i].data.ptr) {
+        if (!events[i].data) {
             take_interrupt(b);
         } else {
-            (void)shoal_run(events[i].data.ptr, 0);
+            (void)shoal_run(events[i].data, 0);
         }
     }
     if (b->now_ns >= b->tick_ns && b->fatal == 0) {
@@ -155,11 +153,10 @@ static void drain(struct bench *b) {
 /* ---- setup and teardown ------------------------------------------------------------------------------------------ */
 
 static int watch_interrupt(const struct bench *b) {
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
     if (b->params->interrupt_fd < 0) {
         return 0;
     }
-    return epoll_ctl(b->epoll, EPOLL_CTL_ADD, b->params->interrupt_fd, &event);
+    return sys_poller_change(b->poller, b->params->interrupt_fd, 0, SYS_POLL_IN, NULL) ? 0 : -1;
 }
 
 static void init_content(struct bench *b) {
@@ -170,7 +167,7 @@ static void init_content(struct bench *b) {
 
 static int bench_init(struct bench *b, const struct bench_params *params, struct bench_result *out) {
     *b = (struct bench){.params = params, .result = out};
-    b->epoll = epoll_create1(EPOLL_CLOEXEC);
+    b->poller = sys_poller_open();
     b->clients = calloc(params->clients, sizeof(*b->clients));
     b->content = malloc(params->size);
     if (params->mode == BENCH_LEASE) {
@@ -184,7 +181,7 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     if (bench_handles_init(b) != 0) {
         return ERR_NOMEM;
     }
-    if (b->epoll < 0) {
+    if (!b->poller) {
         return ERR_IO;
     }
     if (watch_interrupt(b) != 0) {
@@ -214,7 +211,7 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
 
 static void bench_release(struct bench *b) {
     bench_handles_release(b);
-    sys_close(b->epoll);
+    sys_poller_close(b->poller);
     free(b->clients);
     free(b->content);
     free(b->leases);

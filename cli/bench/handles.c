@@ -1,6 +1,5 @@
 /* The benchmark's handles of libshoal. Each serves a group of clients at one node, and is opened on first use. */
 #include <stdlib.h>
-#include <sys/epoll.h>
 
 #include "cli/bench/internal.h"
 
@@ -30,8 +29,7 @@ struct shoal *bench_handle(struct bench *b, uint32_t node, uint32_t client) {
     if (bench_connect(b->params, node, &how, handle) != CLI_DONE) {
         return *handle;
     }
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = *handle};
-    if (epoll_ctl(b->epoll, EPOLL_CTL_ADD, shoal_fd(*handle), &event) != 0) {
+    if (!sys_poller_change(b->poller, shoal_fd(*handle), 0, SYS_POLL_IN, *handle)) {
         return NULL;
     }
     return *handle;

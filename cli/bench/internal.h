@@ -6,6 +6,7 @@
 #define SHOAL_BENCH_INTERNAL_H
 
 #include "cli/bench/bench.h"
+#include "node/system/poller.h"
 
 #define BENCH_MAGIC 0x62656e63u
 #define BENCH_STAMP_SIZE 16
@@ -54,7 +55,7 @@ struct bench {
     const struct bench_params *params;
     struct bench_result *result;
     enum bench_phase phase;
-    int epoll;
+    struct sys_poller *poller;
     struct shoal **handles;
     uint32_t handle_count;
     struct bench_client *clients;

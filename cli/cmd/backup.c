@@ -13,6 +13,7 @@
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/node_guard.h"
@@ -269,6 +270,7 @@ static int backup_run(struct cli_args *args) {
     if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
         return args->exit;
     }
+    local_convert_operand(args, 0);
     const bool verify = cli_given(args, "verify");
     if (verify && (b.full || b.snapshot.keep > 0)) {
         return cli_refuse(args, "backup: --verify changes nothing, so it takes neither --full nor --keep");

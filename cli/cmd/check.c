@@ -1,4 +1,5 @@
 /* shoal check: reports whether a folder holds everything in a directory. */
+#include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/verify.h"
 
@@ -16,6 +17,7 @@ static int check_execute(struct cli_args *args, struct tree_options *tree) {
     if (names_find_folder(args, args->operands[1], name) == CLI_STOP) {
         return CLI_STOP;
     }
+    local_convert_operand(args, 0);
     const struct tree directory = tree_of_directory(args->operands[0]), folder = tree_of_folder(args, name);
     return tree_verify(tree, &directory, &folder, cli_given(args, "download"));
 }

@@ -264,7 +264,7 @@ static const struct cli_command *command_for(const char *const *operands, int co
     }
     const bool is_into_folder = names_is_folder(operands[count - 1]);
     for (int i = 0; i < count - 1; i++) {
-        if (names_is_local(operands[i]) && (is_into_folder || strchr(operands[i], '/'))) {
+        if (names_is_local(operands[i]) && (is_into_folder || strpbrk(operands[i], "/\\"))) {
             return &command_put;
         }
     }

@@ -9,6 +9,7 @@
 #include "cli/term/options.h"
 #include "cli/tree/digest_file.h"
 #include "cli/term/format.h"
+#include "cli/term/local_args.h"
 
 /* Files in /proc and /sys occupy no blocks, and their content does not have the size that they report. */
 static int print_digest(const char *path) {
@@ -53,6 +54,9 @@ static int digest_run(struct cli_args *args) {
         return args->exit;
     }
     if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return args->exit;
+    }
+    if (local_expand_operands(args, args->operand_count) == CLI_STOP) {
         return args->exit;
     }
 

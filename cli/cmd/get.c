@@ -21,9 +21,11 @@
 #include "cli/term/progress.h"
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
+#include "cli/term/local_args.h"
 #include "cli/tree/tree.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
+#include "node/system/paths.h"
 
 #define PART_SIZE 4           /* bytes of the version that identify its partial file */
 #define RANGE_OPEN UINT64_MAX /* the last byte of a range that has no end */
@@ -101,7 +103,7 @@ static int get_read_tree(struct cli_args *args, struct get *g) {
         name_unescape(g->into); /* back to the bytes that were typed */
     }
     g->path = args->operand_count == 2 ? args->operands[1] : NULL;
-    if (!g->path && parse_base_name(g->into, &g->path) != 0) {
+    if (!g->path && (parse_base_name(g->into, &g->path) != 0 || !sys_path_is_name(g->path))) {
         return cli_refuse(args, "get: cannot name a directory after '%s': give DIRECTORY", g->stored);
     }
     return CLI_END;
@@ -156,6 +158,9 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     }
     if (args->operand_count == 2 && args->operands[1][0] == '\0') {
         return cli_refuse(args, "get: the destination is empty: give a path, or omit it");
+    }
+    if (args->operand_count > 1) {
+        local_convert_operand(args, args->operand_count - 1);
     }
     if (args->operand_count > 2) {
         return get_check_several(args, g);

@@ -1,5 +1,4 @@
 /* shoal key: manages the access keys of the S3 gateways. */
-#include <bsd/readpassphrase.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,7 @@
 #include "cli/term/options.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
+#include "node/system/console.h"
 #include "node/text/text.h"
 
 #define UPDATE_ATTEMPTS_MAX 20
@@ -497,7 +497,7 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
     int error;
     if (!isatty(STDIN_FILENO)) {
         error = text_read(STDIN_FILENO, SECRET_INPUT_MAX, TEXT_LINES, &c->secret_key);
-    } else if (readpassphrase("secret key: ", typed, sizeof(typed), RPP_ECHO_OFF)) {
+    } else if (sys_console_read_secret("secret key: ", typed, sizeof(typed))) {
         error = text_decode(typed, strlen(typed), TEXT_LINES, &c->secret_key);
         explicit_bzero(typed, sizeof(typed));
     } else {

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +17,7 @@
 #include "crypto/errors.h"
 #include "node/base/name_escape.h"
 #include "cli/coord/lock_fence.h"
+#include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/metadata_io.h"
@@ -29,6 +29,7 @@
 #include "crypto/digest.h"
 #include "crypto/minmax.h"
 #include "node/system/libc.h"
+#include "node/system/threads.h"
 
 #define BUFFERED_UPLOADS_MAX 12 /* that offer digests at one time */
 
@@ -66,7 +67,7 @@ struct put_series {
     struct put_source *sources;
     struct shoal *shoal; /* NULL: one source at a time, with its own handle and progress line */
     struct progress progress;
-    sem_t buffers;
+    struct sys_semaphore buffers;
     pthread_mutex_t filter_lock;
 };
 
@@ -189,6 +190,14 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
     if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return CLI_STOP;
     }
+    if (local_expand_operands(args, p->source_count) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (count == 1 && args->operand_count > 1) {
+        return cli_refuse(args, "put: to store several files, end with a folder such as BUCKET/");
+    }
+    count = args->operand_count;
+    p->source_count = MAX(count - 1, 1);
 
     p->destination = count > 1 ? args->operands[count - 1] : NULL;
     if (p->destination && p->destination[0] == '\0') {
@@ -318,13 +327,13 @@ static int put_send_alone(struct put_series *series, struct upload *upload, bool
 
 static int put_send_with_others(struct put_series *series, struct upload *upload, bool is_link) {
     const bool is_buffered = upload_offers_digests(series->shoal, upload->expected_size);
-    while (is_buffered && sem_wait(&series->buffers) != 0) {
-        CHECK(errno == EINTR);
+    if (is_buffered) {
+        sys_semaphore_wait(&series->buffers);
     }
     upload->shoal = series->shoal;
     const int exit_code = put_send(series, upload, is_link);
     if (is_buffered) {
-        sem_post(&series->buffers);
+        sys_semaphore_post(&series->buffers);
     }
     return exit_code;
 }
@@ -455,7 +464,7 @@ static void put_series_store(struct put_series *series, size_t count) {
         series->shoal = put_connect_for_many(series->put, series->sources->name);
     }
     if (series->shoal) {
-        CHECK(sem_init(&series->buffers, 0, BUFFERED_UPLOADS_MAX) == 0);
+        sys_semaphore_init(&series->buffers, BUFFERED_UPLOADS_MAX);
         receipt_begin_bucket(&series->put->receipt, series->shoal, series->sources->name);
         ordered_jobs_run(&(const struct ordered_jobs_params){.shoal = series->shoal,
                                                              .progress = &series->progress,
@@ -465,7 +474,7 @@ static void put_series_store(struct put_series *series, size_t count) {
                                                              .ctx = series});
         progress_clear(&series->progress);
         receipt_end_bucket(&series->put->receipt, series->shoal);
-        sem_destroy(&series->buffers);
+        sys_semaphore_release(&series->buffers);
         shoal_close(series->shoal);
         return;
     }

@@ -14,6 +14,7 @@
 #include "cli/recovery/lost_check.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"
@@ -569,6 +570,7 @@ static int restore_run(struct cli_args *args) {
     if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return args->exit;
     }
+    local_convert_operand(args, 0);
     o.has_version = cli_given(args, "version");
     o.selection.names = args->operands + 1;
     o.selection.count = (size_t)args->operand_count - 1;
@@ -608,7 +610,7 @@ static const struct cli_option options[] = {
     {"version", 0, "ID", "Restore this version of NAME instead of the snapshot's current one.",
      NAMES_VERSION(struct restore_options, selection.version)},
     {"to", 0, "PATH", "Write the files to PATH/BUCKET/KEY on this machine, without a swarm.",
-     CLI_TEXT(struct restore_options, directory)},
+     CLI_PATH(struct restore_options, directory)},
     {"to-folder", 0, "FOLDER", "Store the files as FOLDER/BUCKET/KEY, in any kind of bucket.",
      CLI_TEXT(struct restore_options, folder)},
     {"space", 0, "NAME", "Restore only this space, into a running swarm.", CLI_TEXT(struct restore_options, space)},

@@ -5,6 +5,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/mirror/mirror.h"
 #include "cli/term/connect.h"
+#include "cli/term/local_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/timed_listing.h"
@@ -83,6 +84,7 @@ static int sync_directory(struct cli_args *args, struct sync_command *c) {
     if (names_read_folder(args, args->operands[1], name) == CLI_STOP) {
         return args->exit;
     }
+    local_convert_operand(args, 0);
     const struct tree directory = tree_of_directory(args->operands[0]), folder = tree_of_folder(args, name);
     if (c->tree.plan.direction == PLAN_RESTORE) {
         return sync_trees(c, &folder, &directory);

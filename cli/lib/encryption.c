@@ -12,6 +12,7 @@
 #include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/file_tree.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 #include "node/text/text.h"
@@ -63,7 +64,7 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
     text_release(&text);
     if ((st.st_mode & (S_IWGRP | S_IRWXO)) != 0) {
         (void)snprintf(error, CLIENT_ERROR_MAX,
-                       "%.700s holds a secret key, but other users can access it; run 'chmod 600' on it", path);
+                       "%.700s holds a secret key, but other users can access it; " SYS_PRIVACY_ADVICE, path);
         return ERR_REFUSED;
     }
     return found ? 0 : ERR_ENCRYPTED;

@@ -14,6 +14,8 @@
 #include "node/system/system.h"
 #include "node/text/text.h"
 #include "crypto/errors.h"
+#include "node/system/file_tree.h"
+#include "node/system/paths.h"
 
 #define SUFFIX ".credentials"
 #define TEMPORARY_SUFFIX ".new"
@@ -28,7 +30,7 @@ bool login_find_dir(char out[LOGIN_DIR_SIZE]) {
     const char *config = secure_getenv("XDG_CONFIG_HOME");
     const char *home = secure_getenv("HOME");
     int size = -1;
-    if (config && config[0] == '/') {
+    if (config && sys_path_root_size(config) > 0) {
         size = snprintf(out, LOGIN_DIR_SIZE, "%s/shoal", config);
     } else if (home && home[0] != '\0') {
         size = snprintf(out, LOGIN_DIR_SIZE, "%s/.config/shoal", home);
@@ -80,7 +82,7 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
         goto done;
     }
     if (private && fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-        rc = lib_set_error(ERR_REFUSED, "%s holds a secret key, but other users can access it; run 'chmod 600' on it",
+        rc = lib_set_error(ERR_REFUSED, "%s holds a secret key, but other users can access it; " SYS_PRIVACY_ADVICE,
                            path);
         goto done;
     }

@@ -1,15 +1,15 @@
 /* Finds the nodes that run on this machine, by their listening Unix sockets. */
 #include "cli/local/running_nodes.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "crypto/check.h"
 #include "node/daemon/dir_lock.h"
+#include "node/system/local_socket.h"
 #include "node/system/system.h"
 
 #define UNIX_LIST "/proc/net/unix"
@@ -96,12 +96,11 @@ void running_describe(const struct running *r, char *out, size_t size) {
 }
 
 static bool accepts_clients(const char *dir) {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s" SOCKET_END, dir);
-    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    const bool accepts = fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s" SOCKET_END, dir);
+    const int fd = sys_local_connect(path, 0);
     sys_close(fd);
-    return accepts;
+    return fd >= 0;
 }
 
 bool running_holds_lock(const char *dir) {

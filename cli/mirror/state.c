@@ -9,6 +9,7 @@
 
 #include "cli/mirror/state_internal.h"
 #include "cli/term/state_home.h"
+#include "node/system/paths.h"
 #include "node/system/system.h"
 
 /* Adds the components from last to first. The result is the same before and after the directory is created. */
@@ -20,6 +21,10 @@ static void add_directory(struct digest_state *key, const char *directory) {
             path = memcpy(given, real, strlen(real) + 1);
         }
         if (strcmp(path, "/") == 0 || strcmp(path, ".") == 0) {
+            return;
+        }
+        if (path[0] != '\0' && path[sys_path_root_size(path)] == '\0') { /* a drive or a share */
+            digest_add(key, path, strlen(path) + 1);
             return;
         }
         const char *name = basename(path);
@@ -84,7 +89,7 @@ bool state_write(const char *file, const void *bytes, size_t size) {
         return false;
     }
     /* The directories may be new as well. An older one above them may be unreadable or read-only. */
-    for (char *slash = strrchr(temporary, '/'); slash != temporary; slash = strrchr(temporary, '/')) {
+    for (char *slash = strrchr(temporary, '/'); slash && slash != temporary; slash = strrchr(temporary, '/')) {
         *slash = '\0';
         (void)sys_sync_parent(AT_FDCWD, temporary);
     }

@@ -17,6 +17,7 @@
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 #include "node/system/libc.h"
+#include "node/system/paths.h"
 
 #define QUOTA_LOOKUP_MS 3000 /* It needs all arcs of the bucket, and a put only one. */
 #define HINT_TIMEOUT_MS 2000 /* a bucket spans many arcs, and the command itself may need only one */
@@ -62,8 +63,7 @@ bool names_has_scheme(const char *text) {
 }
 
 bool names_is_local(const char *text) {
-    const size_t dots = strspn(text, ".");
-    return text[0] != '\0' && dots <= 2 && dots == strcspn(text, "/");
+    return sys_path_is_explicit(text);
 }
 
 void names_bucket(const char *name, char out[SHOAL_BUCKET_MAX + 1]) {

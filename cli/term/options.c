@@ -16,6 +16,7 @@
 #include "crypto/check.h"
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
+#include "node/system/paths.h"
 
 #define HELP_COLUMNS 100
 #define LABEL_SIZE 48
@@ -195,7 +196,7 @@ int cli_read_constant(const struct cli_value *v) {
 
 /* Follows the order of shoal_open_options. libshoal finds the login. */
 static int cli_choose_swarm(struct cli_args *args) {
-    const char *dir = getenv("SHOAL_DATA");
+    char *dir = getenv("SHOAL_DATA");
     const char *home = getenv("HOME");
     bool has_variable = dir && dir[0] != '\0';
     bool may_be_remote = takes_swarm(args->command) && !has_variable;
@@ -212,7 +213,7 @@ static int cli_choose_swarm(struct cli_args *args) {
 
     int size = -1;
     if (has_variable) {
-        size = snprintf(args->dir, sizeof(args->dir), "%s", dir);
+        size = snprintf(args->dir, sizeof(args->dir), "%s", sys_path_from_user(dir));
     } else if (home && home[0] != '\0') {
         size = snprintf(args->dir, sizeof(args->dir), "%s/.local/share/shoal", home);
     }
@@ -258,7 +259,7 @@ static int cli_read_location(struct cli_args *args, int code) {
     }
 
     args->dir_given = true;
-    int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
+    int size = snprintf(args->dir, sizeof(args->dir), "%s", sys_path_from_user(optarg));
     if (size <= 0 || (size_t)size >= sizeof(args->dir)) {
         return cli_refuse(args, "option -d needs a path of 1 to %zu bytes", sizeof(args->dir) - 1);
     }

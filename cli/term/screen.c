@@ -3,11 +3,10 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/system/console.h"
 
 #define ROWS_DEFAULT 24
 #define COLUMNS_DEFAULT 80
@@ -29,13 +28,9 @@ void screen_open(struct screen *s) {
 }
 
 void screen_show(const struct screen *s, const char *text, size_t size) {
-    struct winsize window;
     unsigned rows = ROWS_DEFAULT, columns = COLUMNS_DEFAULT;
     CHECK(s->open);
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_row > 0 && window.ws_col > 0) {
-        rows = window.ws_row;
-        columns = window.ws_col;
-    }
+    sys_console_size(&rows, &columns);
 
     fputs(TO_THE_TOP, stdout);
     unsigned row = 0;

@@ -6,7 +6,9 @@
 
 #include "cli/term/format.h"
 #include "cli/term/operands.h"
+#include "crypto/minmax.h"
 #include "node/base/name_escape.h"
+#include "node/system/console.h"
 
 static void append_bytes(struct shell_text *text, const char *bytes, size_t size) {
     if (size >= sizeof(text->bytes) - text->size) {
@@ -22,19 +24,35 @@ static void append(struct shell_text *text, const char *more) {
 }
 
 static bool needs_quotes(const char *word) {
+    const char *plain = sys_has_powershell() ? "+-./:_" : "+,-./:@_";
     for (const char *at = word; *at != '\0'; at++) {
-        if (!isalnum((unsigned char)*at) && !strchr("+,-./:@_", *at)) {
+        if (!isalnum((unsigned char)*at) && !strchr(plain, *at)) {
             return true;
         }
     }
     return word[0] == '\0';
 }
 
+/* PowerShell doubles a quote, also a typographic one. It has no escapes inside single quotes. */
+static size_t append_for_powershell(struct shell_text *text, const char *character, size_t size) {
+    static const char quotes[] = "'\u2018\u2019\u201a\u201b";
+    if (memmem(quotes, sizeof(quotes), character, size)) {
+        append_bytes(text, character, size);
+    }
+    append_bytes(text, character, size);
+    return size;
+}
+
 /* Appends the first character inside single quotes, and returns the number of bytes that it has used. */
 static size_t append_character(struct shell_text *text, const char *at) {
     char escape[sizeof("'$'\\377''")];
     const size_t size = name_character_size((const uint8_t *)at, strlen(at));
-    if (size == 0 || iscntrl((unsigned char)*at) || format_hidden(at, size) > 0) {
+    const bool is_invisible = size == 0 || iscntrl((unsigned char)*at) || format_hidden(at, size) > 0;
+    if (sys_has_powershell()) {
+        text->is_cut |= is_invisible;
+        return append_for_powershell(text, at, MAX(size, 1));
+    }
+    if (is_invisible) {
         (void)snprintf(escape, sizeof(escape), "'$'\\%03o''", (unsigned char)*at);
     } else if (*at == '\'' || *at == '\\') { /* fish interprets a backslash also inside single quotes. */
         (void)snprintf(escape, sizeof(escape), "'\\%c'", *at);

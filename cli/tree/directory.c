@@ -189,7 +189,7 @@ static int open_regular(struct tree_file *file) {
     if (options->hooks.repeats && live_is_rewritten(file->side->root, entry, &upload->opened)) {
         return fail_file(file, "it is being written anew, so it is not stored yet");
     }
-    uint32_t mode = upload->opened.st_mode;
+    uint32_t mode = metadata_mode_of(&upload->opened);
     const bool may_lack_acl = (entry->metadata.flags & METADATA_MORE_XATTRS) && mode != entry->metadata.mode;
     if (!options->policy.xattrs || may_lack_acl) {
         mode = metadata_narrow_mode((struct metadata_file){.fd = upload->fd}, mode);

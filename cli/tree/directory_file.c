@@ -9,6 +9,7 @@
 #include "cli/tree/file_time.h"
 #include "cli/tree/metadata_io.h"
 #include "crypto/errors.h"
+#include "node/system/file_tree.h"
 #include "node/system/kernel.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
@@ -142,13 +143,22 @@ static int write_link(struct file_restoring *f, uint64_t size) {
     return CLI_DONE;
 }
 
+/* A file is private until it gets its mode. On a system without modes, it stays so if it replaces a private one. */
+static bool starts_private(const struct file_restoring *f, bool keeps_mode) {
+    struct stat st;
+    if (SYS_HAS_MODES) {
+        return f->source.metadata.mode != 0 || keeps_mode;
+    }
+    return f->entry->counterpart && fstatat(f->parent, f->base, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+           !(st.st_mode & S_IRWXO);
+}
+
 static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     const struct volume *volume = &f->entry->volume;
     const bool had_mode = replaced && S_ISREG(replaced->metadata.mode) && !(volume->limits & VOLUME_NO_MODES);
     const bool keeps_mode = f->source.metadata.mode == 0 && had_mode;
-    const bool starts_private = f->source.metadata.mode != 0 || keeps_mode;
-    int error = temp_file_open(&f->temp, f->parent, starts_private ? 0600 : 0666);
+    int error = temp_file_open(&f->temp, f->parent, starts_private(f, keeps_mode) ? 0600 : 0666);
     if (error) {
         return fail_with(f, error);
     }

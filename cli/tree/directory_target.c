@@ -18,6 +18,8 @@
 #include "cli/tree/scan.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/disk.h"
+#include "node/system/file_tree.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
@@ -112,7 +114,7 @@ static void relock_directories(struct tree_restoring *r) {
 /* A directory stays private until it gets its own mode. */
 static int make_directory(int parent, const char *base, const struct tree_entry *entry) {
     const mode_t private_mode = entry->parent ? S_IRWXU : UNFINISHED_ROOT;
-    if (!sys_make_directory(parent, base, entry->metadata.mode != 0 ? private_mode : ACCESSPERMS)) {
+    if (!sys_make_directory(parent, base, SYS_HAS_MODES && entry->metadata.mode != 0 ? private_mode : ACCESSPERMS)) {
         return -1;
     }
     return 0;
@@ -169,7 +171,7 @@ static void sync_file_systems(struct tree_restoring *r) {
         } else {
             fd = r->root;
         }
-        if (fd < 0 || syncfs(fd) != 0) {
+        if (fd < 0 || !sys_sync_file_system(fd)) {
             (void)snprintf(cause, sizeof(cause), "cannot flush to disk: %s; check the disk and retry", strerror(errno));
             (void)transfer_error(t, t->to, entry->path, cause);
             transfer_fail(t, entry);
@@ -400,7 +402,7 @@ int directory_apply(struct transfer *t) {
     struct interrupt interrupt;
     if (t->target_side.root < 0) {
         TRY(create_root(t));
-    } else if (t->destination.all[0]->is_implied && t->source.all[0]->plan.changes &&
+    } else if (SYS_HAS_MODES && t->destination.all[0]->is_implied && t->source.all[0]->plan.changes &&
                t->source.all[0]->metadata.mode != 0) {
         (void)fchmod(t->target_side.root, UNFINISHED_ROOT); /* finish_directories reports a lack of permission */
     }

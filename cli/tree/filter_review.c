@@ -214,9 +214,9 @@ static const char *why_unreadable(const struct filter_rule *rule, const char *pa
         "\\\\[dwsS][+*{]|(^[^.*]|.[^.])\\\\[.]",                       /* a class, or a quoted dot inside */
     };
     static const char *const braces[] = {
-        "(^|[^\\])[{][^,}]*[}]",    /* without a comma */
-        "(^|[^\\])[{][^}]*([{]|$)", /* nested or unclosed */
-        "^[a-z]{2,}:.*[{]",         /* after a style */
+        "(^|[^\\\\])[{][^,}]*[}]",    /* without a comma */
+        "(^|[^\\\\])[{][^}]*([{]|$)", /* nested or unclosed */
+        "^[a-z]{2,}:.*[{]",           /* after a style */
     };
 
     if (rule->is_undecoded) {

@@ -1,8 +1,6 @@
 /* Executes a plan whose target is a stored folder.
  *
  *   directories and files -> delete -> swap, or vacate the folders of mv -r */
-#include <errno.h>
-#include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -16,6 +14,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/name_escape.h"
+#include "node/system/threads.h"
 
 #define BUFFERED_UPLOADS_MAX 12
 #define COPIES_MAX 4 /* of a file that keeps changing */
@@ -23,9 +22,9 @@
 
 struct tree_storing {
     struct transfer *transfer;
-    bool may_replace_sse; /* so each put needs a stat */
-    bool moves_out_of_fs; /* only known if the source has hard links */
-    sem_t buffers;        /* bounds the uploads that offer digests or have a download behind them */
+    bool may_replace_sse;         /* so each put needs a stat */
+    bool moves_out_of_fs;         /* only known if the source has hard links */
+    struct sys_semaphore buffers; /* bounds the uploads that offer digests or have a download behind them */
     atomic_bool has_dropped_headers;
 };
 
@@ -181,8 +180,8 @@ static int send_entry(struct tree_storing *s, struct pool_worker *worker, struct
     struct folder_delta delta;
     const bool is_buffered =
         entry->name ? entry->size > UPLOAD_BLOCK : upload_offers_digests(worker->shoal, entry->size);
-    while (is_buffered && sem_wait(&s->buffers) != 0) {
-        CHECK(errno == EINTR);
+    if (is_buffered) {
+        sys_semaphore_wait(&s->buffers);
     }
 
     int exit_code = DELTA_UNUSABLE;
@@ -195,7 +194,7 @@ static int send_entry(struct tree_storing *s, struct pool_worker *worker, struct
     }
 
     if (is_buffered) {
-        CHECK(sem_post(&s->buffers) == 0);
+        sys_semaphore_post(&s->buffers);
     }
     return exit_code;
 }
@@ -436,10 +435,10 @@ int folder_apply(struct transfer *t) {
     if (t->options->plan.direction == PLAN_MOVE && !folder_is_one_bucket(t) && has_acls_or_links(&t->source)) {
         TRY(folder_find_layout(t->source_side.tree, &s.moves_out_of_fs));
     }
-    CHECK(sem_init(&s.buffers, 0, BUFFERED_UPLOADS_MAX) == 0);
+    sys_semaphore_init(&s.buffers, BUFFERED_UPLOADS_MAX);
     report_incomplete(t);
     transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, &s);
-    CHECK(sem_destroy(&s.buffers) == 0);
+    sys_semaphore_release(&s.buffers);
     if (s.moves_out_of_fs) {
         transfer_run(t, 1 << ACTION_TRANSFER, remove_copied_link, NULL);
     }

@@ -5,8 +5,7 @@
 #include <sys/stat.h>
 
 #include "cli/tree/entries.h"
-
-enum file_writer { WRITER_UNKNOWN, WRITER_NONE, WRITER_PRESENT };
+#include "node/system/file_tree.h"
 
 /* Whether any process has this regular file open for writing. That needs a local file system, and the
  * file's owner or CAP_LEASE. */

@@ -12,6 +12,7 @@
 
 #include "cli/term/command.h"
 #include "node/base/posix_acl.h"
+#include "node/system/file_tree.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
@@ -34,6 +35,14 @@ static ssize_t list_xattrs(struct metadata_file file, char list[NAMES_SIZE]) {
         return size;
     }
     return file.fd >= 0 ? flistxattr(file.fd, list, NAMES_SIZE) : llistxattr(file.path, list, NAMES_SIZE);
+}
+
+/* Without this, every file of a Windows profile would be stored as private. */
+uint32_t metadata_mode_of(const struct stat *st) {
+    if (SYS_HAS_MODES) {
+        return st->st_mode;
+    }
+    return st->st_mode | (S_ISDIR(st->st_mode) ? 0755 : 0644);
 }
 
 uint32_t metadata_narrow_mode(struct metadata_file file, uint32_t mode) {
@@ -104,7 +113,7 @@ int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy
 int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,
                   struct file_metadata *out) {
     *out = (struct file_metadata){
-        .mode = st->st_mode, .mtime_ns = metadata_time_of(&st->st_mtim), .uid = st->st_uid, .gid = st->st_gid};
+        .mode = metadata_mode_of(st), .mtime_ns = metadata_time_of(&st->st_mtim), .uid = st->st_uid, .gid = st->st_gid};
     if (policy->owners) {
         out->flags |= METADATA_OWNER;
     }
@@ -119,7 +128,8 @@ int metadata_read(struct metadata_file file, const struct stat *st, const struct
 /* It repeats the access time, because some FUSE drivers silently ignore a call with UTIME_OMIT. */
 int metadata_set_time(int fd, const char *name, uint64_t time_ns) {
     struct stat st;
-    if (fstatat(fd, name ? name : "", &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0) {
+    const int rc = name ? fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) : fstat(fd, &st);
+    if (rc != 0) {
         return -1;
     }
     const struct timespec times[2] = {st.st_atim, metadata_timespec(time_ns)};
@@ -142,7 +152,7 @@ static void apply_owner(int fd, const struct file_metadata *m, struct metadata_f
         return;
     }
     if (fstat(fd, &st) != 0 || st.st_uid != m->uid || st.st_gid != m->gid) {
-        note_failure(failure, fchownat(fd, "", m->uid, m->gid, AT_EMPTY_PATH), "owner", "--no-owners");
+        note_failure(failure, sys_set_owner(fd, m->uid, m->gid), "owner", "--no-owners");
     }
 }
 

@@ -20,6 +20,8 @@ struct metadata_failure {
 
 /* The defaults for the user who runs the command. */
 struct metadata_policy metadata_default_policy(void);
+/* The mode that a stored copy gets. */
+uint32_t metadata_mode_of(const struct stat *st);
 /* Returns 0, or the errno with which the extended attributes could not be read (E2BIG: they are too large to store).
  * `out` is complete in any case, with METADATA_NO_XATTRS after an error. */
 int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,

@@ -7,6 +7,7 @@
 
 #include "cli/tree/folder_internal.h"
 #include "crypto/count_of.h"
+#include "node/system/file_tree.h"
 #include "node/system/libc.h"
 
 #define NAMED_MAX 10 /* files in one run */
@@ -35,6 +36,9 @@ void omissions_warn_of_volume(const char *path, uint32_t losses) {
                  {VOLUME_NO_XATTRS, "extended attributes"}};
     char list[128];
     size_t used = 0;
+    if (!SYS_HAS_MODES) {
+        losses &= ~(uint32_t)VOLUME_NO_MODES; /* Every run would warn of them. */
+    }
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         if (losses & parts[i].limit) {
             used += (size_t)snprintf(list + used, sizeof(list) - used, "%s%s", used > 0 ? ", " : "", parts[i].text);

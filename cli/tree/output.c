@@ -20,10 +20,14 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "node/system/disk.h"
+#include "node/system/file_tree.h"
 #include "node/system/libc.h"
+#include "node/system/paths.h"
 #include "node/system/system.h"
 
 #define WRITEBACK_BYTES (8 << 20)
+#define UNFINISHED_MODE (SYS_HAS_MODES ? 0600 : 0666)
 #define PART_SUFFIX ".shoal-part"
 #define PART_STEM_DIGEST_SIZE 16
 
@@ -127,7 +131,7 @@ static int open_temp(struct output *o, const struct stat *replaced, const struct
     if (rc != 0) {
         goto done;
     }
-    errno = temp_file_open(&o->temp, o->directory, 0600);
+    errno = temp_file_open(&o->temp, o->directory, UNFINISHED_MODE);
     o->fd = o->temp.fd;
     if (o->fd < 0) {
         rc = output_fail_errno(o);
@@ -177,11 +181,16 @@ const char *output_choose_name(const char *directory, const char *base, char sub
     if (descriptor_of(directory) >= 0) {
         return base;
     }
+    /* This holds even if the directory cannot be read. */
+    if (!sys_path_is_name(base)) {
+        volume_substitute(base, 0, substitute);
+        base = substitute;
+    }
     const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return base;
     }
-    if (!volume_is_portable_name(base) || fstatat(fd, base, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+    if (!volume_is_portable_name(name.stored) || fstatat(fd, base, &st, AT_SYMLINK_NOFOLLOW) == 0) {
         local.volume = volume_probe(fd, NULL);
     }
     if (volume_limits_names(&local.volume) && scan_names(fd, &local.existing) == 0) {
@@ -189,7 +198,7 @@ const char *output_choose_name(const char *directory, const char *base, char sub
     }
     if (name.naming == NAMING_SUBSTITUTE) {
         (void)snprintf(substitute, NAME_MAX + 1, "%s", name.local);
-        omissions_warn_of_name(&local.volume, "", base, substitute);
+        omissions_warn_of_name(&local.volume, "", name.stored, substitute);
         base = substitute;
     }
     free(name.local);
@@ -276,7 +285,7 @@ static int open_part(struct output *o, const struct node_guard *guard, const cha
     TRY(open_directory(o, guard));
     name_part(o, tag);
     o->kept = true;
-    o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, UNFINISHED_MODE);
     if (o->fd < 0) {
         return output_fail_errno(o);
     }
@@ -310,7 +319,7 @@ int output_resume(struct output *o, const char *path, const char *base, const st
 static void start_writeback(struct output *o, size_t size) {
     o->unstarted += (off_t)size;
     if (o->directory >= 0 && o->unstarted >= WRITEBACK_BYTES) {
-        (void)sync_file_range(o->fd, o->started, o->unstarted, SYNC_FILE_RANGE_WRITE);
+        sys_start_writeback(o->fd, o->started, o->unstarted);
         o->started += o->unstarted;
         o->unstarted = 0;
     }
@@ -402,7 +411,7 @@ static int commit_file(struct output *o) {
     if (directory >= 0) {
         rc = fsync(directory);
     } else {
-        rc = syncfs(file);
+        rc = sys_sync_file_system(file) ? 0 : -1;
     }
     if (rc != 0) {
         error = errno;

@@ -5,19 +5,17 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <linux/openat2.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/minmax.h"
+#include "node/system/file_tree.h"
 #include "node/system/system.h"
 
 #define HOLE_BLOCK 4096
-#define SELF_PATH_SIZE 32
 
 static int open_component(int at, const char *path, size_t size, int flags) {
     char name[NAME_MAX + 1];
@@ -53,14 +51,11 @@ static int open_stepwise(int root, const char *path, int flags) {
 }
 
 int safe_open(int root, const char *path, int flags) {
-    const struct open_how how = {.flags = (uint64_t)(flags | O_CLOEXEC),
-                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
     if (path[0] == '\0') {
         path = ".";
     }
-    int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof(how));
-    /* Old kernels and seccomp filters refuse the call. */
-    if (fd < 0 && (errno == ENOSYS || errno == EPERM || errno == EAGAIN)) {
+    const int fd = sys_open_beneath(root, path, flags);
+    if (fd < 0 && errno == ENOSYS) {
         return open_stepwise(root, path, flags);
     }
     return fd;
@@ -93,19 +88,12 @@ void temp_name(char out[TEMP_NAME_SIZE]) {
     (void)snprintf(out, TEMP_NAME_SIZE, ".shoal-%016" PRIx64, number);
 }
 
-static const char *self_path(int fd, char out[SELF_PATH_SIZE]) {
-    (void)snprintf(out, SELF_PATH_SIZE, "/proc/self/fd/%d", fd);
-    return out;
-}
-
 int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
-    char self[SELF_PATH_SIZE];
     *t = (struct temp_file){.directory = directory};
-    t->fd = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, mode);
-    if (t->fd >= 0 && access(self_path(t->fd, self), F_OK) == 0) {
+    t->fd = sys_open_unnamed(directory, mode);
+    if (t->fd >= 0) {
         return 0;
     }
-    temp_file_close(t); /* an unnamed file can only be linked through /proc */
     temp_name(t->name);
     t->fd = openat(directory, t->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     t->is_named = t->fd >= 0;
@@ -114,11 +102,10 @@ int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
 
 /* Network file systems report failed writes on close, so a file is closed before it replaces another. */
 int temp_file_commit(struct temp_file *t, const char *name) {
-    char self[SELF_PATH_SIZE];
-    if (!t->is_named && linkat(AT_FDCWD, self_path(t->fd, self), t->directory, name, AT_SYMLINK_FOLLOW) != 0) {
+    if (!t->is_named && !sys_link_unnamed(t->fd, t->directory, name)) {
         /* A link cannot replace a file, so that takes a temporary name and a rename. */
         temp_name(t->name);
-        if (linkat(AT_FDCWD, self, t->directory, t->name, AT_SYMLINK_FOLLOW) != 0) {
+        if (!sys_link_unnamed(t->fd, t->directory, t->name)) {
             return errno;
         }
         t->is_named = true;

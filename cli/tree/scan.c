@@ -41,7 +41,8 @@ static void describe(const struct scan_params *params, struct tree_entry *entry,
     entry->link_count = st->st_nlink;
     entry->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &entry->metadata);
     if (params->drops_acls) {
-        entry->metadata.mode = metadata_narrow_mode((struct metadata_file){.fd = fd, .path = path}, st->st_mode);
+        entry->metadata.mode =
+            metadata_narrow_mode((struct metadata_file){.fd = fd, .path = path}, metadata_mode_of(st));
     }
 }
 

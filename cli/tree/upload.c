@@ -57,7 +57,7 @@ int upload_open(struct upload *u, const struct metadata_policy *policy) {
         u->expected_size = st->st_size > u->start ? (uint64_t)(st->st_size - u->start) : 0;
         u->xattr_error = metadata_read((struct metadata_file){.fd = u->fd}, st, policy, u->metadata);
         if (!policy->xattrs) {
-            u->metadata->mode = metadata_narrow_mode((struct metadata_file){.fd = u->fd}, st->st_mode);
+            u->metadata->mode = metadata_narrow_mode((struct metadata_file){.fd = u->fd}, metadata_mode_of(st));
         }
     }
     return CLI_DONE;

@@ -3,14 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fs.h>
-#include <linux/magic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/statfs.h>
-#include <sys/sysmacros.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -19,19 +13,20 @@
 #include "crypto/count_of.h"
 #include "crypto/minmax.h"
 #include "node/base/time_units.h"
+#include "node/system/file_tree.h"
 #include "node/system/libc.h"
 #include "node/system/system.h"
 
-/* Older kernel headers lack these three. */
-#define TYPE_EXFAT 0x2011bab0
-#define TYPE_FUSE 0x65735546
-#define FLAG_CASEFOLD 0x40000000
-
+#define NTFS_UNIT_NS 100
 #define EXFAT_UNIT_NS (10 * NS_PER_MS)
 #define FAT_LIMITS                                                                                               \
     (VOLUME_IGNORES_CASE | VOLUME_NO_PUNCTUATION | VOLUME_NO_CONTROLS | VOLUME_ONLY_UTF8 | VOLUME_NO_FINAL_DOT | \
      VOLUME_NO_MODES | VOLUME_NO_OWNERS | VOLUME_NO_XATTRS | VOLUME_NO_SYMLINKS | VOLUME_NO_HARD_LINKS |         \
      VOLUME_NARROW_TIMES)
+/* Windows can create CON and "a.", but its other programs could not open or delete them. */
+#define WINDOWS_LIMITS                                                                                    \
+    (VOLUME_IGNORES_CASE | VOLUME_FORBIDS_NAMES | VOLUME_NO_MODES | VOLUME_NO_OWNERS | VOLUME_NO_XATTRS | \
+     VOLUME_NO_SYMLINKS)
 /* No experiment disproves these. A driver may show any time until the file leaves its cache. */
 #define HIDDEN_LIMITS (VOLUME_NARROW_TIMES | VOLUME_NO_SYNCFS)
 
@@ -42,84 +37,36 @@
 
 /* ---- types ------------------------------------------------------------------------------------------------------- */
 
-/* Each experiment in such a mount would be a change in its bucket. */
-static bool is_shoal_mount(dev_t device) {
-    char number[32], *line = NULL;
-    size_t capacity = 0;
-    bool is_found = false;
-    FILE *mounts = fopen("/proc/self/mountinfo", "re");
-    if (!mounts) {
-        return false;
-    }
-    (void)snprintf(number, sizeof(number), " %u:%u /", major(device), minor(device));
-    while (!is_found && getline(&line, &capacity, mounts) > 0) {
-        is_found = strstr(line, number) && strstr(line, " - fuse.shoal ");
-    }
-    free(line);
-    (void)fclose(mounts);
-    return is_found;
-}
-
-static struct volume guess_fat(uint32_t time_unit_ns) {
-    return (struct volume){.basis = VOLUME_GUESSED, .limits = FAT_LIMITS, .time_unit_ns = time_unit_ns};
-}
-
-/* Of the FUSE drivers for block devices, that of exFAT is the one without extended attributes. */
-static struct volume guess_fuse(int directory, dev_t device) {
-    struct volume v = {.basis = VOLUME_GUESSED};
-    if (is_shoal_mount(device)) {
-        return (struct volume){.basis = VOLUME_NATIVE};
-    }
-    if (major(device) != 0 && fgetxattr(directory, PROBE_XATTR, NULL, 0) < 0 && errno == ENOTSUP) {
-        v = guess_fat(NS_PER_SECOND);
-    }
-    v.limits |= VOLUME_NO_SYNCFS;
-    return v;
-}
-
-static struct volume guess_by_type(int directory, dev_t device, uint32_t type) {
-    switch (type) {
-    case EXT4_SUPER_MAGIC:
-    case BTRFS_SUPER_MAGIC:
-    case XFS_SUPER_MAGIC:
-    case F2FS_SUPER_MAGIC:
-    case TMPFS_MAGIC:
-    case OVERLAYFS_SUPER_MAGIC:
-        return (struct volume){.basis = VOLUME_NATIVE};
-    case MSDOS_SUPER_MAGIC:
-        return guess_fat(VOLUME_COARSEST_NS);
-    case TYPE_EXFAT:
-        return guess_fat(EXFAT_UNIT_NS);
-    case TYPE_FUSE:
-        return guess_fuse(directory, device);
-    default:
-        return (struct volume){.basis = VOLUME_GUESSED};
-    }
-}
+static const struct volume guesses[] = {
+    [SYS_VOLUME_UNKNOWN] = {.basis = VOLUME_GUESSED},
+    [SYS_VOLUME_NATIVE] = {.basis = VOLUME_NATIVE},
+    [SYS_VOLUME_FAT] = {.basis = VOLUME_GUESSED, .limits = FAT_LIMITS, .time_unit_ns = VOLUME_COARSEST_NS},
+    [SYS_VOLUME_EXFAT] = {.basis = VOLUME_GUESSED, .limits = FAT_LIMITS, .time_unit_ns = EXFAT_UNIT_NS},
+    [SYS_VOLUME_FUSE] = {.basis = VOLUME_GUESSED, .limits = VOLUME_NO_SYNCFS},
+    [SYS_VOLUME_FUSE_EXFAT] = {.basis = VOLUME_GUESSED,
+                               .limits = FAT_LIMITS | VOLUME_NO_SYNCFS,
+                               .time_unit_ns = NS_PER_SECOND},
+    [SYS_VOLUME_WINDOWS] = {.basis = VOLUME_GUESSED, .limits = WINDOWS_LIMITS, .time_unit_ns = NTFS_UNIT_NS},
+};
 
 static struct volume guess_device(int directory, const struct volume *above) {
     struct stat st;
-    struct statfs fs;
     if (fstat(directory, &st) != 0) {
         return (struct volume){.basis = VOLUME_GUESSED};
     }
     if (above && above->device == st.st_dev) {
         return *above;
     }
-    if (fstatfs(directory, &fs) != 0) {
-        fs = (struct statfs){0};
-    }
-    struct volume v = guess_by_type(directory, st.st_dev, (uint32_t)fs.f_type);
+    const struct sys_volume found = sys_volume_of(directory, st.st_dev);
+    struct volume v = guesses[found.type];
     v.device = st.st_dev;
-    v.name_max = fs.f_namelen < NAME_MAX ? (uint32_t)fs.f_namelen : 0;
+    v.name_max = found.name_max;
     return v;
 }
 
-/* A native file system ignores case in the directories that have had `chattr +F`. */
 struct volume volume_guess(int directory, const struct volume *above) {
     struct volume v = guess_device(directory, above);
-    int flags[2] = {0}; /* The call yields an int, but FUSE may write a long. */
-    if (v.basis == VOLUME_NATIVE && ioctl(directory, FS_IOC_GETFLAGS, flags) == 0 && (flags[0] & FLAG_CASEFOLD)) {
+    if (v.basis == VOLUME_NATIVE && sys_ignores_case(directory)) {
         v.basis = VOLUME_GUESSED;
         v.limits = VOLUME_MERGES_NAMES;
     }
@@ -282,7 +229,9 @@ struct volume volume_probe(int directory, const struct volume *above) {
     }
 
     trial.found.basis = VOLUME_PROBED;
-    trial.found.limits &= HIDDEN_LIMITS;
+    if (guess.limits != WINDOWS_LIMITS) {
+        trial.found.limits &= HIDDEN_LIMITS;
+    }
     try_times(trial.fd, &trial.found);
     try_metadata(&trial);
     sys_close(trial.fd);

@@ -40,7 +40,7 @@ bool held_files_add(struct held_files *h, enum disk_env env, const char *name, i
     if (f->fd < 0) {
         return false;
     }
-    (void)fcntl(f->fd, F_SETFL, 0); /* the journal uses O_DIRECT */
+    (void)sys_set_direct(f->fd, false); /* the journal uses O_DIRECT */
     f->env = env;
     memcpy(f->name, name, strlen(name) + 1);
     h->count++;

@@ -11,6 +11,7 @@
 
 #include "crypto/check.h"
 #include "node/system/kernel.h"
+#include "node/system/paths.h"
 
 static uint64_t clock_ms(clockid_t clock) {
     struct timespec now;
@@ -99,10 +100,7 @@ bool sys_make_parents(const char *path, mode_t mode) {
     if (!copy_path(path, parent)) {
         return false;
     }
-    if (parent[0] == '\0') {
-        return true;
-    }
-    for (char *slash = strchr(parent + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+    for (char *slash = strchr(parent + sys_path_root_size(parent), '/'); slash; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
         if (!sys_make_directory(AT_FDCWD, parent, mode)) {
             return false;

@@ -17,7 +17,7 @@ static void put_word(FILE *log, const char *text, size_t size) {
     for (size_t i = 0; i < size && i < WORD_MAX; i++) {
         unsigned char byte = (unsigned char)text[i];
         if (byte > ' ' && byte < 0x7f) {
-            fputc_unlocked(byte, log);
+            putc(byte, log);
         } else {
             fprintf(log, "%%%02X", byte);
         }

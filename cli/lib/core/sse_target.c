@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/wire/fs.h"
 
-#define REPLACES "plain text would replace an object with server-side encryption; "
+#define REPLACING "plain text would replace an object with server-side encryption; "
 #define PUT_REMEDY "set " S3_KEYS_FILE_VARIABLE " to the gateways' key file, or remove the object first"
 #define OTHER_REMEDY "use 'shoal put' with " S3_KEYS_FILE_VARIABLE " set, or remove the object first"
 #define NO_COPIES "the bucket encrypts by default, and a node would copy plain text; store it with 'shoal put'"
@@ -173,7 +173,7 @@ static void target_step(struct client_op *op) {
         is_plain = !t->encrypts;
     }
     if (is_plain && replaces_sse) {
-        refuse(t, t->request->kind == CLIENT_PUT ? REPLACES PUT_REMEDY : REPLACES OTHER_REMEDY);
+        refuse(t, t->request->kind == CLIENT_PUT ? REPLACING PUT_REMEDY : REPLACING OTHER_REMEDY);
     } else if (has_default && t->request->kind == CLIENT_UPLOAD_BEGIN) {
         refuse(t, NO_UPLOADS);
     } else if (has_default && is_plain && copies_content(source, &kind)) {

@@ -1,6 +1,7 @@
 /* One interface to the hashes of libcrypto, the CRCs of ISA-L, and CRC64NVME. */
 #include "cli/gateways/s3/body/hash.h"
 
+#include <endian.h>
 #include <isa-l/crc.h>
 #include <sodium.h>
 #include <string.h>

@@ -1,0 +1,50 @@
+#include "node/system/file_tree.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+int sys_open_beneath(int root, const char *path, int flags) {
+    (void)root, (void)path, (void)flags;
+    errno = ENOSYS;
+    return -1;
+}
+
+int sys_open_unnamed(int directory, mode_t mode) {
+    (void)directory, (void)mode;
+    errno = ENOSYS;
+    return -1;
+}
+
+bool sys_link_unnamed(int fd, int directory, const char *name) {
+    (void)fd, (void)directory, (void)name;
+    errno = ENOSYS;
+    return false;
+}
+
+int sys_set_owner(int fd, uid_t user, gid_t group) {
+#ifdef AT_EMPTY_PATH
+    return fchownat(fd, "", user, group, AT_EMPTY_PATH);
+#else
+    return fchown(fd, user, group);
+#endif
+}
+
+enum file_writer sys_find_writer(int fd) {
+    (void)fd;
+    return WRITER_UNKNOWN;
+}
+
+struct sys_volume sys_volume_of(int directory, dev_t device) {
+    (void)directory, (void)device;
+#ifdef _WIN32
+    return (struct sys_volume){.type = SYS_VOLUME_WINDOWS};
+#else
+    return (struct sys_volume){.type = SYS_VOLUME_UNKNOWN};
+#endif
+}
+
+bool sys_ignores_case(int directory) {
+    (void)directory;
+    return false;
+}
