@@ -13,6 +13,7 @@
 #   all      the stages above in this order; "rest" is all but check
 #   http     the tests of the HTTP gateways on the quick start's build, with clients from PyPI
 #   distributions  before a release: the README's two commands and "http" in bare roots of Debian 12, 13 and unstable
+#   windows  cross-build shoal.exe, and test it under Wine; skipped if a library cannot be downloaded
 #   coverage the unit, port and simulated tests, and then the branch coverage of each folder of node/
 #   SUBJECT  all tests of one subject of tests/subjects.txt, such as etcd or mount
 # Later stages are built at the lowest priority while the tests of earlier ones run.
@@ -85,6 +86,7 @@ packages_of() { # STAGE
         ;;
     http) say python3-venv ca-certificates ;;
     distributions) say debootstrap debian-archive-keyring git ca-certificates ;;
+    windows) say ccache gcc-mingw-w64-x86-64-posix nasm make dpkg-dev wine wine64 ;;
     coverage) say "$test_packages" gcovr ;;
     fuzz) say ccache clang llvm ;;
     tidy) say clang git python3-venv ;;
@@ -196,6 +198,10 @@ prepare() {
         dev | slow | previous | subject) [ -n "$dev_built" ] || { build dev all && dev_built=yes; } ;;
         asan | coverage) build "$stage" all ;;
         check | http | release) [ -n "$release_built" ] || { build release checked && release_built=yes; } ;;
+        windows)
+            sh cli/packaging/windows/libraries.sh && build windows checked &&
+                { [ -n "$release_built" ] || build release shoal; }
+            ;;
         core) build core checked ;;
         tsan) build tsan threaded ;;
         fuzz) build fuzz fuzzers ;;
@@ -249,7 +255,7 @@ tests_of() { # STAGE
     subject) list_tests dev -E lint_tidy | sh tests/subjects.sh of | awk -F '\t' -v word=" $1 " 'index(" " $1 " ", word) { print $2 }' ;;
     check) list_tests release -L check ;;
     http) list_tests release -L http ;;
-    core) list_tests core ;;
+    core | windows) list_tests "$1" ;;
     dev) list_tests dev -LE 'slow|check' -E lint_tidy ;;
     previous) list_tests dev -L previous -LE long ;;
     slow)
@@ -318,6 +324,10 @@ stage_http() {
 
 stage_core() {
     run_ctest core $((3 * jobs))
+}
+
+stage_windows() {
+    SHOAL=$root/build/release/shoal run_ctest windows 1
 }
 
 stage_dev() {
@@ -411,6 +421,9 @@ run_prepared() {
             count 1 0
             say "== $stage: prepared in $took s; $(sample_setting)"
             "stage_$(kind_of "$stage")" </dev/null
+        elif [ "$status" -eq 77 ]; then
+            count 0 0 1
+            say "== $stage: $(tail -n 1 "$logs/$stage-build.log")"
         else
             count 0 1
             say "== $stage: FAILED"
@@ -431,8 +444,8 @@ main() {
         all) stages="$stages check $later_stages" ;;
         rest) stages="$stages $later_stages" ;;
         check | dev | tidy | previous | release | core | asan | tsan | fuzz | slow) stages="$stages $stage" ;;
-        http | distributions | coverage | subject) stages="$stages $stage" ;;
-        *) fail "'$stage' is neither a stage (all rest check $later_stages http distributions coverage) nor a subject ($subjects)" ;;
+        http | windows | distributions | coverage | subject) stages="$stages $stage" ;;
+        *) fail "'$stage' is neither a stage (all rest check $later_stages http windows distributions coverage) nor a subject ($subjects)" ;;
         esac
     done
     # shellcheck disable=SC2086 # a list of words

@@ -1,25 +1,15 @@
 /* The subset of CBOR that Shoal writes and accepts: definite lengths and shortest heads (RFC 8949 §4.2.1). */
 #include "node/base/codec.h"
 
-#include <cbor/encoding.h>
-#include <cbor/streaming.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-
-#define CBOR_HEAD_MAX 9 /* initial byte and a 64-bit argument: RFC 8949 §3 */
-
-/* Most heads are one byte: the major type in the top three bits, and an argument below 24 (RFC 8949 §3). These bypass
- * libcbor, whose calls cost several times as much. */
-#define MAJOR_SHIFT 5
-#define MAJOR_UINT 0
-#define MAJOR_NEGATIVE 1
-#define MAJOR_ARRAY 4
-#define TINY_ARGUMENTS 24
+#include "node/base/cbor_head_internal.h"
 
 /* ---- writing ---- */
 
+/* Most heads are one byte. These bypass libcbor, whose calls cost several times as much. */
 static bool put_tiny(struct buf *b, unsigned major, uint64_t argument) {
     if (argument >= TINY_ARGUMENTS || b->size == b->capacity || b->error) {
         return false;
@@ -28,31 +18,30 @@ static bool put_tiny(struct buf *b, unsigned major, uint64_t argument) {
     return true;
 }
 
-static void put_head(struct buf *b, const uint8_t head[CBOR_HEAD_MAX], size_t size) {
+static void put_head(struct buf *b, enum item_kind kind, uint64_t argument) {
+    uint8_t head[CBOR_HEAD_MAX];
+    const size_t size = cbor_head_encode(kind, argument, head);
     CHECK(size > 0);
     CHECK(size <= CBOR_HEAD_MAX);
     buf_append(b, head, size);
 }
 
 void cbor_put_uint(struct buf *b, uint64_t v) {
-    uint8_t head[CBOR_HEAD_MAX];
-    if (!put_tiny(b, MAJOR_UINT, v)) {
-        put_head(b, head, cbor_encode_uint(v, head, sizeof(head)));
+    if (!put_tiny(b, ITEM_UINT, v)) {
+        put_head(b, ITEM_UINT, v);
     }
 }
 
 void cbor_put_int(struct buf *b, int64_t v) {
-    uint8_t head[CBOR_HEAD_MAX];
     if (v >= 0) {
         cbor_put_uint(b, (uint64_t)v);
         return;
     }
-    put_head(b, head, cbor_encode_negint((uint64_t)(-1 - v), head, sizeof(head)));
+    put_head(b, ITEM_NEGATIVE, (uint64_t)(-1 - v));
 }
 
 void cbor_put_bytes_head(struct buf *b, size_t size) {
-    uint8_t head[CBOR_HEAD_MAX];
-    put_head(b, head, cbor_encode_bytestring_start(size, head, sizeof(head)));
+    put_head(b, ITEM_BYTES, size);
 }
 
 void cbor_put_bytes(struct buf *b, const void *bytes, size_t size) {
@@ -61,97 +50,21 @@ void cbor_put_bytes(struct buf *b, const void *bytes, size_t size) {
 }
 
 void cbor_put_text(struct buf *b, const char *text, size_t size) {
-    uint8_t head[CBOR_HEAD_MAX];
-    put_head(b, head, cbor_encode_string_start(size, head, sizeof(head)));
+    put_head(b, ITEM_TEXT, size);
     buf_append(b, text, size);
 }
 
 void cbor_put_bool(struct buf *b, bool v) {
-    uint8_t head[CBOR_HEAD_MAX];
-    put_head(b, head, cbor_encode_bool(v, head, sizeof(head)));
+    put_head(b, ITEM_BOOL, v);
 }
 
 void cbor_put_array(struct buf *b, uint64_t count) {
-    uint8_t head[CBOR_HEAD_MAX];
-    if (!put_tiny(b, MAJOR_ARRAY, count)) {
-        put_head(b, head, cbor_encode_array_start(count, head, sizeof(head)));
+    if (!put_tiny(b, ITEM_ARRAY, count)) {
+        put_head(b, ITEM_ARRAY, count);
     }
 }
 
-/* ---- reading: one call of the streaming decoder yields one item ---- */
-
-enum item_kind { ITEM_REFUSED, ITEM_UINT, ITEM_NEGATIVE, ITEM_BYTES, ITEM_TEXT, ITEM_ARRAY, ITEM_BOOL };
-
-struct cbor_head {
-    enum item_kind kind;
-    uint64_t argument;    /* the value, length or item count */
-    const uint8_t *bytes; /* content, for ITEM_BYTES and ITEM_TEXT */
-};
-
-static void on_uint8(void *item, uint8_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_UINT, .argument = v};
-}
-static void on_uint16(void *item, uint16_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_UINT, .argument = v};
-}
-static void on_uint32(void *item, uint32_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_UINT, .argument = v};
-}
-static void on_uint64(void *item, uint64_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_UINT, .argument = v};
-}
-static void on_negint8(void *item, uint8_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_NEGATIVE, .argument = v};
-}
-static void on_negint16(void *item, uint16_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_NEGATIVE, .argument = v};
-}
-static void on_negint32(void *item, uint32_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_NEGATIVE, .argument = v};
-}
-static void on_negint64(void *item, uint64_t v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_NEGATIVE, .argument = v};
-}
-static void on_bytes(void *item, cbor_data bytes, size_t size) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_BYTES, .argument = size, .bytes = bytes};
-}
-static void on_text(void *item, cbor_data bytes, size_t size) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_TEXT, .argument = size, .bytes = bytes};
-}
-static void on_array(void *item, size_t count) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_ARRAY, .argument = count};
-}
-static void on_bool(void *item, bool v) {
-    *(struct cbor_head *)item = (struct cbor_head){.kind = ITEM_BOOL, .argument = v};
-}
-
-/* The null callbacks leave the item ITEM_REFUSED. */
-static const struct cbor_callbacks item_callbacks = {
-    .uint8 = on_uint8,
-    .uint16 = on_uint16,
-    .uint32 = on_uint32,
-    .uint64 = on_uint64,
-    .negint8 = on_negint8,
-    .negint16 = on_negint16,
-    .negint32 = on_negint32,
-    .negint64 = on_negint64,
-    .byte_string_start = cbor_null_byte_string_start_callback,
-    .byte_string = on_bytes,
-    .string = on_text,
-    .string_start = cbor_null_string_start_callback,
-    .indef_array_start = cbor_null_indef_array_start_callback,
-    .array_start = on_array,
-    .indef_map_start = cbor_null_indef_map_start_callback,
-    .map_start = cbor_null_map_start_callback,
-    .tag = cbor_null_tag_callback,
-    .float2 = cbor_null_float2_callback,
-    .float4 = cbor_null_float4_callback,
-    .float8 = cbor_null_float8_callback,
-    .undefined = cbor_null_undefined_callback,
-    .null = cbor_null_null_callback,
-    .boolean = on_bool,
-    .indef_break = cbor_null_indef_break_callback,
-};
+/* ---- reading ---- */
 
 /* Bytes of the shortest head that carries the argument (RFC 8949 §4.2.1). */
 static size_t shortest_head(const struct cbor_head *item) {
@@ -172,14 +85,14 @@ static bool decode_item(const struct cbor_reader *r, enum item_kind wanted, stru
     if (left == 0) {
         return false;
     }
-    struct cbor_decoder_result result = cbor_stream_decode(r->bytes + r->offset, left, &item_callbacks, out);
-    if (result.status != CBOR_DECODER_FINISHED || out->kind != wanted) {
+    const size_t read = cbor_head_decode(r->bytes + r->offset, left, out);
+    if (out->kind != wanted) {
         return false;
     }
-    CHECK(result.read <= left);
-    *ret_read = result.read;
+    CHECK(read <= left);
+    *ret_read = read;
     const uint64_t content_size = out->bytes ? out->argument : 0;
-    return result.read - content_size == shortest_head(out);
+    return read - content_size == shortest_head(out);
 }
 
 /* The next item, which must be of the wanted kind; zeros after an error. */
@@ -226,14 +139,14 @@ static uint64_t get_argument(struct cbor_reader *r, enum item_kind wanted, uint6
 
 uint64_t cbor_get_uint(struct cbor_reader *r, uint64_t max) {
     uint64_t v;
-    if (get_tiny(r, MAJOR_UINT, max, &v)) {
+    if (get_tiny(r, ITEM_UINT, max, &v)) {
         return v;
     }
     return get_argument(r, ITEM_UINT, max);
 }
 
 int64_t cbor_get_int(struct cbor_reader *r) {
-    bool negative = r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == MAJOR_NEGATIVE;
+    bool negative = r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == ITEM_NEGATIVE;
     uint64_t argument = get_argument(r, negative ? ITEM_NEGATIVE : ITEM_UINT, INT64_MAX);
     if (r->error) {
         return 0;
@@ -335,7 +248,7 @@ bool cbor_get_bool(struct cbor_reader *r) {
 
 uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max) {
     uint64_t count;
-    if (get_tiny(r, MAJOR_ARRAY, max, &count)) {
+    if (get_tiny(r, ITEM_ARRAY, max, &count)) {
         return count;
     }
     return get_argument(r, ITEM_ARRAY, max);
@@ -343,7 +256,7 @@ uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max) {
 
 /* The major type is the top three bits, RFC 8949 §3.1. */
 bool cbor_next_is_array(const struct cbor_reader *r) {
-    return !r->error && r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == MAJOR_ARRAY;
+    return !r->error && r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == ITEM_ARRAY;
 }
 
 void cbor_skip(struct cbor_reader *r, uint64_t count) {
@@ -354,7 +267,7 @@ void cbor_skip(struct cbor_reader *r, uint64_t count) {
             continue;
         }
         if (r->offset < r->size) {
-            r->offset += cbor_stream_decode(r->bytes + r->offset, r->size - r->offset, &item_callbacks, &item).read;
+            r->offset += cbor_head_decode(r->bytes + r->offset, r->size - r->offset, &item);
         }
         cbor_require(r, item.kind != ITEM_REFUSED);
     }

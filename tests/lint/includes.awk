@@ -84,7 +84,7 @@ BEGIN {
     allow("cli/gateways/etcd", "cli/gateways/grpc cli/term cli/proc")
     allow("cli/gateways/dns", "cli/gateways/http cli/coord")
     allow("cli/serve", "cli/gateways/s3 cli/coord cli/bucket")
-    allow("cli/absent", "cli/gateways/http cli/coord")
+    allow("cli/absent", "cli/mirror cli/coord")
     allow_privately("cli/recovery", "node/recovery node/uv node/daemon cli/lib cli/backup cli/status")
     allow("cli/cmd", "cli/recovery cli/absent cli/mirror cli/serve cli/gateways/dns cli/gateways/etcd cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
@@ -115,6 +115,8 @@ BEGIN {
     allow("tests/port", "node/uv simnet/world tests/unit")
     allow("tests/fuzz", "simnet/scenarios tests/unit cli/gateways/s3 cli/gateways/dns cli/gateways/etcd")
     allow("tests/e2e", "cli cli/daemon node/uv simnet")
+    allow("tests/windows", "simnet tests/unit")
+    allow("tests/windows/include", "")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
@@ -135,10 +137,11 @@ BEGIN {
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
     world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc cli/packaging/tarball node/system node/text " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
-        "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
+        "tests/windows tests/windows/include tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|syslog)\\.h$", world)
     foreign("^dlfcn\\.h$", "tests/unit tests/e2e/powercut tests/e2e/preload") # the product uses crypto/library.h
     foreign("^(sys|net|netinet|arpa|linux)/", world)
+    except("node/system/windows/libc/dlfcn.c", "dlfcn.h")
     except("crypto/library.c", "dlfcn.h")
     except("crypto/libcrypto.h", "openssl/evp.h openssl/md5.h openssl/sha.h")
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call
@@ -194,6 +197,6 @@ END {
         }
     } while (changed)
     for (header in exists)
-        if (header ~ /^(crypto|dht|node|cli\/lib\/core|cli\/jobs\/scheduler)\/.*\.h$/ && header !~ /internal\.h$/ && !(header in outside))
+        if (header ~ /^(crypto|dht|node|cli\/lib\/core|cli\/jobs\/scheduler)\/.*\.h$/ && header !~ /internal\.h$|\/include\// && !(header in outside))
             print header ": only " folder_of(header) " includes it: its name has to end with internal.h"
 }

@@ -11,7 +11,7 @@ cd "$1"
 need clang
 [ -e "$build/compile_commands.json" ] || { echo "lint: no compile_commands.json in $build" >&2; exit 1; }
 jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
-files=$(sources | grep '\.c$')
+files=$(sources | grep '\.c$' | grep -vE '/(windows|macos)/') # those need the headers of their systems
 if [ $# -gt 2 ]; then
     files=$(sh "$here/since_release.sh" && echo "$files" | sh "$here/../sample.sh" pick "$3" tidy)
 fi

@@ -1,4 +1,4 @@
-/* Waits for sockets. Any other descriptor is always ready. */
+/* Waits for sockets, or for the input of one pipe. Any other descriptor is always ready. */
 #ifndef SHOAL_SYSTEM_WINDOWS_POLL_H
 #define SHOAL_SYSTEM_WINDOWS_POLL_H
 

@@ -46,10 +46,37 @@ static bool is_closed(int fd) {
     return getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &(socklen_t){sizeof(type)}) != 0;
 }
 
+static void CALLBACK cancel_read(void *pipe, BOOLEAN is_timer) {
+    (void)is_timer;
+    (void)CancelIoEx(pipe, NULL);
+}
+
+/* Whether this is a pipe that stays empty so long. A read of no bytes waits for data. The timer repeats, in case it
+ * fires before that read. */
+static bool stays_empty(HANDLE pipe, DWORD timeout_ms) {
+    HANDLE timer;
+    DWORD size;
+    char unused;
+    if (!PeekNamedPipe(pipe, NULL, 0, NULL, &size, NULL) || size > 0) {
+        return false;
+    }
+    if (!CreateTimerQueueTimer(&timer, NULL, cancel_read, pipe, timeout_ms, timeout_ms, 0)) {
+        return false;
+    }
+    const bool is_cancelled = !ReadFile(pipe, &unused, 0, &size, NULL) && GetLastError() == ERROR_OPERATION_ABORTED;
+    (void)DeleteTimerQueueTimer(NULL, timer, INVALID_HANDLE_VALUE);
+    return is_cancelled;
+}
+
 int poll(struct pollfd *fds, nfds_t count, int timeout_ms) {
     struct socket_sets sets;
     if (count > FD_SETSIZE) {
         return windows_refuse(EINVAL);
+    }
+    const bool reads_one_file = count == 1 && fds->fd < WINDOWS_SOCKET_BASE && fds->events == POLLIN;
+    if (reads_one_file && timeout_ms > 0 && stays_empty(windows_handle(fds->fd), (DWORD)timeout_ms)) {
+        fds->revents = 0;
+        return 0;
     }
     FD_ZERO(&sets.reads);
     FD_ZERO(&sets.writes);

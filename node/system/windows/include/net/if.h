@@ -2,3 +2,4 @@
 #include <sys/socket.h>
 
 #include <iphlpapi.h>
+#undef interface

@@ -1,0 +1,71 @@
+/* Prepares the process before main. program.manifest makes the arguments and the environment UTF-8. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "node/system/windows/libc/files_internal.h"
+
+#define STREAMS_MAX 2048
+
+/* The console outlives the program, so its settings are restored. */
+static UINT output_code_page;
+static DWORD console_modes[STDERR_FILENO + 1];
+
+/* The C runtime takes any character device for a terminal, even NUL. */
+int isatty(int fd) {
+    DWORD mode;
+    return GetConsoleMode(windows_handle(fd), &mode) != 0;
+}
+
+static void restore_console(void) {
+    for (int fd = STDERR_FILENO; fd >= STDOUT_FILENO; fd--) {
+        if (isatty(fd)) {
+            (void)fflush(fd == STDOUT_FILENO ? stdout : stderr);
+            (void)SetConsoleMode(windows_handle(fd), console_modes[fd]);
+        }
+    }
+    (void)SetConsoleOutputCP(output_code_page);
+}
+
+static void prepare_console(void) {
+    output_code_page = GetConsoleOutputCP();
+    (void)SetConsoleOutputCP(CP_UTF8);
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (GetConsoleMode(windows_handle(fd), &console_modes[fd])) {
+            (void)SetConsoleMode(windows_handle(fd), console_modes[fd] | ENABLE_VIRTUAL_TERMINAL_PROCESSING);
+        }
+    }
+    (void)atexit(restore_console);
+}
+
+static void set_directory(const char *variable, const char *directory) {
+    wchar_t wide[WINDOWS_PATH_SIZE];
+    char path[PATH_MAX];
+    if (directory && windows_path(AT_FDCWD, directory, wide) && windows_narrow_path(wide, path, sizeof(path))) {
+        (void)setenv(variable, path, true);
+    }
+}
+
+/* Other programs give HOME values of their own, but a user's logins must be the same in every shell. */
+static void set_directories(void) {
+    char temporary[PATH_MAX];
+    set_directory("HOME", getenv("USERPROFILE"));
+    if (!getenv("TMPDIR") && GetTempPathA(sizeof(temporary), temporary) > 0) {
+        set_directory("TMPDIR", temporary);
+    }
+}
+
+static void __attribute__((constructor)) start(void) {
+    if (GetACP() != CP_UTF8) {
+        fputs("shoal: this version of Windows lacks UTF-8; upgrade to Windows 10, version 1903 or later\n", stderr);
+        exit(EXIT_FAILURE);
+    }
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        (void)_setmode(fd, _O_BINARY);
+    }
+    (void)setvbuf(stderr, NULL, _IONBF, 0);
+    (void)_setmaxstdio(STREAMS_MAX);
+    set_directories();
+    if (isatty(STDOUT_FILENO) || isatty(STDERR_FILENO)) {
+        prepare_console();
+    }
+}

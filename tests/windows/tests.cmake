@@ -1,0 +1,32 @@
+# The tests of the Windows build, which run under Wine. The scripts also need the Linux program in $SHOAL.
+enable_testing()
+set(tests ${CMAKE_SOURCE_DIR}/tests)
+add_custom_target(checked)
+add_dependencies(checked product)
+
+add_library(test_runner STATIC ${tests}/unit/test.c ${tests}/unit/test_main.c ${tests}/windows/ftw.c)
+target_include_directories(test_runner SYSTEM PUBLIC ${tests}/windows/include)
+target_link_libraries(test_runner PUBLIC shoal_crypto PkgConfig::CMOCKA PRIVATE shoal_options)
+
+# Each source is a path below tests/unit, without its suffix.
+function(shoal_unit_tests library)
+  foreach(source ${ARGN})
+    get_filename_component(name ${source} NAME)
+    add_executable(${name} ${tests}/unit/${source}.c)
+    target_link_libraries(${name} PRIVATE test_runner ${library} shoal_options)
+    add_dependencies(checked ${name})
+    add_test(NAME ${name} COMMAND sh ${tests}/windows/wine.sh $<TARGET_FILE:${name}>)
+    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 600)
+  endforeach()
+endfunction()
+
+shoal_unit_tests(shoal_base base/test_codec base/test_libc ../windows/test_pipe)
+shoal_unit_tests(shoal_cli tree/test_cli_plan tree/test_cli_tree tree/test_cli_volume)
+
+file(GLOB scripts CONFIGURE_DEPENDS ${tests}/windows/test_*.sh)
+foreach(script ${scripts})
+  string(REGEX REPLACE ".*/test_(.*)\\.sh$" "windows_\\1" name ${script})
+  add_test(NAME ${name} COMMAND sh ${script})
+  set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 1800 SKIP_RETURN_CODE 77
+                       ENVIRONMENT "SHOAL_ZIP=${windows_zip};WINDOWS_BUILD=${CMAKE_BINARY_DIR}")
+endforeach()
