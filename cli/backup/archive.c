@@ -281,6 +281,13 @@ static bool decode_saved_snapshot(const json_t *record, struct saved_snapshot *o
     if (json_object_get(record, "last_node") && !record_get_number(record, "last_node", &out->last_node)) {
         return false;
     }
+    if (json_object_get(record, "loss_stamp") && !record_get_number(record, "loss_stamp", &out->loss_stamp)) {
+        return false;
+    }
+    struct digest bookmark;
+    if (record_get_digest(json_object_get(record, "bookmark"), &bookmark)) {
+        memcpy(&out->bookmark, &bookmark, sizeof(out->bookmark));
+    }
     if (!record_get_number(record, "keep", &out->keep) || out->keep == 0) {
         return false;
     }
@@ -337,11 +344,13 @@ int saved_snapshot_commit(struct archive *a, struct saved_snapshot *snapshot) {
         TRY(write_header(a));
     }
 
-    json_t *record = record_pack("{sososososososososO}", "format", record_number(snapshot->format), "swarm",
-                                 record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(snapshot->began_ms),
-                                 "era", record_number(snapshot->era), "last_node", record_number(snapshot->last_node),
-                                 "keep", record_number(snapshot->keep), "release", json_string(SHOAL_VERSION),
-                                 "lost_versions", record_number(snapshot->lost_versions), "catalog", snapshot->catalog);
+    json_t *record = record_pack(
+        "{sososososososososososO}", "format", record_number(snapshot->format), "swarm",
+        record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(snapshot->began_ms), "era",
+        record_number(snapshot->era), "last_node", record_number(snapshot->last_node), "keep",
+        record_number(snapshot->keep), "release", json_string(SHOAL_VERSION), "lost_versions",
+        record_number(snapshot->lost_versions), "loss_stamp", record_number(snapshot->loss_stamp), "bookmark",
+        record_hex(&snapshot->bookmark, sizeof(snapshot->bookmark)), "catalog", snapshot->catalog);
     if (snapshot->has_gaps) {
         CHECK(json_object_set_new(record, "gaps", json_true()) == 0);
         CHECK(json_object_set_new(record, "key_gaps", json_boolean(snapshot->lacks_keys)) == 0);

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 
 #include "cli/backup/record.h"
+#include "cli/lib/shoal.h"
 
 /* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. Format 3
  * adds buckets with the layout fs, and format 4 those with sse=required and spaces with history settings. Only a
@@ -50,8 +51,10 @@ struct saved_snapshot {
     bool lacks_keys;  /* some of that is in spaces, which also hold the rules of S3 */
     struct digest swarm;
     uint64_t format, began_ms, era, keep, lost_versions;
-    uint64_t last_node; /* the highest member number; 0 if an earlier release has written it */
-    json_t *catalog;    /* the blocks of its catalogue, in nested arrays; the owner of the snapshot releases them */
+    uint64_t last_node;  /* the highest member number; 0 if an earlier release has written it */
+    uint64_t loss_stamp; /* of the losses that were pending when it began; see losses_stamp */
+    struct shoal_bookmark_token bookmark;
+    json_t *catalog; /* the blocks of its catalogue, in nested arrays; the owner of the snapshot releases them */
 };
 
 /* archive_close must follow, also after a failure. */

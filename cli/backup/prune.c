@@ -1,6 +1,6 @@
 /* Retention. From the newest snapshot on, all stay until `keep` of them have verified. An older one stays only if it
  * has the last good copy of a version that one of those lacks: the same content under any name, or the newest readable
- * version of a name whose current one is lost.
+ * version of a name whose current one is lost. While a loss is pending, so do all snapshots from before it.
  *
  * The verification skips the blocks that all removable snapshots share, so that its cost follows the changes (I19). If
  * such a block is corrupt, so is each snapshot that is removed. */
@@ -23,6 +23,7 @@ struct pruner {
     struct verifier verifier; /* MARK_USED is on the blocks of the snapshots that stay */
     struct digest_map losses;
     bool has_wanted;
+    uint64_t loss_stamp, held;      /* the second counts the snapshots that stay only for that loss */
     uint64_t number;                /* of the snapshot that is being visited */
     bool is_corrupt, has_last_copy; /* of that snapshot */
     bool has_gaps;                  /* likewise; it then does not count towards `keep` */
@@ -156,7 +157,7 @@ static bool visit_saved_snapshot(struct pruner *p, const struct archive *archive
     p->has_gaps = false;
     p->number = number;
     p->is_corrupt = p->has_last_copy = false;
-    if (!p->is_recent && !p->has_wanted) {
+    if (!p->is_recent && !p->has_wanted && p->loss_stamp == 0) {
         return false;
     }
     p->verifier.catalog = &catalog;
@@ -170,7 +171,11 @@ static bool visit_saved_snapshot(struct pruner *p, const struct archive *archive
         catalog_each_version(&catalog, find_last_copy, p);
     }
 
-    const bool stays = p->is_recent || p->is_corrupt || p->has_last_copy;
+    bool stays = p->is_recent || p->is_corrupt || p->has_last_copy;
+    if (!stays && p->loss_stamp != 0 && snapshot.loss_stamp != p->loss_stamp) {
+        stays = true;
+        p->held++;
+    }
     if (stays) {
         mark_used(p, snapshot.catalog);
         catalog_each_version(&catalog, keep_version, p);
@@ -181,8 +186,8 @@ static bool visit_saved_snapshot(struct pruner *p, const struct archive *archive
     return stays;
 }
 
-int maintain_prune(struct archive *archive, uint64_t keep) {
-    struct pruner p = {.verifies = archive->count > keep};
+int maintain_prune(struct archive *archive, uint64_t keep, uint64_t loss_stamp) {
+    struct pruner p = {.verifies = archive->count > keep, .loss_stamp = loss_stamp};
     bool *kept = calloc(archive->count, sizeof(*kept));
     bool any_corrupt = false, is_newest_corrupt = false;
     uint64_t verified = 0;
@@ -208,6 +213,11 @@ int maintain_prune(struct archive *archive, uint64_t keep) {
         }
     }
     progress_clear(&p.verifier.progress);
+    if (p.held > 0) {
+        cli_error("note: the swarm may have lost data, so %" PRIu64
+                  " earlier snapshots are kept until 'shoal lost --accept'",
+                  p.held);
+    }
 
     int rc = saved_snapshots_trim(archive, kept);
     if (rc == CLI_DONE && !p.has_unreadable) {

@@ -14,6 +14,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/local_args.h"
+#include "cli/term/losses.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/node_guard.h"
@@ -32,7 +33,8 @@ struct backup_run {
     struct catalog_totals totals;
     uint64_t read_bytes, leased_keys;
     uint64_t previous_number;
-    bool lacks_bucket, is_rolled_back;
+    uint64_t loss_stamp; /* after the swarm was read */
+    bool lacks_bucket, is_rolled_back, is_loss_unknown;
 };
 
 static int check_not_restoring(struct shoal *shoal) {
@@ -59,6 +61,7 @@ static void load_previous(struct backup_run *b) {
             if (snapshot->keep == 0) {
                 snapshot->keep = previous.keep;
             }
+            snapshot->bookmark = previous.bookmark;
             b->previous_number = b->archive.numbers[i];
             b->previous_has_gaps = previous.has_gaps;
             (void)catalog_load(&b->archive, &previous, &b->previous);
@@ -111,6 +114,13 @@ static int fill_with_swarm(struct backup_run *b, const struct cli_args *args) {
     return CLI_DONE;
 }
 
+/* The revisions of spaces reveal a rollback if the previous snapshot has no bookmark. A rescue only raises them. */
+static int check_for_loss(struct backup_run *b) {
+    const int action = save_shows_rollback(&b->previous, &b->catalog) ? SHOAL_BOOKMARK_REPORT : SHOAL_BOOKMARK_MOVE;
+    TRY(losses_bookmark(b->shoal, NULL, action, &b->snapshot.bookmark, &b->is_rolled_back));
+    return losses_stamp(b->shoal, NULL, &b->loss_stamp);
+}
+
 static int commit_catalog(struct backup_run *b) {
     catalog_count(&b->catalog, &b->totals);
     b->snapshot.lost_versions = b->totals.lost_versions;
@@ -128,6 +138,7 @@ static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args
     b->snapshot.began_ms = sys_wall_ms();
     TRY(era_save(b->shoal, &b->snapshot, &swarm)); /* first, because its refusal names the access that a backup needs */
     TRY(check_not_restoring(b->shoal));
+    b->is_loss_unknown = losses_stamp(b->shoal, NULL, &b->snapshot.loss_stamp) != CLI_DONE;
     if (b->space) {
         TRY(fill_with_space(b)); /* first, so that a mistyped name does not claim the directory */
         swarm = archive_id_of_space(&swarm, b->space);
@@ -139,7 +150,7 @@ static int take_saved_snapshot(struct backup_run *b, const struct cli_args *args
         rc = fill_with_swarm(b, args);
     }
     if (rc == CLI_DONE) {
-        b->is_rolled_back = save_shows_rollback(&b->previous, &b->catalog);
+        b->is_loss_unknown |= check_for_loss(b) != CLI_DONE;
     }
     if (b->full) {
         catalog_clear(&b->previous); /* the catalogue is written anew */
@@ -240,19 +251,23 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     if (rc == CLI_DONE && b->is_rolled_back) { /* first, because no later run sees it */
         cli_error("the swarm was rolled back to a state from before snapshot %" PRIu64
                   ", so it may lack files, and removed S3 keys and clients may be back; "
-                  "before later runs remove that snapshot, restore from it with --snapshot %" PRIu64
-                  " (rescue.md, \"When the backup is newer\")",
+                  "restore from that snapshot with --snapshot %" PRIu64
+                  " (rescue.md, \"When the backup is newer\"), and then run 'shoal lost --accept'",
                   b->previous_number, b->previous_number);
         rc = CLI_DEGRADED;
     } else if (rc == CLI_DONE && b->snapshot.has_gaps) {
         cli_error("earlier snapshots are kept until that is repaired; restore or remove the files that the nodes' logs "
                   "name, or run 'shoal rescue --repair' on the stopped node");
         rc = CLI_DEGRADED;
+    } else if (rc == CLI_DONE && b->is_loss_unknown) {
+        cli_error("the snapshot is stored, but the record of loss is unreadable, so no earlier one is removed; follow "
+                  "'shoal status'");
+        rc = CLI_DEGRADED;
     } else if (rc == CLI_DONE && b->lacks_bucket) {
         cli_error("the snapshot has all other buckets; earlier snapshots are kept until the lost one is removed");
         rc = CLI_DEGRADED;
     } else if (rc == CLI_DONE) {
-        const int pruned = maintain_prune(&b->archive, b->snapshot.keep);
+        const int pruned = maintain_prune(&b->archive, b->snapshot.keep, b->loss_stamp);
         if (pruned != CLI_DONE || is_incomplete) {
             rc = CLI_DEGRADED;
         }
@@ -310,10 +325,11 @@ const struct cli_command command_backup = {
                    "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
                    "A bucket with layout=fs is saved as it was at one moment.\n\n"
                    "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
-                   "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n\n"
+                   "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n"
+                   "After a rescue or a rollback, all earlier snapshots stay until 'shoal lost --accept'.\n\n"
                    "The exit code is 7 if the snapshot lacks lost versions, or if old snapshots are corrupt or could\n"
-                   "not be removed, or if a space shows that the swarm was rolled back. With --verify it is 1 for\n"
-                   "corruption, and otherwise 7 for lost versions.\n"
+                   "not be removed, or if the swarm was rolled back. With --verify it is 1 for corruption,\n"
+                   "and otherwise 7 for lost versions.\n"
                    "See also 'shoal restore'.\n\n"
                    "Examples:\n\n"
                    "    shoal backup --keep 30 swarm-backup\n"

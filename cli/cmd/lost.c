@@ -1,33 +1,17 @@
-/* shoal lost: lists the versions that need a lost chunk. */
+/* shoal lost: lists the versions that need a lost chunk, and shows or accepts the record of loss. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/backup/keys.h"
 #include "cli/recovery/lost_rows.h"
-#include "cli/lib/shoal_encryption.h"
+#include "cli/recovery/loss_report.h"
 #include "cli/recovery/lost_check.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "crypto/digest.h"
-#include "crypto/name_cipher.h"
-
-/* Adds this machine's key for the bucket of an encrypted name. */
-static void find_key(struct shoal *shoal, const char *name, struct saved_keys *keys) {
-    char bucket[SHOAL_BUCKET_MAX + 1];
-    struct shoal_key_id id;
-    const char *slash = strchr(name, '/');
-    if (!slash || !name_cipher_has_form(slash + 1, strlen(slash + 1)) || saved_keys_find(keys, name)) {
-        return;
-    }
-    struct shoal_op *op = shoal_bucket_key_id(shoal, name);
-    if (shoal_bucket_key_id_result(op, &id) == 0) {
-        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)(slash - name), name);
-        saved_keys_add(keys, bucket, &id);
-    }
-    shoal_op_free(op);
-}
+#include "crypto/errors.h"
 
 static void print_version(const struct lost_entry *row, const struct saved_keys *keys, struct json_writer *json) {
     char version[HEX_SIZE(sizeof(row->lost.version.bytes))], size[FORMAT_SIZE_MAX], plain[SHOAL_NAME_MAX + 1];
@@ -51,7 +35,7 @@ static void print_rows(struct shoal *shoal, const struct lost_rows *rows, bool j
     bool has_removed_inode = false;
     for (size_t i = 0; i < rows->count; i++) {
         const struct lost_entry *row = &rows->items[i];
-        find_key(shoal, row->name, &keys);
+        loss_report_find_key(shoal, row->name, &keys);
         print_version(row, &keys, json ? &list : NULL);
         has_removed_inode |= row->is_orphan;
     }
@@ -75,6 +59,9 @@ static int list_lost(struct cli_args *args, struct shoal *shoal) {
         print_rows(shoal, &rows, cli_given(args, "json"));
         exit_code = cli_finish_output();
     }
+    if (exit_code == CLI_DONE) {
+        (void)loss_report_print(shoal, LOSS_AS_NOTE);
+    }
     if (gap && !rows.has_warned && (exit_code == CLI_DONE || exit_code == CLI_UNAVAILABLE)) {
         lost_check_warn(gap);
     }
@@ -87,14 +74,43 @@ static int list_lost(struct cli_args *args, struct shoal *shoal) {
     return exit_code;
 }
 
+/* Even without a pending event, this finishes an acceptance that was interrupted. */
+static int accept_losses(struct shoal *shoal, enum loss_style style) {
+    const int found = loss_report_print(shoal, style);
+    if (found != CLI_DONE && found != CLI_DEGRADED) {
+        return found;
+    }
+    TRY(cli_finish(shoal_losses_accept(shoal)));
+    cli_error("note: %s", found == CLI_DONE
+                              ? "no loss was pending"
+                              : "the loss is accepted; nodes, mirrors and backups may now delete its remaining copies");
+    return CLI_DONE;
+}
+
+static int lost_run(struct cli_args *args, struct shoal *shoal) {
+    const enum loss_style style = cli_given(args, "json") ? LOSS_AS_JSON : LOSS_AS_TEXT;
+    if (cli_given(args, "accept")) {
+        return accept_losses(shoal, style);
+    }
+    if (cli_given(args, "record")) {
+        return loss_report_print(shoal, style);
+    }
+    return list_lost(args, shoal);
+}
+
 static const struct cli_option options[] = {
-    {"json", 0, NULL, "Print [{name, version, state, lost_bytes, plain_name}].", CLI_NO_FIELD}, {0}};
+    {"record", 0, NULL, "Print the record of loss instead. Exit with status 7 if it is not empty.", CLI_NO_FIELD},
+    {"accept", 0, NULL, "Print the record of loss, and give up the data that is still missing.", CLI_NO_FIELD},
+    {"json", 0, NULL,
+     "Print [{name, version, state, lost_bytes, plain_name}], or for the record [{kind, name, time_ms, missing}].",
+     CLI_NO_FIELD},
+    {0}};
 
 const struct cli_command command_lost = {
     .name = "lost",
     .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .summary = "list the files whose data is lost",
-    .synopsis = "  shoal lost [-d DIR] [--json]\n",
+    .synopsis = "  shoal lost [-d DIR] [--record | --accept] [--json]\n",
     .options = options,
     .description =
         "Prints one line for each version that needs a chunk which no replica can supply: the version, its\n"
@@ -109,7 +125,12 @@ const struct cli_command command_lost = {
         "with 'shoal rm --now'; add --ciphertext for a name that is not decrypted. BUCKET/(inode N) goes away\n"
         "by itself. Nodes find corruption when they read, repair or scrub a chunk; run 'shoal scrub --now' on\n"
         "each node to check all data.\n\n"
+        "A rescue or a rollback can also lose whole files and keys. The swarm then keeps a record of loss:\n"
+        "the event, the buckets and spaces that it may concern, and the lost files whose names are known.\n"
+        "Until it is accepted, the nodes keep the chunks of these files, backups keep their earlier\n"
+        "snapshots, and mirrors and 'sync --delete' keep their copies. A note summarizes the record.\n"
+        "Chunks that belong to no known name stay too, as long as the disks have free space.\n\n"
         "The command waits up to a minute for a rescue or a node that is still checking. It exits with status 7\n"
         "if it lists a file, 5 if it lists none but warns that the list is incomplete, and otherwise 0.\n",
-    .query = list_lost,
+    .query = lost_run,
 };

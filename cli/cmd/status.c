@@ -295,8 +295,8 @@ const struct cli_command command_status = {
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale, root,\n"
         "unconfirmed, copies, foreign, shards, lost, hung, full, damage, few, clock, clocks, moving and rules,\n"
         "and the notes space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts,\n"
-        "zones, omitted, small, layout, rebuild, away, absences, witness, idle, metadata, machine, slow\n"
-        "and review.\n"
+        "zones, omitted, small, layout, rebuild, away, absences, witness, idle, metadata, machine, slow,\n"
+        "loss and review.\n"
         "host, usable and tolerance are null if unknown. metadata_size and metadata_free describe the file\n"
         "system of a node's logs and names, and are null if that also holds its chunks.\n",
     .run = status_run,

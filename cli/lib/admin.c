@@ -237,6 +237,10 @@ int shoal_abandon_result(struct shoal_op *op, const char **ret_report) {
     return lib_wait(op, &admin_family, take_report, (void *)ret_report);
 }
 
+struct shoal_op *shoal_losses_accept(struct shoal *s) {
+    return request(s, "accept", &(const struct client_message){.kind = CLIENT_LOSS_ACCEPT}, CLIENT_EFFECT_ONCE, NULL);
+}
+
 /* A remote handle may reach either side. */
 struct shoal_op *shoal_yield(struct shoal *s, bool cancels) {
     const struct client_message message = {.kind = CLIENT_YIELD, .u.yield.cancels = cancels};

@@ -219,6 +219,68 @@ int shoal_priority_result(struct shoal_op *op, enum shoal_priority *ret_priority
 /* Confirms that the original of this copied data directory will never run again. */
 struct shoal_op *shoal_vouch(struct shoal *s);
 
+/* ---- the record of loss (protocol version 13) ------------------------------------------------------------------- */
+
+/* After a rescue or a rollback, the swarm records what it may have lost. While an event is pending, a program should
+ * delete no copy that it made earlier. */
+enum shoal_loss_kind { SHOAL_LOSS_PENDING, SHOAL_LOSS_ACCEPTED, SHOAL_LOSS_BUCKET, SHOAL_LOSS_SPACE, SHOAL_LOSS_FILE };
+enum shoal_loss_cause {
+    SHOAL_LOSS_BY_ABANDON,
+    SHOAL_LOSS_BY_RESCUE,
+    SHOAL_LOSS_BY_REPAIR,
+    SHOAL_LOSS_BY_ROLLBACK,
+    SHOAL_LOSS_BY_YIELD
+};
+struct shoal_loss {
+    int kind;
+    /* The first two kinds are events in one arc: */
+    int cause;
+    bool is_whole;        /* it concerns everything in the arc, and not only the names in the record */
+    uint64_t first, last; /* the positions of the arc */
+    uint64_t kept_ms;     /* the date of its last surviving change; 0: none, or unknown */
+    uint64_t time_ms;
+    uint64_t repeats; /* further events of this cause that it stands for */
+    /* The others are names that are known to have lost something: */
+    const char *name;
+    uint64_t missing; /* of a bucket: the files that are known to be gone */
+};
+struct shoal_loss_cursor { /* all zeros at first */
+    uint8_t bytes[40];
+};
+struct shoal_loss_page {
+    bool more;
+    struct shoal_loss_cursor cursor;
+};
+/* Reads a page of the rows up to `last_kind`, in the order of the arcs. With a bucket, it reads only the pending events
+ * that concern it, and a client with a prefix there may do so. An earlier release gives SHOAL_ERR_VERSION. */
+struct shoal_op *shoal_losses(struct shoal *s, const char *bucket, int last_kind,
+                              const struct shoal_loss_cursor *cursor);
+int shoal_losses_result(struct shoal_op *op, const struct shoal_loss_page **ret_page);
+int shoal_loss_next(struct shoal_op *op, const struct shoal_loss **ret_loss);
+/* Writes up to SHOAL_POSITIONS_MAX positions of a SHOAL_LOSS_BUCKET or SHOAL_LOSS_SPACE, and returns their number. */
+#define SHOAL_POSITIONS_MAX 16
+size_t shoal_loss_positions(int kind, const char *name, uint64_t *out);
+/* Accepts all pending events, forgets their names, and frees the chunks of the lost files. */
+struct shoal_op *shoal_losses_accept(struct shoal *s);
+
+/* A swarm cannot notice that all its nodes were put back to an earlier state, but a reader with a bookmark can. Move
+ * the bookmark after each reading, and store the new token with the copy. `bucket` is NULL for the whole swarm. */
+enum shoal_bookmark_action {
+    SHOAL_BOOKMARK_CHECK, /* changes nothing */
+    SHOAL_BOOKMARK_MOVE,  /* also records a rollback; the token changes unless the swarm cannot store that */
+    SHOAL_BOOKMARK_REPORT /* the same, for a rollback of which the caller has other evidence */
+};
+struct shoal_bookmark_token { /* all zeros at first, and before protocol version 13 */
+    uint8_t bytes[32];
+};
+struct shoal_bookmark_check {
+    bool is_rolled_back;
+    struct shoal_bookmark_token token;
+};
+struct shoal_op *shoal_bookmark(struct shoal *s, const char *bucket, const struct shoal_bookmark_token *token,
+                                int action);
+int shoal_bookmark_result(struct shoal_op *op, const struct shoal_bookmark_check **ret_check);
+
 #ifdef __cplusplus
 }
 #endif

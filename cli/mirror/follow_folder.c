@@ -23,10 +23,6 @@ static int take_page(struct folder_follower *f, struct shoal_op *op) {
     const struct shoal_changed *changed;
     int rc;
     TRY(shoal_changed_result(op, &page));
-    if (page->is_replaced) {
-        mirror_halt(f->mirror, f->shoal);
-        return SHOAL_ERR_STALE;
-    }
     struct dirty_paths *dirty = mirror_lock(f->mirror);
     while ((rc = shoal_changed_next(op, &changed)) == 0) {
         if (changed->kind == SHOAL_CHANGED_VERSION) {

@@ -61,8 +61,13 @@ static bool needs_whole(void *ctx, const struct transfer *t) {
     return hold_needs_whole(&mirror->hold, t, is_complete);
 }
 
+static void run_begun(void *ctx, struct transfer *t) {
+    loss_guard_read(&((struct mirror *)ctx)->guard, t->source_side.shoal, false);
+}
+
 static void trees_listed(void *ctx, struct transfer *t) {
     struct mirror *mirror = ctx;
+    loss_guard_mark(&mirror->guard, t);
     hold_mark_arrivals(&mirror->hold, t);
     compared_mark_others(&mirror->compared, t);
     for (size_t i = 0; i < t->source.count; i++) {
@@ -75,11 +80,13 @@ static void trees_listed(void *ctx, struct transfer *t) {
 static void plan_made(void *ctx, struct transfer *t) {
     struct mirror *mirror = ctx;
     hold_review(&mirror->hold, t, compared_shows_restore(&mirror->compared, t), sys_boot_ms());
+    loss_guard_withhold(&mirror->guard, t);
 }
 
 static void plan_applied(void *ctx, const struct transfer *t) {
     struct mirror *mirror = ctx;
     const uint64_t now_ms = sys_boot_ms();
+    loss_guard_clear(&mirror->guard, t);
     compared_remember(&mirror->compared, t);
     (void)mirror_lock(mirror);
     for (size_t i = 0; i < t->source.count; i++) {
@@ -93,7 +100,8 @@ static void plan_applied(void *ctx, const struct transfer *t) {
 }
 
 struct tree_hooks mirror_hooks(struct mirror *mirror) {
-    return (struct tree_hooks){.needs_whole = needs_whole,
+    return (struct tree_hooks){.begun = run_begun,
+                               .needs_whole = needs_whole,
                                .listed = trees_listed,
                                .planned = plan_made,
                                .applied = plan_applied,

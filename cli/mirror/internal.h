@@ -9,6 +9,7 @@
 #include "cli/mirror/compared_internal.h"
 #include "cli/mirror/dirty_internal.h"
 #include "cli/mirror/hold_internal.h"
+#include "cli/mirror/loss_guard_internal.h"
 #include "cli/mirror/mirror.h"
 #include "cli/mirror/pacing_internal.h"
 
@@ -44,6 +45,7 @@ struct mirror {
     struct mirror_source_id source_id;
     struct mirror_disk *disks;
     struct deletion_hold hold;
+    struct loss_guard guard;
     struct compared_files compared;
     bool has_succeeded;                  /* some pass has */
     bool had_source_key, had_target_key; /* at the start */
@@ -78,8 +80,6 @@ struct tree_hooks mirror_hooks(struct mirror *mirror);
 int mirror_source_load(struct mirror *mirror, const struct mirror_options *options);
 int mirror_source_check(void *ctx, struct shoal *source);             /* the `check_source` of a pass */
 void mirror_source_store_cursor(struct mirror *mirror, bool is_last); /* between passes; it limits its own rate */
-/* Sets `is_halted`, also for later runs, and prints the reason once. Any thread may call it. */
-void mirror_halt(struct mirror *mirror, struct shoal *source);
 
 /* disks.c. These remember a mount point below the source's root, and the one that holds the local root. */
 void mirror_disks_add(struct mirror *mirror, const char *path);

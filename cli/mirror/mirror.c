@@ -156,7 +156,7 @@ static void run_pass(struct mirror *mirror, const struct mark_batch *batch, int 
     (void)fflush(stdout);
 
     dirty_end(mirror_lock(mirror), exit_code == CLI_DONE, sys_boot_ms());
-    mirror->dirty.retries_for_deletions = mirror->hold.is_active && pass.counts.failed == 0;
+    mirror->dirty.retries_for_deletions = (mirror->hold.is_active || mirror->guard.held > 0) && pass.counts.failed == 0;
     if (exit_code == CLI_DONE) {
         pacing_settle(&mirror->pacing);
     }
@@ -243,6 +243,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     mirror.had_source_key = may_decrypt(&mirror);
     mirror.had_target_key = may_encrypt(&mirror);
     hold_open(&mirror.hold, tree, options->no_hold, source, target);
+    loss_guard_open(&mirror.guard, source, target);
     compared_open(&mirror.compared, source, target);
     tree->hooks = mirror_hooks(&mirror);
     interrupt_open(&interrupt);
@@ -254,6 +255,7 @@ int mirror_run(const struct mirror_options *options, struct tree_options *tree, 
     }
     metrics_server_close(mirror.metrics);
     tree->hooks = (struct tree_hooks){0};
+    loss_guard_close(&mirror.guard);
     compared_close(&mirror.compared);
     hold_close(&mirror.hold);
     closed_files_release(&mirror.closed);

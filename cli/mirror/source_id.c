@@ -1,6 +1,6 @@
-/* Ties a mirror to the swarm of its source, also across restarts. A rescued, restored or replaced swarm has another id,
- * and may lack files of which the target has the only copy. So may a swarm that keeps its id but was rescued in place,
- * or put back from older copies. A cursor reveals those; the second only until its logs have grown past the cursor. */
+/* Halts a mirror whose source has another history than before, also across restarts. A rescued, restored or replaced
+ * swarm has another id, and a cursor or a bookmark reveals the other cases. A rescue in place halts nothing while its
+ * record protects the target. The file "halt" exists from a halt until its swarm is accepted with --source-id. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,20 +33,10 @@ static bool write_id(const char *path, const struct shoal_digest *id) {
     return state_write(path, text, sizeof(text));
 }
 
-/* The name has the id, because mirrors of different swarms may share all else. `kind` is "cursor" or "halt". The second
- * file exists from a halt until that swarm is accepted with --source-id. */
-static void find_swarm_file(const struct mirror *mirror, const struct shoal_digest *id, const char *kind,
-                            char out[PATH_MAX]) {
-    char text[ID_TEXT_SIZE], suffix[NAME_MAX];
-    hex_encode(id->bytes, sizeof(id->bytes), text);
-    (void)snprintf(suffix, sizeof(suffix), ".%s-%s", kind, text);
-    state_find_file(mirror->source, mirror->target, suffix, out);
-}
-
 static void load_cursor(struct mirror *mirror) {
     char file[PATH_MAX];
     struct shoal_cursor cursor;
-    find_swarm_file(mirror, &mirror->source_id.id, "cursor", file);
+    state_find_swarm_file(mirror->source, mirror->target, &mirror->source_id.id, "cursor", file);
     if (sys_read_file(AT_FDCWD, file, 0, &cursor, sizeof(cursor)) == (ssize_t)sizeof(cursor)) {
         mirror->source_id.cursor = cursor;
     }
@@ -56,11 +46,14 @@ static void load_cursor(struct mirror *mirror) {
 void mirror_source_store_cursor(struct mirror *mirror, bool is_last) {
     struct mirror_source_id *known = &mirror->source_id;
     char file[PATH_MAX];
-    if (!known->has_new_cursor || (!is_last && sys_boot_ms() < known->cursor_due_ms)) {
+    const bool has_news =
+        known->has_new_cursor || (mirror->guard.has_unsaved && !mirror->is_halted && known->state == SOURCE_ID_SETTLED);
+    if (!has_news || (!is_last && sys_boot_ms() < known->cursor_due_ms)) {
         return;
     }
-    find_swarm_file(mirror, &known->id, "cursor", file);
+    state_find_swarm_file(mirror->source, mirror->target, &known->id, "cursor", file);
     (void)state_write(file, &known->cursor, sizeof(known->cursor));
+    loss_guard_save(&mirror->guard);
     known->has_new_cursor = false;
     known->cursor_due_ms = sys_boot_ms() + CURSOR_STORE_MS;
 }
@@ -103,13 +96,6 @@ static void remember(struct mirror_source_id *known) {
     known->state = SOURCE_ID_SETTLED;
 }
 
-static const char *option_to_copy_back(const struct tree_options *options) {
-    if (options->plan.direction == PLAN_RESTORE && !options->policy.owners) {
-        return " --no-owners"; /* The copies belong to this user, and root would store that. */
-    }
-    return options->bucket.updates ? " --bucket-settings" : "";
-}
-
 /* It does not exit: a supervisor would restart it, and another candidate of an election may not know the old id. */
 static void halt_this_run(struct mirror *mirror, const struct shoal_digest *id /* or NULL */) {
     char text[ID_TEXT_SIZE] = "ID";
@@ -125,12 +111,12 @@ static void halt_this_run(struct mirror *mirror, const struct shoal_digest *id /
               mirror->source->root, option_to_copy_back(mirror->options), text);
 }
 
-void mirror_halt(struct mirror *mirror, struct shoal *source) {
+static void mirror_halt(struct mirror *mirror, struct shoal *source) {
     char file[PATH_MAX];
     struct shoal_digest id;
     const bool has_id = shoal_swarm_id(source, &id) == 0;
     if (has_id) {
-        find_swarm_file(mirror, &id, "halt", file);
+        state_find_swarm_file(mirror->source, mirror->target, &id, "halt", file);
         (void)state_write(file, "", 0); /* `remember` has warned of a directory that cannot be written. */
     }
     halt_this_run(mirror, has_id ? &id : NULL);
@@ -138,12 +124,20 @@ void mirror_halt(struct mirror *mirror, struct shoal *source) {
 
 static bool was_halted(struct mirror *mirror) {
     char file[PATH_MAX];
-    find_swarm_file(mirror, &mirror->source_id.id, "halt", file);
+    state_find_swarm_file(mirror->source, mirror->target, &mirror->source_id.id, "halt", file);
     if (mirror->source_id.state == SOURCE_ID_GIVEN) {
         (void)unlink(file);
         return false;
     }
     return access(file, F_OK) == 0;
+}
+
+/* The guard protects files, but an older S3 policy would still reach the target. */
+static bool must_halt(const struct mirror *mirror, bool is_replaced) {
+    if (mirror->guard.is_rolled_back && mirror->source_id.state != SOURCE_ID_GIVEN) {
+        return true;
+    }
+    return is_replaced && (mirror->guard.stamp == 0 || mirror->options->bucket.updates);
 }
 
 /* Moves the cursor to the present. The follower takes the changes, with a cursor of its own. */
@@ -160,10 +154,15 @@ static int advance_cursor(struct mirror *mirror, struct shoal *source) {
         shoal_op_free(op);
         TRY(exit_code);
     }
-    if (last.is_replaced) {
+    loss_guard_read(&mirror->guard, source, false);
+    if (mirror->guard.is_stamp_new) {
+        mirror_mark(mirror, MARK_TREE, "");
+    }
+    if (must_halt(mirror, last.is_replaced)) {
         mirror_halt(mirror, source);
         return CLI_FAILED;
     }
+    mirror->guard.is_rolled_back = false;
     known->has_new_cursor |= memcmp(&known->cursor, &last.cursor, sizeof(last.cursor)) != 0;
     known->cursor = last.cursor;
     return CLI_DONE;

@@ -73,6 +73,14 @@ void state_find_file(const struct tree *source, const struct tree *target, const
     state_home_find("mirrors", name, suffix, out);
 }
 
+void state_find_swarm_file(const struct tree *source, const struct tree *target, const struct shoal_digest *swarm,
+                           const char *kind, char out[PATH_MAX]) {
+    char text[HEX_SIZE(DIGEST_SIZE)], suffix[NAME_MAX];
+    hex_encode(swarm->bytes, sizeof(swarm->bytes), text);
+    (void)snprintf(suffix, sizeof(suffix), ".%s-%s", kind, text);
+    state_find_file(source, target, suffix, out);
+}
+
 bool state_is_absent(const char *file) {
     return access(file, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
 }

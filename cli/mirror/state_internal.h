@@ -8,6 +8,9 @@
 
 /* Writes the path of the pair's file with this suffix, or "" if there is no state directory. */
 void state_find_file(const struct tree *source, const struct tree *target, const char *suffix, char out[PATH_MAX]);
+/* The same for a file that holds for one swarm, because mirrors of different swarms may share all else. */
+void state_find_swarm_file(const struct tree *source, const struct tree *target, const struct shoal_digest *swarm,
+                           const char *kind, char out[PATH_MAX]);
 bool state_is_absent(const char *file);
 /* Replaces the file durably. Returns false with errno set. */
 bool state_write(const char *file, const void *bytes, size_t size);

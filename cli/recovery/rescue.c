@@ -17,6 +17,7 @@
 #include "node/groups/storage/stopped.h"
 #include "node/recovery/rescue.h"
 #include "node/store/repair/store_report.h"
+#include "node/system/system.h"
 #include "node/uv/net_addr.h"
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
@@ -290,6 +291,7 @@ static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, e
                                              .mode = mode,
                                              .bits = (unsigned)__builtin_ctz(swarm->arcs),
                                              .lost_arcs = r->lost_arcs,
+                                             .records_losses = swarm->records_losses,
                                              .events = rescue_watch_events(&r->watch)};
     file_audit_free(r->audit);
     r->audit = NULL;
@@ -385,7 +387,7 @@ static int go_alone(struct rescue_run *r) {
     }
 
     (void)fflush(stdout);
-    rc = rescue_alone(r->rescue);
+    rc = rescue_alone(r->rescue, sys_wall_ms());
     if (rc == 0) {
         rc = rescue_watch_wait(&r->watch);
     }

@@ -275,7 +275,7 @@ static int combine_sources(struct combine_run *r) {
         return ERR_REFUSED;
     }
 
-    rc = combine_commit(r->combiner, &r->identity);
+    rc = combine_commit(r->combiner, &r->identity, sys_wall_ms());
     if (rc == 0) {
         rc = rescue_watch_wait(&r->watch);
     }

@@ -8,6 +8,7 @@
 #include "crypto/errors.h"
 #include "node/base/remedy.h"
 #include "node/store/repair/originals.h"
+#include "node/system/system.h"
 
 /* The other tables hold nothing that a user would miss. */
 static const char *const contents[TABLE_COUNT] = {
@@ -60,7 +61,7 @@ static int print_original(void *ctx, const char *file) {
 
 static int apply(struct state_repair *repair, struct rescue_watch *watch, const char *dir) {
     char meta[PATH_MAX];
-    state_repair_apply(repair);
+    state_repair_apply(repair, sys_wall_ms());
     const int rc = rescue_watch_wait(watch);
     if (rc != 0) {
         cli_error("%s: cannot repair meta/: %s; fix the cause and retry", dir, err_text(rc));
@@ -71,7 +72,8 @@ static int apply(struct state_repair *repair, struct rescue_watch *watch, const 
     if (state_repair_report(repair)->tables & (1u << TABLE_SPACES | 1u << TABLE_APPLIED)) {
         rescue_print_review(dir);
     }
-    printf("done. Restore any lost files before a 'sync --delete' or mirror removes their copies.\n"
+    printf("done. Restore any lost files, and then run 'shoal lost --accept'. Before protocol 13, and with clients of\n"
+           "release 0.6.0, stop mirrors and 'sync --delete' until then, or they remove the copies.\n"
            "File data was not checked: after the start, run 'shoal scrub --now', and then 'shoal lost'.\n");
     rescue_print_start(dir);
     return 0;

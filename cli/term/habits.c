@@ -126,6 +126,7 @@ static const struct {
     {"sync", "hold no-hold"},
     {"backup restore", "space bucket-settings lost"},
     {"drain maintain remove", "host"},
+    {"lost", "record accept"},
     {"rescue", "save-to"},
     {"setup", "disk ssd replace"},
 };

@@ -67,6 +67,7 @@ struct tree_entry {
         bool is_marked;       /* a pass has named it, or its spelling changes: an equal size and time prove nothing */
         bool is_new;          /* an earlier pass has just created its copy, so a file may have moved here */
         bool is_deferred;     /* it is being written, so this run keeps its copy */
+        bool may_be_outdated; /* its swarm may have lost a later version, so a copy that differs stays */
     } hints;
 
     /* Set by the planner. */

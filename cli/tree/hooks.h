@@ -7,9 +7,11 @@
 struct transfer;
 
 struct tree_hooks {
+    /* Runs before the listings of a whole stored source, which is connected. */
+    void (*begun)(void *ctx, struct transfer *t);
     /* Receives partial listings. If it returns true, the run lists the whole trees instead. */
     bool (*needs_whole)(void *ctx, const struct transfer *t);
-    /* Receives the final listings. It may set the hints `is_marked`, `is_new` and `is_deferred` in the source. */
+    /* Receives the final listings. It may set the hints from `is_marked` on in the source. */
     void (*listed)(void *ctx, struct transfer *t);
     /* Receives each plan. It may hold deletions back with held_deletions.h, and then prints the reason. */
     void (*planned)(void *ctx, struct transfer *t);

@@ -447,6 +447,12 @@ static void find_changes(struct planner *p) {
             entry->plan.blocked = true;
             continue;
         }
+        if (!unchanged && entry->hints.may_be_outdated && !(p->options->keeps_newer && has_newer_copy(p, entry))) {
+            entry->plan.blocked = entry->run.has_failed = true;
+            p->plan->selected++;
+            p->plan->outdated++;
+            continue;
+        }
         if (!unchanged && has_newer_copy(p, entry) && note_newer(p, entry)) {
             continue;
         }

@@ -59,6 +59,7 @@ struct tree_plan {
     uint64_t selected, unchanged, deletions; /* files and links */
     uint64_t losses;                         /* the deletions without those of moved files */
     uint64_t held;                           /* withdrawn deletions; see held_deletions.h */
+    uint64_t outdated;                       /* files whose copies stay because of `may_be_outdated` */
     uint64_t failures;                       /* number of ACTION_FAIL */
     uint64_t kept_existing;                  /* files and links, with no_clobber */
     uint64_t kept_newer, replaced_newer;     /* files and links that differ, and are newer in the destination */

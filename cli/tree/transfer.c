@@ -539,7 +539,7 @@ int transfer_finish(struct transfer *t) {
     if (t->gave_up != CLI_DONE) {
         return t->gave_up;
     }
-    const bool has_failed = t->failed > 0 || t->plan.held > 0 || t->plan.refusal != PLAN_ACCEPTED;
+    const bool has_failed = t->failed > 0 || t->plan.held + t->plan.outdated > 0 || t->plan.refusal != PLAN_ACCEPTED;
     if (!has_failed) {
         explain_sync(t);
     }

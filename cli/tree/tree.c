@@ -165,6 +165,10 @@ static int run(struct transfer *t, struct tree_scope *scope) {
     const struct tree_kind_ops *target = t->target_side.tree->kind;
     const struct tree_hooks *hooks = &t->options->hooks;
     TRY(begin_side(&t->source_side));
+    if (hooks->begun && t->source_side.tree->swarm && scope_is_whole(scope)) {
+        TRY(transfer_connect(&t->source_side));
+        hooks->begun(hooks->ctx, t);
+    }
     TRY(list_enough(t, scope));
 
     t->is_partial = !scope_is_whole(scope);

@@ -99,7 +99,7 @@
     X(COUNTER, disk_commit_bytes, STORE, NONE, "Bytes written to disk by storage transactions.")                     \
     X(GAUGE, disk_operations_waiting, STORE, NONE, "Disk operations queued or in progress.")
 
-#define METRIC_OPERATIONS 136 /* indexed by the request numbers of node/wire/client.h */
+#define METRIC_OPERATIONS 152 /* indexed by the request numbers of node/wire/client.h */
 #define METRIC_LANES 2        /* enum lane */
 #define METRIC_STORES 3       /* enum disk_env */
 #define METRIC_ONE_MORE(code, name, sentence) +1

@@ -102,6 +102,8 @@ static const char *const templates[REMEDY_KINDS] = {
         "; or run 'shoal yield --cancel' on {nodes}",
     [REMEDY_MERGE_AND_REPLACE] =
         "merge the files of {nodes} into this side, and join {that machine|those machines} again " SEE_RETURN,
+    [REMEDY_REVIEW_LOSS] = "see 'shoal lost --record', bring back what old disks, backups and mirrors have, and then "
+                           "run 'shoal lost --accept'",
     [REMEDY_CONFIRM_AND_JOIN] = "if 'shoal status --all' on {nodes} confirms that, stop this node, keep its directory, "
                                 "and join again with an empty one and a new ticket",
 

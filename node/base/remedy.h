@@ -60,6 +60,7 @@ enum remedy_kind {
     REMEDY_MERGE_AND_JOIN,
     REMEDY_MERGE_AND_REPLACE,
     REMEDY_CONFIRM_AND_JOIN,
+    REMEDY_REVIEW_LOSS,
 
     /* Refused changes of members */
     REMEDY_CHECK_STATUS,

@@ -113,6 +113,8 @@ void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effec
             if (i + 1 == count || effects[i + 1].index != effects[i].index) { /* No new reference is the cause. */
                 repair_expect_no_write(c, &effects[i].digest);
             }
+        } else if (effects[i].kind == EFFECT_LOSS) {
+            sweep_later(c);
         } else if (effects[i].kind == EFFECT_CHUNK_DROPPED) {
             store_chunk_dropped(c, &effects[i].digest);
             repair_retry_if_lost(c, &effects[i].digest);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/chunks/repair_internal.h"
+#include "node/machine/losses.h"
 
 struct lost_listing {
     TAILQ_ENTRY(lost_listing) link;
@@ -88,7 +89,9 @@ static int add_rows(struct lost_listing *l, const uint8_t *result, size_t size, 
             *more = false;
             break;
         }
-        add_row(l, &ref);
+        if (!version_equal(&ref.version, &VERSION_KEPT)) { /* No file has that version. */
+            add_row(l, &ref);
+        }
         l->version = ref.version;
         *more = page.more;
     }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
 #include "node/wire/fs.h"
@@ -34,7 +35,8 @@ static void schedule(struct repair *r, uint64_t rows) {
 static void end_walk(struct repair *r, bool is_undo_only) {
     struct lost_walk *walk = r->use.walk;
     r->use.is_undo_only = is_undo_only && !walk->is_outdated;
-    schedule(r, walk->checked);
+    /* A whole walk has also visited the chunks of lost names, which have no rows. */
+    schedule(r, r->use.is_undo_only ? MAX(walk->checked, r->lost_count) : walk->checked);
     r->use.walk = NULL;
     free(walk);
 }

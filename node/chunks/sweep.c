@@ -20,6 +20,7 @@
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
 #include "node/groups/recovery/heir.h"
+#include "node/machine/losses.h"
 #include "node/store/chunk_files/chunk_places.h"
 
 #define SWEEP_MAGIC 0x53574550u
@@ -35,8 +36,9 @@ struct candidate {
     struct digest digest;
     struct machine_arc arc;
     bool spared;
-    bool queried; /* a replica of its group is here, so its tables decide */
-    int status;   /* of find_reference() */
+    bool queried;    /* a replica of its group is here, so its tables decide */
+    int status;      /* of find_reference() */
+    uint32_t losses; /* pending in its arc */
 };
 
 struct sweep {
@@ -45,7 +47,7 @@ struct sweep {
     struct timer timer;
     struct disk_op op;
     enum sweep_state state;
-    bool started;
+    bool started, has_warned;
     bool again;         /* requested during a sweep */
     bool is_needed;     /* another pass must follow after the rest */
     uint64_t rest_ms;   /* between passes */
@@ -117,13 +119,37 @@ static int query_run(struct txn *t, struct disk_op *op) {
     for (uint32_t i = 0; i < s->count; i++) {
         struct candidate *candidate = &s->page[i];
         candidate->status = candidate->queried ? find_reference(t, candidate) : ERR_NOT_FOUND;
+        if (candidate->queried && candidate->status == ERR_NOT_FOUND) {
+            TRY(losses_pending(t, &candidate->arc, &candidate->losses));
+        }
     }
     return 0;
+}
+
+/* An arc may have lost a reference together with its file. But a large removal leaves such chunks too, and must make
+ * room (I21). Both the acceptance and any write start another pass. */
+static bool is_held_for_loss(struct sweep *s, const struct candidate *candidate) {
+    if (candidate->losses == 0 || candidate->spared) {
+        return false;
+    }
+    if (!groups_free_space_low(s->chunks->params.groups)) {
+        return true;
+    }
+    if (!s->has_warned) {
+        s->has_warned = true;
+        log_event(s->chunks->params.log, LOG_RESCUE, NULL,
+                  "free space is low, so chunks without a reference are deleted although a loss is pending; those of "
+                  "the files in 'shoal lost --record' stay");
+    }
+    return false;
 }
 
 static void drop_unused(struct sweep *s) {
     for (uint32_t i = 0; i < s->count; i++) {
         const struct candidate *candidate = &s->page[i];
+        if (is_held_for_loss(s, candidate)) {
+            continue;
+        }
         if (candidate->spared || (candidate->status != 0 && candidate->status != ERR_NOT_FOUND)) {
             s->is_needed = true; /* A replay may also remove a reference without reporting it. */
         } else if (candidate->status == ERR_NOT_FOUND && !drops_add(s->chunks, &candidate->digest)) {

@@ -1,6 +1,6 @@
 /* Makes names and references agree again after a rescue in place (node/swarm/RESCUE.md). This node walks the arcs that
  * it leads, one at a time. If a version or its chunk is in a rescued arc, the version gets its reference again, and a
- * reference whose version is gone is deleted.
+ * reference whose version is gone is deleted, or kept for the record of loss.
  *
  *   PUTS_VOID ──▶ read a page ──▶ each row's commands ──▶ next page ... ──▶ next arc
  *
@@ -17,6 +17,7 @@
 #include "node/groups/recovery/heir.h"
 #include "node/machine/arc_rescue.h"
 #include "node/machine/files/chunk_list.h"
+#include "node/machine/losses.h"
 
 #define PAGE_ITEMS 16
 #define PAGE_ROWS 1024
@@ -179,12 +180,33 @@ static void reference_deleted(void *ctx, int status, const struct raft_config *c
     item_done(ctx, status);
 }
 
+/* A full disk refuses the name, and must not stop the rescue (I21). The log has it too. */
+static void name_recorded(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
+    reference_deleted(ctx, status == ERR_NO_SPACE ? 0 : status, config, result);
+}
+
+static void reference_kept(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
+    struct restore_item *item = ctx;
+    struct groups *g = item->restore->files->params.groups;
+    char text[NAME_TEXT_MAX + 1];
+    (void)config;
+    if (status != 0 || !result->was_kept) {
+        item_done(item, status);
+        return;
+    }
+    const struct command add = {.kind = COMMAND_LOSS_ADD, .u.loss = loss_row_of_name(&item->user.name, text)};
+    groups_command(g, groups_of(g, name_position(&item->user.name)), &add, FILES_TIMEOUT_MS, name_recorded, item);
+}
+
 static void version_settled(void *ctx, int status, const struct raft_config *config,
                             const struct command_result *result) {
     struct restore_item *item = ctx;
     struct ref_restore *r = item->restore;
-    const struct command del = {
-        .kind = COMMAND_REF_DEL,
+    const bool keeps = result->losses != 0;
+    const struct command release = {
+        .kind = keeps ? COMMAND_REF_KEEP : COMMAND_REF_DEL,
         .u.refs = {.version = item->user.version, .chunk_count = 1, .chunks = item->user.chunks}};
     (void)config;
     if (status == ERR_IN_USE || status == ERR_DAMAGED) {
@@ -198,7 +220,8 @@ static void version_settled(void *ctx, int status, const struct raft_config *con
     if (has_rescued_name(r, &item->user)) {
         log_lost_name(r, &item->user.name);
     }
-    groups_command(r->files->params.groups, r->walk->group, &del, FILES_TIMEOUT_MS, reference_deleted, item);
+    groups_command(r->files->params.groups, r->walk->group, &release, FILES_TIMEOUT_MS,
+                   keeps ? reference_kept : reference_deleted, item);
 }
 
 static void settle_reference(struct restore_item *item) {

@@ -21,6 +21,8 @@
 
 #include "crypto/minmax.h"
 #include "node/files/internal.h"
+#include "node/groups/recovery/heir.h"
+#include "node/machine/losses.h"
 
 #define SETTLE_GROUPS_MAX 4  /* at once */
 #define SETTLE_PAGE 64       /* references */
@@ -40,6 +42,7 @@ struct verdict {
     struct version version;
     enum verdict_state state;
     bool live;
+    bool may_be_lost; /* It is dead, but its arc has a pending loss. */
     uint64_t requested_ms;
     uint32_t count;
     struct chunk_ref chunks[SETTLE_PAGE]; /* without sizes */
@@ -146,6 +149,25 @@ static struct kept_verdict *kept_of(struct settle *s, const struct version *v) {
     return &s->kept[get_u32(v->bytes) % VERDICTS_KEPT];
 }
 
+/* A lost file looks like a failed put here. Outside a rescue, only a missing chunk marks it as the second. */
+static enum command_kind command_for(const struct files *f, const struct verdict *v) {
+    if (v->live || version_equal(&v->version, &VERSION_KEPT)) {
+        return COMMAND_REF_CONFIRM;
+    }
+    if (!v->may_be_lost) {
+        return COMMAND_REF_DEL;
+    }
+    if (groups_rescue_runs(f->params.groups)) {
+        return COMMAND_REF_KEEP;
+    }
+    for (uint32_t i = 0; i < v->count; i++) {
+        if (chunks_pull_stalled(f->params.chunks, &v->chunks[i].digest)) {
+            return COMMAND_REF_DEL;
+        }
+    }
+    return COMMAND_REF_KEEP;
+}
+
 static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     struct settle *s = ctx;
     struct verdict *v = (struct verdict *)item;
@@ -170,7 +192,7 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
         return false;
     }
     v->state = VERDICT_SENT;
-    out->kind = v->live ? COMMAND_REF_CONFIRM : COMMAND_REF_DEL;
+    out->kind = command_for(s->files, v);
     out->u.refs.version = v->version;
     out->u.refs.chunk_count = v->count;
     out->u.refs.chunks = v->chunks;
@@ -180,9 +202,13 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
 static void verdict_received(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     struct settle *s = ctx;
     struct verdict *v = (struct verdict *)item;
-    if (v->state == VERDICT_REQUESTED) {
-        v->state = VERDICT_KNOWN;
-        v->live = result->is_stored;
+    if (v->state != VERDICT_REQUESTED) {
+        return;
+    }
+    v->state = VERDICT_KNOWN;
+    v->live = result->is_stored;
+    v->may_be_lost = result->losses != 0;
+    if (!v->may_be_lost) {
         *kept_of(s, &v->version) = (struct kept_verdict){
             .live = v->live, .until_ms = v->requested_ms + settled_after_ms(s->files, true), .version = v->version};
     }

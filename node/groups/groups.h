@@ -133,6 +133,8 @@ void groups_set_passive(struct groups *g, bool all_passive);
  * because they are their group's only voter, and no other node leads it. The tombstones are in the log writer's queue
  * on return. */
 uint32_t groups_retire(struct groups *g, uint32_t *ret_kept);
+/* Returns whether this node's lost writes may cost the group acknowledged changes. */
+bool groups_may_lose_changes(const struct groups *g, uint32_t group);
 /* Returns whether every group can continue without its local replica, so that groups_retire is safe. `epoch` is that of
  * the newest member table that this node has known. `waited` means that every running peer has had time to connect, and
  * `gone` that unreachable peers have had time to be marked out. */

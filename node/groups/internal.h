@@ -455,6 +455,7 @@ struct groups {
         bool lost_state; /* See groups_lost_raft_state. */
         bool alone;      /* See groups_force_single_node. */
         struct command rescue;
+        uint64_t lost_ms; /* See groups_record_rescue. */
     } startup;
 
     /* routing.c, route_relay.c */

@@ -39,9 +39,23 @@ static int skip_inodes(struct apply_context *context, const struct row_key *key)
     return apply_put_row(context, TABLE_FS_IN_HARD, key);
 }
 
+static int record_loss(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct command add = {.kind = COMMAND_LOSS_ADD,
+                                .u.loss = {.kind = LOSS_PENDING,
+                                           .cause = LOSS_BY_ABANDON,
+                                           .is_whole = true,
+                                           .kept_ms = command->u.heir.kept_ms,
+                                           .time_ms = command->u.heir.time_ms}};
+    if (command->u.heir.time_ms == 0) {
+        return 0;
+    }
+    return apply_ignore_corruption(context, command_loss_add.apply(context, &add, result));
+}
+
 static int arc_rescue(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct row_key at, last;
-    TRY(command_era_raise.apply(context, command, result));
+    TRY(record_loss(context, command, result));
+    TRY(command_era_raise.apply(context, &(const struct command){.u.era = command->u.heir.era}, result));
     machine_range(context->arc, &at, &last);
     for (;;) {
         struct slice key;
@@ -201,9 +215,11 @@ static bool is_arc(const struct machine_arc *arc, const struct command *command)
     return !arc->root;
 }
 
-static const struct field rescue_fields[] = {F_RANGE(struct command, u.era, 1, RESCUE_ERA_MAX)};
+static const struct field rescue_fields[] = {F_RANGE(struct command, u.heir.era, 1, RESCUE_ERA_MAX)};
+static const struct command_optional rescue_later[] = {
+    {F_UINT(struct command, u.heir.time_ms), NULL}, {F_UINT(struct command, u.heir.kept_ms), NULL}, COMMAND_LATER_END};
 static const struct field void_fields[] = {F_UINT(struct command, u.void_ms)};
 
-const struct command_row command_arc_rescue = {COMMAND_FIELDS(rescue_fields), .belongs = is_arc, .apply = arc_rescue,
-                                               .traits = COMMAND_OFFLINE};
+const struct command_row command_arc_rescue = {COMMAND_FIELDS(rescue_fields), .later = rescue_later, .belongs = is_arc,
+                                               .apply = arc_rescue, .traits = COMMAND_OFFLINE};
 const struct command_row command_puts_void = {COMMAND_FIELDS(void_fields), .belongs = is_arc, .apply = puts_void};

@@ -20,6 +20,7 @@
 #include "node/wire/feed.h"
 #include "node/wire/fs.h"
 #include "node/wire/listing.h"
+#include "node/wire/loss.h"
 #include "node/wire/protocol.h"
 #include "node/wire/space.h"
 
@@ -137,7 +138,11 @@ enum name_removal {
     X(ROOT_RESCUED, root_rescued)     /* ends that rescue; idempotent */                                               \
     X(ARC_RESCUE, arc_rescue)         /* the first command of an arc's heir */                                         \
     X(PUTS_VOID, puts_void)           /* refuses the puts whose references a rescue may have lost */                   \
-    X(SPACE_RAISE, space_raise)       /* moves an arc from era 0 to era 1, and keeps its history; idempotent */
+    X(SPACE_RAISE, space_raise)       /* moves an arc from era 0 to era 1, and keeps its history; idempotent */        \
+    X(LOSS_ADD, loss_add)             /* adds a row to the record of loss */                                           \
+    X(LOSS_ACCEPT, loss_accept)       /* accepts the arc's losses, and releases the chunks that it keeps */            \
+    X(REF_KEEP, ref_keep)             /* like REF_DEL, but keeps the chunks until LOSS_ACCEPT; idempotent */           \
+    X(BOOKMARK, bookmark)             /* raises the counter of a bookmark; idempotent */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -280,9 +285,9 @@ struct command {
             struct space_text name;
             uint64_t revision; /* 0 only deletes more of the rows that are already trimmed. */
         } compact;
-        struct space_text raised; /* SPACE_RAISE: the name of the space. */
-        uint32_t withdrawn;       /* WITHDRAW: the kind of the other command, for readers of the log. */
-        uint32_t era; /* SPACE_ERA, ERA_RAISE and ARC_RESCUE. For SPACE_ERA it must exceed all earlier eras. */
+        struct space_text raised;  /* SPACE_RAISE: the name of the space. */
+        uint32_t withdrawn;        /* WITHDRAW: the kind of the other command, for readers of the log. */
+        uint32_t era;              /* SPACE_ERA and ERA_RAISE. For SPACE_ERA it must exceed all earlier eras. */
         struct fence_entry loaded; /* FENCE_LOAD */
         struct feed_request feed;
         struct {
@@ -370,6 +375,12 @@ struct command {
             struct space_bytes table; /* For the root group's own heir: the newest members_delta since 0. */
         } abandon;                    /* ROOT_RESCUED uses only the node and the era. */
         uint64_t void_ms;             /* PUTS_VOID: the wall time before which those references were added. */
+        struct {
+            uint32_t era;
+            uint64_t time_ms, kept_ms; /* As in struct loss_row. Without FEATURE_LOSSES both are 0. */
+        } heir;                        /* ARC_RESCUE */
+        struct loss_row loss;
+        struct bookmark bookmark; /* Only its slot and its serial. */
     } u;
 };
 static inline bool command_is_once(const struct command *command) {
@@ -418,6 +429,7 @@ struct command_result {
     union {
         uint32_t node;     /* Root commands: the member that it concerns. MEMBER_JOIN assigns the number. */
         uint32_t marked_k; /* Coded REF_ADD: the k of its last chunk's mark, or 0. */
+        uint32_t losses;   /* VERSION_SETTLE of a dead version: a bit for each cause of a pending loss in the arc. */
     };
     union {
         uint64_t epoch;       /* Root commands: the epoch afterwards. */
@@ -427,6 +439,7 @@ struct command_result {
         bool must_repeat;   /* NAME_RM, SPACE_SET, SPACE_COMPACT, UPLOAD_END, FEED: rows remain. FS: its `more`. */
         bool backs_off;     /* FS with ERR_BUSY: a rollback blocks the tree, so the proposer retries less often. */
         bool is_stored;     /* VERSION_SETTLE: the version is live. */
+        bool was_kept;      /* REF_KEEP: a reference still existed. */
         bool has_committed; /* TXN_PUSH: the transaction has committed. */
         bool was_pushed;    /* TXN_DECIDE with ERR_ABORTED: a TXN_PUSH has aborted it, so a new attempt may succeed. */
         bool was_applied;   /* TXN_RESOLVE: the intent still existed, and the other fields are its command's result. */
@@ -496,6 +509,8 @@ enum query_kind {
     /* Has no response. It fails if the name's bucket refuses `operation` or is a tree, and with ERR_EXISTS if the name
      * has an SSE object (FEATURE_GUARDS). */
     QUERY_PUT_GUARD,
+    QUERY_LOSSES,   /* -> struct loss_page (FEATURE_LOSSES) */
+    QUERY_BOOKMARK, /* -> struct bookmark, without a scope (FEATURE_LOSSES) */
     QUERY_KINDS
 };
 
@@ -561,6 +576,12 @@ struct query {
             uint32_t position;            /* Only in CHANGES_PAGE; see struct space_summary. */
             uint64_t lease;               /* Only in LEASE. */
         } space; /* SPACE, CHANGES, SPACE_PAGE, CHANGES_PAGE; LEASE and SPACE_STATE without keys or a revision */
+        struct {
+            struct space_text bucket; /* Unless it is empty, events that do not concern it are left out. */
+            uint8_t from[LOSS_ID_SIZE];
+            uint8_t last_kind;              /* enum loss_kind */
+        } losses;                           /* LOSSES */
+        uint64_t bookmark_slot;             /* BOOKMARK */
         struct digest after_space;          /* SPACES */
         struct lease_name after_lease;      /* LEASES */
         struct space_bytes after_fence;     /* FENCES: an id; empty for the first page */

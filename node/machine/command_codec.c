@@ -36,7 +36,7 @@ static bool later_is_set(const struct command_optional *later, const struct comm
 }
 
 static unsigned fixed_items(const struct command_row *row) {
-    CHECK(!row->put != !row->schema.fields && row->schema.later == 0);
+    CHECK(!(row->put && row->schema.fields) && row->schema.later == 0);
     if (row->put) {
         return HEAD_FIELDS + row->items;
     }

@@ -57,6 +57,7 @@ enum machine_effect_kind {
     EFFECT_INODE_CREATED,
     EFFECT_INODE_READ, /* likewise, without a holder. Each COMMAND_FS that has run has at least one. */
     EFFECT_TXN,        /* an intent or a decision was stored */
+    EFFECT_LOSS,       /* the arc's pending losses have changed */
     EFFECT_EXPIRY      /* `version` begins with the stamp (8) at which an old version may expire */
 };
 #define EFFECT_DOUBTED (UINT64_C(1) << 63)

@@ -13,6 +13,7 @@
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
 #include "node/machine/files/upload_internal.h"
+#include "node/machine/losses.h"
 
 #define STATUS_RESPONSE_FIELDS 1
 #define NAME_RESPONSE_FIELDS 2 /* status, row */
@@ -432,6 +433,14 @@ static int fill_era(const struct query_context *context, struct page *page) {
     return 0;
 }
 
+static int query_losses(const struct query_context *context) {
+    return losses_read(context->txn, context->arc, context->query, context->out);
+}
+
+static int query_bookmark(const struct query_context *context) {
+    return losses_read_bookmark(context->txn, context->arc, context->query->u.bookmark_slot, context->out);
+}
+
 /* ---- listings and uploads ---- */
 
 static int fill_entries(const struct query_context *context, struct page *page) {
@@ -616,6 +625,10 @@ static const struct field entries_fields[] = {
     F_BYTES(request, u.entries.from.bytes, u.entries.from.size, KEY_BOUND_MAX),
     F_FIXED(request, u.entries.after_version),
     F_UINT(request, limit)};
+static const struct field losses_fields[] = {F_TEXT(request, u.losses.bucket, NAME_BUCKET_MAX),
+                                             F_FIXED(request, u.losses.from),
+                                             F_RANGE(request, u.losses.last_kind, 0, LOSS_KINDS - 1)};
+static const struct field bookmark_fields[] = {F_UINT(request, u.bookmark_slot)};
 static const struct field parts_fields[] = {F_OWN(request, name, field_any_name), F_UINT(request, limit)};
 static const struct field feed_fields[] = {F_PART(request, u.feed, feed_request_schema)};
 static const struct field changed_fields[] = {F_OWN(request, name, field_prefix), F_UINT(request, partition),
@@ -713,6 +726,8 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_CLIENTS] = {FIELDS(client_fields), NULL, NULL, PAGE(fill_clients, 1 + ACCESS_PAGE_MAX)},
     [QUERY_FENCES] = {FIELDS(fences_fields), NULL, fences_belong, PAGE(fill_fences, FENCES_PAGE_MAX)},
     [QUERY_PUT_GUARD] = {FIELDS(put_guard_fields), NULL, name_belongs, .response = query_put_guard},
+    [QUERY_LOSSES] = {FIELDS(losses_fields), NULL, any_arc, .response = query_losses},
+    [QUERY_BOOKMARK] = {FIELDS(bookmark_fields), NULL, any_arc, .response = query_bookmark},
     [QUERY_ERA] = {{0}, NULL, any_arc, PAGE(fill_era, 1)},
     [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, PAGE(fill_mark, MARK_PAGE_ROWS)},
     [QUERY_MARKS] = {{0}, NULL, any_arc, PAGE(fill_mark, MARK_PAGE_ROWS)},
@@ -788,7 +803,8 @@ bool query_needs_quorum(const uint8_t *bytes, size_t size) {
     uint64_t kind = kind_of(bytes, size);
     return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW ||
            kind == QUERY_CLIENT || kind == QUERY_MARK || kind == QUERY_FS_POLL || kind == QUERY_SPACE_PAGE ||
-           kind == QUERY_CHANGES_PAGE || kind == QUERY_LEASE || kind == QUERY_SPACE_STATE;
+           kind == QUERY_CHANGES_PAGE || kind == QUERY_LEASE || kind == QUERY_SPACE_STATE || kind == QUERY_LOSSES ||
+           kind == QUERY_BOOKMARK;
 }
 
 bool query_of_tree(const uint8_t *bytes, size_t size, struct query *out) {

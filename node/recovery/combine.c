@@ -159,6 +159,7 @@ static int choose_sources(struct combiner *m) {
     report->repair.tables = UINT32_MAX;
     m->walk = (struct repair_walk){.scope = {.arcs = report->corrupt_arcs, .bits = m->swarm.settings.bits},
                                    .report = &report->repair};
+    loss_notes_init(&m->walk.notes);
 
     m->chosen[GROUPS_ROOT] = choose_source(m, GROUPS_ROOT);
     for (uint32_t arc = 0; arc < report->arcs; arc++) {
@@ -393,7 +394,7 @@ static void piece_stored(struct combiner *m) {
         begin_group(m);
         return;
     }
-    rivals_report(&m->left_behind, &m->params);
+    rivals_report(&m->left_behind, &m->params, &m->walk.notes);
     rivals_clear(&m->left_behind);
     m->next_rival = 0;
     repair_flush_losses(&m->walk, &m->params.events);
@@ -447,6 +448,10 @@ static void files_audited(void *ctx, int status) {
     finish_step(m, status);
 }
 
+static bool records_losses(const struct combiner *m) {
+    return protocol_from_field(m->swarm.settings.protocol) >= feature_version(FEATURE_LOSSES);
+}
+
 static void begin_audit(struct combiner *m) {
     const struct file_audit_params params = {
         .disk = m->target,
@@ -455,6 +460,7 @@ static void begin_audit(struct combiner *m) {
         .source_count = m->params.source_count,
         .bits = m->swarm.settings.bits,
         .lost_arcs = m->report.lost_arcs,
+        .records_losses = records_losses(m),
         .events = {.lost = file_lost, .progress = audit_progress, .done = files_audited, .ctx = m}};
     repair_flush_losses(&m->walk, &m->params.events);
     int rc = file_audit_new(&params, &m->audit);
@@ -506,13 +512,24 @@ static int commit_chunks(struct txn *txn, struct disk_op *op) {
     return part_row_put(txn, &combiner_of(op)->part);
 }
 
+/* The first start adds the events. */
+static int store_lost_names(struct txn *txn, struct combiner *m) {
+    int rc = 0;
+    loss_notes_add_buckets(&m->walk.notes, &m->report.repair);
+    while (rc == 0 && records_losses(m)) {
+        rc = loss_notes_store(&m->walk.notes, txn, m->swarm.settings.bits);
+        txn_forget(txn);
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 static int commit_state(struct txn *txn, struct disk_op *op) {
-    const struct combiner *m = combiner_of(op);
+    struct combiner *m = combiner_of(op);
     TRY(part_row_put(txn, &m->part));
     for (uint32_t group = 0; group <= m->report.arcs; group++) {
         TRY(groups_adopt_state(txn, group, m->self.node, chosen_row(m, group)));
     }
-    return 0;
+    return store_lost_names(txn, m);
 }
 
 static int commit_log(struct txn *txn, struct disk_op *op) {
@@ -566,12 +583,13 @@ static void describe_self(struct combiner *m, const struct identity *identity) {
     }
 }
 
-int combine_commit(struct combiner *m, const struct identity *identity) {
+int combine_commit(struct combiner *m, const struct identity *identity, uint64_t now_ms) {
     CHECK(m->audit && !m->is_preview && !m->is_stopped);
     if (m->next_node > MEMBERS_MAX) {
         return ERR_TOO_LARGE;
     }
     describe_self(m, identity);
+    m->rescued.lost_ms = records_losses(m) ? now_ms : 0;
     m->swarm.self = m->self.node;
     memcpy(m->rescued.swarm, m->swarm.settings.swarm, SWARM_ID_SIZE);
     random_fill(m->params.random, m->swarm.settings.swarm, SWARM_ID_SIZE);
@@ -626,6 +644,7 @@ void combine_free(struct combiner *m) {
     rivals_clear(&m->left_behind);
     buf_release(&m->piece);
     repair_flush_losses(&m->walk, NULL);
+    loss_notes_release(&m->walk.notes);
     free(m->report.repair.buckets);
     free(m->report.lost_arcs);
     free(m->report.corrupt_arcs);

@@ -57,7 +57,7 @@ int combine_new(const struct combine_params *params, struct combiner **ret_combi
  * is_preview no chunks are copied, and the result cannot be committed. */
 void combine_build(struct combiner *m, struct disk *target, bool is_preview);
 /* The last transaction makes the target a node. ERR_TOO_LARGE, without `done`: no member number is left. */
-int combine_commit(struct combiner *m, const struct identity *identity);
+int combine_commit(struct combiner *m, const struct identity *identity, uint64_t now_ms);
 const struct combine_report *combine_report(const struct combiner *m);
 /* No event follows. Free it after the disks are closed. */
 void combine_stop(struct combiner *m);

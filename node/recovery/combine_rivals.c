@@ -114,11 +114,14 @@ int rivals_subtract(struct rival_files *files, struct txn *txn, const struct mac
     return visit_all(txn, arc, subtract_file, files);
 }
 
-void rivals_report(const struct rival_files *files, const struct combine_params *params) {
+void rivals_report(const struct rival_files *files, const struct combine_params *params, struct loss_notes *notes) {
     for (const struct rival_file *file = files->by_version; file; file = file->hh.next) {
         struct name name = {.bucket_size = strlen(file->bucket), .key_size = strlen(file->key)};
         memcpy(name.bucket, file->bucket, name.bucket_size);
         memcpy(name.key, file->key, name.key_size);
+        if (!file->is_key && file->sources != 0) {
+            loss_notes_add(notes, NULL, FILE_LEFT_BEHIND, &name);
+        }
         if (file->is_s3_row) {
             params->events.lost(params->events.ctx, SPACE_S3_ROW_DIFFERS, &name);
         }

@@ -6,6 +6,7 @@
 
 #include "node/groups/storage/stopped.h"
 #include "node/recovery/combine.h"
+#include "node/recovery/loss_notes_internal.h"
 
 struct rival_files {
     struct rival_file *by_version;
@@ -21,7 +22,7 @@ int rivals_add(struct rival_files *files, uint32_t source, struct txn *txn, cons
 int rivals_subtract(struct rival_files *files, struct txn *txn, const struct machine_arc *arc);
 /* Reports each as FILE_LEFT_BEHIND or SPACE_KEY_LEFT_BEHIND. Also reports SPACE_S3_ROW_DIFFERS for each S3 key or
  * rule that not all copies have, because either side may have revoked access. */
-void rivals_report(const struct rival_files *files, const struct combine_params *params);
+void rivals_report(const struct rival_files *files, const struct combine_params *params, struct loss_notes *notes);
 void rivals_clear(struct rival_files *files);
 
 #endif

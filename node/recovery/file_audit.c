@@ -20,6 +20,7 @@
 #include "node/chunks/held.h"
 #include "node/machine/files/chunk_list.h"
 #include "node/machine/salvage.h"
+#include "node/recovery/loss_notes_internal.h"
 #include "node/store/chunk_files/compress.h"
 #include "node/swarm/unreadable.h"
 
@@ -28,7 +29,14 @@
 #define SCAN_ROWS 1024     /* rows examined in one read operation */
 #define STEP_CHANGES_MAX 2 /* the end of a file and the next chunk each add one */
 
-enum change_kind { CHANGE_KEEP_CHUNK, CHANGE_PUT_REF, CHANGE_RESTORE_REF, CHANGE_DELETE_REF, CHANGE_UNREADABLE };
+enum change_kind {
+    CHANGE_KEEP_CHUNK,
+    CHANGE_PUT_REF,
+    CHANGE_RESTORE_REF,
+    CHANGE_DELETE_REF,
+    CHANGE_UNREADABLE,
+    CHANGE_LOST_NAME
+};
 
 struct audit_change {
     enum change_kind kind;
@@ -174,6 +182,17 @@ static int write_restored_ref(struct txn *txn, const struct file_audit *a, const
     return salvage_doubt_ref(txn, &change->ref);
 }
 
+/* The reference is gone if its chunk is. */
+static int write_lost_name(struct txn *txn, const struct file_audit *a, const struct salvage_ref *ref) {
+    char text[NAME_TEXT_MAX + 1];
+    const struct loss_row row = loss_row_of_name(&ref->name, text);
+    const struct machine_arc of_name = loss_arc_at(name_position(&ref->name), a->params.bits);
+    const struct machine_arc of_chunk = loss_arc_at(ring_position(&ref->digest), a->params.bits);
+    TRY(losses_add(txn, &of_name, &row));
+    const int rc = losses_keep_ref(txn, &of_chunk, &ref->digest, &ref->version);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 static int write_rows(struct txn *txn, struct disk_op *op) {
     const struct file_audit *a = audit_of(op);
     for (const struct audit_change *change = a->batch; change < a->batch + a->batch_count; change++) {
@@ -183,6 +202,8 @@ static int write_rows(struct txn *txn, struct disk_op *op) {
             TRY(write_restored_ref(txn, a, change));
         } else if (change->kind == CHANGE_DELETE_REF) {
             TRY(salvage_delete_ref(txn, &change->ref));
+        } else if (change->kind == CHANGE_LOST_NAME) {
+            TRY(write_lost_name(txn, a, &change->ref));
         } else if (change->kind == CHANGE_UNREADABLE) {
             TRY(unreadable_put(txn, &change->ref.name, &change->ref.version, &change->ref.digest));
         }
@@ -359,6 +380,10 @@ static void ref_search_ended(struct file_audit *a, int status) {
     }
 }
 
+static bool records_name(const struct file_audit *a) {
+    return a->params.records_losses && is_arc_lost(a, name_position(&a->ref.name));
+}
+
 static void look_on_next_disk(struct file_audit *a);
 
 /* A copy that cannot be read counts as missing, and another disk may have the chunk. */
@@ -385,6 +410,9 @@ static void chunk_was_read(struct file_audit *a, int status) {
 
     if (a->in_refs) {
         ref_search_ended(a, status);
+        if (records_name(a)) {
+            add_change(a, CHANGE_LOST_NAME, false);
+        }
     } else {
         file_search_ended(a, status);
     }
@@ -523,7 +551,7 @@ static void audit_ref(struct file_audit *a) {
     if (is_name_lost) {
         a->params.events.lost(a->params.events.ctx, FILE_NAME_LOST, &a->ref.name);
     }
-    if (is_name_lost && a->params.mode != AUDIT_RECORD) {
+    if (is_name_lost && a->params.mode != AUDIT_RECORD && !records_name(a)) {
         add_change(a, CHANGE_DELETE_REF, false);
         advance(a);
     } else {

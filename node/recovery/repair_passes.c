@@ -34,6 +34,7 @@ void repair_flush_losses(struct repair_walk *walk, const struct file_audit_event
         struct repair_loss *loss = walk->losses;
         walk->losses = loss->next;
         if (events) {
+            loss_notes_add(&walk->notes, &walk->scope, loss->kind, &loss->name);
             events->lost(events->ctx, loss->kind, &loss->name);
         }
         free(loss);

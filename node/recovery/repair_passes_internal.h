@@ -4,6 +4,7 @@
 #define SHOAL_REPAIR_PASSES_H
 
 #include "node/machine/salvage.h"
+#include "node/recovery/loss_notes_internal.h"
 #include "node/recovery/state_repair.h"
 
 #define TABLE_BIT(table) (1u << (table))
@@ -15,6 +16,7 @@ struct repair_walk {
     struct salvage_cursor cursor;
     struct repair_loss *losses; /* the names that the pending disk operation has found */
     size_t loss_count;
+    struct loss_notes notes; /* all that were passed on */
 };
 typedef int repair_pass(struct repair_walk *walk, struct txn *txn);
 

@@ -192,6 +192,7 @@ void rescue_swarm(const struct rescue *r, struct rescue_swarm *out) {
     *out = (struct rescue_swarm){.self = r->row.self,
                                  .arcs = 1u << r->row.settings.bits,
                                  .replicas = members_replicas(rescue_members(r), r->row.settings.replicas).count};
+    out->records_losses = protocol_from_field(r->row.settings.protocol) >= feature_version(FEATURE_LOSSES);
     memcpy(out->id, r->row.settings.swarm, sizeof(out->id));
 }
 
@@ -357,7 +358,7 @@ static void state_replaced(struct disk_op *op, int status) {
     disk_write(r->params.disk, DISK_LOG, &r->op);
 }
 
-int rescue_alone(struct rescue *r) {
+int rescue_alone(struct rescue *r, uint64_t now_ms) {
     const struct members *members = rescue_members(r);
     const struct member *self = members_find(members, r->row.self);
     struct rescue_loss loss;
@@ -370,6 +371,9 @@ int rescue_alone(struct rescue *r) {
     }
 
     r->alone = (struct rescue_row){.others = loss.others, .arcs = loss.arcs, .next_node = rescue_last_node(r) + 1};
+    struct rescue_swarm swarm;
+    rescue_swarm(r, &swarm);
+    r->alone.lost_ms = swarm.records_losses ? now_ms : 0;
     memcpy(r->alone.swarm, r->row.settings.swarm, sizeof(r->alone.swarm));
     random_fill(r->params.random, r->row.settings.swarm, sizeof(r->row.settings.swarm));
     r->op = (struct disk_op){.run = replace_state_run, .done = state_replaced};

@@ -33,6 +33,7 @@ void rescue_free(struct rescue *r); /* NULL is fine */
 struct rescue_swarm {
     uint8_t id[SWARM_ID_SIZE];
     uint32_t self, arcs, replicas;
+    bool records_losses; /* its protocol has FEATURE_LOSSES */
 };
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out);
 const struct members *rescue_members(const struct rescue *r);
@@ -74,6 +75,6 @@ bool rescue_has_arc(const struct rescue *r, uint32_t arc);
  * Fails without calling `done` with ERR_REFUSED if this node has left its swarm or is its only member, and with
  * ERR_DAMAGED if there are stateless groups.
  */
-int rescue_alone(struct rescue *r);
+int rescue_alone(struct rescue *r, uint64_t now_ms);
 
 #endif

@@ -20,6 +20,11 @@
 /* A node drops these rows by itself. A staged snapshot without its corrupt row would pass for complete. */
 #define TRANSIENT_TABLES (TABLE_BIT(TABLE_STAGE) | TABLE_BIT(TABLE_LOG))
 
+/* The rows of the other tables follow from these, or hold nothing that a copy could bring back. */
+#define CONTENT_TABLES                                                                                \
+    (FILE_TABLES | TABLE_BIT(TABLE_BUCKETS) | TABLE_BIT(TABLE_FS_IN_HARD) | TABLE_BIT(TABLE_SPACES) | \
+     TABLE_BIT(TABLE_APPLIED))
+
 _Static_assert(TABLE_COUNT <= 32, "a set of tables fits a number");
 
 struct state_repair {
@@ -37,6 +42,8 @@ struct state_repair {
     uint32_t era;               /* the highest one that may have been used */
     struct machine_time latest; /* of any group */
     uint64_t rows_deleted;
+    struct loss_row event; /* for each affected arc */
+    bool has_nameless_row; /* a corrupt one, of a file */
     struct file_audit *audit;
 
     repair_pass *const *pass; /* the list ends with NULL */
@@ -123,6 +130,7 @@ static int find_corrupt_row(struct repair_walk *walk, struct txn *txn) {
     r->report.corrupt_rows++;
     struct name name;
     if (!salvage_name_of(r->item, key, &name)) {
+        r->has_nameless_row |= r->item == TABLE_NAMES;
         return 0;
     }
     return repair_note_loss(walk, FILE_ROW_LOST, &name);
@@ -208,6 +216,40 @@ static int record_begin(struct repair_walk *walk, struct txn *txn) {
     return ERR_NOT_FOUND;
 }
 
+static bool records_loss(const struct state_repair *r) {
+    struct rescue_swarm swarm;
+    rescue_swarm(r->node, &swarm);
+    return swarm.records_losses && has_lost(r, CONTENT_TABLES);
+}
+
+/* Whether files may be missing from a bucket that the report does not name. */
+static bool has_unknown_buckets(const struct state_repair *r) {
+    const bool lacks_counts = has_lost(r, TABLE_BIT(TABLE_NAMES)) && has_lost(r, TABLE_BIT(TABLE_BUCKETS));
+    const bool may_lack_trees = store_report_affects(disk_report(r->disk, DISK_META), TABLE_FS_IN_HARD);
+    const bool lacks_notes = r->is_resumed || r->has_nameless_row || r->walk.notes.rows.error;
+    return lacks_counts || may_lack_trees || lacks_notes || has_lost(r, TABLE_BIT(TABLE_APPLIED));
+}
+
+static int record_loss_of_arc(struct repair_walk *walk, struct txn *txn) {
+    struct state_repair *r = repair_of(walk);
+    const uint32_t group = ++r->item;
+    if (group == r->group_count || !records_loss(r)) {
+        return ERR_NOT_FOUND;
+    }
+    if (!r->is_affected[group]) {
+        return 0;
+    }
+    const struct machine_arc arc = arc_of(r, group);
+    return losses_add(txn, &arc, &r->event);
+}
+
+static int record_lost_name(struct repair_walk *walk, struct txn *txn) {
+    if (!records_loss(repair_of(walk))) {
+        return ERR_NOT_FOUND;
+    }
+    return loss_notes_store(&walk->notes, txn, walk->scope.bits);
+}
+
 /* If more rows fail than were listed, the disk is getting worse, and the operator has not given those up. */
 static int delete_corrupt_row(struct repair_walk *walk, struct txn *txn) {
     struct state_repair *r = repair_of(walk);
@@ -256,7 +298,7 @@ static int restore_group(struct repair_walk *walk, struct txn *txn) {
     return 0;
 }
 
-/* The leader settles a pending reference, and then frees its chunk. */
+/* A lost file's chunk stays until the loss is accepted. The leader settles any other, and then frees it. */
 static int release_orphan(struct repair_walk *walk, struct txn *txn) {
     struct state_repair *r = repair_of(walk);
     struct salvage_ref ref;
@@ -266,6 +308,10 @@ static int release_orphan(struct repair_walk *walk, struct txn *txn) {
     TRY(salvage_next_ref(txn, &r->walk.cursor, &ref));
     if (!r->is_affected[group_at(r, ring_position(&ref.digest))] || !repair_is_orphan(walk, txn, &ref)) {
         return 0;
+    }
+    if (records_loss(r)) {
+        const struct machine_arc arc = loss_arc_at(ring_position(&ref.digest), r->bits);
+        return losses_keep_ref(txn, &arc, &ref.digest, &ref.version);
     }
     return salvage_doubt_ref(txn, &ref);
 }
@@ -396,16 +442,27 @@ static void rows_restored(struct state_repair *r) {
 
 /* The repair's own row now keeps the node from starting, so the store's report has only new losses from here on. */
 static void begin_durable(struct state_repair *r) {
-    static repair_pass *const passes[] = {delete_corrupt_row,     repair_check_tree_row,    repair_relink_tree,
-                                          repair_restore_markers, repair_restore_partition, restore_group,
-                                          repair_check_space,     release_orphan,           NULL};
+    static repair_pass *const passes[] = {delete_corrupt_row,
+                                          repair_check_tree_row,
+                                          repair_relink_tree,
+                                          repair_restore_markers,
+                                          repair_restore_partition,
+                                          restore_group,
+                                          repair_check_space,
+                                          record_loss_of_arc,
+                                          record_lost_name,
+                                          release_orphan,
+                                          NULL};
     disk_settle(r->disk, DISK_META);
     run_passes(r, passes, rows_restored);
 }
 
-void state_repair_apply(struct state_repair *r) {
+void state_repair_apply(struct state_repair *r, uint64_t now_ms) {
     static repair_pass *const passes[] = {record_begin, NULL};
     CHECK(r->report.verdict == REPAIR_POSSIBLE && !*r->pass && !r->walk.scope.repairs);
+    loss_notes_add_buckets(&r->walk.notes, &r->report);
+    r->event = (struct loss_row){
+        .kind = LOSS_PENDING, .cause = LOSS_BY_REPAIR, .is_whole = has_unknown_buckets(r), .time_ms = now_ms};
     r->walk.scope.repairs = true;
     run_passes(r, passes, begin_durable);
 }
@@ -442,6 +499,7 @@ int state_repair_new(struct disk *disk, const struct rescue *node, const struct 
         return ERR_NOMEM;
     }
     r->walk = (struct repair_walk){.scope = {.arcs = r->is_affected + 1, .bits = r->bits}, .report = &r->report};
+    loss_notes_init(&r->walk.notes);
     r->pass = passes;
     r->passes_ended = losses_listed;
     r->op = (struct disk_op){.run = journal_loss_run, .done = pass_advanced};
@@ -465,6 +523,7 @@ void state_repair_free(struct state_repair *r) {
     if (r) {
         file_audit_free(r->audit);
         repair_flush_losses(&r->walk, NULL);
+        loss_notes_release(&r->walk.notes);
         free(r->report.buckets);
         free(r->is_affected);
         free(r->no_arcs);

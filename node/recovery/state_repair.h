@@ -44,7 +44,8 @@ struct state_repair;
 int state_repair_new(struct disk *disk, const struct rescue *node, const struct file_audit_events *events,
                      struct state_repair **ret_repair);
 const struct repair_report *state_repair_report(const struct state_repair *r);
-void state_repair_apply(struct state_repair *r); /* needs REPAIR_POSSIBLE */
+/* Needs REPAIR_POSSIBLE. The record of loss gets the date `now_ms`. */
+void state_repair_apply(struct state_repair *r, uint64_t now_ms);
 /* No event follows. Free it after the disk is closed. */
 void state_repair_stop(struct state_repair *r);
 void state_repair_free(struct state_repair *r); /* NULL is fine */

@@ -69,6 +69,9 @@ int rescue_row_put(struct txn *txn, const struct rescue_row *row) {
     cbor_put_uint(&encoded, row->others);
     cbor_put_uint(&encoded, row->arcs);
     cbor_put_uint(&encoded, row->next_node);
+    if (row->lost_ms != 0) {
+        cbor_put_uint(&encoded, row->lost_ms); /* It follows the array. */
+    }
     int rc = local_row_put(txn, RESCUE_KEY, &encoded);
     buf_release(&encoded);
     return rc;
@@ -93,6 +96,9 @@ int rescue_row_get(struct txn *txn, struct rescue_row *out) {
     row.others = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
     row.arcs = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
     row.next_node = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+    if (reader.offset < value.size) {
+        row.lost_ms = cbor_get_uint(&reader, UINT64_MAX);
+    }
     if (cbor_finish(&reader)) {
         return ERR_CORRUPT;
     }

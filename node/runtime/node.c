@@ -11,6 +11,7 @@
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/disk_budget.h"
+#include "node/swarm/loss_watch.h"
 #include "node/swarm/rivals.h"
 
 void node_tuning_default(struct node_tuning *out) {
@@ -289,6 +290,11 @@ static void on_applied(void *ctx, uint32_t group, const struct machine_effect *e
     files_applied(n->files, group, effects, count);
     spaces_applied(n->spaces, group, effects, count);
     fs_applied(n->fs, group, effects, count);
+    for (size_t i = 0; i < count; i++) {
+        if (effects[i].kind == EFFECT_LOSS) {
+            loss_watch_refresh(n->roster, group);
+        }
+    }
 }
 
 static bool on_admits(void *ctx, uint32_t group, uint64_t tree) {
@@ -331,6 +337,9 @@ static void on_leader(void *ctx, uint32_t group, bool leading) {
     files_leader(n->files, group, leading);
     spaces_leader(n->spaces, group, leading);
     fs_leader(n->fs, group, leading);
+    if (leading) {
+        loss_watch_refresh(n->roster, group);
+    }
     boot_check_ready(n);
 }
 

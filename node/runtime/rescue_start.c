@@ -25,6 +25,7 @@ void rescue_start_begin(struct node *n) {
     command.u.rescue.next_node = n->rescued.next_node;
     command.u.rescue.self = *self;
     groups_force_single_node(n->groups, &command);
+    groups_record_rescue(n->groups, n->rescued.lost_ms);
 }
 
 static int forget_run(struct txn *txn, struct disk_op *op) {

@@ -62,7 +62,7 @@ struct family {
 };
 extern const struct family files_family, bucket_family, listing_family, spaces_family, commit_family, swarm_family,
     rescue_family, versions_family, access_family, backup_family, gateway_family, telemetry_family, status_family,
-    feed_family, fs_family, bandwidth_family, changed_family;
+    feed_family, fs_family, bandwidth_family, changed_family, loss_family;
 /* The body of an OP_TELEMETRY, or of its response, is a client's frame. */
 int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows);
 /* Responds to another member's STATUS, STATUS_DETAILS or ARCS. */

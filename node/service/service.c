@@ -15,7 +15,7 @@
 static const struct family *const families[] = {
     &files_family,  &bucket_family,   &listing_family, &spaces_family,    &commit_family,  &swarm_family,
     &rescue_family, &versions_family, &access_family,  &backup_family,    &gateway_family, &telemetry_family,
-    &status_family, &feed_family,     &fs_family,      &bandwidth_family, &changed_family};
+    &status_family, &feed_family,     &fs_family,      &bandwidth_family, &changed_family, &loss_family};
 
 struct service {
     struct service_params params;

@@ -11,14 +11,23 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
+#include "node/base/container.h"
 #include "node/base/remedy.h"
 #include "node/chunks/repair_progress.h"
+#include "node/swarm/arc_contents_internal.h"
 #include "node/swarm/client_records.h"
 #include "node/swarm/rescue_internal.h"
 #include "node/swarm/rivals_internal.h"
 
-#define ARCS_LISTED_MAX 256
+#define SURVIVORS_LISTED_MAX 64
 #define REMOVED_LISTED_MAX 16
+
+/* One member's part of the stranded arcs. */
+struct survivor_tally {
+    uint32_t node;
+    uint32_t inherited, stateless; /* arcs */
+    uint64_t newest_ms;
+};
 
 struct abandonment {
     struct waiter waiter;
@@ -34,6 +43,9 @@ struct abandonment {
     struct buf report;
     roster_changed_cb *done;
     void *ctx;
+    struct survivor_tally survivors[SURVIVORS_LISTED_MAX]; /* The last one counts those that are not listed. */
+    struct arc_contents contents;
+    uint8_t outlooks[]; /* an enum arc_outlook for each group */
 };
 
 static void abandonment_free(struct waiter *waiter) {
@@ -118,34 +130,58 @@ static bool survives_only_on_witness(const struct abandonment *a, const struct g
     return survey->newest != NULL;
 }
 
-static void print_stateless(struct abandonment *a, const struct group_survey *survey) {
-    for (const struct survivor *s = survey->survivors; s < survey->survivors + survey->count; s++) {
-        if (s->config.count > 0) {
-            print(a, "  this deletes a replica without a usable state on node %" PRIu32 "; copy its directory first\n",
-                  s->node);
+static struct survivor_tally *tally_of(struct abandonment *a, uint32_t node) {
+    struct survivor_tally *tally = a->survivors;
+    for (; tally < a->survivors + SURVIVORS_LISTED_MAX - 1; tally++) {
+        if (tally->node == 0 || tally->node == node) {
+            tally->node = node;
+            break;
         }
+    }
+    return tally;
+}
+
+static void tally_arc(struct abandonment *a, const struct group_survey *survey) {
+    a->outlooks[survey->group] = survey->newest ? ARC_STALE : ARC_EMPTY;
+    if (survey->newest) {
+        struct survivor_tally *heir = tally_of(a, survey->newest->node);
+        heir->inherited++;
+        heir->newest_ms = MAX(heir->newest_ms, survey->newest->wall_ms);
+        return;
+    }
+    for (const struct survivor *s = survey->survivors; s < survey->survivors + survey->count; s++) {
+        tally_of(a, s->node)->stateless += s->config.count > 0;
     }
 }
 
-static void print_group(struct abandonment *a, const struct group_survey *survey) {
+static void print_survivor(struct abandonment *a, const struct survivor_tally *tally) {
     char age[PHRASE_SIZE] = "";
-    if (survey->group == GROUPS_ROOT) {
-        print(a, "member table: continues from the members' copies; all tickets and remote clients are revoked\n");
-        return;
+    if (tally->newest_ms != 0) {
+        phrase_add(age, "; its last change in them was ");
+        phrase_span(age, saturating_sub(roster_wall_ms(a->roster), tally->newest_ms));
+        phrase_add(age, " ago");
     }
-    print(a, "arc %" PRIu32 ": ", survey->group - 1);
-    if (!survey->newest) {
-        print(a, "no replica is left, so it starts empty\n");
-        print_stateless(a, survey);
-        return;
+    if (tally->inherited > 0) {
+        print(a, "node %" PRIu32 " continues %" PRIu32 " of the arcs%s\n", tally->node, tally->inherited, age);
     }
-    print(a, "continues from node %" PRIu32, survey->newest->node);
-    if (survey->newest->wall_ms != 0) {
-        const uint64_t now_ms = roster_wall_ms(a->roster);
-        phrase_span(age, now_ms - MIN(survey->newest->wall_ms, now_ms));
-        print(a, ", whose last change was %s ago", age);
+    if (tally->stateless > 0) {
+        print(a, "node %" PRIu32 " deletes %" PRIu32 " replicas without a usable state; copy its directory first\n",
+              tally->node, tally->stateless);
     }
-    print(a, "\n");
+}
+
+static void print_names(struct abandonment *a, const char *heading, const struct content_names *list) {
+    char shown[NAME_SHOWN_SIZE];
+    if (list->count > 0) {
+        print(a, "%s:\n", heading);
+    }
+    for (uint32_t i = 0; i < list->count; i++) {
+        name_show(list->names[i], strlen(list->names[i]), shown);
+        print(a, "  %s\n", shown);
+    }
+    if (list->has_more) {
+        print(a, "  and more\n");
+    }
 }
 
 static void group_surveyed(void *ctx, const struct group_survey *survey, uint64_t ballot) {
@@ -157,13 +193,12 @@ static void group_surveyed(void *ctx, const struct group_survey *survey, uint64_
     }
     if (survey->group == GROUPS_ROOT) {
         a->is_root_stranded = true;
+        print(a, "member table: continues from the members' copies; all tickets and remote clients are revoked\n");
     } else {
         a->stranded++;
         a->empty += survey->newest == NULL;
         a->on_witness += survives_only_on_witness(a, survey);
-    }
-    if (a->stranded <= ARCS_LISTED_MAX) {
-        print_group(a, survey);
+        tally_arc(a, survey);
     }
 }
 
@@ -195,7 +230,11 @@ static void print_summary(struct abandonment *a) {
               a->on_witness);
     }
     if (a->empty > 0) {
-        print(a, "An empty arc loses its files, spaces and file systems.\n");
+        print(a, "An arc without a replica starts empty, and loses its files, spaces and file systems.\n"
+                 "No survivor knows the names of its spaces, or of a bucket that had files only there.\n");
+    }
+    if (a->stranded > 0 && !groups_has_feature(a->roster->params.groups, FEATURE_LOSSES)) {
+        print(a, "This swarm's protocol cannot record the loss, so stop its mirrors and scheduled backups.\n");
     }
     if (a->confirms) {
         print(a, "The rescue has begun: follow 'shoal status', and then run 'shoal lost'.\n"
@@ -368,6 +407,18 @@ static void finish_without_rescue(struct abandonment *a) {
     }
 }
 
+static void contents_found(struct arc_contents *contents, int status) {
+    struct abandonment *a = CONTAINER(contents, struct abandonment, contents);
+    print_names(a, "Buckets that may lose files of any age", &contents->emptied_buckets);
+    print_names(a, "Buckets that may lose their latest changes", &contents->stale_buckets);
+    print_names(a, "Spaces that may lose their latest changes", &contents->stale_spaces);
+    if (status != 0) {
+        print(a, "Some buckets and spaces could not be listed: %s.\n", err_text(status));
+    }
+    print_summary(a);
+    finish(a, 0);
+}
+
 static void roll_call_taken(void *ctx, const struct roll_call_result *result) {
     struct abandonment *a = ctx;
     const uint64_t era = choose_era(a, result->era);
@@ -383,12 +434,18 @@ static void roll_call_taken(void *ctx, const struct roll_call_result *result) {
         return;
     }
     a->era = (uint32_t)era;
-    print_summary(a);
-    if (a->confirms) {
-        record_consent(a);
-    } else {
-        finish(a, 0);
+    for (const struct survivor_tally *tally = a->survivors; tally->node != 0; tally++) {
+        print_survivor(a, tally);
     }
+    if (a->confirms) {
+        print_summary(a);
+        record_consent(a);
+        return;
+    }
+    a->contents.groups = a->roster->params.groups;
+    a->contents.outlooks = a->outlooks;
+    a->contents.done = contents_found;
+    arc_contents_find(&a->contents);
 }
 
 /* ---- the request ---- */
@@ -403,7 +460,7 @@ static void assume_unreachable_lost(const struct roster *r, struct rescue_query 
 }
 
 void roster_abandon(struct roster *r, const struct client_abandon *request, roster_changed_cb *done, void *ctx) {
-    struct abandonment *a = calloc(1, sizeof(*a));
+    struct abandonment *a = calloc(1, sizeof(*a) + groups_count(r->params.groups));
     CHECK(a && request->count <= CLIENT_ABANDON_MAX);
     *a = (struct abandonment){.waiter.free = abandonment_free,
                               .roster = r,
@@ -438,6 +495,10 @@ void roster_abandon(struct roster *r, const struct client_abandon *request, rost
             return;
         }
         print(a, "node %" PRIu32 " (%s, %s): given up as lost\n", row->node, row->name, row->addr);
+        if (row->role == MEMBER_PART_TIME && row->state != MEMBER_GONE && !request->confirms) {
+            print(a,
+                  "  it is part-time, and may only be asleep; start it first, because it may have the last copies\n");
+        }
         if (suspension_mark_of(r, row->node) == FORK_GAVE_US_UP) {
             print(a, "  it has its own history, whose changes this side lacks; keep its directory for a merge\n");
         }

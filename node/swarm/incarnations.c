@@ -35,6 +35,7 @@
 #include "node/swarm/internal.h"
 #include "node/swarm/lineage_internal.h"
 #include "node/store/repair/store_report.h"
+#include "node/swarm/loss_watch.h"
 #include "node/swarm/stored.h"
 
 #define INCARNATIONS_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
@@ -601,6 +602,11 @@ static void retire(struct incarnations *inc) {
 
     inc->waited_ms = inc->dispensable_ms = 0;
     rebuild_move(inc, REBUILD_RETIRING);
+    for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
+        if (groups_may_lose_changes(r->params.groups, group)) {
+            loss_watch_record(r, group, LOSS_BY_ROLLBACK);
+        }
+    }
     uint32_t count = groups_retire(r->params.groups, &kept);
     if (journal_lost(r)) {
         log_event(r->params.log, LOG_IDENTITY, NULL,

@@ -206,6 +206,7 @@ struct roster {
     struct upkeep *upkeep;
     struct incarnations *incarnations;
     struct unreadable *unreadable;
+    struct loss_watch *loss_watch; /* NULL until it is needed */
 };
 
 static inline bool table_has_us(const struct roster *r) {

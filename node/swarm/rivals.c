@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "node/swarm/loss_watch.h"
 #include "node/swarm/rivals_internal.h"
 
 #define ROUND_MS 3000     /* less than the time for which a sole voter waits at its start */
@@ -140,12 +141,22 @@ static void take_denial(struct roster *r, uint32_t node) {
     }
 }
 
+/* This side lacks the changes of the survivors. If they continue instead, their rescue has made the record. */
+static void record_yield(struct roster *r) {
+    for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
+        loss_watch_record(r, group, LOSS_BY_YIELD);
+    }
+}
+
 void roster_take_stance(struct roster *r, uint32_t node, struct stance stance) {
     if (!stance.has_given_up && !has_given_up(r, node)) {
         take_denial(r, node);
         return;
     }
     note_contact(r, node)->stance = stance;
+    if (stance.has_yielded && suspension_mark_of(r, node) == FORK_GAVE_US_UP) {
+        record_yield(r);
+    }
     if (!is_gone(r, node)) {
         suspension_set(r, node, stance.has_yielded ? FORK_NONE : FORK_GAVE_US_UP);
     }

@@ -15,6 +15,7 @@
 #include "node/groups/placement/recoding.h"
 #include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
+#include "node/swarm/loss_watch.h"
 #include "node/swarm/nat_internal.h"
 #include "node/swarm/rivals_internal.h"
 
@@ -189,6 +190,7 @@ static void add_coded(const struct roster *r, struct facts *out) {
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {add_usable,
                                            lost_quorum_add_own_facts,
+                                           loss_watch_add_facts,
                                            nat_add_facts,
                                            host_check_add_facts,
                                            incarnations_add_facts,

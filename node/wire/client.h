@@ -23,6 +23,7 @@
 #include "node/wire/frame.h"
 #include "node/wire/fs.h"
 #include "node/wire/listing.h"
+#include "node/wire/loss.h"
 #include "node/wire/multiplex.h"
 #include "node/wire/pieces.h"
 #include "node/wire/protocol.h"
@@ -214,7 +215,14 @@
     X(SPACE_TERM, SPACE_TERM_REPLY, "the Raft term of the space's group, as far as the node knows",                    \
       FIELDS(space_stat))                                                                                              \
     X(SPACE_TERM_REPLY, NOTHING, "0: unknown", FIELDS(term))                                                           \
-    X(YIELD, RESULT, "makes this side read-only, so that another history of the swarm continues", FIELDS(yield))
+    X(YIELD, RESULT, "makes this side read-only, so that another history of the swarm continues", FIELDS(yield))       \
+    X(LOSSES, LOSSES_REPLY, "a page of the record of loss (loss.h), or the pending events of a bucket",                \
+      FIELDS(losses))                                                                                                  \
+    X(LOSSES_REPLY, NOTHING, "", FIELDS(losses_reply))                                                                 \
+    X(LOSS_ACCEPT, RESULT, "accepts all pending losses", NO_FIELDS)                                                    \
+    X(BOOKMARK, BOOKMARK_REPLY, "action: 0 checks a bookmark, 1 also moves it, 2 reports a rollback",                  \
+      FIELDS(bookmark))                                                                                                \
+    X(BOOKMARK_REPLY, NOTHING, "", FIELDS(bookmark_reply))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -394,7 +402,18 @@ struct client_message {
             struct bucket_change change;     /* BUCKET_CHANGE; BUCKET_KEY_REPLY: kind */
             uint8_t partition;               /* BUCKET_KEY */
             struct storage_policy storage;   /* BUCKET_STORAGE_REPLY, BUCKET_STORAGE_SET */
+            struct client_loss_request {
+                struct loss_cursor cursor; /* LOSSES, as is the next */
+                uint8_t last_kind;         /* enum loss_kind */
+                struct bookmark bookmark;  /* BOOKMARK, as is the next */
+                uint8_t action;            /* enum bookmark_action */
+            } loss;
         } bucket;
+        struct loss_page losses;
+        struct {
+            struct bookmark next;
+            bool is_rolled_back;
+        } bookmark;
         struct {
             struct client_text from, to;
             bool moves;

@@ -398,6 +398,15 @@ static const struct schema peer_path_schema = {SCHEMA(struct client_peer, peer_p
 
 static const struct field abandon_fields[] = {F_BOOL(message, u.abandon.confirms),
                                               F_NUMBERS(message, u.abandon.nodes, u.abandon.count)};
+static const struct field losses_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
+                                             F_PART(message, u.bucket.loss.cursor, loss_cursor_schema),
+                                             F_RANGE(message, u.bucket.loss.last_kind, 0, LOSS_KINDS - 1)};
+static const struct field losses_reply_fields[] = {F_PART(message, u.losses, loss_page_schema)};
+static const struct field bookmark_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
+                                               F_PART(message, u.bucket.loss.bookmark, bookmark_schema),
+                                               F_RANGE(message, u.bucket.loss.action, 0, BOOKMARK_REPORT)};
+static const struct field bookmark_reply_fields[] = {F_PART(message, u.bookmark.next, bookmark_schema),
+                                                     F_BOOL(message, u.bookmark.is_rolled_back)};
 static const struct field yield_fields[] = {F_BOOL(message, u.yield.cancels)};
 static const struct field chunk_return_fields[] = {F_FIXED(message, u.chunk_return.chunk.digest),
                                                    F_FIXED(message, u.chunk_return.chunk.version),

@@ -59,7 +59,8 @@
     X(FOREIGN, "the program at `text`, the address of `node`, rejects the handshake")                            \
     X(FORK_MARK, "`node` has given member `other` the enum fork_mark `value`")                                   \
     X(RIVAL, "`node` is in contact with node `other` of another history; `value` is an enum rival_state")        \
-    X(LAYOUT, "`value` replicas, and the role `other` for `node` if any, are better; `text` states why")
+    X(LAYOUT, "`value` replicas, and the role `other` for `node` if any, are better; `text` states why")         \
+    X(LOSS, "an arc of `node` has a pending loss from `value` ms ago, with the enum loss_cause `other`")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -89,6 +89,7 @@
     X(RESCUE, 12, "a rescue of a running swarm")                           \
     X(SKIP_CORRUPT, 13, "listings that skip corrupt metadata")             \
     X(REAL_SPACE, 13, "placement by real space")                           \
+    X(LOSSES, 13, "the record of loss")                                    \
     X(RIVALS, 13, "choosing between two histories")
 
 enum feature {

@@ -11,6 +11,7 @@ struct combining {
     struct sim_host *target;
     struct sim_ports ports[COMBINE_SOURCES_MAX + 1]; /* Indexed by host number - 1. */
     uint64_t events_left;
+    uint64_t now_ms; /* in the world of the swarm */
     bool is_step_done;
     struct combine_result result;
 };
@@ -71,7 +72,7 @@ static bool run_steps(struct combining *c, struct combiner *combiner, const stru
     if (!identity) {
         return true;
     }
-    CHECK(combine_commit(combiner, identity) == 0);
+    CHECK(combine_commit(combiner, identity, c->now_ms) == 0);
     return run_step(c);
 }
 
@@ -110,6 +111,9 @@ static struct combine_result combine(const struct combine_request *params, struc
     const struct sim_options options = {
         .seed = params->seed, .hosts = params->count + 1, .capacity_bytes = CAPACITY_BYTES};
     CHECK(params->count > 0 && params->count <= COMBINE_SOURCES_MAX);
+    if (heir) {
+        c.now_ms = SIM_WALL_START_MS + sim_now_us(heir->swarm->sim) / SIM_MS;
+    }
     c.sim = sim_new(&options, &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &c});
     c.target = sim_host(c.sim, params->count + 1);
     for (uint32_t i = 0; i < params->count; i++) {

@@ -88,8 +88,29 @@ static void take_text(struct disaster *d, struct client_text text) {
     }
 }
 
-bool console_call(struct disaster *d, uint32_t host, const struct client_message *request,
-                  const struct space_bytes *body) {
+static void take_response(struct disaster *d, const struct client_message *response, void *out) {
+    if (response->kind == CLIENT_TEXT) {
+        take_text(d, response->u.text);
+    } else if (response->kind == CLIENT_BOOKMARK_REPLY) {
+        struct bookmark *bookmark = out;
+        if (response->u.bookmark.is_rolled_back) {
+            console_log(d, "a bookmark reveals a rollback");
+        }
+        if (memcmp(bookmark, &response->u.bookmark.next, sizeof(*bookmark)) == 0) {
+            d->response.status = ERR_UNAVAILABLE;
+        }
+        *bookmark = response->u.bookmark.next;
+    } else if (response->kind == CLIENT_LOSSES_REPLY) {
+        struct loss_reading *record = out;
+        struct space_bytes rows = response->u.losses.rows;
+        for (record->count = 0; rows.size > 0; record->count++) {
+            CHECK(record->count < LOSS_EVENTS_MAX && loss_rows_next(&rows, &record->events[record->count]) == 0);
+        }
+    }
+}
+
+static bool call(struct disaster *d, uint32_t host, const struct client_message *request,
+                 const struct space_bytes *body, void *out) {
     const struct client_message *response;
     struct sim_driver *driver =
         sim_driver_new(d->stage.swarm.sim, &(const struct sim_driver_params){.hosts = &host, .host_count = 1});
@@ -102,11 +123,38 @@ bool console_call(struct disaster *d, uint32_t host, const struct client_message
     if (op->status < 0) {
         snprintf(d->response.message, sizeof(d->response.message), "%s", client_op_error(op));
         console_log(d, "%s", d->response.message);
-    } else if (client_call_next(op, &response, NULL) == 0 && response->kind == CLIENT_TEXT) {
-        take_text(d, response->u.text);
+    } else if (client_call_next(op, &response, NULL) == 0) {
+        take_response(d, response, out);
     }
     sim_driver_free(driver);
     return good;
+}
+
+bool console_call(struct disaster *d, uint32_t host, const struct client_message *request,
+                  const struct space_bytes *body) {
+    return call(d, host, request, body, NULL);
+}
+
+static bool try_call(struct disaster *d, const struct client_message *request, void *out) {
+    const uint32_t host = console_host(d);
+    return host != 0 && call(d, host, request, NULL, out) && d->response.status == 0;
+}
+
+bool console_read_losses(struct disaster *d, const char *bucket, struct loss_reading *out) {
+    CHECK(1u << d->stage.swarm.bits <= LOSS_PAGE_ARCS);
+    return try_call(d, &(const struct client_message){.kind = CLIENT_LOSSES, .u.bucket.bucket = client_text_of(bucket)},
+                    out);
+}
+
+bool console_move_bookmark(struct disaster *d, const char *bucket, struct bookmark *bookmark) {
+    const struct client_message request = {
+        .kind = CLIENT_BOOKMARK,
+        .u.bucket = {.bucket = client_text_of(bucket), .loss = {.bookmark = *bookmark, .action = BOOKMARK_MOVE}}};
+    return try_call(d, &request, bookmark);
+}
+
+bool console_may_continue(const struct disaster *d) {
+    return d->stage.result->reason[0] == '\0';
 }
 
 static void note_lost_chunk(struct disaster *d, const struct lost_cursor *chunk) {

@@ -7,6 +7,8 @@
 
 #include "crypto/check.h"
 #include "node/groups/recovery/heir.h"
+#include "node/machine/losses.h"
+#include "node/store/store.h"
 #include "simnet/disasters/internal.h"
 #include "simnet/swarm/checker.h"
 
@@ -15,6 +17,7 @@
 #define RUN_STREAM 72
 #define CAPACITY_BYTES ((uint64_t)1 << 30)
 #define HASTE_CHANCE (PRNG_MILLION / 2)
+#define WRITERS_CHANCE (PRNG_MILLION / 2)
 #define SPARE_HOSTS 2
 #define OFFLINE_CHANCE (PRNG_MILLION / 6)
 #define OFFLINE_PROTOCOL 11
@@ -71,6 +74,7 @@ static void create_hosts(struct disaster *d, const struct disaster_kind *kind) {
     options.nodes += SPARE_HOSTS;
     swarm_init(&d->stage.swarm, &options);
     if (kind->loses_quorums && prng_chance(&d->prng, OFFLINE_CHANCE)) {
+        d->lacks_record = true;
         for (uint32_t host = 1; host <= options.nodes; host++) {
             swarm_node(&d->stage.swarm, host)->protocol_cap = OFFLINE_PROTOCOL;
         }
@@ -89,7 +93,8 @@ static bool prepare(struct disaster *d) {
     if (d->stage.swarm.replicas >= 3 && !console_require(d, code)) {
         return false;
     }
-    return inventory_store(d, FIRST_FILES) && console_wait(d, SETTLED_SECONDS);
+    d->has_writers = prng_chance(&d->prng, WRITERS_CHANCE);
+    return inventory_store(d, FIRST_FILES) && copiers_run(d) && console_wait(d, SETTLED_SECONDS);
 }
 
 /* No advice leads here, but it must lead on from here. A removal fails if the root group has no quorum. */
@@ -128,6 +133,66 @@ static bool check_rescue_ended(struct disaster *d, uint32_t host) {
     return true;
 }
 
+static bool check_note(struct disaster *d) {
+    struct loss_reading record;
+    struct swarm_verdict verdict;
+    bool has_note = false;
+    if (!console_read_losses(d, "", &record) || !console_status(d, console_host(d), &verdict)) {
+        return stage_fail(&d->stage, "the record of loss is unreadable: %s", d->response.message);
+    }
+    for (uint32_t i = 0; i < verdict.count; i++) {
+        has_note |= verdict.reasons[i].advice.kind == REMEDY_REVIEW_LOSS;
+    }
+    if (record.count > 0 && (d->has_accepted || !d->has_consented)) {
+        return stage_fail(&d->stage, "a loss is pending without a cause");
+    }
+    return has_note == (record.count > 0) || stage_fail(&d->stage, "the status and the record of loss disagree");
+}
+
+static bool keeps_chunks(struct sim_host *host) {
+    struct slice key = {0};
+    struct txn *txn;
+    bool is_found = false;
+    CHECK(store_begin(sim_host_store(host, DISK_META), false, &txn) == 0);
+    while (!is_found && txn_next(txn, TABLE_REFS, key, &key, NULL) == 0) {
+        is_found = memcmp(key.bytes + DIGEST_SIZE, VERSION_KEPT.bytes, VERSION_SIZE) == 0;
+    }
+    store_abort(txn);
+    return is_found;
+}
+
+static bool accept_loss(struct disaster *d) {
+    console_log(d, "operator: shoal lost --accept");
+    if (!console_call(d, console_host(d), &(const struct client_message){.kind = CLIENT_LOSS_ACCEPT}, NULL) ||
+        d->response.status != 0) {
+        return stage_fail(&d->stage, "the advised acceptance fails: %s", d->response.message);
+    }
+    d->has_accepted = true;
+    if (!console_wait(d, SETTLED_SECONDS)) {
+        return false;
+    }
+    for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
+        const struct swarm_node *n = swarm_node(&d->stage.swarm, host);
+        if (n->ready && keeps_chunks(n->host)) {
+            return stage_fail(&d->stage, "host %" PRIu32 " keeps chunks after the acceptance", host);
+        }
+    }
+    return true;
+}
+
+bool disaster_conclude(struct disaster *d) {
+    if (!copiers_run(d) || !console_wait(d, SWEPT_SECONDS)) {
+        return false;
+    }
+    if (d->lacks_record) {
+        return inventory_check(d);
+    }
+    if (!copiers_check_progress(d) || !check_note(d) || !inventory_check(d) || !old_disks_hand_back(d, OLD_DISKS_MAX)) {
+        return false;
+    }
+    return accept_loss(d) && check_note(d) && copiers_check_progress(d) && inventory_check(d);
+}
+
 static bool run_phases(struct disaster *d, const struct disaster_kind *kind) {
     if (!prepare(d) || !kind->strike(d)) {
         return false;
@@ -143,7 +208,7 @@ static bool run_phases(struct disaster *d, const struct disaster_kind *kind) {
     if (!inventory_store(d, LAST_FILES) || !console_require(d, (struct user_request){.kind = USER_INVITE, .uses = 1})) {
         return false;
     }
-    bool good = console_wait(d, SWEPT_SECONDS) && inventory_check(d);
+    bool good = disaster_conclude(d);
     for (uint32_t host = 1; good && d->rescues > 0 && host <= d->stage.swarm.count; host++) {
         good = check_rescue_ended(d, host);
     }
@@ -166,6 +231,7 @@ void disaster_play(const struct run_options *options, struct run_result *result)
     result->events = sim_events_count(d->stage.swarm.sim);
     swarm_metrics(&d->stage.swarm, &result->metrics);
     revival_release(d);
+    old_disks_release(d);
     swarm_release(&d->stage.swarm);
     if (d->plan.swarm) {
         plan_release(&d->plan);

@@ -159,7 +159,7 @@ static bool form_swarm(struct fork_run *f) {
         }
     }
     return stage_form_swarm(&d->stage, &d->response) && console_wait(d, SETTLE_SECONDS) && inventory_store(d, FILES) &&
-           console_wait(d, SETTLE_SECONDS);
+           copiers_run(d) && console_wait(d, SETTLE_SECONDS);
 }
 
 /* Loses more and more machines, until the rest needs a rescue. The first is the founder, which is always steady. */
@@ -272,6 +272,7 @@ static bool continue_without(struct disaster *d, const struct fork_side *loser) 
         if (n->role == MEMBER_PART_TIME) {
             part_time[count++] = n->number;
         }
+        old_disks_add(d, loser->hosts[i]);
         swarm_wipe_host(&d->stage.swarm, loser->hosts[i]);
     }
     if (!remove_members(d, part_time, count)) {
@@ -282,7 +283,7 @@ static bool continue_without(struct disaster *d, const struct fork_side *loser) 
         return false;
     }
     d->has_forked = false;
-    return inventory_check(d) && inventory_store(d, FILES);
+    return inventory_check(d) && inventory_store(d, FILES) && disaster_conclude(d);
 }
 
 static uint32_t count_left(struct disaster *d, const struct fork_side *side) {

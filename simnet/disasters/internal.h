@@ -4,9 +4,13 @@
 #define SHOAL_DISASTERS_INTERNAL_H
 
 #include "cli/lib/core/verdict.h"
+#include "crypto/minmax.h"
 #include "simnet/runner/stage.h"
 
 #define INVENTORY_MAX 160
+#define OLD_DISKS_MAX 48
+#define SNAPSHOTS_MAX 64
+#define LOSS_EVENTS_MAX 160
 #define INVENTORY_PLAIN "plain" /* The two buckets. */
 #define INVENTORY_CODED "coded"
 
@@ -19,6 +23,31 @@ struct inventory_file {
     bool is_unacknowledged;     /* Its put is running, or has failed. */
     bool is_unwanted;           /* A client has tried to remove it. */
     bool spans_loss;            /* A disk has died since its put began. */
+    bool is_on_old_disks;       /* Only they have its name, and all disks together had its content. */
+};
+
+static inline bool inventory_is_wanted(const struct inventory_file *file) {
+    return !file->is_removed && !file->is_unwanted;
+}
+
+struct old_disks {
+    uint32_t count, returned;
+    struct old_disk {
+        struct sim_copy *copy;
+        uint64_t stored_ms[INVENTORY_MAX]; /* 0: it lacks the name. */
+    } disks[OLD_DISKS_MAX];
+};
+
+/* A stamp identifies the losses that were pending before a listing. */
+struct copiers {
+    struct bookmark mirror_bookmarks[2], backup_bookmark;
+    bool is_mirrored[INVENTORY_MAX];
+    uint64_t cleared_under[INVENTORY_MAX];
+    uint32_t snapshot_count;
+    struct copier_snapshot {
+        uint64_t stamp;
+        bool has[INVENTORY_MAX];
+    } snapshots[SNAPSHOTS_MAX];
 };
 
 struct disaster {
@@ -36,9 +65,13 @@ struct disaster {
     bool has_lost_refs;   /* For good, and only the names on all disks together can restore them. */
     bool has_consented;   /* The operator has confirmed a rescue, which warns of losses that it cannot name. */
     bool has_writers;     /* Clients put files while the operator works. */
-    uint32_t rescues;     /* in place */
-    struct {              /* A dead disk that will work again. */
-        uint32_t host;    /* 0: none */
+    bool lacks_record;    /* The protocol has no record of loss. */
+    bool has_accepted;
+    struct old_disks old;
+    struct copiers copiers;
+    uint32_t rescues;  /* in place */
+    struct {           /* A dead disk that will work again. */
+        uint32_t host; /* 0: none */
         struct sim_copy *disk;
         struct identity identity;
     } revival;
@@ -82,6 +115,20 @@ void revival_keep_disk(struct disaster *d, uint32_t host); /* Call it before the
 bool revival_play(struct disaster *d);
 void revival_release(struct disaster *d);
 
+/* disaster.c: runs the sweep, the copies and the return of all old disks, and then accepts the loss. */
+bool disaster_conclude(struct disaster *d);
+
+/* old_disks.c */
+void old_disks_add(struct disaster *d, uint32_t host); /* Call it before the host is wiped. */
+void old_disks_assess(struct disaster *d);
+/* So many more disks return, and the operator adds the missing files that those returned so far can complete. */
+bool old_disks_hand_back(struct disaster *d, uint32_t count);
+void old_disks_release(struct disaster *d);
+
+/* copiers.c */
+bool copiers_run(struct disaster *d); /* It does nothing while the swarm is unavailable. */
+bool copiers_check_progress(struct disaster *d);
+
 /* given_up.c */
 void given_up_shape(struct prng *prng, struct swarm_options *out);
 bool given_up_play(struct disaster *d);
@@ -96,7 +143,14 @@ bool inventory_rewrite_files(struct disaster *d);
 bool inventory_copy_files(struct disaster *d);
 void inventory_remove_originals(struct disaster *d);
 struct digest inventory_chunk(const struct inventory_file *file, uint64_t offset);
-bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file); /* Of a file with chunks. */
+/* Of a file with chunks, from the swarm's disks and `count` further stores of chunks. */
+bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file, struct store *const *others,
+                           uint32_t count);
+/* Sets the date of each file whose name is in this state. */
+void inventory_read_names(const struct disaster *d, struct store *state, uint64_t stored_ms[INVENTORY_MAX]);
+bool inventory_list(struct disaster *d, bool present[INVENTORY_MAX]); /* False also if the swarm cannot tell. */
+bool inventory_put_again(struct disaster *d, struct inventory_file *file);
+bool inventory_remove_last(struct disaster *d);
 /* Works out from the disks which files can still be rebuilt. */
 void inventory_assess(struct disaster *d);
 /* Returns whether the disks justify a rescue, which stops the whole swarm. */
@@ -120,6 +174,14 @@ bool console_list_lost(struct disaster *d);
  * its last line becomes the message there. */
 bool console_call(struct disaster *d, uint32_t host, const struct client_message *request,
                   const struct space_bytes *body);
+/* These two also return false if the swarm refuses. console_may_continue then tells whether the run has failed. */
+struct loss_reading {
+    uint32_t count;
+    struct loss_row events[LOSS_EVENTS_MAX]; /* the pending ones */
+};
+bool console_read_losses(struct disaster *d, const char *bucket, struct loss_reading *out);
+bool console_move_bookmark(struct disaster *d, const char *bucket, struct bookmark *bookmark);
+bool console_may_continue(const struct disaster *d);
 /* Recognizes the remedy at the end of an error message. */
 enum remedy_kind console_remedy_in(const char *message);
 

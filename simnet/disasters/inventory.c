@@ -17,7 +17,8 @@
 #define INLINE_SIZE 200
 #define CHUNKED_SIZE 140000 /* One chunk that is large enough to be coded. */
 #define INLINE_EVERY 3
-#define LARGE_EVERY 13 /* Such a file has two chunks. */
+#define LARGE_EVERY 13 /* Such a file has two to four chunks. */
+#define MORE_CHUNKS_MAX 3
 #define BACKGROUND_PUTS 3
 #define BACKGROUND_FILES_MAX 90
 
@@ -37,7 +38,7 @@ static struct user_request add_file(struct disaster *d) {
                                     .has_name = true,
                                     .has_content = true};
     if (index % LARGE_EVERY == LARGE_EVERY - 1) {
-        file->size += CHUNK_PLAIN_MAX;
+        file->size += prng_range(&d->prng, 1, MORE_CHUNKS_MAX) * CHUNK_PLAIN_MAX;
     }
     snprintf(file->name, sizeof(file->name), "%s/file %" PRIu32, index % 2 == 0 ? INVENTORY_PLAIN : INVENTORY_CODED,
              index);
@@ -60,6 +61,41 @@ bool inventory_try_store(struct disaster *d) {
     struct inventory_file *file = &d->files[d->file_count - 1];
     file->is_unacknowledged = d->response.status != 0;
     file->has_name = !file->is_unacknowledged;
+    return true;
+}
+
+bool inventory_put_again(struct disaster *d, struct inventory_file *file) {
+    if (!console_request(d, put_of(file))) {
+        return false;
+    }
+    if (d->response.status == 0) {
+        file->has_name = file->has_content = true;
+        file->is_reported = false;
+    }
+    return true;
+}
+
+bool inventory_remove_last(struct disaster *d) {
+    struct inventory_file *file = &d->files[d->file_count - 1];
+    struct user_request removal = {.kind = USER_REMOVE, .now = true};
+    memcpy(removal.name, file->name, sizeof(removal.name));
+    file->is_unwanted = true;
+    return console_require(d, removal);
+}
+
+bool inventory_list(struct disaster *d, bool present[INVENTORY_MAX]) {
+    memset(present, 0, INVENTORY_MAX * sizeof(present[0]));
+    for (uint32_t i = 0; i < d->file_count; i++) {
+        struct user_request request = {.kind = USER_STAT};
+        memcpy(request.name, d->files[i].name, sizeof(request.name));
+        if (console_host(d) == 0 || !console_request(d, request)) {
+            return false;
+        }
+        present[i] = d->response.status == 0;
+        if (!present[i] && d->response.status != ERR_NOT_FOUND) {
+            return false;
+        }
+    }
     return true;
 }
 
@@ -158,24 +194,26 @@ void inventory_report(struct disaster *d, const char *name) {
  */
 
 /* Keys are unique across the buckets. */
-static void note_name(struct disaster *d, const struct name_row *row) {
+static void note_name(const struct disaster *d, const struct name_row *row, uint64_t *stored_ms) {
     for (uint32_t i = 0; i < d->file_count; i++) {
         const char *key = strchr(d->files[i].name, '/') + 1;
-        d->files[i].has_name |= strlen(key) == row->key_size && memcmp(key, row->key, row->key_size) == 0;
+        if (strlen(key) == row->key_size && memcmp(key, row->key, row->key_size) == 0) {
+            stored_ms[i] = MAX(row->modified_ms, 1);
+        }
     }
 }
 
-static void read_names(struct disaster *d, struct sim_host *host) {
+void inventory_read_names(const struct disaster *d, struct store *state, uint64_t stored_ms[INVENTORY_MAX]) {
     struct chunk_ref *chunks = calloc(COMMAND_CHUNKS_MAX, sizeof(*chunks));
     struct slice key, value;
     struct txn *txn;
-    CHECK(chunks && store_begin(sim_host_store(host, DISK_META), false, &txn) == 0);
+    CHECK(chunks && store_begin(state, false, &txn) == 0);
     int rc = txn_seek(txn, TABLE_NAMES, (struct slice){0}, &key, &value);
     while (rc == 0 || rc == ERR_DAMAGED) {
         struct name_row row;
         uint8_t last[TXN_KEY_MAX];
         if (rc == 0 && name_row_decode(value.bytes, value.size, chunks, &row) == 0) {
-            note_name(d, &row);
+            note_name(d, &row, stored_ms);
         }
         memcpy(last, key.bytes, key.size);
         rc = txn_next(txn, TABLE_NAMES, (struct slice){last, key.size}, &key, &value);
@@ -184,14 +222,15 @@ static void read_names(struct disaster *d, struct sim_host *host) {
     free(chunks);
 }
 
-bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file) {
+bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file, struct store *const *others,
+                           uint32_t count) {
     bool is_rebuilt = true;
     uint8_t *chunk = malloc(CHUNK_STORED_MAX);
     size_t size;
     CHECK(chunk);
     for (uint64_t offset = 0; is_rebuilt && offset < file->size; offset += CHUNK_PLAIN_MAX) {
         const struct digest digest = inventory_chunk(file, offset);
-        is_rebuilt = holdings_rebuild(&d->stage.swarm, &digest, chunk, &size);
+        is_rebuilt = holdings_rebuild_with(&d->stage.swarm, others, count, &digest, chunk, &size);
     }
     free(chunk);
     return is_rebuilt;
@@ -200,18 +239,18 @@ bool inventory_can_rebuild(struct disaster *d, const struct inventory_file *file
 void inventory_assess(struct disaster *d) {
     struct swarm *w = &d->stage.swarm;
     uint32_t whole = 0;
-    for (uint32_t i = 0; i < d->file_count; i++) {
-        d->files[i].has_name = false;
-        d->files[i].spans_loss = true;
-    }
+    uint64_t stored_ms[INVENTORY_MAX] = {0};
     for (uint32_t host = stage_next(&d->stage, 0); host != 0; host = stage_next(&d->stage, host)) {
-        read_names(d, sim_host(w->sim, host));
+        inventory_read_names(d, sim_host_store(sim_host(w->sim, host), DISK_META), stored_ms);
     }
     for (uint32_t i = 0; i < d->file_count; i++) {
         struct inventory_file *file = &d->files[i];
-        file->has_content = file->size <= INLINE_MAX ? file->has_name : inventory_can_rebuild(d, file);
+        file->has_name = stored_ms[i] != 0;
+        file->spans_loss = true;
+        file->has_content = file->size <= INLINE_MAX ? file->has_name : inventory_can_rebuild(d, file, NULL, 0);
         whole += file->has_name && file->has_content;
     }
+    old_disks_assess(d);
     d->stage.result->lost_files = d->file_count - whole;
     console_log(d, "the disks can rebuild %" PRIu32 " of %" PRIu32 " files", whole, d->file_count);
 }

@@ -8,6 +8,7 @@
 #include "simnet/swarm/rot.h"
 
 #define HALF (PRNG_MILLION / 2)
+#define SMALL_NODES_MAX 6
 #define LEAF_ROWS 20
 #define LATER_FILES 12
 #define PUT_US (40 * (uint64_t)SIM_MS)
@@ -33,6 +34,7 @@ static void destroy_disk(struct disaster *d, uint32_t host) {
     if (d->revival.host == 0 && prng_chance(&d->prng, HALF / 2)) {
         revival_keep_disk(d, host);
     }
+    old_disks_add(d, host);
     swarm_wipe_host(&d->stage.swarm, host);
 }
 
@@ -57,7 +59,8 @@ static bool destroy_disk_soon(struct disaster *d) {
 }
 
 static bool store_later_files(struct disaster *d) {
-    return console_wait(d, DURABLE_SECONDS) && inventory_store(d, LATER_FILES) && console_wait(d, DURABLE_SECONDS);
+    return console_wait(d, DURABLE_SECONDS) && inventory_store(d, LATER_FILES) && copiers_run(d) &&
+           console_wait(d, DURABLE_SECONDS);
 }
 
 /* A node cannot report corruption before something reads the data. */
@@ -93,7 +96,7 @@ static void shape_one_arc(struct prng *prng, struct swarm_options *out) {
 }
 
 static void shape_small(struct prng *prng, struct swarm_options *out) {
-    out->nodes = (uint32_t)prng_range(prng, 3, 6);
+    out->nodes = (uint32_t)prng_range(prng, 3, SMALL_NODES_MAX);
     out->replicas = (unsigned)prng_range(prng, 1, 3);
 }
 
@@ -134,7 +137,6 @@ static bool strike_disks(struct disaster *d) {
     if (!store_later_files(d)) {
         return false;
     }
-    d->has_writers = prng_chance(&d->prng, HALF);
     inventory_begin_puts(d);
     if (!stage_run_until(&d->stage, prng_below(&d->prng, PUT_US), NULL, NULL)) {
         return false;
@@ -332,6 +334,27 @@ static bool strike_sole_voter(struct disaster *d) {
     return true;
 }
 
+/* All nodes return to copies of one moment, and then make more changes than they have lost. Only a reader can tell. */
+static bool strike_rollback(struct disaster *d) {
+    struct swarm *w = &d->stage.swarm;
+    struct sim_copy *images[SMALL_NODES_MAX + 1] = {0};
+    for (uint32_t host = 1; host <= d->stage.founders; host++) {
+        switch_off(d, host);
+        images[host] = sim_disk_copy(sim_host(w->sim, host));
+        sim_host_start(sim_host(w->sim, host));
+    }
+    const bool good = store_later_files(d);
+    d->has_consented = w->raft_checker->is_suspended = true;
+    for (uint32_t host = 1; host <= d->stage.founders; host++) {
+        switch_off(d, host);
+        old_disks_add(d, host);
+        swarm_roll_back(w, host, images[host], SIM_ENVS_ALL);
+        sim_copy_free(images[host]);
+        sim_host_start(sim_host(w->sim, host));
+    }
+    return good && console_wait(d, DURABLE_SECONDS) && inventory_store(d, LATER_FILES) && store_later_files(d);
+}
+
 static const struct disaster_kind kinds[] = {
     {"dead-disks", shape_large, strike_disks, .is_drawn = true, .loses_quorums = true},
     {"dead-majority", shape_small, strike_disks, .is_drawn = true, .loses_quorums = true},
@@ -346,6 +369,7 @@ static const struct disaster_kind kinds[] = {
     {"bad-page", shape_unreplicated, strike_page, .is_drawn = true},
     {"dead-rewritten", shape_six, strike_stale_names, .is_drawn = true},
     {"given-up", given_up_shape, .play = given_up_play, .is_drawn = true},
+    {"rolled-back", shape_small, strike_rollback, .is_drawn = true},
     {"household", household_shape, .play = household_play},
 };
 

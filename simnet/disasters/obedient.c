@@ -14,6 +14,7 @@
 
 #define ROUNDS_MAX 40
 #define ROUND_SECONDS 30
+#define BYSTANDER_CHANCE (PRNG_MILLION / 4)
 #define DELIVERY_US (300 * (uint64_t)SIM_SECOND)
 
 /* ACTION_NONE: the advice is to wait, or it cannot be carried out now. */
@@ -144,6 +145,7 @@ static enum action_outcome combine_directories(struct disaster *d, const struct 
         if (sim_host_up(h)) {
             sim_host_crash(h, SIM_CRASH_PROCESS);
         }
+        old_disks_add(d, host);
         copies[params.count++] = sim_disk_copy(h);
     }
 
@@ -362,6 +364,14 @@ static bool follow_refused_starts(struct disaster *d) {
     return true;
 }
 
+/* Scheduled copies and old disks do not wait for the end of the recovery. */
+static bool run_bystanders(struct disaster *d) {
+    if (prng_chance(&d->prng, BYSTANDER_CHANCE) && !copiers_run(d)) {
+        return false;
+    }
+    return !d->has_consented || !prng_chance(&d->prng, BYSTANDER_CHANCE) || old_disks_hand_back(d, 1);
+}
+
 bool obedient_recover(struct disaster *d) {
     struct swarm_verdict verdict = {0};
     d->stage.checking = RUN_HEALTH;
@@ -385,7 +395,7 @@ bool obedient_recover(struct disaster *d) {
             return true;
         }
         inventory_begin_puts(d);
-        if (follow_verdict(d, &verdict) == ACTION_FAILED) {
+        if (follow_verdict(d, &verdict) == ACTION_FAILED || !run_bystanders(d)) {
             return false;
         }
     }

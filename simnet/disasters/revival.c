@@ -67,7 +67,7 @@ static bool reclaim_chunks(struct disaster *d, struct sim_host *host) {
     }
     console_log(d, "operator: shoal reclaim, for %" PRIu32 " chunks", d->lost_count);
     for (struct inventory_file *file = d->files; file < d->files + d->file_count; file++) {
-        if (file->is_reported && !file->is_removed && inventory_can_rebuild(d, file)) {
+        if (file->is_reported && !file->is_removed && inventory_can_rebuild(d, file, NULL, 0)) {
             file->has_content = true;
         }
         file->is_reported = file->is_removed;

@@ -17,6 +17,8 @@
 #define FS 46
 #define VERSION_10_FS_ITEMS 21
 #define VERSION_11_FS_ITEMS 24
+#define ARC_RESCUE 53
+#define VERSION_12_RESCUE_ITEMS 5
 #define SPACE_TXN 21
 #define SPACE_SET 24
 #define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
@@ -80,7 +82,8 @@ bool version_11_entry(const uint8_t *bytes, size_t size) {
 
 bool version_12_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
-    return !read_head(bytes, size, &kind, &items) || kind < VERSION_12_KINDS;
+    return !read_head(bytes, size, &kind, &items) ||
+           (kind < VERSION_12_KINDS && (kind != ARC_RESCUE || items <= VERSION_12_RESCUE_ITEMS));
 }
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {

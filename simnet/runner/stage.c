@@ -7,6 +7,8 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/machine/losses.h"
+#include "node/store/store.h"
 #include "simnet/swarm/audit.h"
 #include "simnet/swarm/doomed.h"
 #include "simnet/swarm/storage.h"
@@ -444,6 +446,33 @@ bool stage_list_all(struct stage *t, struct user_result *response) {
     return true;
 }
 
+static bool has_pending_loss(const struct swarm_node *n) {
+    const struct groups *g = node_groups(n->node);
+    uint32_t causes = 0;
+    struct txn *txn;
+    CHECK(store_begin(sim_host_store(n->host, DISK_META), false, &txn) == 0);
+    for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(g) && causes == 0; group++) {
+        struct machine_arc arc;
+        groups_arc(g, group, &arc);
+        (void)losses_pending(txn, &arc, &causes);
+    }
+    store_abort(txn);
+    return causes != 0;
+}
+
+/* A pending loss keeps chunks that no file needs, so the audit follows its acceptance. */
+static void accept_losses(struct swarm *w) {
+    const struct command accept = {.kind = COMMAND_LOSS_ACCEPT};
+    for (const struct swarm_node *n = w->nodes; n < w->nodes + w->count; n++) {
+        if (!n->ready || !has_pending_loss(n)) {
+            continue;
+        }
+        for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(node_groups(n->node)); group++) {
+            groups_command(node_groups(n->node), group, &accept, STAGE_CALL_US / SIM_MS, groups_ignore_result, NULL);
+        }
+    }
+}
+
 bool stage_wait_audit(struct stage *t) {
     char message[RUN_REASON_SIZE];
     t->checking = RUN_AUDIT;
@@ -452,6 +481,7 @@ bool stage_wait_audit(struct stage *t) {
         if (sim_now_us(t->swarm.sim) > until) {
             return stage_fail(t, "%s", message);
         }
+        accept_losses(&t->swarm);
         if (!stage_run_until(t, 2 * POLL_US, NULL, NULL)) {
             return false;
         }

@@ -113,6 +113,44 @@ void scenario_fork_moved(struct script *s) {
     fixture_abandon(d);
 }
 
+/* Nodes 1 and 2 are a majority only in their old copies. All groups have leaders without them, so they are rebuilt. */
+void scenario_fork_outgrown(struct script *s) {
+    enum { OLD = 2, NODES = 5 };
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = NODES, .founders = 3, .bits = 2, .out_after_ms = OUT_AFTER_MS});
+    struct sim_copy *copies[OLD + 1] = {0};
+    for (uint32_t node = 1; node <= OLD; node++) {
+        fixture_crash(d, node, SIM_CRASH_PROCESS);
+    }
+    for (uint32_t node = 1; node <= OLD; node++) {
+        copies[node] = fixture_copy(d, node);
+        fixture_start(d, node);
+    }
+    fixture_wait_healthy(d);
+    fixture_join(d, NODES - 1, 1);
+    fixture_join(d, NODES, 1);
+    fixture_run_for(d, MEETING_MS);
+    for (uint32_t node = 1; node <= OLD; node++) {
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        fixture_run_for(d, 2 * MEETING_MS);
+    }
+
+    d->stage.swarm.raft_checker->is_suspended = true;
+    sim_partition(d->stage.swarm.sim, (const bool[2 * NODES]){[1] = true, [OLD] = true});
+    for (uint32_t node = 1; node <= OLD; node++) {
+        fixture_roll_back(d, node, copies[node], SIM_ENVS_ALL);
+        fixture_start(d, node);
+        sim_copy_free(copies[node]);
+    }
+    fixture_run_for(d, 10000);
+    script_require(s, fixture_put(d, 1, "second", 100) == 0, "the old copies accept a file");
+    sim_heal(d->stage.swarm.sim);
+    fixture_run_for(d, 2 * MEETING_MS);
+    script_require(s, fixture_rows(d, 1, DISK_META, TABLE_NAMES) == 0, "the second history has ended");
+    script_expect(s, fixture_remedy_at(d, NODES, "loss") == REMEDY_REVIEW_LOSS, "the status shows no loss");
+    fixture_abandon(d);
+}
+
 void scenario_fork_sole_voter(struct script *s) {
     struct sim_fixture *d =
         fork_histories(s, (struct fixture_options){.nodes = 2, .replicas = 2, .part_time = 1u << KEEPER});

@@ -127,6 +127,7 @@ void scenario_rescued_copies(struct script *s) {
     script_expect(s, s->failed || fixture_get(d, 1, logged->request.name) == 0, "a file that was only logged is lost");
     request_replaced(d, USER_GET, 0);
     request_replaced(d, USER_REMOVE, 0);
+    (void)fixture_exchange(d, 1, &(const struct client_message){.kind = CLIENT_LOSS_ACCEPT});
     fixture_run_for(d, SETTLED_MS);
     size_t references = 0;
     for (uint32_t i = 0; i < NODES; i++) {

@@ -353,6 +353,7 @@
     X(fork_met, "fork-met", "I23, a rolled-back majority has accepted writes, and meets the third node")               \
     X(fork_half_down, "fork-half-down", "I23, one node of such a majority is down at the meeting")                     \
     X(fork_moved, "fork-moved", "I23, such a majority has moved the arcs of the absent node")                          \
+    X(fork_outgrown, "fork-outgrown", "I23, the swarm no longer needs such a majority, and records its loss")          \
     X(fork_sole_voter, "fork-sole-voter", "a rolled-back server and its part-time node give the same advice")          \
     X(all_old_copies, "all-old-copies", "I9, all nodes are rolled back to copies taken at different times")            \
     X(clone_cut, "clone-cut", "I9, a clone and its original run on opposite sides of a partition")                     \

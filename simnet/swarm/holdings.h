@@ -19,6 +19,9 @@ enum holding_form holdings_form(struct swarm *w, uint32_t host, const struct dig
 struct disk_holding holdings_read(struct swarm *w, uint32_t host, const struct digest *d);
 /* Rebuilds the chunk from all hosts' disks into `out`, which has CHUNK_STORED_MAX bytes. Returns false if it cannot. */
 bool holdings_rebuild(struct swarm *w, const struct digest *d, uint8_t *out, size_t *ret_size);
+/* The same with the chunk stores of further disks. */
+bool holdings_rebuild_with(struct swarm *w, struct store *const *others, uint32_t count, const struct digest *d,
+                           uint8_t *out, size_t *ret_size);
 /* Returns whether the host's copy matches the digest, or its shard matches the rebuilt chunk. */
 bool holdings_verify(struct swarm *w, uint32_t host, const struct digest *d);
 

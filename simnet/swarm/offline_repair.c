@@ -34,7 +34,7 @@ static void step_done(void *ctx, int status) {
         exit_with(n, ERR_REFUSED);
     } else {
         n->rescuing = true;
-        state_repair_apply(n->repair);
+        state_repair_apply(n->repair, clock_wall_ms(n->ports.clock));
     }
 }
 

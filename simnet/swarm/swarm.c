@@ -253,7 +253,7 @@ static void on_rescue_step(void *ctx, int status) {
     bool written = n->rescuing;
     n->rescuing = true;
     if (status == 0 && !written) {
-        status = rescue_alone(n->rescue);
+        status = rescue_alone(n->rescue, clock_wall_ms(n->ports.clock));
         if (status == 0) {
             return;
         }

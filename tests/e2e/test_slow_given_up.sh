@@ -78,6 +78,7 @@ two_of_three() {
     expect 0 'the rescue was a mistake' shoal 3 yield
     is_read_only 3
     wait_for 60 'a write to the old history' stores 1 resumed
+    await_reason 1 loss 'another history.*shoal lost --accept'
     await_reason 3 suspended "shoal yield --cancel' on node 3"
     expect 0 'the choice can be undone' shoal 3 yield --cancel
     await_reason 1 suspended 'node 3 has given up this side'

@@ -826,6 +826,7 @@ static const struct verdict_row {
      .remedy = REMEDY_SET_CLOCK},
     {.name = "clocks", .state = VERDICT_DEGRADED, .describe = reason_clocks, .remedy = REMEDY_SET_CLOCKS},
     {.name = "moving", .state = VERDICT_DEGRADED, .describe = reason_moving, .remedy = REMEDY_AWAIT_MOVES},
+    {.name = "loss", .state = VERDICT_OK, .describe = verdict_reason_loss, .remedy = REMEDY_REVIEW_LOSS},
     {.name = "yielded", .state = VERDICT_OK, .describe = verdict_reason_yielded},
     {.name = "slow", .state = VERDICT_OK, .describe = reason_slow, .remedy = REMEDY_CHECK_SLOW_DISK},
     {.name = "small", .state = VERDICT_OK, .describe = reason_small, .remedy = REMEDY_ENLARGE_NODE},

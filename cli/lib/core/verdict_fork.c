@@ -89,3 +89,25 @@ bool verdict_reason_yielded(const struct swarm_seen *s, struct verdict_reason *o
     return describe(list_others(s, FACT_RIVAL, RIVAL_YIELDED), "another history, which has yielded to this one",
                     REMEDY_MERGE_AND_REPLACE, out);
 }
+
+bool verdict_reason_loss(const struct swarm_seen *s, struct verdict_reason *out) {
+    static const char *const causes[LOSS_CAUSES] = {[LOSS_BY_ABANDON] = "a rescue",
+                                                    [LOSS_BY_RESCUE] = "a rescue",
+                                                    [LOSS_BY_REPAIR] = "a repair",
+                                                    [LOSS_BY_ROLLBACK] = "a rollback that was found",
+                                                    [LOSS_BY_YIELD] = "the end of another history"};
+    const struct fact *newest = NULL;
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        const struct fact *fact = &s->facts->items[i];
+        if (fact->kind == FACT_LOSS && (!newest || fact->value < newest->value)) {
+            newest = fact;
+        }
+    }
+    if (!newest) {
+        return false;
+    }
+    phrase_add(out->problem, "%s ", newest->other < LOSS_CAUSES ? causes[newest->other] : "an accident");
+    phrase_span(out->problem, newest->value);
+    phrase_add(out->problem, " ago may have cost data, so its remaining copies are not deleted");
+    return true;
+}

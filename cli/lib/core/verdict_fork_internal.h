@@ -8,5 +8,6 @@ bool verdict_reason_suspended(const struct swarm_seen *s, struct verdict_reason 
 bool verdict_reason_removed(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_fork(const struct swarm_seen *s, struct verdict_reason *out);
 bool verdict_reason_yielded(const struct swarm_seen *s, struct verdict_reason *out);
+bool verdict_reason_loss(const struct swarm_seen *s, struct verdict_reason *out);
 
 #endif

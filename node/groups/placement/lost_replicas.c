@@ -268,6 +268,24 @@ bool groups_dispensable(const struct groups *g, uint64_t epoch, bool waited, boo
     return true;
 }
 
+/* An unreachable voter counts only if it has been in contact with this incarnation. */
+static bool may_share_history(void *ctx, uint64_t id) {
+    const struct replica *r = ctx;
+    struct peers *peers = r->groups->params.peers;
+    const uint32_t node = raft_config_find(raft_config(r->raft), id)->node;
+    if (id == r->id || peers_lost_writes(peers, node)) {
+        return true;
+    }
+    return peers_confirmed(peers, node) && !peers_contacted_within(peers, node, RECENT_CONTACT_MS);
+}
+
+/* A sole voter continues without its lost writes. Several old copies may have formed a quorum, and its history ends
+ * when they retire. */
+bool groups_may_lose_changes(const struct groups *g, uint32_t group) {
+    struct replica *r = groups_replica(g, group);
+    return r && raft_config(r->raft)->count > 0 && raft_config_quorum(raft_config(r->raft), may_share_history, r);
+}
+
 /* A blank replica gets no tombstone, as explained at membership_discard(). If it held data that was lost,
  * membership_missed detects that from the other nodes' messages. */
 static void retire(struct replica *r) {

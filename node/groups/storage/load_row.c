@@ -295,5 +295,20 @@ int load_row_rescue(const struct groups *g, uint32_t group, struct load_row *row
     /* Each rescue needs a higher era. The next member number provides one, because a node must join between any two
      * rescues. */
     const struct command era = {.kind = COMMAND_SPACE_ERA, .u.era = g->startup.rescue.u.rescue.next_node};
-    return append_command(row, &era);
+    TRY(append_command(row, &era));
+    if (g->startup.lost_ms == 0) {
+        return 0;
+    }
+    const struct command loss = {.kind = COMMAND_LOSS_ADD,
+                                 .u.loss = {.kind = LOSS_PENDING,
+                                            .cause = LOSS_BY_RESCUE,
+                                            .is_whole = true,
+                                            .kept_ms = now.wall_ms,
+                                            .time_ms = g->startup.lost_ms}};
+    return append_command(row, &loss);
+}
+
+void groups_record_rescue(struct groups *g, uint64_t lost_ms) {
+    CHECK(g->startup.alone);
+    g->startup.lost_ms = lost_ms;
 }

@@ -60,4 +60,8 @@ int groups_complete_state(struct txn *txn, uint32_t group, const struct machine_
 /* Takes the state of any other replica out of service, until a snapshot replaces it or no better one is found. */
 int groups_distrust_state(struct txn *txn, uint32_t group, const struct groups_row *row);
 
+/* With groups_force_single_node: each arc records a loss of this date, unless it is 0. A repeated start must append the
+ * same entries, so the date is a stored one. */
+void groups_record_rescue(struct groups *g, uint64_t lost_ms);
+
 #endif

@@ -5,6 +5,7 @@
 #include "dht/ring.h"
 #include "node/machine/command_row_internal.h"
 #include "node/machine/files/marks_internal.h"
+#include "node/machine/losses.h"
 #include "node/store/chunk_files/chunks.h"
 
 static int ref_put(struct apply_context *context, const struct row_key *key, const struct ref_value *ref) {
@@ -94,6 +95,16 @@ static int refs_del(struct apply_context *context, const struct command *command
 
     for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
         TRY(ref_del(context, command, &command->u.refs.chunks[i].digest));
+    }
+    return 0;
+}
+
+static int refs_keep(struct apply_context *context, const struct command *command, struct command_result *result) {
+    for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
+        const int rc =
+            losses_keep_ref(context->txn, context->arc, &command->u.refs.chunks[i].digest, &command->u.refs.version);
+        TRY(apply_ignore_corruption(context, ignore_not_found(rc)));
+        result->was_kept |= rc == 0;
     }
     return 0;
 }
@@ -207,6 +218,8 @@ const struct command_row command_ref_del = {.items = 2,
                                             .belongs = refs_belong,
                                             .apply = refs_del,
                                             .traits = COMMAND_KEEPS_PRECEDENTS};
+const struct command_row command_ref_keep = {
+    .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_keep};
 const struct command_row command_ref_confirm = {.items = 2,
                                                 .put = put_refs,
                                                 .get = get_refs,

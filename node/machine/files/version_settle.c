@@ -6,6 +6,7 @@
 #include "node/machine/files/current_internal.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/fs/layout_internal.h"
+#include "node/machine/losses.h"
 
 #define ABORTED_SWEEP_ROWS 2 /* Number of rows that one command checks for expiry. */
 
@@ -149,6 +150,7 @@ static int version_settle(struct apply_context *context, const struct command *c
         result->status = ERR_IN_USE;
         return 0;
     }
+    TRY(losses_pending(context->txn, context->arc, &result->losses));
     if (known) {
         return 0;
     }

@@ -15,6 +15,7 @@
 #include "node/machine/files/upload_internal.h"
 #include "node/wire/peer.h"
 #include "node/machine/jumps.h"
+#include "node/machine/losses.h"
 
 #define POSITION_SIZE 8
 #define CLIENT_ID_SIZE 8
@@ -231,6 +232,9 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
         }
         return check_version(key, value);
     case TABLE_CLIENTS:
+        if (get_u64(key.bytes) == arc->last) {
+            return losses_check_row(key, value);
+        }
         if (get_u64(key.bytes) != arc->first) {
             return ERR_PROTOCOL;
         }

@@ -43,7 +43,7 @@ TEST(an_heir_reuses_no_revision_and_no_inode_number, world_setup, world_teardown
     uint64_t era;
     assert_int_equal(bucket_change(w, BUCKET_CREATE, LAYOUT_FS), 0);
     const uint64_t before = create(w, "a");
-    assert_int_equal(world_apply(w, &(const struct command){.kind = COMMAND_ARC_RESCUE, .u.era = 7}).status, 0);
+    assert_int_equal(world_apply(w, &(const struct command){.kind = COMMAND_ARC_RESCUE, .u.heir.era = 7}).status, 0);
     assert_true(create(w, "b") > before + 1000000);
     struct page_reader page = world_page(w, &(const struct query){.kind = QUERY_ERA});
     assert_int_equal(page_number_next(&page, &era), 0);

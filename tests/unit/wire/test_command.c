@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 24)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 28)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -176,6 +176,7 @@ static struct name upload_named(const char *text, uint32_t part) {
 }
 
 static struct command client_sample(unsigned i) {
+    static struct chunk_ref kept;
     const struct command samples[] = {
         {.kind = COMMAND_CLIENT_LOGIN,
          .u.login = {.key = {1}, .logs_in = true, .ticket = {2}, .proof = {3}, .name = "n"}},
@@ -186,7 +187,11 @@ static struct command client_sample(unsigned i) {
          .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
         {.kind = COMMAND_SPACE_RAISE, .u.raised = {"x/y", 3}},
         {.kind = COMMAND_ERA_RAISE, .u.era = 3},
-        {.kind = COMMAND_ARC_RESCUE, .u.era = 3},
+        {.kind = COMMAND_ARC_RESCUE, .u.heir = {3, 70000, 60000}},
+        {.kind = COMMAND_LOSS_ADD, .u.loss = {.kind = LOSS_BUCKET, .name = {"b", 1}, .missing = 27}},
+        {.kind = COMMAND_LOSS_ACCEPT},
+        {.kind = COMMAND_BOOKMARK, .u.bookmark = {.slot = 5, .serial = 9}},
+        {.kind = COMMAND_REF_KEEP, .u.refs = {.version = versioned(1), .chunk_count = 1, .chunks = &kept}},
         {.kind = COMMAND_PUTS_VOID, .u.void_ms = 70000},
         {.kind = COMMAND_ROOT_RESCUED, .u.abandon = {.node = 2, .era = 3}},
         {.kind = COMMAND_ROOT_ABANDON,
@@ -458,7 +463,11 @@ static void check_late_kind(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.void_ms, b->u.void_ms);
     } else if (a->kind == COMMAND_ROOT_ABANDON || a->kind == COMMAND_ROOT_RESCUED) {
         assert_true(a->u.abandon.era == b->u.abandon.era && a->u.abandon.lost.size == b->u.abandon.lost.size);
-    } else if (a->kind == COMMAND_ERA_RAISE || a->kind == COMMAND_ARC_RESCUE) {
+    } else if (a->kind == COMMAND_ARC_RESCUE) {
+        assert_true(a->u.heir.era == b->u.heir.era && a->u.heir.kept_ms == b->u.heir.kept_ms);
+    } else if (a->kind == COMMAND_LOSS_ADD) {
+        assert_true(a->u.loss.name.size == b->u.loss.name.size && a->u.loss.missing == b->u.loss.missing);
+    } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
         assert_int_equal(a->u.loaded.id.size, b->u.loaded.id.size);
@@ -490,6 +499,7 @@ static void check_fields(const struct command *a, const struct command *b) {
     case COMMAND_REF_ADD:
     case COMMAND_REF_DEL:
     case COMMAND_REF_CONFIRM:
+    case COMMAND_REF_KEEP:
     case COMMAND_REF_CLASS:
         check_name(&a->u.refs.name, &b->u.refs.name);
         assert_true(same_version(a->u.refs.version, b->u.refs.version) && a->u.refs.coded == b->u.refs.coded);
@@ -776,6 +786,8 @@ static struct query query_sample(enum query_kind kind) {
         [QUERY_CHANGES_PAGE] = page,
         [QUERY_LEASE] = {.u.space = {.name = {"x/y", 3}, .lease = 9}},
         [QUERY_SPACE_STATE] = {.u.space.name = {"x/y", 3}},
+        [QUERY_LOSSES] = {.u.losses = {{"b", 1}, {4}, LOSS_FILE}},
+        [QUERY_BOOKMARK] = {.u.bookmark_slot = 5},
         [QUERY_PUT_GUARD] = {.name = file, .u.operation = BUCKET_OP_PUT_PLAIN},
     };
     struct query q = samples[kind];
@@ -806,6 +818,11 @@ static void check_own_fields(const struct query *a, const struct query *b) {
         check_name(&a->u.due.after, &b->u.due.after);
         CHECK_SAME(u.due.now_ms);
         CHECK_SAME(u.due.no_room);
+        break;
+    case QUERY_LOSSES:
+        CHECK_SAME(u.losses.bucket.size);
+        CHECK_SAME(u.losses.from);
+        CHECK_SAME(u.losses.last_kind);
         break;
     case QUERY_BUCKETS:
         check_name(&a->u.buckets.after, &b->u.buckets.after);

@@ -162,7 +162,20 @@ static void golden_space_commands(struct golden *g) {
         g, "withdraw",
         &(const struct command){.kind = COMMAND_WITHDRAW, .client = 7, .seq = 300, .u.withdrawn = COMMAND_FS});
     golden_command(g, "era-raise", &(const struct command){.kind = COMMAND_ERA_RAISE, .u.era = 300});
-    golden_command(g, "arc-rescue", &(const struct command){.kind = COMMAND_ARC_RESCUE, .u.era = 300});
+    golden_command(g, "arc-rescue", &(const struct command){.kind = COMMAND_ARC_RESCUE, .u.heir.era = 300});
+    golden_command(g, "arc-rescue-recorded",
+                   &(const struct command){.kind = COMMAND_ARC_RESCUE, .u.heir = {300, 70000, 60000}});
+    golden_command(
+        g, "loss-add",
+        &(const struct command){.kind = COMMAND_LOSS_ADD,
+                                .u.loss = {LOSS_PENDING, LOSS_BY_ROLLBACK, true, 1, 2, 3, 4, 5, {"b", 1}, 6}});
+    golden_command(g, "loss-accept", &(const struct command){.kind = COMMAND_LOSS_ACCEPT});
+    golden_command(g, "ref-keep",
+                   &(const struct command){
+                       .kind = COMMAND_REF_KEEP,
+                       .u.refs = {.version = {{1}}, .chunk_count = 1, .chunks = &(struct chunk_ref){.size = 1}}});
+    golden_command(g, "bookmark",
+                   &(const struct command){.kind = COMMAND_BOOKMARK, .u.bookmark = {.slot = 5, .serial = 9}});
     golden_command(g, "space-raise", &(const struct command){.kind = COMMAND_SPACE_RAISE, .u.raised = {"k8s", 3}});
     golden_command(g, "puts-void", &(const struct command){.kind = COMMAND_PUTS_VOID, .u.void_ms = 70000});
     c = (struct command){.kind = COMMAND_ROOT_ABANDON,
@@ -324,6 +337,10 @@ static void golden_objects(struct golden *g) {
     golden_command(g, "feed", &c);
     query_encode(&(const struct query){.kind = QUERY_FEED, .u.feed = c.u.feed}, &g->buf);
     golden_done(g, "query", "feed");
+    query_encode(&(const struct query){.kind = QUERY_LOSSES, .u.losses = {{"b", 1}, {4}, LOSS_FILE}}, &g->buf);
+    golden_done(g, "query", "losses");
+    query_encode(&(const struct query){.kind = QUERY_BOOKMARK, .u.bookmark_slot = 5}, &g->buf);
+    golden_done(g, "query", "bookmark");
     command_result_encode(&(const struct command_result){.version = version_of(1), .flags = SYSTEM_FLAGS}, &g->buf);
     golden_done(g, "result", "result-flags");
     name_row_encode(
@@ -731,12 +748,12 @@ static void corrupt(uint8_t family, const char *name, const uint8_t *bytes, size
 TEST(test_encodings_are_as_checked_in) {
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 133);
+    assert_int_equal(g.count, 140);
     assert_int_equal(g.faults, 0);
 }
 
 TEST(test_commands_withstand_corruption) {
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 133);
+    assert_int_equal(g.count, 140);
 }

@@ -1,0 +1,68 @@
+/* See losses.h. */
+#include "cli/term/losses.h"
+
+#include <string.h>
+
+#include "cli/term/connect.h"
+#include "crypto/count_of.h"
+#include "crypto/digest.h"
+#include "crypto/errors.h"
+#include "node/base/codec.h"
+
+static int end_request(struct shoal_op *op, int status) {
+    const int exit_code = status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    return exit_code;
+}
+
+int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx) {
+    struct shoal_loss_page last = {.more = true};
+    while (last.more) {
+        const struct shoal_loss_page *page;
+        const struct shoal_loss *loss;
+        struct shoal_op *op = shoal_losses(shoal, bucket, last_kind, &last.cursor);
+        int status = shoal_losses_result(op, &page);
+        if (status != 0) {
+            return end_request(op, status);
+        }
+        last = *page;
+        while ((status = shoal_loss_next(op, &loss)) == 0) {
+            visit(ctx, loss);
+        }
+        TRY(end_request(op, status));
+    }
+    return CLI_DONE;
+}
+
+static void add_to_stamp(void *ctx, const struct shoal_loss *event) {
+    uint64_t *stamp = ctx;
+    const uint64_t numbers[] = {*stamp, event->first, (uint64_t)event->cause, event->time_ms, event->repeats};
+    uint8_t bytes[sizeof(numbers)];
+    struct digest digest;
+    for (size_t i = 0; i < COUNT_OF(numbers); i++) {
+        put_u64(bytes + i * sizeof(numbers[0]), numbers[i]);
+    }
+    digest_of(bytes, sizeof(bytes), &digest);
+    *stamp = get_u64(digest.bytes) | 1;
+}
+
+int losses_stamp(struct shoal *shoal, const char *bucket, uint64_t *ret_stamp) {
+    *ret_stamp = 0;
+    return losses_each(shoal, bucket, SHOAL_LOSS_PENDING, add_to_stamp, ret_stamp);
+}
+
+/* A swarm that has issued a token, and now has no bookmarks, is back in a state from before its upgrade. */
+int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct shoal_bookmark_token *token,
+                    bool *ret_rolled_back) {
+    static const struct shoal_bookmark_token none;
+    const struct shoal_bookmark_check *check;
+    struct shoal_op *op = shoal_bookmark(shoal, bucket, token, action);
+    const int status = shoal_bookmark_result(op, &check);
+    if (status == 0 && memcmp(&check->token, &none, sizeof(none)) != 0) {
+        *token = check->token;
+        *ret_rolled_back = check->is_rolled_back;
+    } else if (status == 0 || status == SHOAL_ERR_VERSION) {
+        *ret_rolled_back = action == SHOAL_BOOKMARK_REPORT || memcmp(token, &none, sizeof(none)) != 0;
+    }
+    return end_request(op, status);
+}

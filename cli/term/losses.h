@@ -1,0 +1,17 @@
+/* The swarm's record of loss, for the commands that obey it. The functions print their errors, and return an exit code.
+ * A node of an earlier release has no record. `bucket` is NULL for the whole swarm. */
+#ifndef SHOAL_TERM_LOSSES_H
+#define SHOAL_TERM_LOSSES_H
+
+#include "cli/lib/shoal.h"
+
+typedef void loss_visitor(void *ctx, const struct shoal_loss *loss);
+int losses_each(struct shoal *shoal, const char *bucket, int last_kind, loss_visitor *visit, void *ctx);
+/* The stamp identifies the pending events, and is 0 if there are none. A copy that was made under the present stamp has
+ * nothing that these events have lost. */
+int losses_stamp(struct shoal *shoal, const char *bucket, uint64_t *ret_stamp);
+/* Updates the token; see shoal_bookmark. */
+int losses_bookmark(struct shoal *shoal, const char *bucket, int action, struct shoal_bookmark_token *token,
+                    bool *ret_rolled_back);
+
+#endif

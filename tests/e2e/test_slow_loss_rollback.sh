@@ -1,0 +1,60 @@
+#!/bin/sh
+# A whole swarm is rolled back, and then makes more changes than it has lost. Each reader notices that by itself.
+# shellcheck source=tests/e2e/loss_lib.sh
+. "$(dirname "$0")/loss_lib.sh"
+
+roll_back() {
+    stop 1 2 3
+    for node in 1 2 3; do
+        rm -r "$node"
+        cp -a "image/$node" "$node"
+        launch "$node"
+    done
+    await 1 2 3
+    must shoal 1 put -r busy other/
+    expect 0 'the swarm knows nothing' shoal 1 lost --record
+}
+
+swarm 3 --arcs 4
+create_buckets
+store early 6
+shoal 1 invite --client --allow read --prefix plain/ | must "$SHOAL" login --as reader
+stop 1 2 3
+mkdir image busy
+seq 600 | split -l 1 - busy/
+cp -a 1 2 3 image
+for node in 1 2 3; do launch "$node"; done
+await 1 2 3
+store late 3
+copy_all
+must "$SHOAL" sync -s reader --delete --back limited plain/
+
+roll_back
+refused 1 'may have lost data' 'a dry run notices' "$SHOAL" sync -s reader --dry-run --delete --back limited plain/
+expect 0 'and records nothing' shoal 1 lost --record
+refused 1 'may have lost data' 'a login with a prefix notices' "$SHOAL" sync -s reader --delete --back limited plain/
+must diff -r before/plain limited
+records 'event   rollback, .*' 'bucket  plain'
+! grep tree stdout || fail 'a limited login has spoken for another bucket'
+refused 1 'permission denied' 'it cannot accept the loss' "$SHOAL" lost -s reader --accept
+
+roll_back
+refused 7 'rolled back.*--snapshot 1' 'a backup notices, without any space' shoal 1 backup backup
+records 'bucket  tree'
+
+roll_back
+source_id=$(status_json 1 .swarm)
+start_mirrors
+records 'event   rollback, .*'
+for bucket in $BUCKETS; do
+    run nightly "$bucket"
+done
+run shoal 1 backup backup
+stop_mirrors
+start_mirrors
+check_holds 5
+check_acceptance
+
+found 4 --arcs 4
+must put 4 in/plain/changed plain/changed
+refused 0 'another swarm than in the last run' 'a replaced source' shoal 4 sync --delete --no-hold --back nightly/plain plain/
