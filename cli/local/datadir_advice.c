@@ -14,6 +14,7 @@
 #include "cli/local/system_node.h"
 #include "crypto/check.h"
 #include "node/base/remedy.h"
+#include "node/text/path_word.h"
 
 #define RUNNING_TEXT_MAX 512
 #define PARTS_TEXT 64
@@ -25,7 +26,7 @@ const char *advice_dir_option(const char *dir, char out[ADVICE_OPTION_SIZE]) {
     if (is_in_home && strcmp(dir + strlen(home), "/.local/share/shoal") == 0 && !getenv("SHOAL_DATA")) {
         return "";
     }
-    (void)snprintf(out, ADVICE_OPTION_SIZE, " -d %s", dir);
+    (void)snprintf(out, ADVICE_OPTION_SIZE, " -d %s", PATH_WORD(dir));
     return out;
 }
 
@@ -158,7 +159,7 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
             out, size,
             "chunks/ is empty in %s: mount its disk. Only if that is lost, run 'shoal node -d %s --rebuild' once as "
             "the node's user, or use 'shoal setup --replace'; large files that no other node has then need a backup",
-            dir, dir);
+            dir, PATH_WORD(dir));
         break;
     case PARTS_UNFOUNDED:
         explain_unfounded(dir, out, size);

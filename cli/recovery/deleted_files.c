@@ -21,6 +21,7 @@
 #include "node/daemon/held_socket.h"
 #include "node/runtime/parts.h"
 #include "node/system/system.h"
+#include "node/text/path_word.h"
 #include "node/uv/stop_signals.h"
 #include "node/uv/uv_disk.h"
 
@@ -76,7 +77,7 @@ static void finish(struct saving *s, const struct held_target *target) {
         d->log, LOG_DISK, NULL,
         "the deleted files are back in %s: start the node again. Files that it did not have open stay deleted, "
         "so run 'shoal scrub --now -d %s', and when that has finished, 'shoal lost'. To erase a node, stop it first",
-        d->held.dir->path, d->held.dir->path);
+        d->held.dir->path, PATH_WORD(d->held.dir->path));
 }
 
 static void serve_request(struct saving *s) {
@@ -128,7 +129,7 @@ static void log_obstacle(struct saving *s) {
               "the deleted files are not saved yet: %s. This process may hold their last copy, so do not stop it. Run "
               "'shoal rescue -d %s --save-to %s' as root, or give a new directory on a disk with free space. To "
               "discard the files instead, run 'kill -9 %d'",
-              held->error, held->dir->path, held->dir->path, (int)getpid());
+              held->error, PATH_WORD(held->dir->path), PATH_WORD(held->dir->path), (int)getpid());
 }
 
 /* The time at which an entry of the target's directories was last added or removed, summed over them. */
@@ -245,7 +246,7 @@ static int report_result(const char *result, const char *dir, const char *path, 
     if (target->is_own) {
         printf("The files are back in %s. Start the node, unless its service does so.\n"
                "Then run 'shoal scrub --now -d %s', and when that has finished, 'shoal lost'.\n",
-               dir, dir);
+               dir, PATH_WORD(dir));
     } else {
         printf("The files are saved in %s. Stop the node (process %d).\n"
                "If %s/chunks has numbered directories that %s/chunks lacks, copy them there.\n"

@@ -21,6 +21,7 @@
 #include "crypto/errors.h"
 #include "node/store/repair/store_report.h"
 #include "node/system/system.h"
+#include "node/text/path_word.h"
 #include "node/uv/uv_disk.h"
 
 #define SUBPATH_MAX (PATH_MAX + 64)
@@ -178,7 +179,7 @@ static void print_left_behind(const struct combine_run *r) {
     for (uint32_t i = 0; i < r->options->source_count; i++) {
         if (rescue_print_left_behind(&r->watch, i, r->sources[i].path)) {
             printf("To read them, rescue that directory by itself: shoal rescue -d OTHER_DIR --from %s\n",
-                   r->sources[i].path);
+                   PATH_WORD(r->sources[i].path));
             has_any = true;
         }
     }

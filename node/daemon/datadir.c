@@ -16,6 +16,7 @@
 #include "node/daemon/format_check.h"
 #include "node/daemon/held_socket.h"
 #include "node/system/system.h"
+#include "node/text/path_word.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -312,7 +313,7 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
             rc = datadir_fail(d, ERR_REFUSED,
                               "%s/%s%s belongs to another user (uid %u): run shoal as that user, or, if you trust the "
                               "files, run 'chown -R %u %s'",
-                              d->path, path, entry->d_name, st.st_uid, geteuid(), d->path);
+                              d->path, path, entry->d_name, st.st_uid, geteuid(), PATH_WORD(d->path));
         } else if (depth < STORE_DEPTH && has_entries) {
             (void)snprintf(below, sizeof(below), "%s%s/", path, entry->d_name);
             rc = protect_entries(d, below, depth + 1, is_shared);
@@ -474,7 +475,7 @@ static int identity_file_check(struct datadir *d, const char *name, int fd) {
         return datadir_fail(d, ERR_REFUSED,
                             "%s/%s can be read by other users, and a copy of this key can impersonate the node: run "
                             "'chmod 600 %s/%s', or replace the node if the key may have been copied",
-                            d->path, name, d->path, name);
+                            d->path, name, PATH_WORD(d->path), name);
     }
     return 0;
 }

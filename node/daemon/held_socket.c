@@ -11,6 +11,7 @@
 #include "crypto/digest.h"
 #include "node/system/sharing.h"
 #include "node/system/system.h"
+#include "node/text/path_word.h"
 
 #define NAME_PREFIX "shoal-held-"
 #define NAME_DIGEST 16 /* bytes */
@@ -124,6 +125,6 @@ bool held_socket_explain(const char *dir, bool own_user_only, char *out, size_t 
                    "files in %s were deleted under its node (process %d), which may hold their last copy: do not stop "
                    "or restart it. It tries to write them back; if this message stays, run 'shoal rescue -d %s "
                    "--save-to %s' as root or as the node's user",
-                   dir, (int)node.pid, dir, dir);
+                   dir, (int)node.pid, PATH_WORD(dir), PATH_WORD(dir));
     return true;
 }
