@@ -21,10 +21,19 @@ enum verify_result { VERIFY_EQUAL, VERIFY_MISSING, VERIFY_DIFFERENT, VERIFY_UNCH
 
 static const char *const result_names[VERIFY_RESULTS] = {"equal", "missing", "different", "unchecked"};
 
+struct verify_item {
+    const struct tree_entry *local, *stored;
+    bool needs_download;
+    enum verify_result result;
+};
+
 struct tree_verifier {
     struct transfer transfer;
     const struct shoal_swarm *swarm; /* NULL for a client with prefixes; it is freed with the target's handle */
     bool downloads;
+    struct verify_item *items; /* in the order of the output */
+    size_t item_count;
+    atomic_int gave_up; /* the exit code, once a download has found the swarm unreachable */
     uint64_t counts[VERIFY_RESULTS];
 };
 
@@ -105,24 +114,45 @@ static int hash_download(struct shoal_op *get, struct shoal_digest *out) {
 }
 
 /* An object with server-side encryption has matched by its ETag, so its ciphertext only has to be readable. */
-static enum verify_result compare_download(struct transfer *t, const struct tree_entry *local,
-                                           const struct tree_entry *stored) {
+static int compare_download(void *ctx, struct pool_worker *worker, void *job) {
+    struct tree_verifier *v = ctx;
+    struct verify_item *item = job;
+    const struct tree_entry *local = item->local, *stored = item->stored;
     struct shoal_digest digest;
+    if (v->gave_up != CLI_DONE) {
+        return CLI_DONE;
+    }
     struct shoal_op *get =
-        shoal_get(t->target_side.shoal, stored->name,
+        shoal_get(worker->shoal, stored->name,
                   SHOAL_OPTIONS(shoal_get_options, .version = stored->version, .raw = stored->listed.has_sse));
     const int rc = hash_download(get, &digest);
-    const int exit_code = cli_report(get, rc);
-    shoal_op_free(get);
+    int exit_code = CLI_DONE;
     if (rc == SHOAL_ERR_CLOSED || rc == SHOAL_ERR_TIMEOUT || rc == SHOAL_ERR_UNREACHABLE) {
-        t->gave_up = exit_code;
+        exit_code = atomic_exchange(&v->gave_up, cli_exit_of(rc)); /* Only the first worker reports this. */
     }
+    if (exit_code == CLI_DONE) {
+        exit_code = cli_report(get, rc);
+    }
+    shoal_op_free(get);
     if (exit_code != CLI_DONE) {
-        return VERIFY_UNCHECKED;
+        return CLI_DONE; /* The item stays unchecked. */
     }
     const bool is_equal =
         stored->listed.has_sse || memcmp(digest.bytes, local->digest.bytes, sizeof(digest.bytes)) == 0;
-    return is_equal ? VERIFY_EQUAL : VERIFY_DIFFERENT;
+    item->result = is_equal ? VERIFY_EQUAL : VERIFY_DIFFERENT;
+    return CLI_DONE;
+}
+
+static int compare_downloads(struct tree_verifier *v) {
+    struct transfer *t = &v->transfer;
+    transfer_start_pool(t, compare_download, v);
+    for (size_t i = 0; i < v->item_count; i++) {
+        if (v->items[i].needs_download && !pool_submit(&t->pool, &v->items[i])) {
+            break;
+        }
+    }
+    TRY(pool_finish(&t->pool));
+    return v->gave_up;
 }
 
 static const char *why_unchecked(const struct tree_entry *local) {
@@ -146,9 +176,9 @@ static enum verify_result report_unchecked(struct transfer *t, const struct tree
     return VERIFY_UNCHECKED;
 }
 
-static enum verify_result compare_entry(struct tree_verifier *v, const struct tree_entry *local) {
+static enum verify_result compare_listed(struct tree_verifier *v, struct verify_item *item) {
     struct transfer *t = &v->transfer;
-    const struct tree_entry *stored = entries_find(&t->destination, local->path, local->is_directory);
+    const struct tree_entry *local = item->local, *stored = item->stored;
     if (local->state != ENTRY_PRESENT) {
         return report_unchecked(t, local);
     }
@@ -170,7 +200,8 @@ static enum verify_result compare_entry(struct tree_verifier *v, const struct tr
     if (!v->downloads && digest_equal(&local->digest, &stored->digest)) {
         return VERIFY_EQUAL;
     }
-    return compare_download(t, local, stored); /* A file that was written in parts has another digest. */
+    item->needs_download = true; /* A file that was written in parts has another digest. */
+    return VERIFY_UNCHECKED;
 }
 
 /* The entries of a directory stand for it. One that was not read may hide selected files. */
@@ -182,6 +213,21 @@ static bool is_compared(struct transfer *t, size_t index) {
     }
     const bool has_entries = index + 1 < t->source.count && t->source.all[index + 1]->parent == entry;
     return is_selected && !has_entries;
+}
+
+static void compare_listings(struct tree_verifier *v) {
+    struct transfer *t = &v->transfer;
+    v->items = calloc(t->source.count + 1, sizeof(*v->items));
+    CHECK(v->items);
+    for (size_t i = 0; i < t->source.count; i++) {
+        if (!is_compared(t, i)) {
+            continue;
+        }
+        struct verify_item *item = &v->items[v->item_count++];
+        item->local = t->source.all[i];
+        item->stored = entries_find(&t->destination, item->local->path, item->local->is_directory);
+        item->result = compare_listed(v, item);
+    }
 }
 
 /* If the user has named the parent of the copy, a sync would spill the files into that parent. */
@@ -248,13 +294,12 @@ static int verify(struct tree_verifier *v, const struct tree_scope *scope) {
         v->downloads = warn_of_possible_loss(v->swarm);
     }
 
-    for (size_t i = 0; i < t->source.count; i++) {
-        const struct tree_entry *entry = t->source.all[i];
-        if (!is_compared(t, i)) {
-            continue;
-        }
-        const enum verify_result result = compare_entry(v, entry);
-        TRY(t->gave_up);
+    TRY(t->gave_up);
+    compare_listings(v);
+    TRY(compare_downloads(v));
+    for (size_t i = 0; i < v->item_count; i++) {
+        const struct tree_entry *entry = v->items[i].local;
+        const enum verify_result result = v->items[i].result;
         if (result != VERIFY_EQUAL) {
             format_planned(result_names[result], entry->path);
         }
@@ -276,6 +321,7 @@ int tree_verify(struct tree_options *options, const struct tree *directory, cons
     const int exit_code = verify(v, &scope);
     scope_release(&scope);
     transfer_release(&v->transfer);
+    free(v->items);
     free(v);
     return exit_code;
 }
