@@ -12,6 +12,7 @@
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
+#include "cli/tree/bucket_usage.h"
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
@@ -262,10 +263,9 @@ static int bucket_ls(struct bucket_command *c) {
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
     while ((rc = shoal_bucket_next(op, &bucket)) == 0) {
-        int exit_code = print_line(c, &list, bucket);
-        if (exit_code != CLI_DONE) {
-            return exit_code;
-        }
+        struct shoal_bucket counted = *bucket;
+        TRY(bucket_usage_complete(c->shoal, &counted));
+        TRY(print_line(c, &list, &counted));
     }
     if (rc == SHOAL_DONE && c->json) {
         json_end(&list);
@@ -353,6 +353,7 @@ static int bucket_stat(struct bucket_command *c) {
     struct bucket_details details = {0};
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
     TRY(find_bucket(c, NULL, &bucket));
+    TRY(bucket_usage_complete(c->shoal, &bucket));
     TRY(find_storage(c, c->bucket, &policy));
     TRY(find_details(c, &details));
     if (c->json) {

@@ -8,6 +8,7 @@
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
+#include "cli/tree/bucket_usage.h"
 #include "crypto/check.h"
 #include "cli/tree/finding.h"
 #include "cli/tree/timed_listing.h"
@@ -122,6 +123,14 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     return CLI_DONE;
 }
 
+static int print_total(struct du *du, struct shoal *shoal, struct shoal_bucket bucket) {
+    TRY(bucket_usage_complete(shoal, &bucket));
+    (void)snprintf(du->prefix, sizeof(du->prefix), "%s/", bucket.name);
+    du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
+    print_sum(du, du->prefix, strlen(du->prefix), &(const struct sum){.files = bucket.files, .bytes = bucket.bytes});
+    return finish(du);
+}
+
 /* A bucket counts its names and bytes, but not by folder. */
 static int show_total(struct cli_args *args, struct du *du) {
     char bucket[NAMES_TEXT_SIZE];
@@ -147,10 +156,7 @@ static int show_total(struct cli_args *args, struct du *du) {
     const int rc = shoal_bucket_next(op, &totals);
     exit_code = cli_report(op, rc);
     if (rc == 0) {
-        bucket[size] = '/';
-        du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-        print_sum(du, bucket, size + 1, &(const struct sum){.files = totals->files, .bytes = totals->bytes});
-        exit_code = finish(du);
+        exit_code = print_total(du, shoal, *totals);
     }
     shoal_op_free(op);
     shoal_close(shoal);
@@ -268,7 +274,8 @@ static const struct cli_option options[] = {
      "coding. This takes a request per file.",
      CLI_NO_FIELD},
     {"total", 0, NULL,
-     "Print only the total of BUCKET, at once. It includes stored directories and the parts of unfinished uploads.",
+     "Print only the total of BUCKET, at once. It includes stored directories and the parts of unfinished uploads. A "
+     "login with prefixes lists and counts its own names.",
      CLI_NO_FIELD},
     {"summarize", 0, NULL, "Print only the total of each folder or PREFIX. -sh is the same.",
      CLI_FLAG(struct du, summarizes)},
