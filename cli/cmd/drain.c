@@ -174,7 +174,7 @@ static int follow_node_of_host(struct drain *d, const struct shoal_node *node) {
 static bool has_other_host(const struct drain *d) {
     for (size_t i = 0; i < d->on_host.swarm->node_count; i++) {
         const struct shoal_node *node = d->on_host.swarm->nodes[i];
-        if (node->state == SHOAL_NODE_UP && (!node->host || strcmp(node->host, d->host) != 0)) {
+        if (node->state == SHOAL_NODE_UP && (!node->host || strcmp(node->host, d->on_host.nodes[0]->host) != 0)) {
             return true;
         }
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/term/member_args.h"
+#include "cli/term/host_label.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
 
@@ -58,7 +59,9 @@ static int check_domain(const struct cli_args *args, const struct stop_options *
     const int rc = shoal_status_result(op, &swarm);
     int exit_code;
     if (rc == 0) {
-        exit_code = check_selected(shoal, o, swarm);
+        struct stop_options resolved = *o;
+        resolved.host = o->host ? host_of_label(swarm, o->host) : NULL;
+        exit_code = check_selected(shoal, &resolved, swarm);
     } else {
         exit_code = cli_report(op, rc);
     }

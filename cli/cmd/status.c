@@ -78,7 +78,7 @@ static void add_access_review(struct status_run *s, struct status_page *page) {
 static int status_read(struct status_run *s, struct status_page *page) {
     shoal_op_free(s->op);
     s->op = shoal_status_get(s->shoal, true);
-    *page = (struct status_page){0};
+    *page = (struct status_page){.is_for_terminal = isatty(STDOUT_FILENO) == 1};
     int rc = shoal_status_result(s->op, &page->swarm);
     page->time_ms = sys_wall_ms();
     if (rc == 0) {
@@ -92,7 +92,7 @@ static int status_read(struct status_run *s, struct status_page *page) {
 static void status_print(FILE *out, const struct status_run *s, const struct status_page *page) {
     if (s->json) {
         status_print_json(out, page, s->all);
-    } else if (!s->details && isatty(STDOUT_FILENO) == 1) {
+    } else if (!s->details && page->is_for_terminal) {
         status_print_brief(out, page, s->all);
     } else {
         status_print_text(out, page, s->all);
@@ -283,7 +283,8 @@ const struct cli_command command_status = {
         "{bytes_left, bytes_per_second, eta_ms}, or null).\n\n"
         "In the member table, * marks the local node. The columns are:\n"
         "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
-        "                  returns) or gone (permanently).\n"
+        "                  returns) or gone (permanently). On a terminal, a node that is up but unreachable\n"
+        "                  is shown as down.\n"
         "  seen            alive, dead (unreachable), away (in maintenance or part-time), full (disk full),\n"
         "                  hung (no I/O completed for 10 s) or lost (its files were deleted or replaced\n"
         "                  while it was running). For the last three, see that node's log.\n"

@@ -6,6 +6,7 @@
 
 #include "cli/term/format.h"
 #include "cli/status/scrub_text.h"
+#include "cli/term/host_label.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
@@ -158,7 +159,14 @@ static void print_clock(FILE *out, const struct shoal_node *node) {
     }
 }
 
-static void print_member(FILE *out, const struct shoal_node *node, bool self) {
+/* Programs read the state of the member table, in which an unreachable node stays up until it is out. */
+static const char *state_of(const struct status_page *page, const struct shoal_node *node) {
+    const bool is_down = node->state == SHOAL_NODE_UP && !node->reachable;
+    return is_down && page->is_for_terminal ? "down" : node->state_name;
+}
+
+static void print_member(FILE *out, const struct status_page *page, const struct shoal_node *node) {
+    const bool self = node->number == page->swarm->self;
     char id[HEX_SIZE(SHORT_ID)], used[FORMAT_SIZE_MAX] = "-", capacity[FORMAT_SIZE_MAX];
     hex_encode(node->id, SHORT_ID, id);
     if (node->reachable) {
@@ -167,7 +175,7 @@ static void print_member(FILE *out, const struct shoal_node *node, bool self) {
     format_size(node->capacity, capacity);
     fprintf(out, "%c%5u  %-12s  %s  %-22s  %-8s  %-9s  %-5s  %10s of %-10s  %7u  %8u\n", self ? '*' : ' ', node->number,
             node->name[0] != '\0' ? node->name : "-", id, node->address, node->zone[0] != '\0' ? node->zone : "-",
-            node->state_name, liveness_of(node), used, capacity, node->leaders, node->replicas);
+            state_of(page, node), liveness_of(node), used, capacity, node->leaders, node->replicas);
     if (node->role && strcmp(node->role, "steady") != 0) {
         fprintf(out, "        its role is %s\n", node->role);
     }
@@ -188,9 +196,15 @@ static void print_hosts(FILE *out, const struct status_page *page) {
     fputs("\nhosts\n", out);
     for (size_t i = 0; i < page->swarm->node_count; i++) {
         const struct shoal_node *node = page->swarm->nodes[i];
-        if (node->state != SHOAL_NODE_GONE) {
-            fprintf(out, "  node %u is on %s\n", node->number, node->host ? node->host : "an unknown host");
+        if (node->state == SHOAL_NODE_GONE) {
+            continue;
         }
+        const char *label = HOST_LABEL(page->swarm, node->host);
+        fprintf(out, "  node %u is on %s", node->number, node->host ? node->host : "an unknown host");
+        if (page->is_for_terminal && label != node->host) {
+            fprintf(out, " (%s)", label);
+        }
+        fputc('\n', out);
     }
 }
 
@@ -199,7 +213,7 @@ void status_print_text(FILE *out, const struct status_page *page, bool all) {
     print_head(out, page);
     for (size_t i = 0; i < page->swarm->node_count; i++) {
         if (is_shown(page->swarm->nodes[i], all)) {
-            print_member(out, page->swarm->nodes[i], page->swarm->nodes[i]->number == page->swarm->self);
+            print_member(out, page, page->swarm->nodes[i]);
         }
     }
     print_hosts(out, page);
@@ -222,10 +236,25 @@ static const char *or_dash(const char *text) {
     return text && text[0] != '\0' ? text : "-";
 }
 
+struct brief_row {
+    const struct shoal_node *node;
+    char host[2 * HOST_LABEL_SIZE];
+};
+
 static int compare_by_host(const void *left, const void *right) {
-    const struct shoal_node *a = *(const struct shoal_node *const *)left, *b = *(const struct shoal_node *const *)right;
-    const int order = strcmp(or_dash(a->host), or_dash(b->host));
-    return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
+    const struct brief_row *a = left, *b = right;
+    const int order = strcmp(a->host, b->host);
+    return order != 0 ? order : (a->node->number > b->node->number) - (a->node->number < b->node->number);
+}
+
+/* The tolerance line names a needed host by its hash, so the table then shows the hashes too. */
+static void describe_host(const struct shoal_swarm *swarm, bool with_hash, struct brief_row *row) {
+    const char *host = row->node->host, *label = HOST_LABEL(swarm, host);
+    if (with_hash && label != host) {
+        (void)snprintf(row->host, sizeof(row->host), "%s (%s)", label, host);
+    } else {
+        (void)snprintf(row->host, sizeof(row->host), "%s", or_dash(label));
+    }
 }
 
 static void print_brief_member(FILE *out, const struct brief_widths *widths, const char *host,
@@ -252,28 +281,31 @@ static void print_brief_member(FILE *out, const struct brief_widths *widths, con
 
 static void print_brief_members(FILE *out, const struct shoal_swarm *swarm, bool all) {
     struct brief_widths widths = {sizeof("host") - 1, sizeof("name") - 1, sizeof("address") - 1};
-    const struct shoal_node **nodes = calloc(swarm->node_count + 1, sizeof(struct shoal_node *));
+    struct brief_row *rows = calloc(swarm->node_count + 1, sizeof(*rows));
+    const bool with_hashes = !swarm->has_spare_host && has_hosts_with_several_nodes(swarm);
     size_t count = 0;
-    CHECK(nodes);
+    CHECK(rows);
     for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
         if (is_shown(node, all)) {
-            nodes[count++] = node;
-            widths.host = MAX(widths.host, (int)strlen(or_dash(node->host)));
+            struct brief_row *row = &rows[count++];
+            row->node = node;
+            describe_host(swarm, with_hashes, row);
+            widths.host = MAX(widths.host, (int)strlen(row->host));
             widths.name = MAX(widths.name, (int)strlen(node->name));
             widths.address = MAX(widths.address, (int)strlen(node->address));
         }
     }
-    qsort(nodes, count, sizeof(struct shoal_node *), compare_by_host);
+    qsort(rows, count, sizeof(*rows), compare_by_host);
 
     fprintf(out, "\n%-*s  node  %-*s  %-*s  seen        used of capacity\n", widths.host, "host", widths.name, "name",
             widths.address, "address");
     for (size_t i = 0; i < count; i++) {
-        const bool repeats = i > 0 && nodes[i]->host && strcmp(nodes[i]->host, or_dash(nodes[i - 1]->host)) == 0;
-        print_brief_member(out, &widths, repeats ? "" : or_dash(nodes[i]->host), nodes[i],
-                           nodes[i]->number == swarm->self);
+        const struct shoal_node *node = rows[i].node;
+        const bool repeats = i > 0 && node->host && strcmp(rows[i].host, rows[i - 1].host) == 0;
+        print_brief_member(out, &widths, repeats ? "" : rows[i].host, node, node->number == swarm->self);
     }
-    free(nodes);
+    free(rows);
 }
 
 void status_print_brief(FILE *out, const struct status_page *page, bool all) {

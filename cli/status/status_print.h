@@ -10,6 +10,7 @@ struct status_page {
     const struct shoal_swarm *swarm;
     uint64_t time_ms; /* since 1970 */
     bool hides_files; /* JSON: the reader may not see the names of files */
+    bool is_for_terminal;
 };
 
 /* `all` includes the members that have left. */

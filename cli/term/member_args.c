@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/term/host_label.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -93,6 +94,7 @@ int member_read_host(const struct cli_args *args, struct shoal *s, const char *h
 
     out->nodes = (const struct shoal_node **)calloc(out->swarm->node_count + 1, sizeof(struct shoal_node *));
     CHECK(out->nodes);
+    host = host_of_label(out->swarm, host);
     for (size_t i = 0; i < out->swarm->node_count; i++) {
         const struct shoal_node *node = out->swarm->nodes[i];
         if (node->state == SHOAL_NODE_GONE || !node->host || strcmp(node->host, host) != 0) {
