@@ -12,8 +12,6 @@
 #include "node/base/name_escape.h"
 #include "node/system/libc.h"
 
-#define GENERAL_REMEDY "; see 'shoal ls'" /* of the node, for a missing file */
-
 /* Returns S_IFREG, S_IFDIR and so on, or 0. */
 static mode_t local_type(const char *path) {
     struct stat st;
@@ -103,15 +101,21 @@ static bool hint_at_upload(const struct cli_args *args, const char *name, char o
     return false;
 }
 
+static bool needs_r_for_folders(const struct cli_command *command) {
+    return command == &command_get || command == &command_cp || command == &command_mv || command == &command_rm ||
+           command == &command_undo;
+}
+
 static const char *advice_on_kind(const struct cli_args *args, const char *name, const char *nearest) {
-    if (names_is_folder(name) == names_is_folder(nearest) || !strstr(args->command->synopsis, "-r FOLDER")) {
+    if (names_is_folder(name) == names_is_folder(nearest) || !needs_r_for_folders(args->command)) {
         return "";
     }
     return names_is_folder(nearest) ? ", a folder: give -r" : ", a file: omit -r";
 }
 
-static bool hint_at_nearest(const struct cli_args *args, const char *name, size_t edits_max, char out[HINT_SIZE]) {
-    char nearest[NAMES_TEXT_SIZE], meant[NAMES_TEXT_SIZE];
+static bool hint_at_nearest(const struct cli_args *args, const char *name, size_t edits_max,
+                            char nearest[NAMES_TEXT_SIZE], char out[HINT_SIZE]) {
+    char meant[NAMES_TEXT_SIZE];
     bool is_found = name_search(args, name, edits_max, nearest);
     if (!is_found && respell_remote(name, meant)) {
         is_found = name_search(args, meant, edits_max, nearest);
@@ -177,12 +181,13 @@ static bool hint_at_pattern(const struct cli_args *args, const char *name, char 
 }
 
 bool hint_for_missing(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
+    char nearest[NAMES_TEXT_SIZE];
     out[0] = '\0';
     if (hint_at_upload(args, name, out)) {
         return true;
     }
-    const bool has_nearest = hint_at_nearest(args, name, NAME_SEARCH_EDITS, out);
-    if (has_nearest && strchr(out, '*')) {
+    const bool has_nearest = hint_at_nearest(args, name, NAME_SEARCH_EDITS, nearest, out);
+    if (has_nearest && strchr(nearest, '*')) {
         return true; /* The '*' belongs to a stored name. */
     }
     return hint_at_pattern(args, name, out) || has_nearest;
@@ -209,7 +214,7 @@ static bool hint_at_valid_bucket(const char *name, char out[HINT_SIZE]) {
 
 /* The name may be a destination, so a file that is merely similar is not offered: it would be replaced. */
 bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HINT_SIZE]) {
-    char meant[NAMES_TEXT_SIZE];
+    char meant[NAMES_TEXT_SIZE], nearest[NAMES_TEXT_SIZE];
     out[0] = '\0';
     if (!name_is_plain(name) || names_is_bucket(name, strcspn(name, "/"))) {
         return false;
@@ -218,23 +223,29 @@ bool hint_for_invalid(const struct cli_args *args, const char *name, char out[HI
         return true;
     }
     const char *native = respell_remote(name, meant) ? meant : skip_foreign_start(name);
-    if (hint_at_nearest(args, native, 0, out)) {
+    if (hint_at_nearest(args, native, 0, nearest, out)) {
         return true;
     }
     return hint_at_valid_bucket(native, out);
 }
 
+/* The name of a missing version may be right, although no current file has it. */
+static bool wants_old_version(const struct cli_args *args) {
+    if (args->command == &command_get) {
+        return cli_given(args, "version at");
+    }
+    if (args->command == &command_stat || args->command == &command_rm) {
+        return cli_given(args, "version");
+    }
+    return args->command == &command_undo;
+}
+
 int hint_report(const struct cli_args *args, const char *name, const struct shoal_op *op, int status) {
     char hint[HINT_SIZE];
-    if (status != SHOAL_ERR_NOT_FOUND) {
+    if (status != SHOAL_ERR_NOT_FOUND || wants_old_version(args) || !hint_for_missing(args, name, hint)) {
         return cli_report(op, status);
     }
-    const char *message = shoal_op_error(op);
-    const char *remedy = strstr(message, GENERAL_REMEDY);
-    if (!remedy || !hint_for_missing(args, name, hint)) {
-        return cli_report(op, status);
-    }
-    cli_error("%.*s%s", (int)(remedy - message), message, hint);
+    cli_error("%s %s: no such file%s", args->command->name, SHELL_WORD(name), hint);
     return CLI_NOT_FOUND;
 }
 
