@@ -5,6 +5,7 @@
 #include "cli/term/command.h"
 #include "cli/cmd/complete.h"
 #include "cli/cmd/help.h"
+#include "cli/term/habits.h"
 #include "cli/term/run.h"
 #include "crypto/count_of.h"
 #include "node/daemon/descriptors.h"
@@ -19,7 +20,7 @@ static const struct cli_command *command_for(const char *word) {
     if (strcmp(word, "--version") == 0) {
         return &command_version;
     }
-    if (word[0] == '-') {
+    if (word[0] == '-' && !habit_of_verb(word)) {
         cli_error("option %s must come after the command; only -d and -s may precede it; see: shoal help", word);
         return NULL;
     }

@@ -184,7 +184,7 @@ static int ls_operand(struct ls *ls, struct cli_args *args, int operand) {
 
 static bool is_cluster(const char *argument, char letter) {
     size_t size = strlen(argument);
-    return argument[0] == '-' && size < CLUSTER_MAX && strspn(argument + 1, "alrRtSh") == size - 1 &&
+    return argument[0] == '-' && size < CLUSTER_MAX && strspn(argument + 1, "aAFp1lrRtSh") == size - 1 &&
            strchr(argument, letter);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/term/format.h"
+#include "cli/term/habits.h"
 #include "cli/term/last_error.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
@@ -101,7 +102,9 @@ int cli_expect_operands(struct cli_args *args, int least, int most) {
     if (args->operand_count < least) {
         return cli_refuse(args, "%s: too few arguments", args->command->name);
     }
-    return cli_refuse(args, "%s: too many arguments, starting with '%s'", args->command->name, args->operands[most]);
+    const char *advice = habit_of_operand(args->command->name, args->operands[0]);
+    return cli_refuse(args, "%s: too many arguments, starting with '%s'%s%s", args->command->name, args->operands[most],
+                      advice ? "; " : "", advice ? advice : "");
 }
 
 int cli_expect_member(struct cli_args *args, int least, int most, struct cli_member *ret_member) {

@@ -1,7 +1,7 @@
-/* The tables of foreign verbs and options. They only explain a refusal, so a real command or option takes precedence.
- */
+/* The tables of foreign verbs and options. A real command or option takes precedence. */
 #include "cli/term/habits.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "crypto/count_of.h"
@@ -26,12 +26,12 @@ static const struct verb_habit verbs[] = {
     {"move moveto rename", "use 'shoal mv [-r] NAME NEW'"},
     {"delete deletefile del unlink", "use 'shoal rm NAME...', or 'shoal rm -r FOLDER'"},
     {"rmdir rmdirs", "use 'shoal rm -r FOLDER', or 'shoal bucket rm BUCKET' for an empty bucket"},
-    {"purge", "use 'shoal rm -r FOLDER', and add --now to destroy the kept versions too, which cannot be undone"},
+    {"purge shred", "use 'shoal rm -r FOLDER', and add --now to destroy the kept versions too, which cannot be undone"},
     {"rb", "'shoal rm -r --now BUCKET/' destroys its files for good; only if 'shoal ls /' still lists the empty "
            "bucket, use 'shoal bucket rm BUCKET'"},
     {"mb mkdir",
      "buckets and folders appear with their first file; 'shoal bucket create BUCKET' makes an empty bucket"},
-    {"list dir lsd lsf", "use 'shoal ls FOLDER/', or 'shoal ls /' for the buckets"},
+    {"list dir vdir lsd lsf", "use 'shoal ls FOLDER/', or 'shoal ls /' for the buckets"},
     {"ll lsl", "use 'shoal ls -l FOLDER/'"},
     {"lsjson", "use 'shoal ls --json FOLDER/'"},
     {"find search locate", "use 'shoal ls -l FOLDER/' with --only '*.txt', --min-size 1MB or --max-age 7d"},
@@ -39,19 +39,75 @@ static const struct verb_habit verbs[] = {
     {"link presign url", "use 'shoal share [--expires 1h] NAME'"},
     {"tree", "use 'shoal ls -r FOLDER/'"},
     {"size ncdu", "use 'shoal du FOLDER/'"},
-    {"df about info", "use 'shoal status', or 'shoal stat NAME' for a file"},
-    {"admin health ping ready", "use 'shoal status' for the health of the swarm; 'shoal help' lists all commands"},
+    {"df free about info inspect show describe", "use 'shoal status', or 'shoal stat NAME' for a file"},
+    {"admin operator system health ping ready is-active is-failed debug troubleshoot",
+     "use 'shoal status' for the health of the swarm; 'shoal help' lists all commands"},
     {"mirror rsync", "use 'shoal sync [--delete] DIRECTORY FOLDER', with --back to download"},
-    {"pipe rcat tee", "use 'shoal put - NAME'"},
+    {"pipe rcat tee dd", "use 'shoal put - NAME'"},
     {"touch", "use 'shoal put --if-absent /dev/null NAME'"},
-    {"head tail less more", "use 'shoal cat NAME' in a pipeline, or 'shoal get --range A-B NAME -'"},
-    {"hashsum md5sum sha1sum sha256sum", "use 'shoal ls --digest FOLDER/', and 'shoal digest FILE' for a local file"},
+    {"head tail less more grep wc", "use 'shoal cat NAME' in a pipeline, or 'shoal get --range A-B NAME -'"},
+    {"hashsum md5sum sha1sum sha256sum sha512sum b2sum cksum",
+     "use 'shoal ls --digest FOLDER/', and 'shoal digest FILE' for a local file"},
     {"undelete unrm recover revert", "use 'shoal undo NAME', or 'shoal undo -r FOLDER'"},
     {"versions history", "use 'shoal ls --versions NAME'"},
-    {"config configure alias", "use 'shoal login TICKET'; a machine with a node needs no configuration"},
+    {"config configure alias context", "use 'shoal login TICKET'; a machine with a node needs no configuration"},
     {"ln", "use 'shoal cp NAME NEW', which shares the data; 'shoal mount' has links"},
     {"chmod chown chgrp", "change the local file and store it again, or use 'shoal mount'"},
     {"cd pwd", "there is no current folder: a name is BUCKET/KEY, and 'shoal ls /' lists the buckets"},
+    {"umount unmount", "use 'fusermount3 -u DIRECTORY'"},
+    {"start up server daemon launch",
+     "use 'shoal node' in a terminal, or 'sudo systemctl start shoal' for the service that 'shoal setup' installs"},
+    {"stop down kill shutdown halt", "check with 'shoal ok-to-stop NODE', then press Ctrl-C in the node's terminal, or "
+                                     "run 'sudo systemctl stop shoal'"},
+    {"restart reload try-restart daemon-reload",
+     "check with 'shoal ok-to-stop NODE', then run 'sudo systemctl restart shoal'"},
+    {"enable install is-enabled", "'sudo shoal setup' installs a service that starts at boot"},
+    {"disable uninstall mask",
+     "move the node's data away with 'shoal drain NODE', then run 'sudo systemctl disable --now shoal'"},
+    {"create new bootstrap", "use 'shoal init' for a swarm, or 'shoal bucket create BUCKET'"},
+    {"swarm cluster",
+     "'shoal init' creates a swarm, 'shoal invite' lets a node join, and 'shoal status' lists the nodes"},
+    {"nodes members member hosts servers ps list-units id",
+     "use 'shoal status' for the nodes, or 'shoal job ls' for jobs"},
+    {"log logs journal events monitor", "a node logs to standard error: use 'sudo journalctl -u shoal' for the "
+                                        "service, or 'shoal job logs NAME' for a job"},
+    {"top stats worker", "use 'shoal status --watch', or 'shoal metrics'"},
+    {"watch", "use 'shoal status --watch', 'shoal kv watch SPACE' or 'shoal sync --watch DIRECTORY FOLDER'"},
+    {"leave decommission force-leave evict",
+     "use 'shoal drain NODE' for a running node, or 'shoal remove NODE' for a dead one"},
+    {"maint maintenance pause unpause cordon uncordon", "use 'shoal maintain NODE --for 1h', and --end afterwards"},
+    {"layout rebalance scale assign edit", "data spreads by itself; use 'shoal set NODE capacity=SIZE', with zone= or "
+                                           "role=, or 'shoal set swarm replicas=N'"},
+    {"repair heal fsck block",
+     "repair is automatic; 'shoal scrub --now' verifies a node, and 'shoal lost' lists lost files"},
+    {"prune gc cleanup", "space returns by itself when kept versions expire; 'shoal bucket stat BUCKET' shows them"},
+    {"token ticket join-token keygen", "use 'shoal invite' for a node, or 'shoal invite --client' for a client"},
+    {"acl user users policy", "use 'shoal client ls' for logins, or 'shoal key ls' for S3"},
+    {"update", "use 'shoal set NODE' for a node's settings, or see 'shoal help upgrade'"},
+    {"connect", "use 'shoal node --join TICKET' to add a node, or 'shoal login TICKET' for a client"},
+    {"whoami", "use 'shoal login --status'"},
+    {"catalog services", "use 'shoal service ls'"},
+    {"exec", "use 'shoal run -- COMMAND'"},
+    {"network rtt port", "use 'shoal peers'"},
+    {"volume volumes", "use 'shoal bucket ls', and 'shoal mount' for a file system"},
+    {"save export dump load", "use 'shoal backup DIRECTORY', and 'shoal restore' to read it"},
+    {"ui dashboard console gui", "use 'shoal web'"},
+    {"-v -V -version", "use 'shoal version'"},
+};
+
+/* Other tools manage their members with "node VERB". Any other verb there means the same as it does alone. */
+static const struct verb_habit node_verbs[] = {
+    {"ls list status", "use 'shoal status'"},
+    {"add", "get a ticket with 'shoal invite', then run 'shoal node --join TICKET' on the new machine"},
+    {"rm remove delete drain", "use 'shoal drain NODE' for a running node, or 'shoal remove NODE' for a dead one"},
+    {"promote demote rename", "use 'shoal set NODE role=ROLE', or name=NAME"},
+};
+
+static const struct {
+    const char *commands, *letters;
+} default_letters[] = {
+    {"ls", "aA1Fp"},
+    {"sync", "rR"},
 };
 
 #define KEEP_EXISTING "--no-clobber --ignore-existing --no-overwrite --skip-existing --if-absent --immutable"
@@ -65,7 +121,7 @@ static const struct option_habit options[] = {
     {TRANSFERS " rm", "--dryrun --fake", "use --dry-run"},
     {TRANSFERS " rm", "-i -I --interactive", "no command prompts; --dry-run shows the changes to a tree"},
     {TRANSFERS " rm", "--only-show-errors --no-progress --silent", "use --quiet"},
-    {"sync", "-r -R --recursive -a --archive", "omit it: sync takes the whole tree, with modes and times"},
+    {"sync", "--recursive -a --archive", "omit it: sync takes the whole tree, with modes and times"},
     {"sync", "-c", "use --checksum"},
     {"sync", "-w", "use --watch"},
     {"sync", "--remove --delete-after --delete-during --delete-before --delete-removed", "use --delete"},
@@ -104,7 +160,8 @@ static const struct option_habit options[] = {
     {"ls", "--sort --sort-by --order-by", "use -t for the newest first, or -S for the largest first"},
     {"du", "--si", "omit it: du prints sizes with units"},
     {"ls", "--summarize", "use 'shoal du FOLDER/'"},
-    {"ls", "-a -A --all -1 -F -p --color", "omit it: ls prints every name on its own line, and folders with a slash"},
+    {"ls", "--all --almost-all --classify --color -C -x -m -G",
+     "omit it: ls prints every name on its own line, and folders with a slash"},
     {"ls du", "--max-depth --depth", "omit it to see one level"},
     {"du", "--apparent-size", "omit it: du adds up the sizes of the files"},
     {"du", "-a --all", "use 'shoal ls -lr FOLDER/' for the size of each file"},
@@ -113,6 +170,26 @@ static const struct option_habit options[] = {
     {"du", "-c", "omit it: du counts everything in the folder, and ends with the total"},
     {"cat", "--offset --count --head --tail", "use 'shoal get --range A-B NAME -'"},
     {FILE_COMMANDS, "--profile --endpoint-url --region --config", "omit it, or select a login with -s NAME"},
+    {"ls", "-g -o -n -i -c -u --full-time", "use -l, or 'shoal stat NAME' for all details"},
+    {"cat", "-n -b -A -v -E -T", "pipe the output into cat"},
+    {"status job", "-a", "use --all"},
+    {"status", "-w -f --follow", "use --watch"},
+    {"status", "-v --verbose --full --detailed --wide --no-trunc", "use --long"},
+    {"status", "-q --quiet", "redirect the output: the exit status is 0 only for the verdict ok"},
+    {"status peers ls bucket key client job service", "-o --output --format", "use --json"},
+    {"status peers ls", "--no-pager", "omit it: no command starts a pager"},
+    {"node", "-c --config-file --config-dir", "use --config FILE"},
+    {"node setup s3 web etcd dns", "-p --port --publish --bind --address --listen-addr", "use --listen HOST:PORT"},
+    {"node setup", "--advertise-addr", "use --advertise HOST:PORT"},
+    {"node setup", "--token --retry-join", "use --join TICKET"},
+    {"node setup", "-z --datacenter", "use --zone ZONE"},
+    {"node setup init serve", "--data-dir --dir --volume", "use -d DIR"},
+    {"node serve", "--detach --daemon --background --restart", "'sudo shoal setup' runs a node as a service"},
+    {"set", "-z -c --zone --capacity --role --name",
+     "give settings as words: 'shoal set NODE zone=ZONE capacity=SIZE'"},
+    {"drain remove set", "-n", "use --dry-run"},
+    {"remove", "-f", "see the effect with 'shoal remove --dry-run --force NODE' first"},
+    {"drain remove init bucket rm", "-y --yes", "omit it: this command does not prompt"},
 };
 
 /* A new option needs a row if it begins like a released option of its command. */
@@ -157,6 +234,35 @@ const char *habit_of_option(const char *command, const char *option) {
         }
     }
     return NULL;
+}
+
+const char *habit_of_operand(const char *command, const char *operand) {
+    if (!has_word("node peers", command, strlen(command))) {
+        return NULL;
+    }
+    for (size_t i = 0; i < COUNT_OF(node_verbs); i++) {
+        if (has_word(node_verbs[i].words, operand, strlen(operand))) {
+            return node_verbs[i].advice;
+        }
+    }
+    return habit_of_verb(operand);
+}
+
+bool habit_is_default(const char *command, int letter) {
+    if (letter <= 0 || letter > CHAR_MAX) {
+        return false; /* It is getopt's code of a long option. */
+    }
+    for (size_t i = 0; i < COUNT_OF(default_letters); i++) {
+        if (has_word(default_letters[i].commands, command, strlen(command)) &&
+            strchr(default_letters[i].letters, letter)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool habit_needs_dashes(const char *command) {
+    return has_word("elect job lock queue run semaphore", command, strlen(command));
 }
 
 bool habit_yields_abbreviations(const char *command, const char *name) {

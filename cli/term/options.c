@@ -286,7 +286,7 @@ static bool runs_command(const struct cli_args *args) {
     if (strcmp(args->command->name, "put") == 0) {
         return cli_given(args, "stdin-from");
     }
-    return strstr(args->command->synopsis, " -- COMMAND") != NULL;
+    return habit_needs_dashes(args->command->name);
 }
 
 static int cli_bad_option(struct cli_args *args, int code) {
@@ -388,9 +388,13 @@ static void make_tables(const struct cli_command *command, const struct cli_rows
     memcpy(out->older + older_count, common, sizeof(common));
 }
 
-/* As getopt_long(3), but -R stands for -r, and a newer option makes no abbreviation ambiguous. */
+/* As getopt_long(3), but it skips the letters of other tools that ask for the default, -R stands for -r, and a newer
+ * option makes no abbreviation ambiguous. */
 static int next_option(const struct cli_args *args, const struct getopt_tables *tables) {
-    const int code = getopt_long(args->argc, args->argv, tables->letters, tables->all, NULL);
+    int code;
+    do {
+        code = getopt_long(args->argc, args->argv, tables->letters, tables->all, NULL);
+    } while (code == '?' && habit_is_default(args->command->name, optopt));
     if (code != '?') {
         return code;
     }

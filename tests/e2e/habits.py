@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 SHOAL = os.environ["SHOAL"]
+TESTS = Path(__file__).parent.parent
 
 
 def start(line, output, errors):
@@ -528,7 +529,7 @@ class Habits(InDirectory):
         self.assertEqual(piped("shoal du " + words), piped("shoal du summed/"))
 
     def test_released_abbreviations(self):
-        releases = Path(__file__).parent.parent.glob("compat/*/options.txt")
+        releases = TESTS.glob("compat/*/options.txt")
         rows = {row for path in releases for row in path.read_text().splitlines()}
         for row in sorted(rows):
             command, *names = row.split()
@@ -555,6 +556,72 @@ class Habits(InDirectory):
                             piped(f"shoal {command} x --{short} {rest}"),
                             piped(f"shoal {command} x --{meant[0]} {rest}"),
                         )
+
+
+class OtherTools(InDirectory):
+    def test_letters_that_ask_for_the_default(self):
+        piped("shoal sync -rq alpha letters")
+        for foreign, native in ("-la", "-l"), ("-A1F", ""), ("-lAh", "-lh"):
+            self.assertEqual(
+                piped(f"shoal ls {foreign} letters/"),
+                piped(f"shoal ls {native} letters/"),
+            )
+
+    def test_words_for_running_a_swarm(self):
+        for words, advice in (
+            ("start", "'shoal node'"),
+            ("restart", "systemctl restart"),
+            ("nodes", "'shoal status'"),
+            ("layout assign", "shoal set NODE"),
+            ("leave", "shoal drain"),
+            ("node ls", "'shoal status'"),
+            ("node rm 2", "shoal drain"),
+            ("node stop", "ok-to-stop"),
+            ("node -p 1", "--listen"),
+            ("status -w", "--watch"),
+            ("-v", "shoal version"),
+        ):
+            self.assertIn(advice, typed("shoal " + words, 2))
+
+    def test_advised_commands_exist(self):
+        source = (TESTS.parent / "cli/term/habits.c").read_text()
+        advice = re.findall(r"shoal ([a-z-]+)([^']*)'", re.sub(r'"\s+"', "", source))
+        self.assertGreater(len(advice), 50)
+        for command, rest in set(advice):
+            text = piped("shoal help " + command)[0]
+            for option in re.findall(r"--[a-z-]+", rest):
+                self.assertIn(option, text)
+
+    def test_advice_quotes_a_directory(self):
+        for name in "my data", 'a "$b" `c`!\\':
+            error = piped("shoal node -d " + shlex.quote(name), 1)[1]
+            piped(re.search("'(shoal init .*?)'", error)[1] + " --arcs 4")
+            self.assertTrue(Path(name, "identity").exists())
+
+
+class LoginWithPrefix(InDirectory):
+    def test_totals_count_its_own_names(self):
+        piped("shoal bucket create --encrypt part-sealed")
+        piped("shoal bucket create part-fs layout=fs")
+        prefixes = "--prefix=part-{flat,fs,sealed}/alpha/"
+        piped(f"shoal invite --client {prefixes} | shoal login --as part")
+        for bucket in "part-flat", "part-fs":
+            piped(f"shoal put -r alpha beta {bucket}/")
+            total = json.loads(piped(f"shoal du -s part --json --total {bucket}")[0])
+            stat = json.loads(piped(f"shoal bucket -s part --json stat {bucket}")[0])
+            self.assertEqual((total[0]["size"], stat["size"]), (21, 21))
+        self.assertEqual(piped("shoal bucket -s part ls")[0].count(" 21 B "), 2)
+
+    def test_check_reports_in_order(self):
+        write(*(f"many/{i:03}" for i in range(300)))
+        piped("shoal put -r many ordered/many")
+        piped("shoal invite --client --prefix ordered/ | shoal login --as ordered")
+        piped("echo changed | tee many/{007,250} many/100x")
+        self.assertEqual(
+            piped("shoal check -s ordered many ordered/many", 1)[0],
+            "different 007\nmissing 100x\ndifferent 250\n"
+            "298 equal, 1 missing, 2 different, 0 unchecked\n",
+        )
 
 
 class NearestNames(InDirectory):
