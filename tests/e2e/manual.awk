@@ -1,6 +1,8 @@
 # Reads one Markdown page for test_manual.sh, which describes the markers. Writes into the directory `out`:
 #
-#   block.LINE  the text of the sh block that begins at that line
+#   block.LINE  the commands of the sh or console block that begins at that line
+#   shown.LINE  the whole console block
+#   quoted.LINE the text block that directly follows the sh block
 #   steps       a shell script with one call of `step` for each marker and one of `block` for each block that runs
 #   commands    "LINE COMMAND [OPTION...]" for each use of shoal in a block or in inline code
 #   links       "LINE TARGET" for each relative link
@@ -67,6 +69,7 @@ BEGIN {
     if (shell && !skipped) {
         print "block", shell >(out "/steps")
     }
+    previous = shell
     fenced = shell = skipped = 0
     next
 }
@@ -74,7 +77,24 @@ BEGIN {
 /^ *```/ {
     fenced = 1
     indent = index($0, "`")
-    shell = $0 ~ /```(sh|bash|shell)$/ ? FNR : 0
+    shell = $0 ~ /```(sh|bash|shell|console)$/ ? FNR : 0
+    console = $0 ~ /```console$/
+    quotes = $0 ~ /```text$/ ? previous : 0
+    next
+}
+
+fenced && quotes {
+    print substr($0, indent) >(out "/quoted." quotes)
+}
+
+# The script prints each command before it runs it, so its output is the whole session.
+shell && console {
+    text = substr($0, indent)
+    print text >(out "/shown." shell)
+    if (text ~ /^\$ /) {
+        print "printf '%s\\n' " quoted(text) "\n" substr(text, 3) >(out "/block." shell)
+        note_code(substr(text, 3))
+    }
     next
 }
 
@@ -103,6 +123,7 @@ fenced {
     next
 }
 
-{
+NF > 0 {
+    previous = 0
     note_prose($0)
 }

@@ -4,13 +4,19 @@
 #
 # Each page gets an empty working directory and its own swarm of three nodes: 1 (alpha), 2 (beta) and 3 (gamma). Every
 # block fenced as sh runs in order, in a shell of its own with -e and pipefail, with SHOAL_DATA set to node 1, and must exit
-# with status 0. Readers do not see the markers, which are HTML comments on a line of their own:
+# with status 0.
+#
+# Output is compared through manual_mask.sed. A block fenced as console is a session: its lines that start with "$ " run on a
+# terminal, which must then show exactly that block. A text block directly after an sh block quotes whole lines of its output.
+#
+# Readers do not see the markers, which are HTML comments on a line of their own:
 #
 #   <!-- test: skip REASON -->  The next block cannot run here. Its commands and options are still checked.
 #   <!-- test: exits N -->      The next block must exit with status N.
 #   <!-- test: eventually -->   The next block only reads, and is repeated until it succeeds.
 #   <!-- test: interrupt -->    The last command of the next block runs until it has printed something.
-#   <!-- test: serves -->       The last command of the next block is 'shoal node'; it stays running, on loopback.
+#   <!-- test: serves -->       The last command of the next block is a node or a gateway; it stays running, on loopback.
+#   <!-- test: varies ERE -->   Also masks the matches of this quoted expression in the next block's output.
 #   <!-- test: on N -->         The following blocks use the data directory of node N, which need not exist yet.
 #   <!-- test: no_swarm -->     As the first marker: the page founds its own swarm.
 #   <!-- test: COMMAND -->      Any other shell command, to prepare or check an example. It may use lib.sh, and must succeed.
@@ -33,7 +39,7 @@ unset -f shoal # markers call the program as the examples do
 page=$(realpath "$1")
 title=${page#"$top"/}
 parsed=$work/parsed
-machine=1 mode=plain wanted_status=0 has_swarm='' blocks=0
+machine=1 mode=plain wanted_status=0 has_swarm='' blocks=0 outputs=0 varying='^$' wrong_outputs=''
 
 # --- commands and links -----------------------------------------------------------------------------------------------
 
@@ -89,6 +95,10 @@ serves() {
     mode=serves
 }
 
+varies() {
+    varying=$1
+}
+
 on() {
     machine=$1
     export SHOAL_DATA="$work/$machine"
@@ -128,11 +138,38 @@ step() { # LINE COMMAND
     eval "$2" || fail "$title:$1: failed: $2"
 }
 
+# --- outputs ----------------------------------------------------------------------------------------------------------
+
+masked() { # FILE...
+    sed -E -e "/./s~$varying~VARIES~g" -f "$e2e/manual_mask.sed" "$@"
+}
+
+is_as_shown() { # LINE
+    masked "$work/stdout" "$work/stderr" >"$parsed/printed"
+    if [ -f "$parsed/shown.$1" ]; then
+        masked "$parsed/shown.$1" | diff - "$parsed/printed"
+    elif [ -f "$parsed/quoted.$1" ]; then
+        ! masked "$parsed/quoted.$1" | grep . | grep -vxFf "$parsed/printed"
+    fi >"$parsed/difference"
+}
+
+# The page continues, so that one run reports all outdated outputs.
+check_output() { # LINE
+    [ -f "$parsed/shown.$1" ] || [ -f "$parsed/quoted.$1" ] || return 0
+    outputs=$((outputs + 1))
+    ! is_as_shown "$1" || return 0
+    wrong_outputs="$wrong_outputs $1"
+    echo "--- $title:$1 printed:"
+    cat "$work/stdout" "$work/stderr"
+    echo "--- which differs from the page in:"
+    cat "$parsed/difference"
+}
+
 # --- blocks -----------------------------------------------------------------------------------------------------------
 
 # start_block FILE OUTPUT ERRORS [ARGUMENTS]: the last command replaces the shell, so $! is its process.
 start_block() {
-    sed "\$s/ *#.*//; \$s/.*/exec & ${4:-}/" "$1" >"$1.exec"
+    sed -z 's/\\\n//g' "$1" | sed "\$s/ *#.*//; \$s/ &\$//; \$s/.*/exec & ${4:-}/" >"$1.exec"
     : >"$2"
     bash -e -o pipefail "$1.exec" </dev/null >>"$2" 2>>"$3" &
     pids="$pids $!"
@@ -143,6 +180,7 @@ printed_or_gone() { # PID
 }
 
 run_until_output() { # LINE
+    : >"$work/stderr"
     start_block "$parsed/block.$1" "$work/stdout" "$work/block.log"
     local pid=$!
     wait_for 60 "$title:$1: output" printed_or_gone "$pid"
@@ -157,10 +195,25 @@ run_node() { # LINE
     start_block "$parsed/block.$1" "$work/$machine.out" "$work/$machine.log" "--listen 127.0.0.1:$port"
     echo $! >"$work/$machine.pid"
     await "$machine"
+    run cat "$work/$machine.out" "$work/$machine.log"
+}
+
+run_once() { # LINE
+    if [ ! -f "$parsed/shown.$1" ]; then
+        run timeout $((120 * patience)) bash -e -o pipefail "$parsed/block.$1" </dev/null
+        return
+    fi
+    run timeout $((120 * patience)) env SHELL=/bin/sh script -qec "bash -e -o pipefail '$parsed/block.$1'" /dev/null </dev/null
+    sed -i 's/\r$//; s/.*\r//; s/\x1b\[K//g' "$work/stdout" # A progress line does not stay on the screen.
+}
+
+succeeds() { # LINE
+    run_once "$1"
+    [ "$status" -eq "$wanted_status" ] && is_as_shown "$1"
 }
 
 run_to_end() { # LINE
-    run timeout $((120 * patience)) bash -e -o pipefail "$parsed/block.$1" </dev/null
+    run_once "$1"
     [ "$status" -ne "$wanted_status" ] || return 0
     cat "$parsed/block.$1" "$work/stdout" "$work/stderr"
     fail "$title:$1: exit status $status, not $wanted_status"
@@ -174,11 +227,12 @@ block() { # LINE
     need_swarm
     case $mode in
     interrupt) run_until_output "$1" ;;
-    eventually) wait_for 60 "$title:$1" bash -e -o pipefail "$parsed/block.$1" </dev/null ;;
+    eventually) until_true 60 succeeds "$1" || run_to_end "$1" ;;
     serves) run_node "$1" ;;
     plain) run_to_end "$1" ;;
     esac
-    mode=plain wanted_status=0 blocks=$((blocks + 1))
+    check_output "$1"
+    mode=plain wanted_status=0 varying='^$' blocks=$((blocks + 1))
 }
 
 mkdir "$parsed" "$work/bin" "$work/home"
@@ -191,5 +245,6 @@ cd "$HOME" || fail "there is no working directory"
 on 1
 # shellcheck disable=SC1091 # written by manual.awk
 . "$parsed/steps"
+[ -z "$wrong_outputs" ] || fail "$title shows wrong output for the blocks at these lines:$wrong_outputs"
 check_links
-ok "$title: $blocks blocks run, $(wc -l <"$parsed/commands") commands and $(wc -l <"$parsed/links") links checked"
+ok "$title: $blocks blocks run, $outputs outputs, $(wc -l <"$parsed/commands") commands and $(wc -l <"$parsed/links") links checked"
