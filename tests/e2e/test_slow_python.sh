@@ -65,6 +65,8 @@ check_example system prefix libshoal
 
 examples "$top/cli/manual/python.md" >manual.py
 expect 0 "the examples of the manual" wheel/bin/python manual.py
+sed 's/^```.*//' "$top/cli/manual/python.md" >sessions.txt
+expect 0 "the outputs in the manual" wheel/bin/python -m doctest sessions.txt
 
 export PYTHONPATH="$top/tests/python"
 expect 0 "transfers and a lock continue when their node is killed" wheel/bin/python -m unittest failover
