@@ -144,7 +144,7 @@ static char *read_variable(struct serve_settings *s, const char *name) {
 }
 
 static int apply_variable(struct cli_args *args, struct serve_settings *s, const struct cli_option *row) {
-    if (cli_given(args, row->name)) {
+    if (args->rows.at[row - s->table].is_given) {
         return CLI_END;
     }
 

@@ -22,7 +22,8 @@ enum cli_exit {
 
 #define CLI_DIR_MAX 4096
 #define CLI_RESPELLED_SIZE 16
-#define CLI_OPTIONS_MAX 64
+#define CLI_OPTIONS_MAX 96
+#define CLI_SET_ROWS_MAX 64 /* of a command that uses sets of options; only 'serve' has more */
 
 struct cli_args;
 struct cli_option; /* options.h */
@@ -65,6 +66,7 @@ struct cli_rows {
         const struct cli_option *option;
         size_t state_offset;
         const char *value; /* the last one given */
+        bool is_given;
     } at[CLI_OPTIONS_MAX];
 };
 
@@ -87,7 +89,7 @@ struct cli_args {
     int after_dashes;     /* the number of words after the first "--", or -1 without one */
     const char *negative; /* an operand such as -5, which is not among `operands` */
     struct cli_rows rows;
-    uint64_t given; /* a bit for each row */
+    uint64_t given; /* a bit for each of the first CLI_SET_ROWS_MAX rows */
     int exit;
 };
 

@@ -323,7 +323,10 @@ static int read_row(struct cli_args *args, size_t index, void *state) {
             .args = args, .option = option, .text = text, .state = base, .field = base + option->offset});
     }
     row->value = text;
-    args->given |= UINT64_C(1) << index;
+    row->is_given = true;
+    if (index < CLI_SET_ROWS_MAX) {
+        args->given |= UINT64_C(1) << index;
+    }
     return rc;
 }
 
@@ -477,6 +480,7 @@ static size_t find_row(const struct cli_args *args, const char *name, size_t siz
 }
 
 uint64_t cli_given(const struct cli_args *args, const char *names) {
+    CHECK(args->rows.count <= CLI_SET_ROWS_MAX);
     uint64_t set = 0;
     for (size_t size; (size = strcspn(names, " ")) > 0; names += size + strspn(names + size, " ")) {
         set |= UINT64_C(1) << find_row(args, names, size);
