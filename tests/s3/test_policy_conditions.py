@@ -122,8 +122,7 @@ KEYS: dict[str, tuple[str, str, str, str, Any]] = {
 
 def test_the_tables_have_every_action_and_key() -> None:
     source = pathlib.Path(__file__).parents[2] / "cli/gateways/s3/auth"
-    of_sessions = {"CreateBucket", "ListAllMyBuckets"}  # test_sts_rights.py has these
-    assert set(re.findall(r'X\(\w+, "(\w+)"', (source / "actions.h").read_text())) == set(REQUESTS) | of_sessions
+    assert set(re.findall(r'X\(\w+, "(\w+)"', (source / "actions.h").read_text())) == set(REQUESTS)
     conditions = (source / "policy_condition.c").read_text()
     keys = re.findall(r'\{"(\w+:[^"]+)", FROM', conditions) + re.findall(r'HEADER_KEY\("([^"]+)"', conditions)
     assert {key if ":" in key else f"s3:{key}" for key in keys} == {re.sub("/t$", "/", key) for key in KEYS}

@@ -68,9 +68,7 @@
     X(GET_PUBLIC_ACCESS_BLOCK, "GetBucketPublicAccessBlock", BUCKET, OWNER, BUCKET, NONE) \
     X(PUT_PUBLIC_ACCESS_BLOCK, "PutBucketPublicAccessBlock", BUCKET, OWNER, BUCKET, NONE) \
     X(GET_OWNERSHIP_CONTROLS, "GetBucketOwnershipControls", BUCKET, OWNER, BUCKET, NONE) \
-    X(PUT_OWNERSHIP_CONTROLS, "PutBucketOwnershipControls", BUCKET, OWNER, BUCKET, NONE) \
-    X(CREATE_BUCKET, "CreateBucket", BUCKET, OWNER, BUCKET, NONE) \
-    X(LIST_ALL_MY_BUCKETS, "ListAllMyBuckets", BUCKET, ANY, BUCKET, NONE)
+    X(PUT_OWNERSHIP_CONTROLS, "PutBucketOwnershipControls", BUCKET, OWNER, BUCKET, NONE)
 /* clang-format on */
 
 enum s3_action {
@@ -78,7 +76,10 @@ enum s3_action {
 #define S3_ACTION_CONSTANT(constant, name, resource, right, acl, permission) S3_##constant,
     S3_ACTIONS(S3_ACTION_CONSTANT)
 #undef S3_ACTION_CONSTANT
-        S3_ACTION_COUNT
+    /* These two concern no existing bucket, so only a session policy affects them. */
+    S3_CREATE_BUCKET,
+    S3_LIST_ALL_MY_BUCKETS,
+    S3_ACTION_COUNT
 };
 
 /* A set of actions is a uint64_t. */

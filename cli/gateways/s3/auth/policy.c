@@ -10,7 +10,6 @@
 
 #define RESOURCE_PREFIX "arn:aws:s3:::"
 #define ACTION_MATCH (S3_MATCH_WILDCARDS | S3_MATCH_ANY_CASE)
-/* These concern no existing bucket, so only a session policy affects them. */
 #define SESSION_ACTIONS (S3_ACTION_BIT(S3_CREATE_BUCKET) | S3_ACTION_BIT(S3_LIST_ALL_MY_BUCKETS))
 
 struct policy_statement {
