@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#include "cli/gateways/s3/buckets/cors.h"
 #include "cli/gateways/s3/gateway.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
@@ -15,6 +16,7 @@
 #include "node/text/master_key_file.h"
 
 #define CONNECTIONS_MAX 100000
+#define ORIGINS_MAX 32
 #define TIMEOUT_MS_MAX 86400000
 #define SPARE_DESCRIPTORS 320 /* for the swarm, and for connections that are closing */
 #define THREAD_DESCRIPTORS 16 /* of each further thread */
@@ -25,6 +27,8 @@
 struct s3_command {
     struct s3_gateway_options gateway;
     const char *access_log;
+    const char *origins[ORIGINS_MAX];
+    size_t origin_count;
     unsigned threads;
     struct s3_master_keys master_keys;
 };
@@ -51,6 +55,18 @@ static int read_proxy(const struct cli_value *value) {
                           S3_PROXIES_MAX);
     }
     proxies->count++;
+    return CLI_END;
+}
+
+static int read_origin(const struct cli_value *value) {
+    struct s3_command *c = value->state;
+    if (c->origin_count == ORIGINS_MAX || !s3_cors_is_origin_pattern(value->text)) {
+        return cli_refuse(value->args,
+                          "--cors-origin needs an origin without a path, such as https://app.example.com, "
+                          "https://*.example.com or *, at most %d times",
+                          ORIGINS_MAX);
+    }
+    c->origins[c->origin_count++] = value->text;
     return CLI_END;
 }
 
@@ -217,7 +233,14 @@ static int s3_run(struct cli_args *args) {
     if (read_options(args, &c) == CLI_STOP) {
         return args->exit;
     }
-    return serve(args, &c);
+
+    struct http_arena arena = {0};
+    if (c.origin_count > 0) {
+        c.gateway.default_cors = s3_cors_for_origins(&arena, c.origins, c.origin_count);
+    }
+    const int exit_code = serve(args, &c);
+    http_arena_release(&arena);
+    return exit_code;
 }
 
 static const struct cli_option options[] = {
@@ -237,6 +260,9 @@ static const struct cli_option options[] = {
      "Take the client's address and protocol from the X-Forwarded- headers of this address or network. May be "
      "repeated.",
      .read = read_proxy, .repeats = true},
+    {"cors-origin", 0, "ORIGIN",
+     "Let web pages of this origin use the buckets that have no CORS rules. May be repeated.", .read = read_origin,
+     .repeats = true},
     {"region", 0, "NAME", "Report this region (default us-east-1). Clients may sign for any region.",
      CLI_FIELD(read_region, const char *, struct s3_command, gateway.region)},
     {"sse-keys-file", 0, "FILE", "Support server-side encryption (SSE-S3) with the keys from 'shoal sse-key'.",

@@ -200,6 +200,8 @@ static const struct {
     {"du", "human-readable"},
     {"rm", "force verbose"},
     {"undo", "dry-run"},
+    {"s3", "cors-origin"},
+    {"serve", "s3-cors-origin"},
     {"sync", "hold no-hold"},
     {"backup restore", "space bucket-settings lost"},
     {"drain maintain remove", "host"},

@@ -156,6 +156,32 @@ def test_cors(gateway, s3, bucket):
     assert (denied.status, denied.headers["Access-Control-Allow-Origin"]) == (403, "https://w.a.test")
 
 
+def test_the_gateway_allows_its_origins_in_a_bucket_without_rules(swarm, gateway, s3, bucket):
+    allowing = swarm.start_gateway("--cors-origin", "http://a.test:8080", "--cors-origin", "https://*.b.test")
+
+    def preflight(origin, at=allowing):
+        sent = {"Origin": origin, "Access-Control-Request-Method": "PUT", "Access-Control-Request-Headers": "x-any"}
+        return at.raw("OPTIONS", f"/{bucket}/k", sent, key=None)
+
+    def allowed():
+        origins = "http://a.test:8080", "https://w.b.test", "http://a.test"
+        return [origin for origin in origins if preflight(origin).headers["Access-Control-Allow-Origin"] == origin]
+
+    assert "--cors-origin" in preflight("https://w.b.test", gateway).text_of("Message")
+    assert allowed() == ["http://a.test:8080", "https://w.b.test"]
+    put = allowing.raw("PUT", f"/{bucket}/k", {"Origin": "https://w.b.test"})
+    assert put.status == 200 and "ETag" in put.headers["Access-Control-Expose-Headers"]
+    assert allowing.raw("GET", f"/{bucket}/k", {"Origin": "https://w.b.test"}, key=None).status == 403
+    client = allowing.client()
+    assert error_of(client.get_bucket_cors, Bucket=bucket) == (404, "NoSuchCORSConfiguration")
+    rule = {"AllowedOrigins": ["http://a.test"], "AllowedMethods": ["PUT"], "AllowedHeaders": ["*"]}
+    client.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
+    assert allowed() == ["http://a.test"]
+    allowing.stop()
+    for wrong in "", "a.test", "https://a.test/", "https://*.*.test", "https://a.test,https://b.test":
+        assert swarm.run("s3", "--listen", "127.0.0.1:0", "--cors-origin", wrong).returncode == 2, wrong
+
+
 def test_mistake_17_url_encoding_covers_prefixes_and_markers_but_not_tokens(gateway, s3, bucket):
     put_all(s3, bucket, ["a b+1%x", "a b+2%x", "a b+3"])
 

@@ -16,6 +16,7 @@ struct s3_gateway_options {
     const char *website_listen; /* of a second server with the same options, or NULL */
     struct s3_webhooks webhooks;
     const char *region;
+    const struct s3_element *default_cors; /* from s3_cors_for_origins, or NULL */
     struct s3_hosts hosts;
     struct s3_proxies proxies;
     struct s3_master_keys *master_keys; /* may be empty */

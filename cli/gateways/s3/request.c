@@ -42,6 +42,7 @@ struct s3_call *s3_call_new(struct s3_service *service, struct http_request *htt
                                      .time_ms = sys_wall_ms(),
                                      .region = service->shared->options->region,
                                      .keyring = &service->shared->keyring,
+                                     .default_cors = service->shared->options->default_cors,
                                      .method = http->method,
                                      .client_address = http->client_address,
                                      .tls_version = http->tls_version,

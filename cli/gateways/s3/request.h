@@ -41,7 +41,8 @@ struct s3_request {
     uint64_t time_ms;             /* of its arrival, since 1970 */
     const char *region;           /* that the gateway reports */
 
-    struct s3_keyring *keyring; /* master_keys.h */
+    struct s3_keyring *keyring;            /* master_keys.h */
+    const struct s3_element *default_cors; /* for a bucket without rules; or NULL */
 
     const char *method;
     const char *bucket; /* NULL for the service; decoded, and not validated */

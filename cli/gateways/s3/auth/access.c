@@ -139,7 +139,7 @@ static void decide(struct s3_request *r) {
         r->name = s3_printf(r, "%s/%s", r->bucket, r->key);
     }
     if (r->settings && strcmp(r->method, "OPTIONS") != 0) {
-        (void)s3_cors_add_headers(r, r->settings->cors);
+        (void)s3_cors_add_headers(r);
     }
     check_access(r);
 }

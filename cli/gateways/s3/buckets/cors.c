@@ -4,9 +4,17 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/gateways/s3/buckets/bucket.h"
+#include "crypto/check.h"
 #include "crypto/count_of.h"
 
 #define CORS_RULES_MAX 100
+#define SCHEME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-.*"
+#define HOST_CHARACTERS SCHEME_CHARACTERS "_:[]"
+/* A browser ignores the wildcard for a request with cookies, so the headers that transfers need are also named. */
+#define EXPOSED_HEADERS "ETag, Location, Date, Accept-Ranges, Content-Range, Content-Encoding, Content-Disposition, *"
+
+static const char *const methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
 
 static bool check_patterns(const struct s3_element *rule, const char *name, struct s3_refusal *why) {
     for (const struct s3_element *e = s3_xml_child(rule, name); e; e = s3_xml_next(e)) {
@@ -18,7 +26,6 @@ static bool check_patterns(const struct s3_element *rule, const char *name, stru
 }
 
 bool s3_cors_knows_method(const char *method) {
-    static const char *const methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
     for (size_t i = 0; i < COUNT_OF(methods); i++) {
         if (strcmp(method, methods[i]) == 0) {
             return true;
@@ -63,6 +70,41 @@ bool s3_cors_check(const struct s3_element *root, struct s3_refusal *why) {
         }
     }
     return true;
+}
+
+bool s3_cors_is_origin_pattern(const char *text) {
+    if (strcmp(text, "*") == 0) {
+        return true;
+    }
+    const char *separator = text + strspn(text, SCHEME_CHARACTERS);
+    if (separator == text || !http_starts_with(separator, "://") || strchr(text, '*') != strrchr(text, '*')) {
+        return false;
+    }
+    const char *host = separator + strlen("://");
+    return host[0] != '\0' && host[strspn(host, HOST_CHARACTERS)] == '\0';
+}
+
+static struct s3_element *prepend_child(struct http_arena *arena, struct s3_element *parent, const char *name,
+                                        const char *text) {
+    struct s3_element *child = http_arena_alloc(arena, sizeof(*child));
+    *child = (struct s3_element){.name = name, .text = text, .next = parent->children};
+    parent->children = child;
+    return child;
+}
+
+const struct s3_element *s3_cors_for_origins(struct http_arena *arena, const char *const *origins, size_t count) {
+    struct s3_element *root = prepend_child(arena, &(struct s3_element){0}, "CORSConfiguration", "");
+    struct s3_element *rule = prepend_child(arena, root, "CORSRule", "");
+    for (size_t i = count; i > 0; i--) {
+        (void)prepend_child(arena, rule, "AllowedOrigin", origins[i - 1]);
+    }
+    for (size_t i = 0; i < COUNT_OF(methods); i++) {
+        (void)prepend_child(arena, rule, "AllowedMethod", methods[i]);
+    }
+    (void)prepend_child(arena, rule, "AllowedHeader", "*");
+    (void)prepend_child(arena, rule, "ExposeHeader", EXPOSED_HEADERS);
+    CHECK(s3_cors_check(root, &(struct s3_refusal){0}));
+    return root;
 }
 
 /* A pattern has at most one '*'. */
@@ -120,7 +162,8 @@ static void add_list(struct s3_request *r, const char *header, const struct s3_e
     buf_release(&list);
 }
 
-bool s3_cors_add_headers(struct s3_request *r, const struct s3_element *root) {
+bool s3_cors_add_headers(struct s3_request *r) {
+    const struct s3_element *root = r->settings->cors ? r->settings->cors : r->default_cors;
     if (!root) {
         return false;
     }

@@ -49,7 +49,7 @@ class Bucket:
         self._quota = quota.get("size") or quota.get("quota")
         self._allows_origins = "access-control-allow-origin" in source.send("HEAD", name, Origin=ANY_ORIGIN).headers
         if not self._allows_origins:
-            self._note("the origins of cors_allow_origin; add a CORS rule for them")
+            self._note("the origins of cors_allow_origin; give them to 'shoal s3 --cors-origin'")
         if self._get("replication"):
             self._note("replication")
         if source.s3.list_multipart_uploads(Bucket=name, MaxUploads=1).get("Uploads"):
