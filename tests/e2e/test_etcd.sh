@@ -107,7 +107,8 @@ put_odd_key
 check 'a compaction succeeds' '.header.revision' /kv/compaction "{\"revision\": $last}"
 check 'an earlier revision is compacted' '.code == 11 and (.message | test("has been compacted"))' \
     /kv/range "{\"key\": \"café\", \"revision\": $first}"
-check 'other methods are refused by name' '.code == 12 and (.message | test("auth/enable"))' /auth/enable '{}'
+check 'other methods are refused by name' '.code == 12 and (.message | test("kv/unknown"))' /kv/unknown '{}'
+check 'authentication is not enabled' '.code == 9' /auth/authenticate '{"name": "a", "password": "b"}'
 wait_for 60 'the parts of the deleted value are removed' space_is_below 50000
 
 shoal 1 space set k8s size=100kB >/dev/null

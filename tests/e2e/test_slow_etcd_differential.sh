@@ -12,3 +12,4 @@ swarm 1 --arcs 1 --replicas 1
 start_gateway 1
 go_tests TestDifferential -gateways "$(address_of 1)" -etcd "$etcd_address" -rounds "${ETCD_ROUNDS:-100}"
 go_tests Service -gateways "$(address_of 1)" -etcd "$etcd_address"
+go_tests 'EveryMethod|Password' -gateways "$(address_of 1)" -etcd "$etcd_address"

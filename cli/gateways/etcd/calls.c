@@ -51,6 +51,7 @@ static bool lacks_leader(const struct grpc_call *call) {
 
 struct unary_method {
     etcd_method *serve;
+    enum etcd_error error; /* for serve_error */
 };
 
 /* The request is in its own arena. */
@@ -177,11 +178,20 @@ void etcd_stream_cancelled(struct grpc_call *call) {
 
 /* ---- the methods ------------------------------------------------------------------------------------------------- */
 
+/* For the methods that always fail; see absent.c. */
+static void serve_error(struct etcd_request *request) {
+    etcd_task_fail(&request->task, ((const struct unary_method *)request->call->method->data)->error);
+}
+
 static const struct grpc_handlers unary_handlers = {.received = request_received, .cancelled = request_cancelled};
 
 #define UNARY(message, function)                                                                                 \
     .request = &pb__##message##__descriptor, .handlers = &unary_handlers, .data = &(const struct unary_method) { \
-        function                                                                                                 \
+        .serve = (function)                                                                                      \
+    }
+#define FAILS(code)                                                                                        \
+    .request = &pb__empty__descriptor, .handlers = &unary_handlers, .data = &(const struct unary_method) { \
+        .serve = serve_error, .error = (code)                                                              \
     }
 #define STREAM(message, functions) .request = &pb__##message##__descriptor, .streams = true, .handlers = &(functions)
 #define ENDLESS(message, functions) STREAM(message, functions), .is_endless = true
@@ -203,6 +213,35 @@ static const struct grpc_method methods[] = {
     {"/etcdserverpb.Cluster/MemberList", {"/cluster/member/list"}, UNARY(members_request, etcd_serve_members)},
     {"/etcdserverpb.Maintenance/Status", {"/maintenance/status"}, UNARY(empty, etcd_serve_status)},
     {"/etcdserverpb.Maintenance/Alarm", {"/maintenance/alarm"}, UNARY(alarm_request, etcd_serve_alarm)},
+    {"/etcdserverpb.Maintenance/Defragment", {"/maintenance/defragment"}, UNARY(empty, etcd_serve_nothing)},
+    {"/etcdserverpb.Maintenance/MoveLeader",
+     {"/maintenance/transfer-leadership"},
+     UNARY(move_leader_request, etcd_serve_move_leader)},
+    {"/etcdserverpb.Maintenance/Hash", {"/maintenance/hash"}, FAILS(ETCD_NO_HASH)},
+    {"/etcdserverpb.Maintenance/HashKV", {"/maintenance/hashkv"}, FAILS(ETCD_NO_HASH)},
+    {"/etcdserverpb.Maintenance/Snapshot", {"/maintenance/snapshot"}, FAILS(ETCD_NO_SNAPSHOT)},
+    {"/etcdserverpb.Maintenance/Downgrade", {"/maintenance/downgrade"}, FAILS(ETCD_NO_DOWNGRADE)},
+    {"/etcdserverpb.Cluster/MemberAdd", {"/cluster/member/add"}, FAILS(ETCD_MEMBER_CHANGE)},
+    {"/etcdserverpb.Cluster/MemberRemove", {"/cluster/member/remove"}, UNARY(member_id, etcd_serve_member_change)},
+    {"/etcdserverpb.Cluster/MemberUpdate", {"/cluster/member/update"}, UNARY(member_id, etcd_serve_member_change)},
+    {"/etcdserverpb.Cluster/MemberPromote", {"/cluster/member/promote"}, UNARY(member_id, etcd_serve_promote)},
+    {"/etcdserverpb.Auth/Authenticate", {"/auth/authenticate"}, FAILS(ETCD_AUTH_NOT_ENABLED)},
+    {"/etcdserverpb.Auth/AuthEnable", {"/auth/enable"}, FAILS(ETCD_NO_ROOT_USER)},
+    {"/etcdserverpb.Auth/AuthDisable", {"/auth/disable"}, UNARY(empty, etcd_serve_nothing)},
+    {"/etcdserverpb.Auth/AuthStatus", {"/auth/status"}, UNARY(empty, etcd_serve_auth_status)},
+    {"/etcdserverpb.Auth/UserAdd", {"/auth/user/add"}, FAILS(ETCD_AUTH_CHANGE)},
+    {"/etcdserverpb.Auth/UserList", {"/auth/user/list"}, UNARY(empty, etcd_serve_nothing)},
+    {"/etcdserverpb.Auth/UserGet", {"/auth/user/get"}, FAILS(ETCD_USER_NOT_FOUND)},
+    {"/etcdserverpb.Auth/UserDelete", {"/auth/user/delete"}, FAILS(ETCD_USER_NOT_FOUND)},
+    {"/etcdserverpb.Auth/UserChangePassword", {"/auth/user/changepw"}, FAILS(ETCD_USER_NOT_FOUND)},
+    {"/etcdserverpb.Auth/UserGrantRole", {"/auth/user/grant"}, FAILS(ETCD_USER_NOT_FOUND)},
+    {"/etcdserverpb.Auth/UserRevokeRole", {"/auth/user/revoke"}, FAILS(ETCD_USER_NOT_FOUND)},
+    {"/etcdserverpb.Auth/RoleAdd", {"/auth/role/add"}, FAILS(ETCD_AUTH_CHANGE)},
+    {"/etcdserverpb.Auth/RoleList", {"/auth/role/list"}, UNARY(empty, etcd_serve_nothing)},
+    {"/etcdserverpb.Auth/RoleGet", {"/auth/role/get"}, FAILS(ETCD_ROLE_NOT_FOUND)},
+    {"/etcdserverpb.Auth/RoleDelete", {"/auth/role/delete"}, FAILS(ETCD_ROLE_NOT_FOUND)},
+    {"/etcdserverpb.Auth/RoleGrantPermission", {"/auth/role/grant"}, FAILS(ETCD_ROLE_NOT_FOUND)},
+    {"/etcdserverpb.Auth/RoleRevokePermission", {"/auth/role/revoke"}, FAILS(ETCD_ROLE_NOT_FOUND)},
     {"/v3lockpb.Lock/Lock", {"/lock/lock"}, UNARY(lock_request, etcd_serve_lock)},
     {"/v3lockpb.Lock/Unlock", {"/lock/unlock"}, UNARY(unlock_request, etcd_serve_unlock)},
     {"/v3electionpb.Election/Campaign", {"/election/campaign"}, UNARY(campaign_request, etcd_serve_campaign)},

@@ -95,9 +95,13 @@ void etcd_read_term(struct etcd_gateway *gateway) {
 }
 
 /* All gateways are equal, but tools expect one leader. They get the member with the lowest id. */
+static uint64_t leader_of(const struct cluster_call *call) {
+    const struct etcd_rows *members = &call->members.rows;
+    return members->count > 0 ? id_of(members->at[0]) : call->request->task.gateway->member_id;
+}
+
 static void send_status(const struct cluster_call *call, const struct shoal_space *space) {
     struct etcd_task *task = &call->request->task;
-    const struct etcd_rows *members = &call->members.rows;
     char version[] = ETCD_VERSION, no_leader[] = "etcdserver: no leader", *errors[] = {no_leader};
     Pb__StatusResponse response;
     pb__status_response__init(&response);
@@ -109,7 +113,7 @@ static void send_status(const struct cluster_call *call, const struct shoal_spac
         response.n_errors = 1;
         response.errors = errors;
     } else {
-        response.leader = members->count > 0 ? id_of(members->at[0]) : task->gateway->member_id;
+        response.leader = leader_of(call);
     }
     if (space) {
         response.dbsize = response.dbsizeinuse = (int64_t)space->bytes;
@@ -145,12 +149,50 @@ void etcd_serve_status(struct etcd_request *request) {
     read_members(request, true, status_members_read);
 }
 
-/* A full space refuses only the writes that do not fit, so there is never an alarm. `etcdctl endpoint health` lists
- * them. */
-void etcd_serve_alarm(struct etcd_request *request) {
-    if (((const Pb__AlarmRequest *)request->body)->action != PB__ALARM_REQUEST__ACTION__GET) {
-        etcd_task_fail(&request->task, ETCD_ALARM_CHANGE);
-        return;
+/* ---- changes, which only the start and the stop of a gateway can make -------------------------------------------- */
+
+static bool has_member(const struct cluster_call *call, uint64_t id) {
+    for (size_t i = 0; i < call->members.rows.count; i++) {
+        if (id_of(call->members.rows.at[i]) == id) {
+            return true;
+        }
     }
-    etcd_respond_done(request, etcd_header_new(&request->task, request->task.gateway->revision));
+    return id == call->request->task.gateway->member_id;
+}
+
+static void refuse_for_member(const struct cluster_call *call, enum etcd_error error) {
+    const bool exists = has_member(call, ((const Pb__MemberId *)call->request->body)->id);
+    etcd_task_fail(&call->request->task, exists ? error : ETCD_MEMBER_NOT_FOUND);
+}
+
+static void refuse_change(void *ctx) {
+    refuse_for_member(ctx, ETCD_MEMBER_CHANGE);
+}
+
+void etcd_serve_member_change(struct etcd_request *request) {
+    read_members(request, false, refuse_change);
+}
+
+static void refuse_promotion(void *ctx) {
+    refuse_for_member(ctx, ETCD_NOT_LEARNER);
+}
+
+void etcd_serve_promote(struct etcd_request *request) {
+    read_members(request, false, refuse_promotion);
+}
+
+static void check_transferee(void *ctx) {
+    const struct cluster_call *call = ctx;
+    const uint64_t id = ((const Pb__MoveLeaderRequest *)call->request->body)->targetid;
+    if (id == leader_of(call)) {
+        etcd_serve_nothing(call->request);
+    } else if (has_member(call, id)) {
+        etcd_task_fail(&call->request->task, ETCD_MEMBER_CHANGE);
+    } else {
+        etcd_task_fail(&call->request->task, ETCD_BAD_TRANSFEREE);
+    }
+}
+
+void etcd_serve_move_leader(struct etcd_request *request) {
+    read_members(request, false, check_transferee);
 }

@@ -24,6 +24,13 @@
     X(DENIED, PERMISSION_DENIED, "etcdserver: permission denied")                                                      \
     X(NO_LEADER, UNAVAILABLE, "etcdserver: no leader")                                                                 \
     X(TIMEOUT, UNAVAILABLE, "etcdserver: request timed out")                                                           \
+    X(AUTH_NOT_ENABLED, FAILED_PRECONDITION, "etcdserver: authentication is not enabled")                              \
+    X(NO_ROOT_USER, FAILED_PRECONDITION, "etcdserver: root user does not exist")                                       \
+    X(USER_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: user name not found")                                          \
+    X(ROLE_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: role name not found")                                          \
+    X(MEMBER_NOT_FOUND, NOT_FOUND, "etcdserver: member not found")                                                     \
+    X(NOT_LEARNER, FAILED_PRECONDITION, "etcdserver: can only promote a learner member")                               \
+    X(BAD_TRANSFEREE, FAILED_PRECONDITION, "etcdserver: bad leader transferee")                                        \
     X(SESSION_EXPIRED, UNKNOWN, "mutex: session is expired")                                                           \
     X(NOT_ELECTED, UNKNOWN, "election: not leader")                                                                    \
     X(NOBODY_ELECTED, UNKNOWN, "election: no leader")                                                                  \
@@ -34,7 +41,12 @@
     X(KEY_TOO_LONG, INVALID_ARGUMENT, "shoal: a key of this length needs protocol 12; see 'shoal upgrade'")            \
     X(RANGE_COMPARISON, UNIMPLEMENTED, "shoal: a comparison with a range_end needs protocol 12; see 'shoal upgrade'")  \
     X(EDGE_TOO_LARGE, RESOURCE_EXHAUSTED, "shoal: over 500 long keys begin like a bound; delete them in batches")      \
-    X(ALARM_CHANGE, UNIMPLEMENTED, "shoal: the gateway has no alarms to activate or deactivate")                       \
+    X(ALARM_CHANGE, UNIMPLEMENTED, "shoal: the gateway has no alarms to activate")                                     \
+    X(AUTH_CHANGE, UNIMPLEMENTED, "shoal: the gateway has no users or roles; limit its clients with --client-ca")      \
+    X(MEMBER_CHANGE, UNIMPLEMENTED, "shoal: the members are equal gateways; start or stop 'shoal etcd' instead")       \
+    X(NO_HASH, UNIMPLEMENTED, "shoal: a gateway has no replica to hash; 'shoal status' reports corruption")            \
+    X(NO_SNAPSHOT, UNIMPLEMENTED, "shoal: the gateway has no database file; use 'shoal backup --space'")               \
+    X(NO_DOWNGRADE, UNIMPLEMENTED, "shoal: the gateway has no storage version; see 'shoal upgrade'")                   \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED, "shoal: the keys and values exceed 256 MiB; read them with a limit")     \
     X(OVERTAKEN, UNAVAILABLE, "shoal: a compaction has overtaken the request; retry it")                               \
     X(PARTS_MISSING, DATA_LOSS, "shoal: hidden parts of a large value were deleted from the space; put the key again") \

@@ -104,7 +104,10 @@ Pb__Header *etcd_header_new(struct etcd_task *task, uint64_t revision);
 /* range.c, txn.c, compact.c, lease.c, cluster.c */
 etcd_method etcd_serve_range, etcd_serve_put, etcd_serve_delete, etcd_serve_txn, etcd_serve_compact;
 etcd_method etcd_serve_grant, etcd_serve_revoke, etcd_serve_time_to_live, etcd_serve_leases;
-etcd_method etcd_serve_members, etcd_serve_status, etcd_serve_alarm;
+etcd_method etcd_serve_members, etcd_serve_status;
+etcd_method etcd_serve_member_change, etcd_serve_promote, etcd_serve_move_leader;
+/* absent.c. The first responds with only a header, which is also an empty list. */
+etcd_method etcd_serve_nothing, etcd_serve_auth_status, etcd_serve_alarm;
 /* keep_alive.c, watch.c */
 extern const struct grpc_handlers etcd_keep_alive_handlers, etcd_watch_handlers;
 

@@ -6,7 +6,7 @@
 #include "crypto/count_of.h"
 #include "node/base/prometheus.h"
 
-#define METHODS_MAX 32
+#define METHODS_MAX 64
 #define LATENCY_BOUNDS 12
 
 static const uint64_t latency_bounds_us[LATENCY_BOUNDS] = {250,   500,    1000,   2500,   5000,    10000,
