@@ -630,8 +630,9 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     }
 
     policy_forget(w->files, &w->bucket);
-    /* The bucket now refuses plain text. Report success only once no node can have its earlier kind cached. */
-    if (status == 0 && bucket_kind_refusal(&w->change.kind, BUCKET_OP_PUT_PLAIN) != 0) {
+    /* The bucket now refuses plain text, or warns of it. Report success once no node has its earlier kind cached. */
+    const bool refuses_plain = bucket_kind_refusal(&w->change.kind, BUCKET_OP_PUT_PLAIN) != 0;
+    if (status == 0 && (refuses_plain || w->change.kind.sse == BUCKET_SSE_DEFAULT)) {
         timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + CACHES_EXPIRE_MS);
         return;
     }

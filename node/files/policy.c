@@ -1,7 +1,7 @@
 /* A node's cache of the storage policies and kinds of buckets.
  *
  * Nothing notifies a node of a change that was made through another one. Instead an entry expires quickly, and a change
- * that forbids plain text waits for that before it returns (buckets.c). */
+ * that forbids plain text, or warns of it, waits for that before it returns (buckets.c). */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -815,6 +815,17 @@ def test_the_dashboard_warns_without_the_key_file(small: Swarm, tmp_path: pathli
             assert f"bucket {bucket} encrypts by default" in json.loads(body)["warning"]
 
 
+def test_a_move_warns_as_soon_as_another_node_has_set_the_default(own_swarm: Swarm, tmp_path: pathlib.Path) -> None:
+    with dashboard(own_swarm, tmp_path, "owner") as request:
+        for layout in "flat", "fs":
+            bucket = new_bucket(own_swarm, f"layout={layout}")
+            for name in "ordinary/a", f"{bucket}/caches-the-kind":
+                assert request("PUT", f"content?name={name}", b"text")[0] == 200
+            own_swarm.shoal("bucket", "set", bucket, "sse=default", node=2)
+            _, body = request("POST", "move", json.dumps({"from": "ordinary/a", "to": f"{bucket}/a"}).encode())
+            assert f"bucket {bucket} encrypts by default" in json.loads(body)["warning"]
+
+
 def test_the_changelog_finds_plain_objects(small: Swarm, keyed: Any) -> None:
     changelog = (pathlib.Path(__file__).parents[2] / "CHANGELOG.md").read_text()
     bucket = new_bucket(small, "versioning=enabled")
