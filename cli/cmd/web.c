@@ -104,7 +104,7 @@ static const struct web_verb {
     const char *options;
     int (*run)(struct web_command *c, struct shoal *s); /* closes the handle */
 } verbs[] = {
-    {"", "when serving", "listen cert key host base-path open-metrics access-log assets", serve},
+    {"", "when serving", "listen cert key host base-path open-metrics sse-for-clients access-log assets", serve},
     {"login", "with 'login'", "url offline", print_link},
     {"token", "with 'token'", "valid-for", print_token},
 };
@@ -202,6 +202,8 @@ static const struct cli_option options[] = {
      .repeats = true},
     {"base-path", 0, "PATH", "Serve below this path of a reverse proxy, such as /shoal.", .read = read_base_path},
     {"open-metrics", 0, NULL, "Serve /metrics without a login.", CLI_FLAG(struct web_command, server.open_metrics)},
+    {"sse-for-clients", 0, NULL, "Also decrypt SSE-S3 files for clients without admin access.",
+     CLI_FLAG(struct web_command, server.sse_for_clients)},
     {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",
      CLI_TEXT(struct web_command, access_log)},
     {"assets", 0, "DIR", "Serve the pages from this directory, to develop them without a build.",
@@ -227,11 +229,12 @@ const struct cli_command command_web = {
         "for the header 'Authorization: Bearer' of scripts and Prometheus. Both have the rights of the client\n"
         "that runs the command, and end when that client is revoked.\n\n"
         "The login page also takes an S3 key, or the credentials from 'shoal login --print'.\n\n"
-        "With $SHOAL_S3_SSE_KEYS_FILE, uploads follow a bucket's default encryption. Downloads never decrypt.\n\n"
+        "With $SHOAL_S3_SSE_KEYS_FILE, uploads follow a bucket's default encryption. Downloads are\n"
+        "decrypted for admins and S3 keys, which can also read the files through an S3 gateway.\n\n"
         "GET /healthz returns 200 while the dashboard reaches a node, and 503 otherwise. GET /metrics\n"
         "returns the metrics of all nodes with a 'node' label.\n\n"
         "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
         "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
-    .encryption = SHOAL_ENCRYPTION_SSE_WRITES,
+    .encryption = SHOAL_ENCRYPTION_SSE,
     .run = web_run,
 };

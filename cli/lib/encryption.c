@@ -122,9 +122,13 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
                                          .is_of_gateway = true,
                                          .master_keys = &lib_master_keys,
                                          .only_encrypts = true,
-                                         .get_entropy = get_entropy}};
+                                         .get_entropy = get_entropy},
+        [SHOAL_ENCRYPTION_SSE] = {.refusal = NO_KEY_HERE,
+                                  .is_of_gateway = true,
+                                  .master_keys = &lib_master_keys,
+                                  .get_entropy = get_entropy}};
 
-    if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_SSE_WRITES) {
+    if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_SSE) {
         return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");
     }
 

@@ -24,9 +24,10 @@ enum shoal_encryption {
     SHOAL_ENCRYPTION_NO_KEYS,    /* refuse encrypted buckets; the default of shoal_open_for */
     SHOAL_ENCRYPTION_READ_ONLY,  /* read their ciphertext, and refuse changes */
     SHOAL_ENCRYPTION_CIPHERTEXT, /* send all names and bytes as they are, as a backup does */
-    SHOAL_ENCRYPTION_SSE_WRITES  /* as SHOAL_ENCRYPTION_NO_KEYS, but changes use the master keys of SSE-S3 */
+    SHOAL_ENCRYPTION_SSE_WRITES, /* as SHOAL_ENCRYPTION_NO_KEYS, but changes use the master keys of SSE-S3 */
+    SHOAL_ENCRYPTION_SSE         /* the same, and reads use them too */
 };
-/* Call it before the handle's first operation on a file. */
+/* Call it before the handle's first operation on a file. Only the last two may replace each other later. */
 int shoal_set_encryption(struct shoal *s, int encryption);
 
 /* Reads the id of a bucket's key. It is all zeros unless the bucket exists and is encrypted. Given as BUCKET/KEY,

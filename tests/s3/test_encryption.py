@@ -3,6 +3,7 @@
 import codecs
 import contextlib
 import http.client
+import io
 import itertools
 import json
 import os
@@ -11,6 +12,7 @@ import re
 import shutil
 import signal
 import subprocess
+import zipfile
 from collections.abc import Iterator
 from typing import Any
 
@@ -767,7 +769,7 @@ def test_a_gateway_uploads_parts_where_plain_text_is_refused(small: Swarm, keyed
 
 
 @contextlib.contextmanager
-def dashboard(swarm: Swarm, folder: pathlib.Path, login: str) -> Iterator[Any]:
+def dashboard(swarm: Swarm, folder: pathlib.Path, login: str, *options: str) -> Iterator[Any]:
     """Yields a function that sends a request as the node's owner or as a client, and returns the status and the body."""
     if login == "owner":
         token = swarm.shoal("web", "token")
@@ -775,11 +777,12 @@ def dashboard(swarm: Swarm, folder: pathlib.Path, login: str) -> Iterator[Any]:
         ticket = swarm.shoal("invite", "--client", "--name", f"web-{next(NUMBERS)}", "--allow", "write")
         credentials = subprocess.check_output([SHOAL, "login", "--print"], input=ticket, text=True).strip()
         token = subprocess.check_output([SHOAL, "web", "token"], env={"SHOAL_CREDENTIALS": credentials}, text=True)
-    web = Process(folder / "web", "web", "-d", swarm.data(1), "--listen", "127.0.0.1:0")
+    web = Process(folder / "web", "web", "-d", swarm.data(1), "--listen", "127.0.0.1:0", *options)
 
-    def request(method: str, route: str, body: bytes | None = None) -> tuple[int, bytes]:
+    def request(method: str, route: str, body: bytes | None = None, **headers: str) -> tuple[int, bytes]:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
-            connection.request(method, f"/api/{route}", body, {"Authorization": f"Bearer {token.strip()}"})
+            path = route if route[0] == "/" else f"/api/{route}"
+            connection.request(method, path, body, {"Authorization": f"Bearer {token.strip()}", **headers})
             response = connection.getresponse()
             return response.status, response.read()
 
@@ -789,19 +792,38 @@ def dashboard(swarm: Swarm, folder: pathlib.Path, login: str) -> Iterator[Any]:
         web.stop()
 
 
-@pytest.mark.parametrize("login", ["owner", "client"])
-def test_the_dashboard_encrypts_with_the_key_file(
-    small: Swarm, keyed: Any, key_file: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: Any, login: str
+def test_the_dashboard_only_encrypts_for_a_client(
+    small: Swarm, keyed: Any, key_file: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: Any
 ) -> None:
     bucket, secret = new_bucket(small, "sse=default"), os.urandom(32)
     monkeypatch.setenv("SHOAL_S3_SSE_KEYS_FILE", str(key_file))
-    with dashboard(small, tmp_path, login) as request:
+    with dashboard(small, tmp_path, "client") as request:
         for body in secret, secret * 40000:
             assert request("PUT", f"content?name={bucket}/a", body)[0] == 200
             assert (read(keyed, bucket, "a"), stat_of(small, f"{bucket}/a").get("encryption")) == (body, "SSE-S3")
-        assert request("GET", f"content?name={bucket}/a")[0] == 403
+        status, refusal = request("GET", f"content?name={bucket}/a")
+        assert status == 403 and b"--sse-for-clients" in refusal
+        assert request("POST", "share", json.dumps({"name": f"{bucket}/a"}).encode())[0] == 403
         with contextlib.suppress(http.client.IncompleteRead):
             assert secret not in request("GET", f"zip?prefix={bucket}/")[1]
+    assert not is_on_disk(small, secret)
+
+
+@pytest.mark.parametrize(("login", "layout"), [("owner", "flat"), ("owner", "fs"), ("client --sse-for-clients", "flat")])
+def test_the_dashboard_decrypts_what_it_has_encrypted(
+    small: Swarm, key_file: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: Any, login: str, layout: str
+) -> None:
+    bucket, secret = new_bucket(small, "sse=default", f"layout={layout}"), os.urandom(32)
+    route = f"content?name={bucket}/a"
+    monkeypatch.setenv("SHOAL_S3_SSE_KEYS_FILE", str(key_file))
+    with dashboard(small, tmp_path, *login.split()) as request:
+        for body in b"", secret, secret * 100000:
+            assert request("PUT", route, body)[0] == 200
+            assert request("GET", route) == (200, body)
+            assert zipfile.ZipFile(io.BytesIO(request("GET", f"zip?prefix={bucket}/")[1])).read("a") == body
+        assert request("GET", route, Range="bytes=65530-131080") == (206, body[65530:131081])
+        link = json.loads(request("POST", "share", json.dumps({"name": f"{bucket}/a"}).encode())[1])["url"]
+        assert request("GET", "/share?" + link.split("?")[1]) == (200, body)
     assert not is_on_disk(small, secret)
 
 

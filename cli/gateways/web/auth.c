@@ -8,6 +8,8 @@
 #include "cli/gateways/web/records.h"
 #include "cli/gateways/web/s3_user.h"
 #include "cli/gateways/web/sessions.h"
+#include "cli/lib/shoal_encryption.h"
+#include "crypto/check.h"
 #include "crypto/digest.h"
 #include "node/system/system.h"
 
@@ -20,6 +22,12 @@
 
 /* ---- the user --------------------------------------------------------------------------------------------------- */
 
+/* An S3 key gets the plain text from a gateway, and an admin can create such a key. Other clients have only the
+ * ciphertext unless they hold the key file, so the dashboard gives them more only if its operator has chosen that. */
+bool web_may_decrypt(const struct web_request *r) {
+    return r->s3 || r->user->access == SHOAL_ACCESS_ADMIN || r->service->sse_for_clients;
+}
+
 static void rights_arrived(struct web_request *r) {
     const struct shoal_client *user;
     int rc = shoal_rights_result(r->op, &user);
@@ -27,6 +35,8 @@ static void rights_arrived(struct web_request *r) {
         web_fail(r, rc, "the client behind this login or link was revoked or has expired");
     } else if (web_has_result(r, rc)) {
         r->user = user;
+        const int encryption = web_may_decrypt(r) ? SHOAL_ENCRYPTION_SSE : SHOAL_ENCRYPTION_SSE_WRITES;
+        CHECK(shoal_set_encryption(r->shoal, encryption) == 0);
         r->user_op = r->op;
         r->op = NULL;
         r->identified(r);

@@ -28,5 +28,7 @@ uint64_t web_session_lifetime_ms(const char *subject);
 void web_set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms);
 /* The key of a session's record, which does not reveal the cookie. */
 const char *web_session_key(struct web_request *r, const char *cookie);
+/* Whether the identified user may read files with SSE-S3. Its handle decrypts only then. */
+bool web_may_decrypt(const struct web_request *r);
 
 #endif

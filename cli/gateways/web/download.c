@@ -9,11 +9,14 @@
 
 #include "cli/gateways/http/range.h"
 #include "cli/gateways/s3/objects/object_record.h"
+#include "cli/gateways/web/auth.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
+#include "cli/lib/shoal_encryption.h"
 #include "crypto/count_of.h"
 #include "node/base/s3_record.h"
 #include "crypto/minmax.h"
+#include "crypto/s3_master_keys.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define SANDBOX "; sandbox; style-src 'unsafe-inline'; img-src data:"
@@ -44,9 +47,14 @@ uint64_t web_shared_returns(struct web_request *r) {
     return web_count(r, "returns", 0, 0, UINT32_MAX / SHOAL_RETURN_STEP);
 }
 
-bool web_check_no_sse(struct web_request *r, const struct shoal_file *file) {
-    if (file->has_sse) {
-        web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
+bool web_check_decryptable(struct web_request *r, const struct shoal_file *file) {
+    if (file->has_customer_key) {
+        web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED " with its SSE-C key");
+    } else if (file->has_sse && !shoal_has_master_keys(r->shoal)) {
+        web_fail(r, SHOAL_ERR_DENIED,
+                 S3_RECORD_ENCRYPTED ", or start the dashboard with " S3_KEYS_FILE_VARIABLE " set");
+    } else if (file->has_sse && !web_may_decrypt(r)) {
+        web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED ", or start the dashboard with --sse-for-clients");
     }
     return !r->over;
 }
@@ -207,7 +215,7 @@ static void file_found(struct web_request *r) {
     if (!web_has_result(r, rc)) {
         return;
     }
-    if (!web_check_no_sse(r, file)) {
+    if (!web_check_decryptable(r, file)) {
         return;
     }
 

@@ -10,7 +10,7 @@ void web_send_shared_file(struct web_request *r);
 uint64_t web_returns_of(const struct shoal_file *file);
 uint64_t web_shared_returns(struct web_request *r);
 /* Returns false after sending an error. */
-bool web_check_no_sse(struct web_request *r, const struct shoal_file *file);
+bool web_check_decryptable(struct web_request *r, const struct shoal_file *file);
 /* Adds the headers of a response with stored content. The browser saves it under the last part of `name`. */
 void web_add_content_headers(struct web_request *r, const char *name, const char *type);
 

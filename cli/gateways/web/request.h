@@ -48,7 +48,7 @@ struct web_service {
     const char *const *hosts; /* besides localhost and numeric addresses */
     size_t host_count;
     const char *base_path;
-    bool open_metrics;
+    bool open_metrics, sse_for_clients;
     const char *assets_dir; /* or NULL */
     uint64_t started_ms;    /* since 1970, by the swarm's clock */
     uint32_t own_node;      /* whose socket the dashboard uses; 0 with a login */

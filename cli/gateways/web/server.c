@@ -143,6 +143,7 @@ int web_server_run(struct shoal *shoal, const struct web_options *options) {
                                        .host_count = options->host_count,
                                        .base_path = options->base_path,
                                        .open_metrics = options->open_metrics,
+                                       .sse_for_clients = options->sse_for_clients,
                                        .assets_dir = options->assets_dir}};
     if (uv_loop_init(&w.loop) != 0) {
         cli_error("cannot start the dashboard: out of memory or file descriptors");

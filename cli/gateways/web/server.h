@@ -11,7 +11,7 @@ struct web_options {
     const char *const *hosts;
     size_t host_count;
     const char *base_path; /* "", or a path without a slash at its end */
-    bool open_metrics;
+    bool open_metrics, sse_for_clients;
     const char *assets_dir; /* or NULL */
 };
 

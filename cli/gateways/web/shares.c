@@ -117,7 +117,7 @@ static void file_found(struct web_request *r) {
     if (!web_has_result(r, rc)) {
         return;
     }
-    if (!web_check_no_sse(r, file)) {
+    if (!web_check_decryptable(r, file)) {
         return;
     }
 
