@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 
 _Static_assert(SHOAL_FEED_PARTITIONS == NAME_PARTITIONS && SHOAL_FEED_CHANGES_MAX == FEED_CHANGES_MAX &&
-                   (int)SHOAL_CHANGE_MARKED == FEED_MARKED,
+                   SHOAL_FEED_RULES_MAX == FEED_RULES_MAX && (int)SHOAL_CHANGE_MARKED == FEED_MARKED,
                "the public constants are those of the protocol");
 
 struct lib_feed_op {
@@ -22,12 +22,9 @@ struct lib_feed_op {
 
 static const struct lib_family feed_family = {.size = sizeof(struct lib_feed_op)};
 
-static struct shoal_op *request(struct shoal *s, const struct shoal_feed *feed, enum feed_action action,
-                                uint32_t partition, uint64_t sequence) {
-    struct shoal_op *op = lib_begin(s, &feed_family);
-    if (!op) {
-        return NULL;
-    }
+static struct shoal_op *send_request(struct shoal *s, struct shoal_op *op, const struct shoal_feed *feed,
+                                     enum feed_action action, uint32_t partition, uint64_t sequence,
+                                     struct space_bytes filter) {
     struct name *bucket = &((struct lib_feed_op *)op)->bucket;
     int rc = ERR_INVALID;
     if (feed && feed->bucket) {
@@ -42,13 +39,66 @@ static struct shoal_op *request(struct shoal *s, const struct shoal_feed *feed, 
                                                 .created_ms = feed->created_ms,
                                                 .serial = feed->serial,
                                                 .partition = (uint8_t)partition,
-                                                .sequence = sequence}};
+                                                .sequence = sequence,
+                                                .filter = filter}};
     memcpy(message.u.feed.bucket, bucket->bucket, bucket->bucket_size);
     const struct client_call_params params = {.request = &message,
                                               .verb = "feed",
                                               .effect =
                                                   action == FEED_READ ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_IDEMPOTENT};
     return lib_started(op, client_call(s->core, NULL, &params));
+}
+
+static struct shoal_op *request(struct shoal *s, const struct shoal_feed *feed, enum feed_action action,
+                                uint32_t partition, uint64_t sequence) {
+    struct shoal_op *op = lib_begin(s, &feed_family);
+    if (!op) {
+        return NULL;
+    }
+    return send_request(s, op, feed, action, partition, sequence, (struct space_bytes){0});
+}
+
+static struct feed_rule shortened_rule(const struct shoal_feed_rule *rule, size_t text_max) {
+    const char *prefix = rule->prefix ? rule->prefix : "", *suffix = rule->suffix ? rule->suffix : "";
+    const size_t suffix_size = strnlen(suffix, text_max);
+    return (struct feed_rule){.kinds = (uint8_t)(rule->kinds & FEED_ALL_KINDS),
+                              .prefix = {(const uint8_t *)prefix, strnlen(prefix, text_max)},
+                              .suffix = {(const uint8_t *)suffix + strlen(suffix) - suffix_size, suffix_size}};
+}
+
+static int encode_filter(const struct shoal_feed_rule *rules, uint32_t count, struct buf *out) {
+    struct feed_rule shortened[FEED_RULES_MAX];
+    size_t text_max = NAME_KEY_MAX;
+    do {
+        for (uint32_t i = 0; i < count; i++) {
+            shortened[i] = shortened_rule(&rules[i], text_max);
+        }
+        buf_clear(out);
+        schema_encode_list(&feed_rule_schema, shortened, count, out);
+        text_max /= 2;
+    } while (!out->error && out->size > FEED_FILTER_MAX);
+    return out->error;
+}
+
+struct shoal_op *shoal_feed_start_filtered(struct shoal *s, const struct shoal_feed *feed,
+                                           const struct shoal_feed_rule *rules, size_t count) {
+    struct shoal_op *op = lib_begin(s, &feed_family);
+    if (!op) {
+        return NULL;
+    }
+    if (!rules || count == 0 || count > FEED_RULES_MAX) {
+        return lib_refuse(op, ERR_INVALID, "feed: give 1 to %d rules", FEED_RULES_MAX);
+    }
+    struct buf filter;
+    buf_init(&filter, SIZE_MAX);
+    const int rc = encode_filter(rules, (uint32_t)count, &filter);
+    if (rc == 0) {
+        op = send_request(s, op, feed, FEED_START, 0, 0, (struct space_bytes){filter.bytes, filter.size});
+    } else {
+        op = lib_refuse(op, rc, "feed: %s", err_text(rc));
+    }
+    buf_release(&filter);
+    return op;
 }
 
 struct shoal_op *shoal_feed_start(struct shoal *s, const struct shoal_feed *feed) {

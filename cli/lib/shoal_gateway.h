@@ -126,6 +126,16 @@ struct shoal_feed { /* its layout never changes */
 struct shoal_op *shoal_feed_start(struct shoal *s, const struct shoal_feed *feed);
 struct shoal_op *shoal_feed_stop(struct shoal *s, const struct shoal_feed *feed);
 
+#define SHOAL_FEED_RULES_MAX 100
+struct shoal_feed_rule {         /* its layout never changes */
+    const char *prefix, *suffix; /* of the key; NULL or "" matches all */
+    uint64_t kinds;              /* bit N selects the enum shoal_change_kind N */
+};
+/* A start after which the feed records only the changes that match a rule, until the next start. If the rules exceed
+ * 16 KiB, their longest texts are shortened, and so match more. It needs protocol version 13. */
+struct shoal_op *shoal_feed_start_filtered(struct shoal *s, const struct shoal_feed *feed,
+                                           const struct shoal_feed_rule *rules, size_t count);
+
 struct shoal_feed_state {
     uint64_t count; /* of all changes in the partition */
     bool ended;     /* the bucket has been deleted, so no change will follow */

@@ -114,6 +114,7 @@ struct bucket_partition {
     struct bucket_value value;
     bool unsure;            /* A row of unknown size was removed, so machine_partition_put must recount. */
     struct feed_state feed; /* Only machine_partition_of sets it, and only `started` and `count`. */
+    unsigned feed_kinds;    /* Likewise: the kinds of change that the feed records for the name. */
 };
 int machine_partition_get(struct apply_context *context, const char *bucket, size_t size, unsigned partition,
                           struct bucket_partition *out);

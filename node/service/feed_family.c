@@ -1,6 +1,7 @@
 /* The requests with which a consumer starts, reads, trims and stops the feed of a bucket (node/wire/feed.h). */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/count_of.h"
 #include "crypto/errors.h"
@@ -12,6 +13,7 @@
 struct feed_work {
     struct feed_request request;
     struct feed_change rows[FEED_PAGE_MAX];
+    uint8_t filter[];
 };
 
 static const char *reason_of(int status) {
@@ -113,19 +115,28 @@ static void send_request(struct service_request *r) {
 
 static void feed_begin(struct service_request *r, const struct client_message *message) {
     if (!feed_request_valid(&message->u.feed)) {
-        request_refuse(r, ERR_INVALID, "a feed needs the name of a bucket, and the creation time in its record");
+        request_refuse(r, ERR_INVALID,
+                       "a feed needs the name of a bucket, the creation time in its record, and a valid filter");
         return;
     }
     if (message->u.feed.action >= FEED_START && !request_begin_write(r)) {
         return;
     }
-    struct feed_work *w = malloc(sizeof(*w));
+    const struct space_bytes filter = message->u.feed.filter;
+    if (filter.size > 0 && !request_needs(r, FEATURE_FEED_FILTERS)) {
+        return;
+    }
+    struct feed_work *w = malloc(sizeof(*w) + filter.size);
     r->work = w;
     if (!w) {
         refuse(r, ERR_NOMEM);
         return;
     }
     w->request = message->u.feed;
+    if (filter.size > 0) {
+        memcpy(w->filter, filter.bytes, filter.size);
+        w->request.filter.bytes = w->filter;
+    }
     if (message->u.feed.action >= FEED_START) {
         w->request.partition = 0;
     }

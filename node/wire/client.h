@@ -179,7 +179,7 @@
     X(LOST_REPLY, NOTHING, "incomplete: the member has more lost chunks than it can track", FIELDS(lost_reply),        \
       ROWS(lost_row, LOST_ROWS_MAX))                                                                                   \
     X(FEED, FEED_REPLY, "action: 0 reads a page, 1 trims, 2 starts, 3 stops the feed of a bucket (feed.h)",            \
-      FIELDS(feed))                                                                                                    \
+      FIELDS(feed), .later = 1)                                                                                        \
     X(FEED_REPLY, NOTHING, "blank except after a read", FIELDS(feed_reply), ROWS(feed_change, FEED_PAGE_MAX))          \
     X(FS_QUERY, FS_REPLY, "a query, FS_READ or FS_POLL in a bucket with the layout fs (fs.h)", FIELDS(fs), .later = 2) \
     X(FS_CHANGE, FS_REPLY, "a change or FS_RENEW; followed by DATA with its `data`, and END", FIELDS(fs), .later = 2)  \

@@ -9,9 +9,10 @@
 
 #include "node/wire/client.h"
 
-/* Size limits of a frame other than DATA. Only a system part makes one longer than CLIENT_REQUEST_SHORT. */
+/* Size limits of a frame other than DATA. Only a system part or a filter makes one exceed CLIENT_REQUEST_SHORT. */
 #define CLIENT_REQUEST_SHORT 4096
 #define CLIENT_REQUEST_MAX (CLIENT_REQUEST_SHORT + SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX)
+_Static_assert(FEED_FILTER_MAX + CLIENT_REQUEST_SHORT / 2 <= CLIENT_REQUEST_MAX, "a request holds any filter");
 
 struct client_reader {
     struct frame_reader frames;

@@ -184,7 +184,8 @@ static const struct field key_reply_fields[] = {F_FIXED(message, u.bucket.change
                                                 F_RANGE(message, u.bucket.change.kind.layout, 0, LAYOUT_FS)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
-static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};
+static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema),
+                                           F_BYTES(message, u.feed.filter.bytes, u.feed.filter.size, FEED_FILTER_MAX)};
 static const struct field fs_fields[] = {F_TEXT(message, u.fs.bucket, NAME_BUCKET_MAX),
                                          F_PART(message, u.fs.request, fs_request_schema),
                                          F_UINT(message, u.fs.request.holder), F_STRING(message, u.fs.request.scope)};

@@ -9,6 +9,8 @@
 
 #define FEED_CHANGES_MAX 65536 /* in one partition; at this limit its files cannot be changed */
 #define FEED_PAGE_MAX 64
+#define FEED_RULES_MAX 100
+#define FEED_FILTER_MAX 16384 /* bytes */
 
 enum feed_action {
     FEED_READ,  /* returns the changes after `sequence` */
@@ -24,6 +26,9 @@ struct feed_request {
     uint64_t serial;     /* the version of the consumer's configuration; a lower one than before is refused */
     uint8_t partition;
     uint64_t sequence;
+    /* Only for a start (FEATURE_FEED_FILTERS): an encoded list of struct feed_rule, or nothing for all changes. It is
+     * a later field of the request and the command, and so not in the schema. */
+    struct space_bytes filter;
 };
 extern const struct schema feed_request_schema;
 bool feed_request_valid(const struct feed_request *q); /* the schema does not check this */
@@ -44,6 +49,20 @@ enum feed_kind {
     FEED_REMOVED,
     FEED_MARKED /* a delete marker was added */
 };
+
+#define FEED_KIND_BIT(kind) (1u << (kind))
+#define FEED_REMOVALS (FEED_KIND_BIT(FEED_REMOVED) | FEED_KIND_BIT(FEED_MARKED))
+#define FEED_ALL_KINDS (FEED_KIND_BIT(FEED_STORED) | FEED_KIND_BIT(FEED_COMPLETED) | FEED_REMOVALS)
+
+/* A feed with a filter records only the changes that match one of its rules. */
+struct feed_rule {
+    uint8_t kinds; /* a set of FEED_KIND_BIT */
+    struct space_bytes prefix, suffix;
+};
+extern const struct schema feed_rule_schema;
+/* Finds the kinds of change that the filter selects for a key. Returns ERR_PROTOCOL if it is malformed. */
+int feed_filter_kinds(struct space_bytes filter, struct space_text key, unsigned *ret_kinds);
+bool feed_filter_valid(struct space_bytes filter);
 
 /* A removal and a marker have only the key, the version and the flags of the system part. */
 struct feed_change {

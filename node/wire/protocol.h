@@ -88,6 +88,7 @@
     X(FS_READERS, 12, "locks of read-only mounts")                         \
     X(RESCUE, 12, "a rescue of a running swarm")                           \
     X(SKIP_CORRUPT, 13, "listings that skip corrupt metadata")             \
+    X(FEED_FILTERS, 13, "filtering the changes of a feed")                 \
     X(REAL_SPACE, 13, "placement by real space")                           \
     X(LOSSES, 13, "the record of loss")                                    \
     X(RIVALS, 13, "choosing between two histories")

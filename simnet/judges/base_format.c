@@ -19,6 +19,8 @@
 #define VERSION_11_FS_ITEMS 24
 #define ARC_RESCUE 53
 #define VERSION_12_RESCUE_ITEMS 5
+#define FEED 45
+#define VERSION_12_FEED_ITEMS 10
 #define SPACE_TXN 21
 #define SPACE_SET 24
 #define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
@@ -83,7 +85,8 @@ bool version_11_entry(const uint8_t *bytes, size_t size) {
 bool version_12_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) ||
-           (kind < VERSION_12_KINDS && (kind != ARC_RESCUE || items <= VERSION_12_RESCUE_ITEMS));
+           (kind < VERSION_12_KINDS && (kind != ARC_RESCUE || items <= VERSION_12_RESCUE_ITEMS) &&
+            (kind != FEED || items <= VERSION_12_FEED_ITEMS));
 }
 
 bool version_10_stamp(const uint8_t *bytes, size_t size) {

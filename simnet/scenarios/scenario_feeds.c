@@ -12,6 +12,7 @@
 #define CREATED_MS 7
 #define NODES 4
 #define ROUNDS 8
+#define FIRST_FILTERED_ROUND 4
 #define NAMES 6 /* in each round */
 #define RESPONSE_MS 60000
 
@@ -19,6 +20,7 @@
 struct consumer {
     struct sim_fixture *fixture;
     uint64_t serial;
+    bool filters;
     uint64_t handled[NAME_PARTITIONS];
     char changes[ROUNDS][NAMES][8];
 };
@@ -68,8 +70,19 @@ static int send_request(struct consumer *c, uint32_t node, const struct client_m
 }
 
 static int feed(struct consumer *c, uint32_t node, enum feed_action action, uint8_t partition) {
-    const struct feed_request q = {(uint8_t)action, BUCKET, CREATED_MS, c->serial, partition, c->handled[partition]};
-    return send_request(c, node, &(const struct client_message){.kind = CLIENT_FEED, .u.feed = q});
+    /* The filter selects all changes of the second name of a round, and the removals of the others. */
+    const struct feed_rule rules[] = {{.kinds = FEED_ALL_KINDS, .suffix = {(const uint8_t *)"b", 1}},
+                                      {.kinds = FEED_REMOVALS}};
+    struct buf filter;
+    buf_init(&filter, FEED_FILTER_MAX);
+    if (c->filters && action == FEED_START) {
+        schema_encode_list(&feed_rule_schema, rules, COUNT_OF(rules), &filter);
+    }
+    const struct feed_request q = {
+        (uint8_t)action, BUCKET, CREATED_MS, c->serial, partition, c->handled[partition], {filter.bytes, filter.size}};
+    const int status = send_request(c, node, &(const struct client_message){.kind = CLIENT_FEED, .u.feed = q});
+    buf_release(&filter);
+    return status;
 }
 
 static struct consumer *consumer_new(struct script *s, const struct fixture_options *options) {
@@ -102,8 +115,15 @@ static void change(struct sim_fixture *d, uint32_t node, enum user_kind kind, un
     script_require(d->script, a->result.status == 0, "%s is changed: %s", q.name, a->result.message);
 }
 
+static const char *expected_changes(unsigned round, unsigned name) {
+    if (round >= FIRST_FILTERED_ROUND && name != 1) {
+        return name % 2 ? "rr" : "r";
+    }
+    return name % 2 ? "srsr" : "sr";
+}
+
 /* In each round a node loses power with applied changes that it has not synced, and catches up later. The fourth node
- * joins while changes wait, so it receives them in snapshots. */
+ * joins while changes wait, so it receives them and the filter in snapshots. */
 void scenario_feed(struct script *s) {
     struct consumer *c =
         consumer_new(s, &(const struct fixture_options){.nodes = NODES, .founders = 3, .bits = 2, .small_logs = true});
@@ -111,6 +131,10 @@ void scenario_feed(struct script *s) {
     script_expect(s, feed(c, 1, FEED_READ, 0) == ERR_NOT_FOUND && feed(c, 2, FEED_START, 0) == 0, "no feed is started");
     for (unsigned round = 0; round < ROUNDS; round++) {
         const uint32_t victim = 1 + round % 3, node = 1 + victim % 3;
+        if (round == FIRST_FILTERED_ROUND) {
+            c->filters = true;
+            script_expect(s, feed(c, node, FEED_START, 0) == 0, "the filter is refused");
+        }
         for (unsigned name = 0; name < NAMES; name += 2) {
             change(d, node, USER_PUT, round, name);
             change(d, node, USER_PUT, round, name + 1);
@@ -132,7 +156,8 @@ void scenario_feed(struct script *s) {
     consume(c, NODES);
     for (unsigned i = 0; i < ROUNDS * NAMES; i++) {
         const char *seen = c->changes[i / NAMES][i % NAMES];
-        script_expect(s, strcmp(seen, i % 2 ? "srsr" : "sr") == 0, "name %u has the changes '%s'", i, seen);
+        script_expect(s, strcmp(seen, expected_changes(i / NAMES, i % NAMES)) == 0, "name %u has the changes '%s'", i,
+                      seen);
     }
     c->serial = 3;
     script_expect(s, feed(c, 1, FEED_READ, 0) == ERR_NOT_FOUND, "a serial is served before its start");
@@ -150,5 +175,13 @@ void scenario_feed_before_upgrade(struct script *s) {
     struct consumer *c = consumer_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .protocol_cap = 9});
     script_expect(s, feed(c, 1, FEED_START, 0) == ERR_VERSION && feed(c, 2, FEED_READ, 0) == ERR_VERSION,
                   "a feed is accepted before protocol 10");
+    fixture_end(c->fixture);
+}
+
+void scenario_feed_filter_gate(struct script *s) {
+    struct consumer *c = consumer_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .protocol_cap = 12});
+    script_expect(s, feed(c, 1, FEED_START, 0) == 0, "a start without a filter is refused");
+    c->filters = true;
+    script_expect(s, feed(c, 1, FEED_START, 0) == ERR_VERSION, "a filter is accepted before protocol 13");
     fixture_end(c->fixture);
 }

@@ -215,6 +215,7 @@
     X(lease_by_quorum, "lease-by-quorum", "the read lease must not serve renewals or reads of a space")                \
     X(space_recreated, "space-recreated", "a space is removed and recreated")                                          \
     X(feed, "feed", "a bucket's feed has each change once and in order, across power cuts and a join")                 \
+    X(feed_filter_gate, "feed-filter-gate", "I16, no filter of a feed before protocol 13")                             \
     X(feed_before_upgrade, "feed-before-upgrade", "I16, no feed before protocol 10")                                   \
     X(restored, "restored", "I15, fences and revisions continue after a restore, and after a later rescue")            \
     X(backup_behind, "backup-behind", "a node that has missed a new space must not omit it from a backup")             \

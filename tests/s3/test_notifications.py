@@ -268,6 +268,21 @@ def test_a_command_counts_and_discards_events_without_a_gateway(own_swarm: Swarm
     receiver.expect("retired", {"d": [PUT]})
 
 
+def test_a_change_that_matches_no_rule_does_not_wait(own_swarm: Swarm, receiver: Receiver) -> None:
+    gateway = own_swarm.start_gateway(*receiver.options)
+    gateway.client().create_bucket(Bucket="filtered")
+    start, end = "é" * 200 + "-", "-" + "z" * 400  # Together, the rules with these exceed the size of a filter.
+    long_rules = [rule(prefix=f"{n}{start}", suffix=end) for n in range(25)]
+    set_rules(gateway, "filtered", rule(events=[PUT], prefix="in/", suffix=".jpg"), *long_rules)
+    gateway.stop()
+    for key in "in/a.jpg", "in/a.txt", "out/a.jpg", f"7{start}{end}":
+        own_swarm.shoal("put", "-", f"filtered/{key}")
+    own_swarm.shoal("rm", "filtered/in/a.jpg")
+    assert json.loads(own_swarm.shoal("notifications", "ls", "--json"))[0]["waiting"] == 2
+    own_swarm.start_gateway(*receiver.options)
+    receiver.expect("filtered", {"in/a.jpg": [PUT], f"7{start}{end}": [PUT]})
+
+
 def test_stored_rules_start_their_feed(swarm: Swarm, receiver: Receiver, notifier: Gateway, bucket: str) -> None:
     """A restore from a backup leaves the same state."""
     set_rules(notifier, bucket, rule("two"))

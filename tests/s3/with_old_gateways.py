@@ -194,3 +194,34 @@ def test_a_command_reports_a_node_that_is_still_joining(ruled):
         wait_for("the error", lambda: b"is not serving yet" in ruled.run("ls", node=2).stderr)
         assert ruled.run("ls", node=2).returncode == 5
     ruled.shoal("ls", node=2)
+
+
+def test_a_feed_gets_its_filter_after_an_upgrade():
+    def records_removals():
+        """The webhook never accepts the put, so the gateway does not trim the removal behind it."""
+        swarm.shoal("put", "-", "notified/a")
+        before = swarm.shoal("notifications", "ls", "--json")
+        swarm.shoal("rm", "notified/a")
+        return swarm.shoal("notifications", "ls", "--json") != before
+
+    swarm = Swarm(pathlib.Path(os.environ["WORK"]) / "upgraded")
+    swarm.program = PROGRAMS["0.5.0"]
+    with swarm, socket.socket() as closed_port:
+        swarm.program = SHOAL
+        closed_port.bind(("127.0.0.1", 0))
+        webhook = f"--webhook=down=http://127.0.0.1:{closed_port.getsockname()[1]}/"
+        gateway = swarm.start_gateway(webhook)
+        rules = {"QueueConfigurations": [{"QueueArn": "arn:shoal:sqs::down:webhook", "Events": ["s3:ObjectCreated:*"]}]}
+        gateway.client().create_bucket(Bucket="notified")
+        gateway.client().put_bucket_notification_configuration(Bucket="notified", NotificationConfiguration=rules)
+        assert records_removals()
+
+        def active_protocol():
+            return json.loads(swarm.shoal("upgrade", "--json"))["active"]
+
+        gateway.stop()
+        swarm.nodes[1].stop()
+        swarm.start(1)
+        wait_for("the upgrade", lambda: active_protocol() >= 13)
+        swarm.start_gateway(webhook)
+        wait_for("the filter", lambda: not records_removals())

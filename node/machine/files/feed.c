@@ -17,6 +17,7 @@ enum feed_tag {
     TAG_SERIAL = 0x40, /* outlives a stop, so that a late start is refused */
     TAG_COUNT,         /* exists while the feed is started */
     TAG_CHANGE,
+    TAG_FILTER, /* exists while the feed is started with a filter */
     TAG_BEHIND
 };
 _Static_assert(NAME_BUCKET_MAX < TAG_SERIAL, "a tag is no length of a bucket's name");
@@ -67,6 +68,9 @@ int feed_row_check(const struct machine_arc *arc, struct slice key, struct slice
         if (key.size != size) {
             return ERR_PROTOCOL;
         }
+        if (key.bytes[TAG_AT] == TAG_FILTER) {
+            return feed_filter_valid((struct space_bytes){value.bytes, value.size}) ? 0 : ERR_PROTOCOL;
+        }
         return stamp_value_decode(value, &number);
     }
     if (key.size != size + sizeof(number) ||
@@ -114,6 +118,35 @@ static int number_put(struct apply_context *context, enum feed_tag tag, const st
     return apply_put_row(context, TABLE_FEEDS_IN_BUCKETS, &key);
 }
 
+/* Removes the row if the request has no filter. */
+static int filter_put(struct apply_context *context, const struct feed_request *feed) {
+    struct row_key key;
+    key_of(context->arc, TAG_FILTER, feed, &key);
+    if (feed->filter.size == 0) {
+        return apply_del_row(context, TABLE_FEEDS_IN_BUCKETS, &key);
+    }
+    buf_append(&context->row, feed->filter.bytes, feed->filter.size);
+    return apply_put_row(context, TABLE_FEEDS_IN_BUCKETS, &key);
+}
+
+/* All kinds are selected after any error, and without a filter. */
+static int kinds_get(struct apply_context *context, const struct feed_request *feed, const struct name *name,
+                     unsigned *ret_kinds) {
+    struct row_key key;
+    struct slice value;
+    *ret_kinds = FEED_ALL_KINDS;
+    key_of(context->arc, TAG_FILTER, feed, &key);
+    const int rc = txn_get(context->txn, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&key), &value);
+    if (rc != 0) {
+        return ignore_not_found(rc);
+    }
+    const struct space_bytes filter = {value.bytes, value.size};
+    if (feed_filter_kinds(filter, (struct space_text){name->key, name->key_size}, ret_kinds) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
+}
+
 /* ---- recording ---- */
 
 static struct feed_request feed_of(const struct name *name, const struct bucket_partition *partition) {
@@ -132,11 +165,15 @@ int feed_open(struct apply_context *context, const struct name *name, struct buc
     if (!partition->feed.started) {
         return 0;
     }
+    TRY(apply_ignore_corruption(context, kinds_get(context, &feed, name, &partition->feed_kinds)));
     return space_revision_load(context);
 }
 
 /* A prepared command must succeed, so the feed can exceed its limit by the transactions in progress. */
-int feed_refusal(const struct apply_context *context, const struct bucket_partition *partition) {
+int feed_refusal(const struct apply_context *context, const struct bucket_partition *partition, unsigned kinds) {
+    if (!(partition->feed_kinds & kinds)) {
+        return 0;
+    }
     if (partition->feed.count >= FEED_CHANGES_MAX && context->phase != APPLY_COMMIT) {
         return ERR_FULL;
     }
@@ -148,6 +185,9 @@ static int add(struct apply_context *context, const struct name *name, struct fe
     const struct feed_request feed = feed_of(name, partition);
     struct row_key key;
     CHECK(partition->feed.started && context->phase != APPLY_PREPARE);
+    if (!(partition->feed_kinds & FEED_KIND_BIT(change->kind))) {
+        return 0;
+    }
     change->sequence = context->revision;
     change->time_ms = context->wall_ms;
     change->key = (struct space_text){name->key, name->key_size};
@@ -232,6 +272,7 @@ static int trim(struct apply_context *context, const struct feed_request *feed, 
                       &deleted));
     result->must_repeat = deleted == TRIM_ROWS_MAX;
     if (feed->action == FEED_STOP && !result->must_repeat) {
+        TRY(filter_put(context, feed));
         key_of(context->arc, TAG_COUNT, feed, &first);
         return apply_del_row(context, TABLE_FEEDS_IN_BUCKETS, &first);
     }
@@ -260,6 +301,7 @@ static int feed_apply(struct apply_context *context, const struct command *comma
         TRY(number_put(context, TAG_SERIAL, feed, feed->serial));
     }
     if (feed->action == FEED_START) {
+        TRY(filter_put(context, feed));
         return number_put(context, TAG_COUNT, feed, count);
     }
     if (!started) {
@@ -269,6 +311,8 @@ static int feed_apply(struct apply_context *context, const struct command *comma
 }
 
 static const struct field fields[] = {F_PART(struct command, u.feed, feed_request_schema)};
+static const struct command_optional later_fields[] = {
+    {F_BYTES(struct command, u.feed.filter.bytes, u.feed.filter.size, FEED_FILTER_MAX), NULL}, COMMAND_LATER_END};
 
 static bool valid(const struct command *command) {
     return command->u.feed.action != FEED_READ && feed_request_valid(&command->u.feed);
@@ -278,5 +322,5 @@ static bool belongs(const struct machine_arc *arc, const struct command *command
     return machine_arc_holds(arc, feed_request_position(&command->u.feed));
 }
 
-const struct command_row command_feed = {COMMAND_FIELDS(fields), .valid = valid, .belongs = belongs,
-                                         .apply = feed_apply};
+const struct command_row command_feed = {COMMAND_FIELDS(fields), .later = later_fields, .valid = valid,
+                                         .belongs = belongs, .apply = feed_apply};

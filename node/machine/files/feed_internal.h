@@ -5,11 +5,11 @@
 #include "node/machine/apply_internal.h"
 #include "node/machine/page_internal.h"
 
-/* Sets partition->feed, for machine_partition_of. */
+/* Sets partition->feed and feed_kinds, for machine_partition_of. */
 int feed_open(struct apply_context *context, const struct name *name, struct bucket_partition *partition);
-/* Returns ERR_FULL if the feed cannot take the command's change, and otherwise 0. */
-int feed_refusal(const struct apply_context *context, const struct bucket_partition *partition);
-/* A command calls at most one of these two, after its change. They do nothing unless the feed is started. */
+/* Returns ERR_FULL if the feed cannot take the command's change, which has one of these kinds, and otherwise 0. */
+int feed_refusal(const struct apply_context *context, const struct bucket_partition *partition, unsigned kinds);
+/* A command calls at most one of these two, after its change. They do nothing unless the feed selects it. */
 int feed_add_current(struct apply_context *context, const struct name *name, enum feed_kind kind,
                      const struct bucket_partition *partition);
 int feed_add_removal(struct apply_context *context, const struct name *name, enum feed_kind kind,

@@ -123,8 +123,12 @@ static bool may_replace_any(const struct name_put *put) {
     return bucket_kind_replace_refusal(&put->partition.value.kind, FORM_SSE, file_of(put->command).form) == 0;
 }
 
+static enum feed_kind feed_kind_of(const struct command *command) {
+    return completes_upload(command) ? FEED_COMPLETED : FEED_STORED;
+}
+
 static int check_feed(const struct name_put *put, int *ret_status) {
-    *ret_status = feed_refusal(put->context, &put->partition);
+    *ret_status = feed_refusal(put->context, &put->partition, FEED_KIND_BIT(feed_kind_of(put->command)));
     return 0;
 }
 
@@ -217,7 +221,7 @@ static int store_version(struct name_put *put, const struct system_part *system,
     }
     TRY(machine_partition_put(context, partition));
 
-    TRY(feed_add_current(context, name, completes_upload(command) ? FEED_COMPLETED : FEED_STORED, partition));
+    TRY(feed_add_current(context, name, feed_kind_of(command), partition));
     TRY(machine_fence_see(context, name, &command->u.put.fence));
     if (command->u.put.is_inline) {
         return 0;

@@ -82,7 +82,7 @@ static int purge_some(struct apply_context *context, const struct command *comma
                       struct command_result *result) {
     const struct name *name = &command->u.rm.name;
     struct retained last;
-    result->status = feed_refusal(context, partition);
+    result->status = feed_refusal(context, partition, FEED_KIND_BIT(FEED_REMOVED));
     if (result->status != 0) {
         return 0;
     }
@@ -148,7 +148,7 @@ static int name_rm(struct apply_context *context, const struct command *command,
     if (result->status != 0) {
         return 0;
     }
-    result->status = feed_refusal(context, &partition);
+    result->status = feed_refusal(context, &partition, FEED_REMOVALS);
     if (result->status != 0 || context->phase == APPLY_PREPARE) {
         return 0;
     }

@@ -89,7 +89,7 @@ static int name_restore(struct apply_context *context, const struct command *com
         return 0;
     }
     TRY(machine_partition_of(context, name, &partition));
-    result->status = feed_refusal(context, &partition);
+    result->status = feed_refusal(context, &partition, FEED_KIND_BIT(FEED_STORED));
     if (result->status != 0) {
         return 0;
     }

@@ -136,7 +136,7 @@ int machine_remove_version(struct apply_context *context, const struct command *
     if (result->status != 0) {
         return 0;
     }
-    result->status = feed_refusal(context, &removal.partition);
+    result->status = feed_refusal(context, &removal.partition, FEED_KIND_BIT(FEED_REMOVED));
     if (result->status != 0) {
         return 0;
     }

@@ -20,7 +20,7 @@ static struct command feed(enum feed_action action, uint64_t serial, uint64_t se
     const struct name name = named(NAME);
     return (struct command){
         .kind = COMMAND_FEED,
-        .u.feed = {(uint8_t)action, "b", CREATED_MS, serial, (uint8_t)name_partition(&name), sequence}};
+        .u.feed = {(uint8_t)action, "b", CREATED_MS, serial, (uint8_t)name_partition(&name), sequence, {0}}};
 }
 
 static void start(struct world *w, enum versioning versioning) {
@@ -122,6 +122,34 @@ TEST(a_feed_outlives_its_bucket_and_ignores_the_next, world_setup, world_teardow
     assert_int_equal(world_page(w, &(const struct query){.kind = QUERY_BUCKETS, .from_start = true}).left, 1);
 }
 
+static void set_filter(struct world *w, unsigned kinds, const char *prefix, const char *suffix) {
+    const struct feed_rule rule = {
+        (uint8_t)kinds, {(const uint8_t *)prefix, strlen(prefix)}, {(const uint8_t *)suffix, strlen(suffix)}};
+    struct command c = feed(FEED_START, 1, 0);
+    struct buf filter;
+    buf_init(&filter, FEED_FILTER_MAX);
+    schema_encode_list(&feed_rule_schema, &rule, 1, &filter);
+    c.u.feed.filter = (struct space_bytes){filter.bytes, filter.size};
+    assert_int_equal(apply(w, c), 0);
+    buf_release(&filter);
+}
+
+TEST(a_filter_selects_changes_until_the_next_start, world_setup, world_teardown) {
+    static const char *const misses[][2] = {{"x", ""}, {"", "x"}, {"kk", ""}, {"", "kk"}};
+    struct world *w = *state;
+    start(w, VERSIONING_OFF);
+    for (size_t i = 0; i < COUNT_OF(misses); i++) {
+        set_filter(w, FEED_ALL_KINDS, misses[i][0], misses[i][1]);
+        assert_int_equal(apply(w, put_inline(NAME, (uint8_t)(10 + i), "a")), 0);
+    }
+    set_filter(w, FEED_REMOVALS, "k", "k");
+    assert_int_equal(apply(w, put_inline(NAME, 1, "a")), 0);
+    assert_int_equal(state_of(w).count, 0);
+    (void)change_of(w, rm(NAME), FEED_REMOVED);
+    assert_int_equal(apply(w, feed(FEED_START, 1, 0)), 0);
+    (void)change_of(w, put_inline(NAME, 2, "a"), FEED_STORED);
+}
+
 TEST(a_full_feed_refuses_changes, world_setup, world_teardown) {
     struct world *w = *state;
     const struct command stop = feed(FEED_STOP, 2, 0);
@@ -140,6 +168,11 @@ TEST(a_full_feed_refuses_changes, world_setup, world_teardown) {
     assert_int_equal(apply(w, rm(NAME)), ERR_FULL);
     assert_int_equal(apply(w, remove_version), ERR_FULL);
     assert_int_equal(apply(w, about(COMMAND_NAME_RESTORE, 1)), ERR_FULL);
+    set_filter(w, FEED_ALL_KINDS, "other", "");
+    assert_int_equal(apply(w, put_inline(NAME, 4, "a")), 0);
+    set_filter(w, FEED_KIND_BIT(FEED_STORED), "", "");
+    assert_int_equal(apply(w, rm(NAME)), 0);
+    assert_int_equal(apply(w, put_inline(NAME, 2, "a")), ERR_FULL);
     assert_int_equal(apply(w, feed(FEED_TRIM, 1, first)), 0);
     (void)change_of(w, put_inline(NAME, 2, "a"), FEED_STORED);
     assert_true(world_apply(w, &stop).must_repeat);

@@ -333,7 +333,7 @@ static void golden_objects(struct golden *g) {
     c.kind = COMMAND_BUCKET_STORAGE;
     c.u.bucket.storage = (struct storage_policy){1700000000000, STORAGE_CODED, 60000, COMPRESSION_ZSTD};
     golden_command(g, "bucket-storage", &c);
-    c = (struct command){.kind = COMMAND_FEED, .u.feed = {FEED_TRIM, "photos", 1700000000000, 6, 15, 70000}};
+    c = (struct command){.kind = COMMAND_FEED, .u.feed = {FEED_TRIM, "photos", 1700000000000, 6, 15, 70000, {0}}};
     golden_command(g, "feed", &c);
     query_encode(&(const struct query){.kind = QUERY_FEED, .u.feed = c.u.feed}, &g->buf);
     golden_done(g, "query", "feed");

@@ -18,6 +18,7 @@
 #define RETRY_MIN_MS 1000
 #define RETRY_MAX_MS 30000
 #define LOG_EVERY_MS 60000
+#define FILTER_RETRY_MS 600000
 #define SENDERS 16 /* for each webhook */
 
 struct event_lane {
@@ -43,8 +44,9 @@ struct subscription {
     size_t lane_count;
     uint64_t trimmed[SHOAL_FEED_PARTITIONS], counts[SHOAL_FEED_PARTITIONS];
     bool needs_start;
-    struct shoal_op *op; /* starts or stops the feed, or removes the row */
-    uint64_t due_ms;     /* of such an operation */
+    uint64_t filter_due_ms; /* UINT64_MAX once this gateway has set the filter */
+    struct shoal_op *op;    /* starts or stops the feed, or removes the row */
+    uint64_t due_ms;        /* of such an operation */
     UT_hash_handle hh;
 };
 
@@ -279,6 +281,22 @@ static void change_done(struct shoal_op *op, void *ctx) {
     }
 }
 
+/* Before protocol 13, a feed can start only without a filter. */
+static void filter_set(struct shoal_op *op, void *ctx) {
+    struct subscription *subscription = ctx;
+    const int rc = shoal_wait(op);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    subscription->filter_due_ms = rc == 0 ? UINT64_MAX : shoal_now_ms() + FILTER_RETRY_MS;
+    change_done(op, subscription);
+    if (rc == SHOAL_ERR_VERSION && subscription->needs_start) {
+        subscription->op =
+            follow(shoal_feed_start(subscription->delivery->shoal, &subscription->feed), change_done, subscription);
+    }
+    subscription->needs_start = false;
+}
+
 static void feed_stopped(struct shoal_op *op, void *ctx) {
     struct subscription *subscription = ctx;
     if (shoal_wait(op) != 0) {
@@ -301,15 +319,17 @@ static bool is_over(const struct subscription *subscription) {
     return drained == subscription->lane_count;
 }
 
-/* A feed needs a start here if a request has failed halfway, or after a restore from a backup. */
+/* A feed needs a start here if a request has failed halfway, or after a restore from a backup. One that an
+ * earlier release has started lacks its filter, so each is also started once. */
 static void maintain(struct subscription *subscription) {
     if (is_over(subscription)) {
         subscription->op =
             follow(shoal_feed_stop(subscription->delivery->shoal, &subscription->feed), feed_stopped, subscription);
-    } else if (subscription->needs_start) {
-        subscription->needs_start = false;
-        subscription->op =
-            follow(shoal_feed_start(subscription->delivery->shoal, &subscription->feed), change_done, subscription);
+    } else if (subscription->needs_start || shoal_now_ms() >= subscription->filter_due_ms) {
+        const struct s3_event_rules *rules = &subscription->rules;
+        subscription->op = follow(
+            shoal_feed_start_filtered(subscription->delivery->shoal, &subscription->feed, rules->filter, rules->count),
+            filter_set, subscription);
     }
 }
 

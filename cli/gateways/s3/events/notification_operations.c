@@ -46,6 +46,16 @@ static void feed_changed(struct s3_request *r, struct shoal_op *op, int status) 
     }
 }
 
+/* Before protocol 13, a feed records all changes. The notifier sets the filter after the upgrade. */
+static void filter_set(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct rules_change *c = r->state;
+    if (status == SHOAL_ERR_VERSION) {
+        s3_await(r, shoal_feed_start(r->shoal, &c->feed), feed_changed);
+    } else {
+        feed_changed(r, op, status);
+    }
+}
+
 static void row_stored(struct s3_request *r, struct shoal_op *op, int status) {
     struct rules_change *c = r->state;
     const struct shoal_txn_result *result;
@@ -59,7 +69,7 @@ static void row_stored(struct s3_request *r, struct shoal_op *op, int status) {
     } else {
         c->feed.serial = result->revision;
         if (c->rules.count > 0) {
-            s3_await(r, shoal_feed_start(r->shoal, &c->feed), feed_changed);
+            s3_await(r, shoal_feed_start_filtered(r->shoal, &c->feed, c->rules.filter, c->rules.count), filter_set);
         } else {
             s3_await(r, shoal_feed_stop(r->shoal, &c->feed), feed_changed);
         }

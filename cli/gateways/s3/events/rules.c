@@ -14,6 +14,8 @@
 #define COPIED (1u << COPY_ROW)
 #define REPORTED_AS_PUT (COPIED << 1) /* no change has this kind */
 
+_Static_assert(EVENT_RULES_MAX <= SHOAL_FEED_RULES_MAX, "a filter holds all rules");
+
 /* arn:PARTITION:sqs:REGION:NAME:webhook */
 enum { ARN_SCHEME, ARN_PARTITION, ARN_SERVICE, ARN_REGION, ARN_NAME, ARN_TYPE, ARN_FIELDS };
 
@@ -137,6 +139,15 @@ static bool read_arn(struct http_arena *arena, const char *arn, struct s3_event_
     return true;
 }
 
+/* The nodes record a copy as they do a put. */
+static struct shoal_feed_rule filter_of(const struct s3_event_rule *rule) {
+    unsigned kinds = rule->kinds & ~(COPIED | REPORTED_AS_PUT);
+    if (rule->kinds & COPIED) {
+        kinds |= KIND(STORED);
+    }
+    return (struct shoal_feed_rule){.prefix = rule->prefix, .suffix = rule->suffix, .kinds = kinds};
+}
+
 bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *root, struct s3_event_rules *out,
                           struct s3_refusal *why) {
     const size_t count = s3_count_children(root, "QueueConfiguration");
@@ -154,6 +165,7 @@ bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *roo
     *out = (struct s3_event_rules){0};
     if (count > 0) {
         out->rules = http_arena_alloc(arena, count * sizeof(*out->rules));
+        out->filter = http_arena_alloc(arena, count * sizeof(*out->filter));
     }
     for (const struct s3_element *e = root->children; out->count < count; e = e->next) {
         struct s3_event_rule *rule = &out->rules[out->count++];
@@ -171,6 +183,7 @@ bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *roo
         if (!read_arn(arena, s3_xml_child_text(e, "Queue"), rule, why)) {
             return false;
         }
+        out->filter[out->count - 1] = filter_of(rule);
     }
     return true;
 }

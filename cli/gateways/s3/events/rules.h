@@ -24,6 +24,7 @@ struct s3_event_rule {
 };
 struct s3_event_rules {
     struct s3_event_rule *rules;
+    struct shoal_feed_rule *filter; /* for the feed; each one selects all that its rule matches */
     size_t count;
     bool takes_copies_as_puts;
 };
