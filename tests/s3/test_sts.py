@@ -11,7 +11,7 @@ import pytest
 import urllib3
 
 import signing
-from harness import ROLE, Key, error_of, wait_for
+from harness import ROLE, Key, error_of, read_response, wait_for
 from policies import policy, statement, table_policy
 
 FORM = {"content-type": "application/x-www-form-urlencoded"}
@@ -66,12 +66,18 @@ def test_the_largest_token_works_at_another_gateway_and_is_not_logged(swarm, gat
     assert key.token[:40] not in log + second.log_end() + mismatch.body.decode() + stored
 
 
-def test_a_token_expires_with_its_presigned_urls(gateway):
+def test_a_token_expires_with_its_urls_and_forms(gateway, bucket):
     sts = gateway.client(service="sts", parameter_validation=False)
-    found = sts.assume_role(DurationSeconds=1)["Credentials"]
+    found = sts.assume_role(DurationSeconds=2)["Credentials"]
     client = gateway.client(Key("main", found["AccessKeyId"], found["SecretAccessKey"], found["SessionToken"]))
     target = client.generate_presigned_url("list_buckets").removeprefix(gateway.url)
-    wait_for("the expiry", lambda: gateway.raw("GET", target, key=None).error == (400, "ExpiredToken"))
+    fields = client.generate_presigned_post(bucket, "k")["fields"]
+    body, kind = urllib3.encode_multipart_formdata({**fields, "file": ("f", b"x")})
+    with gateway.connect() as form:
+        form.sendall(gateway.head("POST", f"/{bucket}", {"content-type": kind}, body, key=None))
+        wait_for("the expiry", lambda: gateway.raw("GET", target, key=None).error == (400, "ExpiredToken"))
+        form.sendall(body)
+        assert read_response(form).error == (400, "ExpiredToken")
     assert error_of(client.list_buckets) == (400, "ExpiredToken")
 
 

@@ -18,6 +18,7 @@
 #include "cli/gateways/s3/objects/website_object.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/gateways/s3/unsupported.h"
+#include "node/system/system.h"
 
 #define DOCUMENT_SIZE_MAX ((uint64_t)2 << 20)
 #define FILENAME_VARIABLE "${filename}"
@@ -187,6 +188,7 @@ static struct s3_verdict read_form_key(struct s3_request *r, struct s3_form *for
 static void form_fields_read(struct s3_request *r) {
     struct s3_call *c = s3_call_of(r);
     struct s3_form *form = c->body->form;
+    r->time_ms = sys_wall_ms(); /* The client could otherwise sign its fields after their expiry. */
     if (http_pair_value(form->fields, form->field_count, "x-minio-fanout-list")) {
         s3_failf(r, S3_NotImplemented, "The gateway does not support MinIO's fan-out uploads; use CopyObject.");
     } else if (!s3_rejected(r, read_form_key(r, form))) {
