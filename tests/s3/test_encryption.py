@@ -12,6 +12,7 @@ import re
 import shutil
 import signal
 import subprocess
+import urllib.request
 import zipfile
 from collections.abc import Iterator
 from typing import Any
@@ -825,6 +826,22 @@ def test_the_dashboard_decrypts_what_it_has_encrypted(
         link = json.loads(request("POST", "share", json.dumps({"name": f"{bucket}/a"}).encode())[1])["url"]
         assert request("GET", "/share?" + link.split("?")[1]) == (200, body)
     assert not is_on_disk(small, secret)
+
+
+def test_the_dashboard_decrypts_for_an_s3_key(
+    small: Swarm, keyed: Any, safe: str, key_file: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: Any
+) -> None:
+    keyed.put_object(Bucket=safe, Key="a", Body=b"text", **SSE)
+    monkeypatch.setenv("SHOAL_S3_SSE_KEYS_FILE", str(key_file))
+    web = Process(tmp_path / "web", "web", "-d", small.data(1), "--listen", "127.0.0.1:0")
+    browser, url = urllib.request.build_opener(urllib.request.HTTPCookieProcessor), f"http://127.0.0.1:{web.port}/api"
+    login = json.dumps({"access_key": small.main.access_key, "secret": small.main.secret_key}).encode()
+    try:
+        browser.open(urllib.request.Request(f"{url}/login", login, {"Content-Type": "application/json"})).close()
+        with browser.open(f"{url}/content?name={safe}/a") as response:
+            assert response.read() == b"text"
+    finally:
+        web.stop()
 
 
 @pytest.mark.parametrize("layout", ["flat", "fs"])
