@@ -23,7 +23,7 @@ start_node() { # PROGRAM...
 mkdir -p tree/sub
 dd if=/dev/urandom of=tree/large bs=1048576 count=20
 echo small >'tree/sub/日本 語'
-"$@" init --replicas 1
+"$@" init --replicas 1 --arcs 4
 start_node "$@"
 "$@" sync tree docs/
 "$@" put - other/piped <tree/large

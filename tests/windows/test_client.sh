@@ -35,6 +35,8 @@ done
 [ "$(stat -c %a out/1 | cut -c 3)" != 0 ] || fail "a download is private"
 expect 0 "cp recognizes a local path" win cp '.\in\a.bin' docs/copied
 expect 0 "get --resume" win get --resume docs/copied out
+refused 1 'Not a directory' "a final backslash does not replace a file" win get docs/a.bin "out\\1\\"
+refused 1 'No such file' "nor does it create one" win get docs/a.bin "Z:out\\new\\"
 expect 0 "get into NUL" win get docs/a.bin NUL
 cmp in/a.bin out/copied && [ ! -e NUL ] || fail "a download is wrong"
 
@@ -43,6 +45,8 @@ expect 0 "put with a wildcard" win put 'in\*.txt' texts/
 [ "$(names_in texts/)" = 'texts/.c.txt texts/[b].TXT texts/日本 🐟.txt' ] || fail "stored: $(names_in texts/)"
 expect 0 "a Unicode argument" win get 'texts/日本 🐟.txt' 'out\ü.txt'
 [ -e out/ü.txt ] || fail "the Unicode name is missing"
+XDG_CONFIG_HOME=Z:$work/config script -qec "sh '$e2e/wine.sh' '$exe' ls texts/" /dev/null </dev/null >console
+grep -q 本 console || fail "a console garbles a name"
 refused 2 'end with a folder' "no match becomes the destination" win put 'in\*.txt'
 refused 1 'No such file' "a wildcard without a match" win put 'in\*.none' texts/
 
@@ -101,6 +105,12 @@ shoal 1 get -q -r work/ on-linux && [ "$(stat -c %a on-linux/name)" = 644 ] && [
 shoal 1 mv work/name work/NAME && echo changed | shoal 1 put - work/sub/b
 expect 0 "sync --back after a rename by case" win sync --back --delete project work/
 [ "$(cat project/NAME project/sub/b | xargs)" = 'one changed' ] && [ ! -e project/c.tmp ] || fail "the local tree is wrong"
+
+mkdir links && echo text >links/a && ln links/a links/b && ln -s a links/soft && touch -d 2001-02-03 links/a
+shoal 1 put -q -r links links/
+run win get -r links/ 'out\links'
+grep -q soft stderr && [ ! -e out/links/soft ] || fail "a symbolic link is not reported"
+[ "$(stat -c '%h %Y' out/links/b)" = "$(stat -c '%h %Y' links/b)" ] || fail "a hard link or a time is lost"
 
 expect 0 "create an encrypted bucket" win bucket create --encrypt secret
 expect 0 "put into it" win put 'in\a.bin' secret/

@@ -21,14 +21,27 @@ static bool needs_resolving(const char *typed) {
     return typed[0] == '\\' || (windows_volume_size(typed) > 0 && sys_path_root_size(typed) == 0);
 }
 
-char *sys_path_from_user(char *typed) {
+/* It keeps a final separator, which marks a directory. */
+static bool resolve(const char *typed, char out[PATH_MAX]) {
     wchar_t wide[WINDOWS_PATH_SIZE];
+    if (!windows_path(AT_FDCWD, typed, wide)) {
+        return false;
+    }
+    if (is_separator(typed[strlen(typed) - 1]) && wide[wcslen(wide) - 1] != L'\\') {
+        wcscat(wide, L"\\");
+    }
+    return windows_narrow_path(wide, out, PATH_MAX) && sys_path_root_size(out) > 0;
+}
+
+char *sys_path_from_user(char *typed) {
     char full[PATH_MAX];
     if (strcasecmp(typed, "NUL") == 0) {
         return copy_of("/dev/null");
     }
-    if (needs_resolving(typed) && windows_path(AT_FDCWD, typed, wide) &&
-        windows_narrow_path(wide, full, sizeof(full)) && sys_path_root_size(full) > 0) {
+    if (strcasecmp(typed, "CON") == 0) {
+        return copy_of("-");
+    }
+    if (needs_resolving(typed) && resolve(typed, full)) {
         return copy_of(full);
     }
     char *path = copy_of(typed);

@@ -71,6 +71,8 @@ TEST(files_and_directories_are_not_confused, set_up, tear_down) {
     close(create_file("a", ""));
     assert_fails(openat(root, "a", O_RDONLY | O_DIRECTORY), ENOTDIR);
     assert_fails(openat(root, "a", O_WRONLY | O_CREAT | O_EXCL, 0600), EEXIST);
+    assert_fails(openat(root, "a/", O_RDONLY), ENOTDIR);
+    assert_fails(openat(root, "a/.", O_RDONLY), ENOTDIR);
     assert_fails(renameat(root, "d", root, "a"), ENOTDIR);
     assert_fails(unlinkat(root, "a", AT_REMOVEDIR), ENOTDIR);
     assert_fails(unlinkat(root, "d", AT_REMOVEDIR), ENOTEMPTY);

@@ -37,6 +37,8 @@ HANDLE windows_reopen(int fd, DWORD access);
 /* Whether the handle is a symbolic link or a junction. Other reparse points, such as OneDrive's, are plain files. */
 bool windows_is_link(HANDLE file);
 void windows_unlock_directory(int fd);
+/* As isatty for standard output and standard error, without a system call. */
+bool windows_is_console(int fd);
 
 PSID windows_user(void);
 /* Grants access to this user and the system alone. It is never freed. */

@@ -121,16 +121,22 @@ static bool find_start(const char *path, size_t size, wchar_t out[WINDOWS_PATH_S
 }
 
 static bool enter_all(wchar_t path[WINDOWS_PATH_SIZE], const char *names) {
+    bool needs_directory = false;
     end_with_separator(path);
     while (*names != '\0') {
         const size_t size = strcspn(names, SEPARATORS);
         if (!enter(path, names, size)) {
             return false;
         }
+        needs_directory = names[size] != '\0' || (size == 1 && names[0] == '.');
         names += size + strspn(names + size, SEPARATORS);
     }
     if (wcslen(path) > root_size(path)) {
         path[wcslen(path) - 1] = L'\0';
+    }
+    /* A missing file has all attributes. */
+    if (needs_directory && !(GetFileAttributesW(path) & FILE_ATTRIBUTE_DIRECTORY)) {
+        return refuse(ENOTDIR);
     }
     return true;
 }

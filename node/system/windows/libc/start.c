@@ -10,6 +10,10 @@
 static UINT output_code_page;
 static DWORD console_modes[STDERR_FILENO + 1];
 
+bool windows_is_console(int fd) {
+    return fd >= STDOUT_FILENO && fd <= STDERR_FILENO && console_modes[fd] != 0;
+}
+
 /* The C runtime takes any character device for a terminal, even NUL. */
 int isatty(int fd) {
     DWORD mode;
@@ -19,7 +23,6 @@ int isatty(int fd) {
 static void restore_console(void) {
     for (int fd = STDERR_FILENO; fd >= STDOUT_FILENO; fd--) {
         if (isatty(fd)) {
-            (void)fflush(fd == STDOUT_FILENO ? stdout : stderr);
             (void)SetConsoleMode(windows_handle(fd), console_modes[fd]);
         }
     }
@@ -31,6 +34,7 @@ static void prepare_console(void) {
     (void)SetConsoleOutputCP(CP_UTF8);
     for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
         if (GetConsoleMode(windows_handle(fd), &console_modes[fd])) {
+            (void)setvbuf(fd == STDOUT_FILENO ? stdout : stderr, NULL, _IONBF, 0);
             (void)SetConsoleMode(windows_handle(fd), console_modes[fd] | ENABLE_VIRTUAL_TERMINAL_PROCESSING);
         }
     }

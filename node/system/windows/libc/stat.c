@@ -16,8 +16,22 @@ static mode_t mode_of(HANDLE file, DWORD attributes) {
     return windows_is_private(file) ? mode & ~(mode_t)(S_IRWXG | S_IRWXO) : mode;
 }
 
-static int stat_handle(HANDLE file, struct stat *out) {
+static struct timespec time_of(LARGE_INTEGER ticks) {
+    return windows_timespec((FILETIME){ticks.LowPart, (DWORD)ticks.HighPart});
+}
+
+/* Wine cannot identify a file that a Unix shell has opened. */
+static bool identify(HANDLE file, struct stat *out) {
     BY_HANDLE_FILE_INFORMATION info;
+    if (!GetFileInformationByHandle(file, &info)) {
+        return file == GetStdHandle(STD_INPUT_HANDLE);
+    }
+    out->st_dev = info.dwVolumeSerialNumber;
+    out->st_ino = (uint64_t)info.nFileIndexHigh << 32 | info.nFileIndexLow;
+    return true;
+}
+
+static int stat_handle(HANDLE file, struct stat *out) {
     FILE_STANDARD_INFO sizes;
     FILE_BASIC_INFO basic;
     const DWORD type = GetFileType(file);
@@ -26,21 +40,18 @@ static int stat_handle(HANDLE file, struct stat *out) {
         out->st_mode = (type == FILE_TYPE_PIPE ? S_IFIFO : S_IFCHR) | 0600;
         return 0;
     }
-    if (!GetFileInformationByHandle(file, &info) ||
-        !GetFileInformationByHandleEx(file, FileStandardInfo, &sizes, sizeof(sizes)) ||
+    if (!identify(file, out) || !GetFileInformationByHandleEx(file, FileStandardInfo, &sizes, sizeof(sizes)) ||
         !GetFileInformationByHandleEx(file, FileBasicInfo, &basic, sizeof(basic))) {
         return windows_fail();
     }
-    out->st_mode = mode_of(file, info.dwFileAttributes);
-    out->st_dev = info.dwVolumeSerialNumber;
-    out->st_ino = (uint64_t)info.nFileIndexHigh << 32 | info.nFileIndexLow;
+    out->st_mode = mode_of(file, basic.FileAttributes);
     out->st_nlink = sizes.NumberOfLinks;
     out->st_size = sizes.EndOfFile.QuadPart;
     out->st_blocks = (sizes.AllocationSize.QuadPart + STAT_BLOCK_SIZE - 1) / STAT_BLOCK_SIZE;
-    out->st_atim = windows_timespec(info.ftLastAccessTime);
-    out->st_mtim = out->st_ctim = windows_timespec(info.ftLastWriteTime);
+    out->st_atim = time_of(basic.LastAccessTime);
+    out->st_mtim = out->st_ctim = time_of(basic.LastWriteTime);
     if (basic.ChangeTime.QuadPart != 0) { /* FAT has none. */
-        out->st_ctim = windows_timespec((FILETIME){basic.ChangeTime.LowPart, (DWORD)basic.ChangeTime.HighPart});
+        out->st_ctim = time_of(basic.ChangeTime);
     }
     return 0;
 }

@@ -94,8 +94,25 @@ size_t __wrap_fwrite(const void *bytes, size_t size, size_t count, FILE *stream)
     return taken;
 }
 
+/* A console decodes each write by itself, so this collects the bytes of a character. */
+static bool put_on_console(unsigned char byte, FILE *stream) {
+    static _Thread_local unsigned char held[4];
+    static _Thread_local size_t count;
+    held[count++] = byte;
+    const size_t size = 1 + (held[0] >= 0xc0) + (held[0] >= 0xe0) + (held[0] >= 0xf0);
+    if (count < size && byte >= 0x80) {
+        return true;
+    }
+    const size_t taken = count;
+    count = 0;
+    return __real_fwrite(held, 1, taken, stream) == taken;
+}
+
 int __wrap_fputc(int character, FILE *stream) {
     const unsigned char byte = (unsigned char)character;
+    if (windows_is_console(fileno(stream))) {
+        return put_on_console(byte, stream) ? byte : EOF;
+    }
     return __wrap_fwrite(&byte, 1, 1, stream) == 1 ? byte : EOF;
 }
 
